@@ -9,14 +9,17 @@
 //!                         model (http, usage, sandbox, exec, gc)
 //! ```
 
+mod clock;
 mod completed_tasks;
 mod driver;
+mod event;
 mod exec;
 mod executors;
 mod gc;
 mod http;
 pub mod journal;
 mod link;
+pub mod network;
 pub mod options;
 pub mod read_model;
 pub mod resources;

@@ -79,6 +79,20 @@ pub struct Options {
     /// Host name to report. Default: this machine's host name.
     #[arg(long, value_name = "NAME", env = "PROFFER_AGENT_HOSTNAME")]
     pub hostname: Option<String>,
+    /// Run a resolver for the cluster's names and a proxy for stable addresses, and give them to the tasks. It needs
+    /// root, and HAProxy for the proxy. Both keep running while the agent restarts.
+    #[arg(long)]
+    pub network: bool,
+    /// Range of the stable addresses for --network, as marathon-lite has it. The resolver gets its first address.
+    #[arg(long, value_name = "RANGE", default_value = "198.18.0.0/16", value_parser = proffer_server::listen::stable_range)]
+    pub stable_addresses: ipnet::Ipv4Net,
+    /// Name servers to which the resolver of --network forwards other names: addresses separated by commas, `system` for
+    /// those of /etc/resolv.conf, or `none`.
+    #[arg(long, value_name = "SERVERS", default_value = "system", value_parser = crate::network::name_servers)]
+    pub forward: String,
+    /// Give the tasks this name server instead of the machine's, without running one.
+    #[arg(long, value_name = "ADDRESS", conflicts_with = "network")]
+    pub resolver: Option<std::net::Ipv4Addr>,
     /// Region, for constraints.
     #[arg(long, value_name = "NAME")]
     pub region: Option<String>,

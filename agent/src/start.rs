@@ -1,10 +1,12 @@
 //! From options to a running agent, and to its end.
 
 use crate::{
+    clock::Clock,
     completed_tasks::CompletedTasks,
-    driver::{Clock, Event, terms::Terms},
+    driver::terms::Terms,
+    event::Event,
     executors::{
-        ClusterVariables, ExecutorCgroups, ExecutorLimits, Scope,
+        ClusterVariables, ExecutorCgroups, ExecutorLimits, Scope, executor_environment,
         server::ExecutorServer,
         socket::Socket,
         supervisor::{Launcher, Supervisor},
@@ -16,6 +18,7 @@ use crate::{
     http::{self, console},
     journal::JournalError,
     link::{Connector, data::DataStreams, gone::Gone, join::Joining},
+    network::{self, Network},
     options::Options,
     read_model::Model,
     resources::{
@@ -30,19 +33,15 @@ use crate::{
 };
 use agent_core::Config;
 use agent_executor::{
-    DOCKER_CONFIG, DOCKER_SOCKET, PIDS_MAX, SECCOMP_CONFIG_DIR,
-    cgroup::Hierarchy,
     docker::{Engine, Settings},
     host::procfs,
     isolation::{self, Isolation},
-    layout::Layout,
     scripts::{self, Scripts},
 };
 use membership::Member;
 use proffer_server::{origin_check::OriginCheck, shutdown::CancellationToken};
 use proto_types::{
     AgentInfo, ResourceName,
-    output::KEEP_OUTPUT,
     resources::{InvalidText, parse_attributes},
 };
 use std::{io, net::SocketAddr, ops::RangeInclusive, path::PathBuf, time::Duration};
@@ -177,6 +176,9 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     let mut config = config(&options, &isolation, &gpus, address, layout.root())?;
     let engine = Engine::new(Settings { socket: Some(options.docker_socket.clone()), ..Settings::default() });
     detect::add_engine(&mut config.info.attributes, &engine).await;
+    let cgroups = ExecutorCgroups::find();
+    let network = Box::pin(Network::start(&options, &layout, &cgroups)).await?;
+    detect::add_resolver(&mut config.info.attributes, network.as_ref().and_then(Network::routed_resolver));
     let claim = claim_cores(&options, &config.info)?;
     let capabilities = crate::task_users::prepare(&options, &layout)?;
     let config = Config { cores: claim.cores.clone(), capabilities, ..config };
@@ -198,15 +200,27 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     let completed_tasks = CompletedTasks::open(layout.past()).reporting_to(member.clone(), layout.clone());
     let owners = Owners { layout: layout.clone(), model: model.clone(), boot_id: boot_id.clone() };
     let cluster = ClusterVariables::new(member.clone());
+    let launcher = Launcher {
+        layout: layout.clone(),
+        socket: socket.path().to_owned(),
+        program: options.executor_program.clone(),
+        environment: executor_environment(&options, &isolation),
+        cluster: cluster.clone(),
+        boot_id: boot_id.clone(),
+        resolver: network.as_ref().and_then(Network::files),
+        limits: ExecutorLimits::new(
+            isolation.hierarchy().cloned(),
+            options.task_pids_max,
+            agent_executor::host::gpus::denied_without_gpus(&layout),
+        ),
+        cgroups,
+    };
     let locks = Locks::new(events.clone());
     let terms = Terms {
         config,
         layout: layout.clone(),
         model: model.clone(),
-        supervisor: Supervisor::start(
-            launcher(&options, &isolation, &layout, socket.path().to_owned(), &boot_id, cluster.clone()),
-            events.clone(),
-        ),
+        supervisor: Supervisor::start(launcher, events.clone()),
         retired,
         clock: Clock::start(),
         boot_id,
@@ -229,8 +243,12 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
         stop.clone().run_until_cancelled_owned(cpu_shares::run(isolation.hierarchy().cloned(), model.clone())),
     );
     let problems = [missing_limits::problems(isolation.hierarchy()), gpus.problems()].concat();
+    let (of_network, network_problems) = watch::channel(Vec::new());
+    if let Some(network) = network {
+        tokio::spawn(stop.clone().run_until_cancelled_owned(network.run(of_network)));
+    }
     usages.start(
-        Sources { isolation, engine: engine.clone(), layout: layout.clone(), problems },
+        Sources { isolation, engine: engine.clone(), layout: layout.clone(), problems, network_problems },
         member.clone(),
         &stop,
     );
@@ -291,6 +309,9 @@ impl Running {
         }
         self.stop.cancel();
         let _ = self.driver.await;
+        if self.stop_tasks || self.gone.is_set() {
+            network::stop(self.directory.layout()).await;
+        }
         // It ends once it has written down all that ended.
         let _ = tokio::time::timeout(COLLECTOR_STOP_TIMEOUT, self.collector).await;
         self.member.flush().await;
@@ -407,43 +428,4 @@ fn config(
         sabotage: agent_core::Sabotage::new(options.sabotage.iter().copied()),
         ..Config::default()
     })
-}
-
-fn launcher(
-    options: &Options,
-    isolation: &Isolation,
-    layout: &Layout,
-    socket: PathBuf,
-    boot_id: &str,
-    cluster: ClusterVariables,
-) -> Launcher {
-    let credentials = options.docker_config.clone().or_else(detect::docker_config);
-    // Executors run in directories of their own.
-    let credentials = credentials.map(|path| std::path::absolute(&path).unwrap_or(path));
-    let engine = std::path::absolute(&options.docker_socket).unwrap_or_else(|_| options.docker_socket.clone());
-    let profiles = options.seccomp_config_dir.clone().map(|path| std::path::absolute(&path).unwrap_or(path));
-    let variables = [
-        (SECCOMP_CONFIG_DIR, profiles.map(|path| path.display().to_string())),
-        (DOCKER_SOCKET, Some(engine.display().to_string())),
-        (DOCKER_CONFIG, credentials.map(|path| path.display().to_string())),
-        (isolation::ISOLATION, Some(isolation.choice().to_string())),
-        (isolation::CONTAINER_CGROUP, isolation.hierarchy().and_then(Hierarchy::container_parent)),
-        (PIDS_MAX, Some(options.task_pids_max.to_string())),
-        (KEEP_OUTPUT, Some(options.keep_output.to_string())),
-    ];
-    let variables = variables.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?)));
-    Launcher {
-        layout: layout.clone(),
-        socket,
-        program: options.executor_program.clone(),
-        environment: variables.collect(),
-        cluster,
-        boot_id: boot_id.to_owned(),
-        cgroups: ExecutorCgroups::find(),
-        limits: ExecutorLimits::new(
-            isolation.hierarchy().cloned(),
-            options.task_pids_max,
-            agent_executor::host::gpus::denied_without_gpus(layout),
-        ),
-    }
 }

@@ -1,8 +1,9 @@
 //! The commands that start a long-running process: master, agent, frameworks, haproxy-gen, DNS server and executor.
 
-use crate::{admin::agent as agent_actions, docker::connect, failure::Usage};
+use crate::{admin::agent as agent_actions, docker::connect};
 use anyhow::Result;
 use clap::{Args, Subcommand};
+use proffer_client::exit::Usage;
 use proffer_server::telemetry::LogOptions;
 use std::{path::PathBuf, process::ExitCode};
 
@@ -33,6 +34,15 @@ pub(crate) struct AgentRole {
     action: Option<agent_actions::Action>,
     #[command(flatten)]
     options: agent::Options,
+    #[command(flatten)]
+    log: LogOptions,
+}
+
+/// What `agent-network` takes.
+#[derive(Debug, Args)]
+pub(crate) struct AgentNetworkRole {
+    #[command(flatten)]
+    options: agent_network::Options,
     #[command(flatten)]
     log: LogOptions,
 }
@@ -150,6 +160,14 @@ pub(crate) async fn agent(role: Box<AgentRole>) -> Result<ExitCode> {
         Err(error) if error.is_misuse() => Ok(proffer_client::exit::usage(&error)),
         Err(error) => Ok(proffer_client::exit::failed(&error)),
     }
+}
+
+/// Runs an agent's resolver and proxy, until the agent stops or replaces them.
+pub(crate) async fn agent_network(role: Box<AgentNetworkRole>) -> Result<ExitCode> {
+    proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
+    let stop = proffer_server::shutdown::on_signal_except_hangup()?;
+    Box::pin(agent_network::run(role.options, stop)).await?;
+    Ok(ExitCode::SUCCESS)
 }
 
 /// Runs services, until it is asked to stop.

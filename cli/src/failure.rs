@@ -1,6 +1,7 @@
 //! How commands fail: one line on standard error, and the exit code.
 
 use crate::{job, services::refusal::Refusal};
+use proffer_client::exit::Usage;
 use proffer_framework::{
     Error,
     operator::{OperatorError, OperatorError::Refused},
@@ -16,11 +17,6 @@ const PRINTING: &str =
 
 /// The exit code of a program that SIGPIPE has ended.
 const BROKEN_PIPE: u8 = 141;
-
-/// It was asked for wrongly.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub(crate) struct Usage(pub(crate) String);
 
 /// The command line could not be read. Help is no failure; the rest is said in one line that names the field.
 pub(crate) fn of_arguments(error: &clap::Error) -> ExitCode {
@@ -57,6 +53,7 @@ pub(crate) fn report(error: &anyhow::Error, only_prints: bool) -> ExitCode {
 fn code(error: &anyhow::Error) -> u8 {
     let usage = error.chain().any(|cause| {
         cause.is::<Usage>()
+            || matches!(cause.downcast_ref(), Some(control::Error::Usage(_)))
             || matches!(cause.downcast_ref(), Some(Error::Address { .. } | Error::Role(_) | Error::Unreachable { .. }))
             || matches!(cause.downcast_ref(), Some(OperatorError::Unreachable { .. }))
             || matches!(cause.downcast_ref(), Some(Refused(proffer_framework::Refusal::Invalid { .. })))

@@ -7,6 +7,7 @@
 mod admin;
 mod allocator;
 mod arguments;
+mod control_machine;
 mod daemons;
 mod demo;
 mod docker;
@@ -19,9 +20,9 @@ mod job;
 mod lookup;
 mod master_option;
 mod output;
-mod pilot;
 mod security;
 mod services;
+mod setup;
 mod task;
 mod test_world;
 mod up;
@@ -29,8 +30,8 @@ mod volume;
 
 use arguments::{Cli, Command, Lazy};
 use clap::FromArgMatches;
-use failure::Usage;
 use inspect::lists::{frameworks, offers, tasks};
+use proffer_client::exit::Usage;
 use std::{ffi::OsString, process::ExitCode};
 
 fn main() -> ExitCode {
@@ -111,6 +112,8 @@ fn on_half_of_the_cores() -> tokio::runtime::Builder {
 
 async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
     match cli.command {
+        Command::Control(Lazy(options)) => Box::pin(control_machine::run(*options)).await,
+        Command::Setup(Lazy(action)) => Box::pin(setup::run(*action)).await,
         Command::Master(Lazy(options)) => daemons::master(options).await,
         Command::Agent(Lazy(role)) => daemons::agent(role).await,
         Command::Marathon(Lazy(role)) => daemons::marathon(role).await,
@@ -121,6 +124,7 @@ async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Dns(Lazy(role)) => daemons::dns(role).await,
         Command::LoginNode(Lazy(options)) => security::login_node::run(options).await,
         Command::Executor(Lazy(role)) => daemons::executor(role).await,
+        Command::AgentNetwork(Lazy(role)) => daemons::agent_network(role).await,
         Command::Launcher(Lazy(role)) => Ok(daemons::launcher(&role)),
         Command::Demo(Lazy(options)) => demo::run(options).await,
         Command::Up(Lazy(options)) => up::run(options).await,
@@ -128,8 +132,8 @@ async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Map(Lazy(options)) => task::map::run(options).await,
         Command::Job(Lazy(options)) => job::run(*options).await,
         Command::Slurm(Lazy(action)) => job::slurm::run(action),
-        Command::Pilot(Lazy(options)) => pilot::run(options).await,
-        Command::PilotAgent(Lazy(options)) => pilot::agent::run(options).await,
+        Command::Pilot(Lazy(options)) => batch_pilot::run(options).await,
+        Command::PilotAgent(Lazy(options)) => batch_pilot::agent::run(options).await,
         Command::JobSupervisor => job::code(batch_steps::supervise().await),
         Command::JobScript => job::code(batch_steps::print_script().await.map(|()| 0)),
         Command::StepPlaceholder { step, nodes } => job::code(batch_steps::mpi::run_placeholder(step, &nodes).await),
@@ -142,6 +146,7 @@ async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Pod(Lazy(options)) => services::pod::run(options).await,
         Command::Secret(Lazy(options)) => services::secrets::secret(*options).await,
         Command::Config(Lazy(options)) => services::secrets::config(*options).await,
+        Command::Certificate(Lazy(options)) => services::certificates::run(*options).await,
         Command::Volume(Lazy(action)) => volume::run(*action).await,
         Command::Rebalance(Lazy(options)) => services::rebalance::run(options).await,
         Command::Deployment(Lazy(options)) => services::deployment::run(options).await,

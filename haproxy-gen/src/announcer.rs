@@ -43,6 +43,15 @@ impl Announcer {
         Self { problems: Problems::new(reporter), announcements }
     }
 
+    /// Announces nothing, and gives the problems to the receiver instead.
+    #[must_use]
+    pub fn local(role: &'static str, directory: &Path) -> (Self, watch::Receiver<Announcement>) {
+        let (address, directory) = ("of the agent".to_owned(), directory.display().to_string());
+        let (announcements, announced) = watch::channel(Announcement::default());
+        let problems = Problems::new(Reporter { role, address, source: String::new(), directory });
+        (Self { problems, announcements }, announced)
+    }
+
     /// The current problems. The master receives them if they have changed.
     pub fn update(&mut self, findings: Findings<'_>) -> Vec<Problem> {
         let problems = self.problems.update(findings, Wall(proffer_client::datetime::now()));

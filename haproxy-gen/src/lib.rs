@@ -12,6 +12,7 @@
 //! **Architecture invariant:** nothing that goes wrong (a source, a label, a template, a file, HAProxy itself) takes away
 //! what is served already.
 
+mod agent_proxy;
 pub mod announcer;
 mod app_metrics;
 mod config;
@@ -29,10 +30,11 @@ mod stable;
 mod status;
 mod web;
 
+pub use agent_proxy::AgentProxy;
 pub use haproxy_gen_core::labels::LIST as LABELS;
 pub use join::JoinError;
 pub use options::{Options, PROGRAM};
-pub use stable::{may_add_routes, remove_route};
+pub use stable::{add_address, may_add_routes, remove_address, remove_route};
 pub use web::routes;
 
 use announcer::Announcer;
@@ -46,7 +48,12 @@ use proffer_server::{origin_check::OriginCheck, shutdown::CancellationToken};
 use prometheus_client::registry::Registry;
 use saved_state::SavedState;
 use source::SourceMetrics;
-use std::{io, net::SocketAddr, path::PathBuf, sync::Arc};
+use std::{
+    io,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 use web::WebState;
 use web_console::Cluster;
 
@@ -163,6 +170,15 @@ fn with_own_flag(mut error: JoinError) -> JoinError {
     error
 }
 
+fn open_files(directory: &Path) -> Result<Files, Error> {
+    let files = Files::open(directory).map_err(|error| Error::Directory(error.into()))?;
+    let place = files.directory();
+    if place.to_str().is_none_or(|place| place.contains([' ', '\t', '"', '\'', '#', '\\'])) {
+        return Err(Error::Name(place.to_owned()));
+    }
+    Ok(files)
+}
+
 async fn serve(
     options: &Options,
     program: Program,
@@ -172,11 +188,7 @@ async fn serve(
 ) -> Result<(), Error> {
     proffer_os::rlimits::raise_open_files();
     let (listener, own) = proffer_server::listen::tcp(options.listen, member.may_be_public()).await?;
-    let files = Files::open(&options.dir).map_err(|error| Error::Directory(error.into()))?;
-    let place = files.directory();
-    if place.to_str().is_none_or(|place| place.contains([' ', '\t', '"', '\'', '#', '\\'])) {
-        return Err(Error::Name(place.to_owned()));
-    }
+    let files = open_files(&options.dir)?;
     let saved = SavedState::read(&files);
     let mut registry = Registry::with_prefix("haproxy_gen");
     let (metrics, source_metrics) = (Metrics::register(&mut registry), SourceMetrics::register(&mut registry));
@@ -199,16 +211,20 @@ async fn serve(
     ready(own);
     let role = if options.stable_addresses.is_some() { PROXY_ROLE } else { ROLE };
     let reporter = announcer::reporter(role, own, &options.source, files.directory());
-    let driver = Driver::new(Parts {
+    let mut driver = Driver::new(Parts {
         announcer: Announcer::start(reporter, member, &stop),
         generator: Generator::of(options, own, &files, &program, &saved).fetching_from(&source, stop.child_token()),
         snapshots,
-        drain_reports: source::report_drained(&source, options.identity.clone(), stop.child_token()),
+        drain_reports: source::report_drained(
+            &source,
+            options.identity.clone(),
+            Some(member.clone()),
+            stop.child_token(),
+        ),
         load_reports: source::report_load(&source, &options.identity, files.directory(), stop.child_token()),
         drain_timeout: options.drain_timeout(),
         reload_interval: options.reload_interval(),
         expiry_warning: options.certificate_warning(),
-        stop_haproxy: options.stop_haproxy,
         route: options.stable_addresses.map(|range| stable::Route::open(range, &files)),
         files,
         program,
@@ -218,6 +234,7 @@ async fn serve(
         published,
     });
     driver.run(&stop).await.map_err(Error::Signal)?;
+    driver.end(options.stop_haproxy).await;
     drop(ends_serving);
     let _ = server.await;
     Ok(())

@@ -14,7 +14,6 @@ use haproxy_gen_core::{
 use ipnet::Ipv4Net;
 use proffer_server::origin_check::HostOptions;
 use std::{
-    collections::BTreeSet,
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
     ops::RangeInclusive,
     path::PathBuf,
@@ -59,7 +58,7 @@ pub struct Options {
     /// Serve only the stable addresses in this range, to processes and containers of this machine. Run one such proxy
     /// on each agent, with the range of marathon-lite. It needs CAP_NET_ADMIN to add a route. Default: be a load
     /// balancer.
-    #[arg(long, env = "PROFFER_HAPROXY_STABLE_ADDRESSES", value_name = "RANGE", value_parser = address_range)]
+    #[arg(long, env = "PROFFER_HAPROXY_STABLE_ADDRESSES", value_name = "RANGE", value_parser = proffer_server::listen::stable_range)]
     pub(crate) stable_addresses: Option<Ipv4Net>,
     /// Write the files once and exit.
     #[arg(long, conflicts_with = "dry_run")]
@@ -89,6 +88,9 @@ pub struct Options {
     services: ServiceOptions,
     #[command(flatten)]
     traffic: TrafficOptions,
+    /// The user and group ids of HAProxy's workers.
+    #[arg(skip)]
+    pub(crate) account: Option<(u32, u32)>,
     /// TOML file that sets these options by name. Flags and environment variables take precedence.
     #[arg(long, value_name = "FILE")]
     pub(crate) config: Option<PathBuf>,
@@ -165,11 +167,6 @@ fn ports(text: &str) -> Result<RangeInclusive<u16>, String> {
     range.filter(|range| !range.is_empty() && *range.start() > 0).ok_or_else(|| "write it as 10050-10999".to_owned())
 }
 
-fn address_range(text: &str) -> Result<Ipv4Net, &'static str> {
-    let range = text.parse::<Ipv4Net>().ok().filter(|range| (8..=30).contains(&range.prefix_len()));
-    range.map(|range| range.trunc()).ok_or("write an IPv4 range from /8 to /30, such as 198.18.0.0/16")
-}
-
 fn bind(text: &str) -> Result<BindAddress, String> {
     if text == "*" {
         return Ok(BindAddress::Any);
@@ -239,7 +236,7 @@ impl Options {
             policy: Policy { certificate_roots: services.certificate_root.clone(), overrides },
             address: traffic.bind,
             reserved_ports: ports.into_iter().filter(|_| self.stable_addresses.is_none()).filter_map(chosen).collect(),
-            stable: self.stable_addresses.map(|range| model::StableOptions { range, bridges: BTreeSet::new() }),
+            stable: self.stable_addresses.map(model::StableOptions::new),
             service_ports: services.service_ports.clone(),
             ..model::Options::default()
         }
@@ -280,6 +277,7 @@ impl Options {
             certificates: traffic.host_certificates.iter().map(|path| path.display().to_string()).collect(),
             directory: directory.to_owned(),
             log: traffic.syslog.clone(),
+            account: self.account,
             maxconn: traffic.maxconn,
             // Two files for each connection, and more for pipes, listeners and health checks.
             fd_hard_limit: Some(traffic.maxconn.map_or(0, |most| most.saturating_mul(3)).max(Params::OPEN_FILES_MAX)),

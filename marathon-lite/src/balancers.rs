@@ -58,7 +58,10 @@ pub(crate) fn asks_for_routes(call: &Call) -> bool {
 
 fn reads_tasks(call: &Call) -> bool {
     call.method == Method::GET
-        && call.segments.get(1).is_some_and(|name| ["apps", "groups", "tasks", "events"].contains(&name.as_str()))
+        && call
+            .segments
+            .get(1)
+            .is_some_and(|name| ["apps", "groups", "tasks", "events", "network"].contains(&name.as_str()))
 }
 
 fn is_from(call: &Call, programs: &[&str]) -> bool {

@@ -19,6 +19,7 @@ mod balancers;
 mod cipher;
 mod clock;
 mod console;
+pub mod documents;
 mod events;
 mod leader;
 mod master;
@@ -28,10 +29,10 @@ mod probes;
 mod secrets;
 mod settings;
 
-pub use acme::{AcmeError, AcmeOptions};
+pub use acme::{AcmeError, AcmeOptions, read_acme_ca};
 pub use api::{openapi, routes};
 pub use options::Options;
-pub use settings::{EventSubscriber, Settings};
+pub use settings::{EventSubscriber, Settings, acme_url};
 
 use crate::leader::{factory::MarathonLeaderFactory, term::Term};
 use api::Api;

@@ -46,7 +46,7 @@ pub struct Settings {
     #[arg(long, env = "PROFFER_MARATHON_EVENTS_KEPT", default_value_t = LogLimits::DEFAULT.events, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
     pub events_kept: u32,
     /// Directory URL of the ACME server that issues certificates for apps with the label HAPROXY_0_ACME. Default: none.
-    #[arg(long, env = "PROFFER_MARATHON_ACME_SERVER", value_name = "URL", value_parser = https_url)]
+    #[arg(long, env = "PROFFER_MARATHON_ACME_SERVER", value_name = "URL", value_parser = acme_url)]
     pub acme_server: Option<Url>,
     /// How long tasks keep running while the framework is down.
     #[arg(long, env = "PROFFER_MARATHON_FAILOVER_TIMEOUT", default_value = "7days", value_name = "TIME", value_parser = humantime::parse_duration)]
@@ -98,7 +98,8 @@ fn retention(text: &str) -> Result<Duration, String> {
     framework_durable::time_of_at_least(text, Duration::from_secs(120))
 }
 
-fn https_url(text: &str) -> Result<Url, String> {
+/// Reads `--acme-server`.
+pub fn acme_url(text: &str) -> Result<Url, String> {
     let url = Url::parse(text).ok().filter(|url| url.scheme() == "https");
     url.ok_or_else(|| "write the server's directory URL, such as https://acme.example.com/directory".to_owned())
 }

@@ -187,7 +187,7 @@ pub(crate) fn of_framework<'a>(
 /// The least of all ids: none is empty, and no character that may stand in one comes before the space.
 const LEAST: &str = " ";
 
-fn least() -> TaskId {
+pub(crate) fn least() -> TaskId {
     TaskId::new(LEAST).expect("a space is an id")
 }
 

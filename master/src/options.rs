@@ -35,6 +35,9 @@ pub struct Options {
     /// For TLS, append ?ca=FILE&cert=FILE&key=FILE. For SASL, add the parameter auth=sasl.
     #[arg(long, env = "PROFFER_ZK", hide_env_values = true, value_name = "ADDRESS")]
     pub zk: Option<Address>,
+    /// File in which `proffer control` keeps the address of the present ZooKeeper servers.
+    #[arg(long, hide = true, value_name = "FILE")]
+    pub zk_file: Option<PathBuf>,
     /// ZooKeeper session timeout. The servers may enforce a minimum and maximum.
     #[arg(long, env = "PROFFER_ZK_SESSION_TIMEOUT", default_value = "10s", value_name = "TIME", value_parser = positive)]
     pub zk_session_timeout: Duration,

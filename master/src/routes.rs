@@ -29,7 +29,8 @@ const SCHEDULERS: [Route; 15] = [
     call!("Scheduler", "Explain", Framework),
 ];
 
-const MACHINES: [Route; 7] = [
+const MACHINES: [Route; 8] = [
+    call!("Discovery", "ListMachines", Machine),
     call!("Agent", "Link", Agent).stream(),
     call!("Agent", "Data", Agent).stream(),
     call!("Membership", "Enrol", Nothing).changes("issue certificate"),

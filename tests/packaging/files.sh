@@ -24,7 +24,7 @@ for licenses in proffer-*-licenses.txt {"$work","$root/usr"}/share/doc/proffer/t
         check "${licenses#"$work"/} has $text" grep -- "$text" "$licenses"
     done
 done
-for role in master agent marathon batch docker haproxy-gen dns login-node; do
+for role in control master agent marathon batch docker haproxy-gen dns login-node; do
     config=/etc/proffer/$role.toml
     check "$role has a unit" grep -- "--config $config" "$root/lib/systemd/system/proffer-$role.service"
     check "$role has a configuration file that upgrades keep" grep -x "$config" "$root/DEBIAN/conffiles"

@@ -12,11 +12,13 @@
 //! gpus                                  the GPUs of the machine, for executors; missing if it has none
 //! journal/                              the agent's journal
 //! sandboxes/FRAMEWORK/TASK/             a task's files: what people list and read
+//! staged-sandboxes/FRAMEWORK/TASK/      the same, until a container that mounts a directory of it has started
 //! secrets/FRAMEWORK/TASK/N              a task's secret files, until it has ended
 //! shared/FRAMEWORK/NAME/                a directory that tasks have in common:
 //!     files                             leads to what they have in it
 //!     members/TASK                      who; it goes with the last of their sandboxes
 //! shared-files/RANDOM/                  that; whoever does not know its name does not find it
+//! user-caches/NUMBER/                   what the tasks of one Unix user keep for their next tasks
 //! executors/FRAMEWORK/EXECUTOR/         a custom executor's own sandbox
 //! run/FRAMEWORK/EXECUTOR/               an executor's process, output, and handles of its tasks: not for people;
 //!     private/USER/                     the /tmp, /var/tmp, passwd and group of one user's tasks
@@ -71,6 +73,18 @@ impl Layout {
         self.root.join("shared-user")
     }
 
+    /// The directory of the agent's proxy and resolver.
+    #[must_use]
+    pub fn network(&self) -> PathBuf {
+        self.root.join("network")
+    }
+
+    /// The file with the address of the name server for containers. Missing: they get the engine's.
+    #[must_use]
+    pub fn resolver(&self) -> PathBuf {
+        self.network().join("resolver")
+    }
+
     /// The link with which an agent without root remembers whose tasks it runs.
     #[must_use]
     pub fn sole_owner(&self) -> PathBuf {
@@ -121,6 +135,12 @@ impl Layout {
         self.sandboxes().join(framework.as_str()).join(task.as_str())
     }
 
+    /// Sandboxes that no user may reach yet.
+    #[must_use]
+    pub fn staged_sandboxes(&self) -> PathBuf {
+        self.root.join("staged-sandboxes")
+    }
+
     #[must_use]
     pub fn secrets(&self) -> PathBuf {
         self.root.join("secrets")
@@ -136,6 +156,12 @@ impl Layout {
     #[must_use]
     pub fn shared_files(&self) -> PathBuf {
         self.root.join("shared-files")
+    }
+
+    /// The caches of Unix users.
+    #[must_use]
+    pub fn user_caches(&self) -> PathBuf {
+        self.root.join("user-caches")
     }
 
     #[must_use]

@@ -8,10 +8,12 @@ pub(crate) mod terms;
 mod volumes;
 
 use crate::{
+    clock::Clock,
+    event::{Event, LinkHandle},
     executors::supervisor::{Supervisor, SupervisorRequest},
     gc::sandboxes::EndedSandbox,
     journal::{Journal, JournalError},
-    link::{LinkHandle, gone::Gone},
+    link::gone::Gone,
     read_model::Model,
     volume_transfers::LockedVolumes,
 };
@@ -22,15 +24,13 @@ use agent_executor::layout::Layout;
 use connection::{Connection, HOLD_MAX};
 use outbox::Outbox;
 use proto_types::{
-    FrameworkId, Now, VolumeId,
+    FrameworkId,
     executor_messages::{FromExecutor, ToExecutor},
     link::FromAgent,
-    time::{Monotonic, Wall},
 };
 use std::{
     collections::{BTreeMap, VecDeque},
     io,
-    time::{Instant, SystemTime, UNIX_EPOCH},
 };
 use tokio::{
     sync::{mpsc, oneshot},
@@ -42,21 +42,6 @@ use tracing::{debug, info, warn};
 
 /// Events taken at once at most: enough to write and send in large groups, few enough to answer a ping meanwhile.
 const BATCH: usize = 1024;
-
-#[derive(Debug)]
-pub(crate) enum Event {
-    Input(Input),
-    LinkOpened(LinkId, LinkHandle),
-    ExecutorOpened(ConnectionId, mpsc::Sender<Result<Vec<ToExecutor>, Status>>),
-    /// An executor said something that is wrong: it receives the error, and its connection is ended.
-    ExecutorProtocolError(ConnectionId, Status),
-    /// Say why this volume cannot be exported or imported now, if there is a reason.
-    CheckTransfer(VolumeId, oneshot::Sender<Option<String>>),
-    /// End all tasks and executors, and say when that is done.
-    EndAll(oneshot::Sender<()>),
-    /// Write everything to disk and stop.
-    Stop(oneshot::Sender<()>),
-}
 
 pub(crate) struct Driver {
     pub(crate) agent: Agent,
@@ -82,21 +67,6 @@ pub(crate) struct Driver {
 pub(crate) struct PendingMessage {
     after: Option<LogIndex>,
     message: FromAgent,
-}
-
-/// Both clocks, as the core knows them.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Clock(Instant);
-
-impl Clock {
-    pub(crate) fn start() -> Self {
-        Self(Instant::now())
-    }
-
-    pub(crate) fn now(self) -> Now {
-        let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        Now { monotonic: Monotonic(self.0.elapsed()), wall: Wall(u64::try_from(wall.as_millis()).unwrap_or(u64::MAX)) }
-    }
 }
 
 impl Driver {

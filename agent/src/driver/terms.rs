@@ -2,7 +2,9 @@
 //! a failed write, memory may differ from the disk, so the state is rebuilt from the journal. Tasks keep running.
 
 use crate::{
-    driver::{Clock, Driver, Event},
+    clock::Clock,
+    driver::Driver,
+    event::Event,
     executors::supervisor::Supervisor,
     gc::sandboxes::EndedSandbox,
     journal::{Journal, JournalError},

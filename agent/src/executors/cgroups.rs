@@ -59,7 +59,7 @@ impl ExecutorCgroups {
 
     /// The `cgroup.procs` files of a new group for this start of an executor: a process enters by writing `0` to each. None where no group
     /// can be made.
-    pub(super) fn procs_files(&self, token: &str) -> Vec<File> {
+    pub(crate) fn procs_files(&self, token: &str) -> Vec<File> {
         let mut procs_files = Vec::new();
         for parent in &self.0 {
             let group = parent.join(group_name(token));

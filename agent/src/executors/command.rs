@@ -14,6 +14,7 @@ use agent_executor::host::{
     safe_path, unix_ids,
     users::{self, Account, Owner},
 };
+use agent_executor::sandbox::user_cache;
 use nix::unistd::{fchdir, setsid};
 use proffer_os::signals::UsualSignals;
 use std::{
@@ -40,7 +41,9 @@ impl StartDirectory {
         if start.info.id.is_built_in() {
             return Ok(Self::BuiltIn(run));
         }
-        user_name(start).map_or(Ok(()), |name| unix_ids::admit(&launcher.layout, name)).map_err(io::Error::other)?;
+        user_name(start)
+            .map_or(Ok(()), |name| unix_ids::admit(&launcher.layout, name, None))
+            .map_err(io::Error::other)?;
         let user = other_user(user_name(start))?;
         let draft = StagingSandbox::make(&run, user.as_ref().map(Account::owner))?;
         Ok(Self::Custom { draft, user })
@@ -66,22 +69,30 @@ impl StartDirectory {
             Self::BuiltIn(run) => {
                 let mut command = built_in(launcher, &run)?;
                 command.stdout(append(&run.join("stdout"))?).stderr(append(&run.join("stderr"))?);
-                finish(command, launcher, start, &run, None, None)
+                let confinement = Confinement::new(None, namespace(launcher, None)?, &run)?;
+                finish(command, launcher, start, &run, (None, confinement), None)
             }
             Self::Custom { draft, user } => {
                 let sandbox = launcher.layout.executor_sandbox(&start.framework, &start.info.id);
                 let mut command = custom(launcher, start, user.as_ref());
+                let owner = user.as_ref().map(Account::owner);
+                if owner.is_none_or(user_cache::is_personal) {
+                    command.env(
+                        user_cache::VARIABLE,
+                        user_cache::open(&launcher.layout, owner, start.framework.as_str())?,
+                    );
+                }
                 let pipe = |name| pipe_to(draft.output(name)?, launcher, &start.token);
                 command.stdout(pipe("stdout")?).stderr(pipe("stderr")?);
                 let directory = start.info.command.working_directory.as_deref().unwrap_or_default();
                 let relative = draft.working_directory(directory)?;
                 // It is opened while nobody else can put a link in its place.
                 let directory = safe_path::root(&draft.path().join(&relative).canonicalize()?)?;
-                let confinement =
-                    Confinement::new(user_name(start), namespace(launcher, start)?, &sandbox.join(relative))?;
-                let user = user.map(|account| (account, confinement));
+                let own_user = user.as_ref().and(user_name(start));
+                let namespace = namespace(launcher, own_user.map(|user| (start, user)))?;
+                let confinement = Confinement::new(own_user, namespace, &sandbox.join(relative))?;
                 draft.hand_over(&sandbox)?;
-                finish(command, launcher, start, &sandbox, user, Some(directory))
+                finish(command, launcher, start, &sandbox, (user, confinement), Some(directory))
             }
         }
     }
@@ -91,15 +102,19 @@ fn user_name(start: &ExecutorStart) -> Option<&str> {
     start.info.command.user.as_deref().or(start.user.as_deref())
 }
 
-/// A new mount namespace with a custom executor's private `/tmp`, if its user gets one.
-fn namespace(launcher: &Launcher, start: &ExecutorStart) -> io::Result<Option<Arc<File>>> {
+/// A new mount namespace, if the executor gets the agent's resolver, or its user gets a private `/tmp`.
+fn namespace(launcher: &Launcher, custom: Option<(&ExecutorStart, &str)>) -> io::Result<Option<Arc<File>>> {
     let layout = &launcher.layout;
-    let user = user_name(start).filter(|user| private_tmp::is_wanted(layout, user) && private_tmp::is_possible());
-    let Some(user) = user else { return Ok(None) };
+    let Some((start, user)) =
+        custom.filter(|(_, user)| private_tmp::is_wanted(layout, user) && private_tmp::is_possible())
+    else {
+        return launcher.resolver.as_ref().map(|resolver| resolver.namespace().map(Arc::new)).transpose();
+    };
     let files = private_tmp::directory(&layout.run(&start.framework, &start.info.id), user);
     // The socket lies outside of a work directory whose path is too long.
     let sockets = Path::new(&launcher.socket).parent().filter(|sockets| *sockets != layout.root());
-    Ok(Some(Arc::new(private_tmp::create(layout, &files, user, true, sockets.as_slice())?)))
+    let create = || private_tmp::create(layout, &files, user, true, sockets.as_slice());
+    Ok(Some(Arc::new(launcher.resolver.as_ref().map_or_else(create, |resolver| resolver.within(create))?)))
 }
 
 /// A custom executor's command and user, for messages. None: it is the built-in one.
@@ -122,12 +137,12 @@ fn finish(
     launcher: &Launcher,
     start: &ExecutorStart,
     sandbox: &Path,
-    user: Option<(Account, Confinement)>,
+    (user, confinement): (Option<Account>, Confinement),
     working_directory: Option<File>,
 ) -> io::Result<Command> {
     let limits = start.info.command.rlimits.iter().map(rlimits::resolve);
     let mut limits = limits.collect::<Result<Vec<_>, _>>().map_err(io::Error::other)?;
-    if is_confined(launcher, user.as_ref().map(|(account, _)| account)) {
+    if is_confined(launcher, user.as_ref()) {
         limits = limits.into_iter().map(Limit::capped).collect();
     }
     let setup = PreExec::prepare(launcher, start)?;
@@ -149,7 +164,7 @@ fn finish(
             setsid()?;
             working_directory.as_ref().map_or(Ok(()), fchdir)?;
             limits.iter().try_for_each(|limit| limit.apply())?;
-            user.as_ref().map_or(Ok(()), |(account, confinement)| confinement.assume(account))
+            confinement.apply(user.as_ref())
         });
     }
     Ok(command)

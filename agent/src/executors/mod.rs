@@ -3,6 +3,7 @@
 mod cgroups;
 mod cluster_variables;
 mod command;
+mod environment;
 mod limits;
 mod outdated;
 mod output;
@@ -16,6 +17,7 @@ mod systemd_scope;
 
 pub(crate) use cgroups::ExecutorCgroups;
 pub(crate) use cluster_variables::ClusterVariables;
+pub(crate) use environment::executor_environment;
 pub(crate) use limits::ExecutorLimits;
 pub(crate) use sandbox::PREVIOUS;
 pub(crate) use systemd_scope::Scope;

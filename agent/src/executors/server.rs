@@ -1,7 +1,7 @@
 //! Where executors connect: `ExecutorService` on the agent's Unix socket, and the same in plain frames on a second one.
 
 use super::ClusterVariables;
-use crate::driver::Event;
+use crate::event::Event;
 use agent_core::{ConnectionId, Input};
 use agent_executor::{framed, host::users};
 use futures::{

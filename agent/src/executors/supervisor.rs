@@ -8,7 +8,7 @@ use super::{
     outdated, output,
     process::{PROCESS, Process, kill_all_of, never_ran},
 };
-use crate::driver::Event;
+use crate::event::Event;
 use agent_core::{Input, journal::fact::ExecutorStart};
 use agent_executor::{layout::Layout, sandbox::volumes::wipe_volume};
 use nix::sys::signal::Signal;
@@ -55,6 +55,8 @@ pub(crate) struct Launcher {
     pub(crate) cluster: ClusterVariables,
     pub(crate) boot_id: String,
     pub(crate) cgroups: ExecutorCgroups,
+    /// None: executors use the machine's name servers.
+    pub(crate) resolver: Option<agent_executor::host::resolver::ResolverFiles>,
     pub(crate) limits: ExecutorLimits,
 }
 

@@ -2,7 +2,7 @@
 
 use super::{Journal, JournalError, newest, snapshot::Snapshot};
 use crate::{
-    driver::Clock,
+    clock::Clock,
     work_directory::{WorkDirectory, WorkDirectoryError},
 };
 use agent_core::{Agent, Config, Fact, Recovered};

@@ -6,7 +6,11 @@ pub(crate) mod join;
 mod reconnect;
 mod sending;
 
-use crate::{completed_tasks::CompletedTasks, driver::Event, executors::ClusterVariables};
+use crate::{
+    completed_tasks::CompletedTasks,
+    event::{Event, LinkHandle},
+    executors::ClusterVariables,
+};
 use agent_core::{Closed, Input, LinkId};
 use coordination::{Detector, Masters};
 use data::{DataStreams, Purpose};
@@ -52,12 +56,6 @@ const DETECTION_REPORT: Duration = Duration::from_secs(5);
 /// Messages of a master may be as large as a launch of a thousand tasks with long commands; but one launch must fit into
 /// a record of the journal.
 const MESSAGE_BYTES_MAX: usize = 32 << 20;
-
-#[derive(Debug)]
-pub(crate) struct LinkHandle {
-    pub(crate) messages: mpsc::Sender<Vec<FromAgent>>,
-    pub(crate) close: oneshot::Sender<Closed>,
-}
 
 enum Ended {
     /// The leader is elsewhere.

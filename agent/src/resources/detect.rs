@@ -8,7 +8,7 @@ use nix::{
 };
 use proto_types::{
     Resource, ResourceName, Resources, Scalar,
-    attributes::{Attribute, AttributeValue, Attributes, DOCKER_ENGINE},
+    attributes::{Attribute, AttributeValue, Attributes, DOCKER_ENGINE, RESOLVER},
     resources::{InvalidText, Kind, Ranges, Value},
 };
 use std::{
@@ -63,6 +63,12 @@ pub(crate) async fn add_engine(attributes: &mut Attributes, engine: &Engine) {
     {
         attributes.0.push(Attribute { name: DOCKER_ENGINE.to_owned(), value: AttributeValue::Text(version) });
     }
+}
+
+/// Names the resolver, for frameworks that create containers themselves.
+pub(crate) fn add_resolver(attributes: &mut Attributes, resolver: Option<std::net::Ipv4Addr>) {
+    let attribute = |address: String| Attribute { name: RESOLVER.to_owned(), value: AttributeValue::Text(address) };
+    attributes.0.extend(resolver.map(|address| attribute(address.to_string())));
 }
 
 fn detected(directory: &Path, gpus: usize) -> Vec<Resource> {

@@ -1,6 +1,6 @@
 //! Watches the disk with the work directory, and reports it as full before the agent itself cannot write any more.
 
-use crate::driver::Event;
+use crate::event::Event;
 use agent_core::Input;
 use nix::sys::statvfs::statvfs;
 use proto_types::time::Wall;

@@ -14,6 +14,7 @@ pub(crate) fn problems(hierarchy: Option<&Hierarchy>) -> Vec<AgentProblem> {
                      swapaccount=1, or turn swap off."
                 .to_owned(),
             command: "swapon --show".to_owned(),
+            affects_apps: false,
         });
     }
     for problem in &problems {
@@ -42,5 +43,5 @@ fn missing(hierarchy: &Hierarchy, controller: &str) -> AgentProblem {
     let reason = format!(
         "The cgroup controller {controller} {cause}. Tasks still get the other limits. {fix}, and restart the agent."
     );
-    AgentProblem { state: format!("has no {controller} limits"), reason, command }
+    AgentProblem { state: format!("has no {controller} limits"), reason, command, affects_apps: false }
 }

@@ -55,6 +55,7 @@ pub(crate) struct Sources {
     pub(crate) layout: Layout,
     /// What is wrong with the machine, for `proffer status`.
     pub(crate) problems: Vec<v1::AgentProblem>,
+    pub(crate) network_problems: watch::Receiver<Vec<v1::AgentProblem>>,
 }
 
 #[derive(Debug, Default)]
@@ -92,7 +93,7 @@ impl Usages {
         spawn(stop, containers::keep_measuring(self.clone(), sources.engine, rounds()));
         spawn(stop, sandboxes::keep_measuring(self.clone(), sources.layout, rounds()));
         spawn(stop, oom_order::keep_adjusting(self.model.clone()));
-        spawn(stop, report::keep_reporting(self.clone(), member, sources.problems));
+        spawn(stop, report::keep_reporting(self.clone(), member, sources.problems, sources.network_problems));
     }
 
     /// Changes after each round of measurements.

@@ -11,7 +11,10 @@ use proto_types::{
     subject::{Subject, SubjectKind},
 };
 use std::time::Duration;
-use tokio::time::{sleep, timeout};
+use tokio::{
+    sync::watch,
+    time::{sleep, timeout},
+};
 use tonic::{Code, Status};
 use tracing::debug;
 
@@ -32,7 +35,12 @@ const REFUSALS_MAX: u32 = 2;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Reports for ever: whenever tasks have been measured, and otherwise at each interval.
-pub(super) async fn keep_reporting(usages: Usages, member: Member, problems: Vec<v1::AgentProblem>) {
+pub(super) async fn keep_reporting(
+    usages: Usages,
+    member: Member,
+    problems: Vec<v1::AgentProblem>,
+    mut of_network: watch::Receiver<Vec<v1::AgentProblem>>,
+) {
     let (mut leader, mut refusals, mut pause) = (None, 0, Duration::ZERO);
     let mut behind_ms = 0;
     loop {
@@ -49,6 +57,7 @@ pub(super) async fn keep_reporting(usages: Usages, member: Member, problems: Vec
         }
         let current = usages.current();
         let interval = if current.tasks.is_empty() { usages.interval * IDLE_FACTOR } else { usages.interval };
+        let problems = [&problems[..], &of_network.borrow_and_update()].concat();
         match send(&member, &id, records(&id, &current), &problems, interval, behind_ms).await {
             Ok(response) => {
                 (pause, refusals) = (Duration::from_millis(response.pause_ms).min(PAUSE_MAX), 0);
@@ -61,7 +70,10 @@ pub(super) async fn keep_reporting(usages: Usages, member: Member, problems: Vec
         sleep(rest).await;
         // A timer that fires just before the next measurement would report the old values again.
         let longest = interval + usages.interval / 5;
-        let _ = timeout(longest.saturating_sub(rest), report_trigger(&usages, epoch)).await;
+        tokio::select! {
+            _ = timeout(longest.saturating_sub(rest), report_trigger(&usages, epoch)) => {}
+            Ok(()) = of_network.changed() => {}
+        }
     }
 }
 

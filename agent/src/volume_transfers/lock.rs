@@ -3,7 +3,7 @@
 //! The driver passes the locked volumes to the core before it handles events. So a launch is either refused, or the
 //! check after the locking sees its task. The locks are outside the core, because they must outlive the driver's term.
 
-use crate::driver::Event;
+use crate::event::Event;
 use proto_types::VolumeId;
 use std::{collections::BTreeSet, io, time::Duration};
 use tokio::sync::{mpsc, oneshot, watch};

@@ -5,13 +5,13 @@ use std::fmt::Write;
 
 /// clap has only one heading for all subcommands.
 const HEADINGS: [(&str, &str); 7] = [
-    ("Start", "demo up status why login logout whoami completions"),
+    ("Start", "demo up setup status why login logout whoami completions"),
     ("Tasks", "run map task logs files exec cp kill"),
-    ("Services", "apply app group pod deployment secret config volume rebalance"),
+    ("Services", "apply app group pod deployment secret config certificate volume rebalance"),
     ("Batch jobs", "job slurm pilot"),
     ("Operate the cluster", "top history agent role framework teardown offer maintenance backup server"),
     ("Security", "user task-users token ca audit"),
-    ("Servers", "master marathon batch docker haproxy-gen dns login-node generate"),
+    ("Servers", "control master marathon batch docker haproxy-gen dns login-node generate"),
 ];
 
 const FOOTER: &str = "`proffer help COMMAND` shows a command's flags and examples.
@@ -93,7 +93,7 @@ mod tests {
     fn each_example_is_accepted() {
         let refusal = |line: &str| {
             // Only a real token would be accepted.
-            let line = line.replace(" --join \"$TOKEN\"", "");
+            let line = line.replace("\"$TOKEN\"", &format!("proffer.agent.{}.{}", "a".repeat(32), "b".repeat(48)));
             let words = shlex::split(&line).unwrap().into_iter().take_while(|word| word != "<" && word != ">");
             command().try_get_matches_from(words).err().map(|error| format!("{line}: {error}"))
         };

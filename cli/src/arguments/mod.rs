@@ -7,11 +7,11 @@ pub(crate) use lazy::Lazy;
 
 use crate::{
     admin::{backup, maintenance, role, server, teardown},
-    daemons, demo,
+    control_machine, daemons, demo,
     generate::{self, completions},
     inspect::{history, lists, status, top, why},
     job::{self, slurm},
-    pilot, security, services,
+    security, services, setup,
     task::{cp, exec, files, kill, logs, map, run},
     up, volume,
 };
@@ -32,6 +32,9 @@ pub(crate) enum Command {
     Demo(Lazy<demo::Options>),
     /// Run a whole cluster on this machine until Ctrl-C.
     Up(Lazy<up::Options>),
+    /// Make this machine a control machine, an agent or a load balancer of a cluster.
+    #[command(subcommand)]
+    Setup(Lazy<Box<setup::Action>>),
     /// Run a command on the cluster and show its output.
     Run(Lazy<Box<run::Options>>),
     /// Run a command once per input, in parallel.
@@ -42,7 +45,7 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Slurm(Lazy<slurm::Action>),
     /// Run agents as jobs of a real Slurm while jobs wait.
-    Pilot(Lazy<Box<pilot::Options>>),
+    Pilot(Lazy<Box<batch_pilot::Options>>),
     /// Make running services match the files.
     Apply(Lazy<services::apply::Options>),
     /// Deploy and manage services.
@@ -55,6 +58,8 @@ pub(crate) enum Command {
     Secret(Lazy<Box<services::secrets::SecretOptions>>),
     /// Store configuration files for apps, pods and jobs.
     Config(Lazy<Box<services::secrets::ConfigOptions>>),
+    /// List and renew the certificates of sites.
+    Certificate(Lazy<Box<services::certificates::Options>>),
     /// List, move and remove persistent volumes.
     #[command(subcommand)]
     Volume(Lazy<Box<volume::Action>>),
@@ -130,6 +135,8 @@ pub(crate) enum Command {
     Ca(Lazy<security::ca::Action>),
     /// Show the audit log of changes and refused requests.
     Audit(Lazy<security::audit::Options>),
+    /// Run a master, the frameworks and ZooKeeper together, or manage such control machines.
+    Control(Lazy<Box<control_machine::Options>>),
     /// Run a master.
     Master(Lazy<Box<daemons::MasterRole>>),
     /// Run an agent, or manage agents: list, drain, reactivate, reserve and more.
@@ -153,6 +160,9 @@ pub(crate) enum Command {
     /// Link an agent's Docker engine to `proffer docker`; agents start this.
     #[command(hide = true)]
     DockerNode(Lazy<daemons::ExecutorRole>),
+    /// Serve names and stable addresses to an agent's tasks; agents start this.
+    #[command(hide = true)]
+    AgentNetwork(Lazy<Box<daemons::AgentNetworkRole>>),
     /// Start processes for an executor; executors start this.
     #[command(hide = true)]
     Launcher(Lazy<daemons::LauncherRole>),
@@ -161,7 +171,7 @@ pub(crate) enum Command {
     JobSupervisor,
     /// Run an agent inside a job of a real Slurm; pilots start this.
     #[command(hide = true)]
-    PilotAgent(Lazy<pilot::agent::Options>),
+    PilotAgent(Lazy<batch_pilot::agent::Options>),
     /// Print the long script of the current job; jobs start this.
     #[command(hide = true)]
     JobScript,
@@ -200,7 +210,8 @@ pub(crate) enum Command {
 }
 
 /// The roles, and the prefixes of their variables.
-pub(crate) const ROLES: [(&str, &str); 8] = [
+pub(crate) const ROLES: [(&str, &str); 9] = [
+    ("control", "PROFFER_CONTROL"),
     ("master", "PROFFER_MASTER"),
     ("agent", "PROFFER_AGENT"),
     ("marathon", "PROFFER_MARATHON"),

@@ -64,6 +64,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         marathon_port: 0,
         batch_port: 0,
         http_port: Some(0),
+        sites: crate::up::layout::Sites::default(),
         dns_port: Some(0),
         task_ports: TASK_PORTS,
         zookeeper: None,

@@ -25,6 +25,10 @@ pub(crate) struct Options {
     /// Path of the socket. Default: in a new temporary directory.
     #[arg(long, value_name = "PATH")]
     socket: Option<PathBuf>,
+    /// Send copies of this machine's files for bind mounts. Default: only without the permission `privileged`, which
+    /// mounts the agent's paths.
+    #[arg(long)]
+    copy_files: bool,
     /// Address of any instance of `proffer docker`, or several separated by commas. Default: ask the masters.
     #[arg(long, value_name = "HOST:PORT", env = "PROFFER_DOCKER", hide_env_values = true, value_delimiter = ',')]
     front: Vec<ApiAddress>,
@@ -40,8 +44,10 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let address = front.find().await.map_err(|missing| anyhow!("{missing}"))?;
     let mut interrupts = Interrupts::listen()?;
     let socket = match &options.socket {
-        Some(path) => Socket::at(path, front).await.map_err(|error| usage(format!("--socket: {error:#}")))?,
-        None => Socket::within(None, front).await?,
+        Some(path) => {
+            Socket::at(path, front, options.copy_files).await.map_err(|error| usage(format!("--socket: {error:#}")))?
+        }
+        None => Socket::within(None, front, options.copy_files).await?,
     };
     let has_buildkit = ping.headers.get("builder-version").is_none_or(|version| version != "1");
     let exports = exports(&socket.host(), address.url().host_str().unwrap_or_default(), has_buildkit);

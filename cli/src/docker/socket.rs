@@ -1,40 +1,28 @@
 //! A private Unix socket that leads to the Docker front with the user's login. Docker's clients cannot send a token.
 
-use anyhow::{Context, Result, anyhow};
-use docker_front::relay::{self, relay};
-use nix::sys::{
-    socket::{setsockopt, sockopt},
-    stat::{Mode, fchmod},
-};
-use proffer_client::{
-    api_address::ApiAddress,
-    channel::{self, Stream},
-    discovery::{Instances, RESTART_TIME, Retry},
-    tls::{self, Expected},
-};
+use super::{copies::Copies, front::Front, proxy};
+use anyhow::{Context, Result};
+use nix::sys::stat::{Mode, fchmod};
+use proffer_client::discovery::Instances;
 use std::{
     fs, io,
     os::unix::fs::FileTypeExt,
     path::{Path, PathBuf},
+    sync::Arc,
     time::Duration,
 };
 use tempfile::TempDir;
 use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt, copy, sink},
-    net::{TcpStream, UnixListener, UnixSocket, UnixStream},
+    net::{UnixListener, UnixSocket, UnixStream},
     task::{AbortHandle, JoinSet},
-    time::{sleep, timeout},
+    time::sleep,
 };
 
 /// The longest path of a Unix socket, in bytes.
 const PATH_BYTES_MAX: usize = 107;
 const BACKLOG: u32 = 1024;
-/// How long an instance may take to accept a connection before another one is tried.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Before the next try when a connection could not be accepted, such as for want of descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
-/// A follower may be silent for days, so only probes show that the front's machine is gone.
-const KEEPALIVE_SECONDS: u32 = 20;
 /// Each attached container holds two connections, and each connection two descriptors.
 const OPEN_FILES: u64 = 8192;
 
@@ -47,23 +35,28 @@ pub(crate) struct Socket {
 }
 
 impl Socket {
-    /// Opens it at this path. It replaces a socket that nobody listens on, and nothing else.
-    pub(crate) async fn at(path: &Path, front: Instances) -> Result<Self> {
+    /// Opens it at this path. It replaces a socket that nobody listens on, and nothing else. With `copies_always`,
+    /// users with `privileged` get copies of their files too.
+    pub(crate) async fn at(path: &Path, front: Instances, copies_always: bool) -> Result<Self> {
         let path = std::path::absolute(path)?;
         let listener = listen(&path).await.with_context(|| format!("cannot listen on {}", path.display()))?;
         proffer_os::rlimits::raise_open_files_to(OPEN_FILES);
-        Ok(Self { path, serving: tokio::spawn(serve(listener, front)).abort_handle(), _directory: None })
+        Ok(Self {
+            path,
+            serving: tokio::spawn(serve(listener, front, Copies::new(copies_always))).abort_handle(),
+            _directory: None,
+        })
     }
 
     /// Opens it in this directory, or in a temporary one if there is none or its path is too long for a socket.
-    pub(crate) async fn within(directory: Option<&Path>, front: Instances) -> Result<Self> {
+    pub(crate) async fn within(directory: Option<&Path>, front: Instances, copies_always: bool) -> Result<Self> {
         let named = |directory: &Path| directory.join("docker.sock");
         if let Some(path) = directory.map(named).filter(|path| path.as_os_str().len() <= PATH_BYTES_MAX) {
-            return Self::at(&path, front).await;
+            return Self::at(&path, front, copies_always).await;
         }
         let directory = tempfile::Builder::new().prefix("proffer-docker-").tempdir();
         let directory = directory.context("cannot create a temporary directory")?;
-        let mut socket = Self::at(&named(directory.path()), front).await?;
+        let mut socket = Self::at(&named(directory.path()), front, copies_always).await?;
         socket._directory = Some(directory);
         Ok(socket)
     }
@@ -95,68 +88,17 @@ async fn listen(path: &Path) -> Result<UnixListener> {
     Ok(socket.listen(BACKLOG)?)
 }
 
-async fn serve(listener: UnixListener, front: Instances) {
-    let mut connections = JoinSet::new();
+async fn serve(listener: UnixListener, front: Instances, copies: Copies) {
+    let (mut connections, copies) = (JoinSet::new(), Arc::new(copies));
     loop {
         tokio::select! {
             accepted = listener.accept() => match accepted {
-                Ok((client, _)) => drop(connections.spawn(pass_on(client, front.clone()))),
+                Ok((client, _)) => drop(connections.spawn(proxy::serve(client, Front::new(front.clone()), Arc::clone(&copies)))),
                 Err(_) => sleep(ACCEPT_PAUSE).await,
             },
             Some(_) = connections.join_next() => {}
         }
     }
-}
-
-async fn pass_on(mut client: UnixStream, front: Instances) -> io::Result<()> {
-    let why = match Box::pin(connect(&front)).await {
-        Ok(Stream::Left(plain)) => return Box::pin(relay(client, plain, relay::Expected::Head, || ())).await,
-        // Without its wrapper, TLS tells a cut from a proper end.
-        Ok(Stream::Right(secure)) => return Box::pin(relay(client, secure.0, relay::Expected::Head, || ())).await,
-        Err(why) => why,
-    };
-    let body = serde_json::json!({ "message": format!("cannot reach `proffer docker`: {why:#}") }).to_string();
-    let head = "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nConnection: close";
-    // Clients discard an answer that comes before their request.
-    client.read_u8().await?;
-    client.write_all(format!("{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len()).as_bytes()).await?;
-    client.shutdown().await?;
-    timeout(CONNECT_TIMEOUT, copy(&mut client, &mut sink())).await?.map(drop)
-}
-
-/// Connects to an instance. It waits for a restart or a failover.
-async fn connect(front: &Instances) -> Result<Stream> {
-    let mut retry = Retry::new(None);
-    loop {
-        let (why, retry_for) = match front.find().await {
-            Err(missing) => (anyhow!("{missing}"), missing.retry_for),
-            Ok(address) => match Box::pin(open(&address)).await {
-                Ok(stream) => return Ok(stream),
-                Err(error) => {
-                    front.give_up();
-                    let retry_for = if tls::is_rejection(&error) { Duration::ZERO } else { RESTART_TIME };
-                    (anyhow!("{}: {error}", address.authority()), retry_for)
-                }
-            },
-        };
-        if !retry.pause(retry_for, "").await {
-            return Err(why);
-        }
-    }
-}
-
-async fn open(address: &ApiAddress) -> io::Result<Stream> {
-    let url = address.url();
-    let (host, port) = (url.host_str().unwrap_or_default(), url.port_or_known_default().unwrap_or_default());
-    let stream = timeout(CONNECT_TIMEOUT, channel::stream(host, port, None, Expected::Framework)).await??;
-    let tcp: &TcpStream = match &stream {
-        Stream::Left(plain) => plain,
-        Stream::Right(secure) => secure.0.get_ref().0,
-    };
-    setsockopt(tcp, sockopt::KeepAlive, &true)?;
-    setsockopt(tcp, sockopt::TcpKeepIdle, &KEEPALIVE_SECONDS)?;
-    setsockopt(tcp, sockopt::TcpKeepInterval, &KEEPALIVE_SECONDS)?;
-    Ok(stream)
 }
 
 #[cfg(test)]
@@ -165,7 +107,7 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     async fn open_at(path: &Path) -> Result<Socket, String> {
-        Socket::at(path, Instances::at(Vec::new())).await.map_err(|error| format!("{error:#}"))
+        Socket::at(path, Instances::at(Vec::new()), false).await.map_err(|error| format!("{error:#}"))
     }
 
     #[tokio::test]
@@ -187,7 +129,7 @@ mod tests {
 
     #[tokio::test]
     async fn without_a_front_clients_get_an_error_in_dockers_form() {
-        let socket = Socket::within(None, Instances::at(Vec::new())).await.unwrap();
+        let socket = Socket::within(None, Instances::at(Vec::new()), false).await.unwrap();
         let client = bollard::Docker::connect_with_unix(&socket.host(), 60, bollard::API_DEFAULT_VERSION).unwrap();
         let why = client.info().await.unwrap_err().to_string();
         assert!(why.contains("503: cannot reach `proffer docker`") && why.ends_with("no address is known"), "{why}");
@@ -197,7 +139,7 @@ mod tests {
     async fn a_directory_with_a_long_path_is_not_used() {
         let directory = tempfile::tempdir().unwrap();
         let long = directory.path().join("a".repeat(PATH_BYTES_MAX));
-        let socket = Socket::within(Some(&long), Instances::at(Vec::new())).await.unwrap();
+        let socket = Socket::within(Some(&long), Instances::at(Vec::new()), false).await.unwrap();
         UnixStream::connect(&socket.path).await.unwrap();
     }
 }

@@ -7,16 +7,20 @@ use std::fmt::Write;
 const COLUMNS: usize = 100;
 
 /// Values for settings without a default. Settings that are missing here show the placeholder of their value.
-const EXAMPLES: [(&str, &str); 43] = [
+const EXAMPLES: [(&str, &str); 50] = [
     ("access-control-allow-origin", "https://dashboard.example.com"),
     ("acme-ca", "/etc/proffer/acme-ca.pem"),
+    ("acme-eab-key", "c2VjcmV0"),
+    ("acme-eab-kid", "kid-1"),
     ("acme-server", "https://acme.example.com/directory"),
+    ("address", "10.0.0.5"),
     ("allowed-hosts", "*.example.com"),
     ("attributes", "rack:r1;zone:a"),
     ("audit-keep", "400days"),
     ("balancer", "lb1"),
     ("ca", "/etc/proffer/ca.pem"),
     ("certificate", "/etc/proffer/certificate.pem"),
+    ("config-dir", "/etc/proffer"),
     ("console-url", "https://proffer.example.com/proffer/"),
     ("cores", "0-3"),
     ("default-network-name", "apps"),
@@ -31,7 +35,9 @@ const EXAMPLES: [(&str, &str); 43] = [
     ("history", "postgres://proffer@db.example.com/proffer"),
     ("hostname", "node1.example.com"),
     ("key", "/etc/proffer/key.pem"),
+    ("mail-from", "proffer@example.com"),
     ("mail-program", "/usr/bin/mail"),
+    ("mail-server", "smtp.example.com:25"),
     ("marathon", "marathon1.example.com:8080"),
     ("master", "master1.example.com:5050"),
     ("master-socket", "/run/haproxy.sock"),
@@ -41,6 +47,7 @@ const EXAMPLES: [(&str, &str); 43] = [
     ("prolog", "/etc/proffer/prolog"),
     ("region", "europe"),
     ("reset-setting", "failover-timeout"),
+    ("resolver", "10.0.0.2"),
     ("resources", "cpus:4;mem:8192"),
     ("seccomp-config-dir", "/etc/proffer/seccomp"),
     ("secrets-dir", "/etc/proffer/secrets"),
@@ -89,7 +96,7 @@ fn example(role: &Page, name: &str) -> Option<String> {
             Some(listen.default.as_ref()?.replace("127.0.0.1", "10.0.0.5"))
         }
         "zk" => {
-            let path = role.name.trim_end_matches(" master").replace(' ', "-");
+            let path = role.name.trim_end_matches(" master").trim_end_matches(" control").replace(' ', "-");
             Some(format!("zk://zk1:2181,zk2:2181,zk3:2181/{path}"))
         }
         _ => EXAMPLES.iter().find(|(setting, _)| *setting == name).map(|(_, value)| (*value).to_owned()),

@@ -4,17 +4,13 @@ use super::zookeeper_tls::{self, Tls, TlsOptions};
 use crate::{output, security::token::join_commands::quoted, usage};
 use anyhow::{Context, Result, ensure};
 use clap::Args;
+use control::zookeeper::SETTINGS;
 use std::{
     fmt, fs, io,
     net::{IpAddr, SocketAddr, ToSocketAddrs},
     path::{Path, PathBuf},
     process::Command,
 };
-
-/// The settings of every ensemble that Proffer configures. Each master, agent and command with a `zk://` address is a
-/// client, so their number has no limit. The administration server would take marathon-lite's port.
-pub(crate) const SETTINGS: &str = "tickTime=2000\ninitLimit=10\nsyncLimit=5\nmaxClientCnxns=0\n\
-                                   autopurge.purgeInterval=1\nadmin.enableServer=false\n";
 
 /// The most servers of an ensemble: ZooKeeper's ids end there.
 const SERVERS_MAX: usize = 255;

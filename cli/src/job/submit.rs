@@ -3,7 +3,7 @@
 use super::wait;
 use crate::{output, usage};
 use anyhow::{Context, Result};
-use batch_commands::{BatchOption, Failure, JobOptions, Submission};
+use batch_commands::{BatchOption, Failure, JobOptions, OptionName, Submission};
 use clap::Args;
 use std::{fs, path::Path, process::ExitCode};
 
@@ -31,7 +31,7 @@ pub(super) async fn run(options: Options) -> Result<ExitCode> {
     let describe = |job| Submission::of_proffer(job, options.command.clone(), script.clone()).map_err(wrong);
     let job = describe(options.job.clone())?;
     let client = options.batch.client()?;
-    if job.options.has("test-only") {
+    if job.options.has(OptionName::TestOnly) {
         let can_start = job.test(&client, options.user, "proffer").await?;
         return Ok(if can_start { ExitCode::SUCCESS } else { ExitCode::FAILURE });
     }
@@ -45,7 +45,7 @@ pub(super) async fn run(options: Options) -> Result<ExitCode> {
         submitted => submitted?,
     };
     output::text(&id.to_string())?;
-    if job.options.has("wait") { wait::until_over(&client, id).await } else { Ok(ExitCode::SUCCESS) }
+    if job.options.has(OptionName::Wait) { wait::until_over(&client, id).await } else { Ok(ExitCode::SUCCESS) }
 }
 
 /// The text of a script, if a command is one of this machine's.

@@ -16,7 +16,7 @@ pub(crate) struct Grants {
     /// Allow frameworks in this role and the roles below it. The same as --may framework:ROLE.
     #[arg(long, value_name = "ROLE", value_delimiter = ',')]
     role: Vec<String>,
-    /// Unix user for tasks that don't specify one. Default: nobody.
+    /// Unix user for tasks that don't specify one. Default: the user's own Unix id, or nobody if the cluster has none.
     #[arg(long, value_name = "USER")]
     unix_user: Option<String>,
     /// Maximum calls per second to each server. 0: unlimited. Default for users: 2000.

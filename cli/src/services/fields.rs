@@ -1,7 +1,8 @@
 //! `FIELD=VALUE`: single fields of a definition on the command line.
 
-use super::{additions, apply::parse::json_field};
+use super::additions;
 use crate::usage;
+use marathon_lite::documents::json_field;
 use serde_json::{Map, Value};
 use std::str::FromStr;
 
@@ -33,13 +34,22 @@ impl FromStr for Field {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let (path, value) = text.split_once('=').ok_or("write FIELD=VALUE, such as cpus=0.5")?;
-        // The name of a label may have dots.
-        let parts_max = if path.starts_with("labels.") { 2 } else { usize::MAX };
-        let path: Vec<String> = path.splitn(parts_max, '.').map(str::to_owned).collect();
+        let path: Vec<String> = parts_of(path).into_iter().map(str::to_owned).collect();
         if path.iter().any(String::is_empty) {
             return Err(format!("{text:?}: the field name before = is missing"));
         }
         Ok(Self { value: value_of(&path, value), path })
+    }
+}
+
+/// The names of labels and variables may have dots. A variable's only subfield is `secret`.
+fn parts_of(path: &str) -> Vec<&str> {
+    match path.split_once('.') {
+        Some(("env", rest)) => {
+            rest.strip_suffix(".secret").map_or(vec!["env", rest], |name| vec!["env", name, "secret"])
+        }
+        Some(("labels", name)) => vec!["labels", name],
+        _ => path.split('.').collect(),
     }
 }
 
@@ -187,6 +197,13 @@ mod tests {
         let mut app = json!({"instances": 5});
         assert_eq!(update(&mut app, &["instances=null".parse().unwrap()]).unwrap().0["instances"], 1);
         assert!(update(&mut app, &["uris=null".parse().unwrap()]).unwrap_err().to_string().contains("fetch=null"));
+    }
+
+    #[test]
+    fn names_of_variables_may_have_dots() {
+        let fields = ["env.server.mode=fast", "env.db.password.secret=db", "env.KEY.secret=key"];
+        let expected = json!({"server.mode": "fast", "db.password": {"secret": "db"}, "KEY": {"secret": "key"}});
+        assert_eq!(changed(Value::Null, &fields), Ok(json!({"env": expected})));
     }
 
     #[test]

@@ -3,6 +3,7 @@
 mod additions;
 pub(crate) mod app;
 pub(crate) mod apply;
+pub(crate) mod certificates;
 pub(crate) mod client;
 pub(crate) mod deployment;
 mod diff;

@@ -3,9 +3,8 @@
 use super::{
     containers,
     layout::{Layout, Plan},
-    processes::{Ended, Processes},
     role::Role,
-    start::{log_tail, start},
+    start::{log_tail, logged},
     tokens::{Tokens, credential},
 };
 use crate::{docker::socket::Socket, interrupts::Interrupts, usage};
@@ -13,6 +12,7 @@ use anyhow::{Context, Result, bail};
 use nix::sys::signal::Signal;
 use proffer_client::{api_address::ApiAddress, discovery::Instances, framework_api::Servers};
 use proffer_framework::operator::{Operator, OperatorError};
+use proffer_os::supervisor::{Ended, Processes};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
@@ -34,7 +34,7 @@ const RESTART_WAIT: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(crate) struct Cluster {
     layout: Layout,
-    processes: Processes,
+    processes: Processes<Role>,
     tokens: Tokens,
     /// Known once the master has answered.
     id: Option<String>,
@@ -75,7 +75,7 @@ impl Cluster {
         self.wait_until_complete(deadline).await?;
         if let Some(address) = self.layout.docker.as_ref().filter(|_| self.processes.has(Role::Docker)) {
             let front = Instances::at(vec![address.parse().map_err(usage)?]);
-            let opened = Socket::within(Some(&self.layout.directory), front).await;
+            let opened = Socket::within(Some(&self.layout.directory), front, false).await;
             self.socket =
                 opened.inspect_err(|error| eprintln!("proffer: continuing without DOCKER_HOST: {error:#}")).ok();
         }
@@ -142,7 +142,7 @@ impl Cluster {
     }
 
     /// A process has ended that was just started.
-    fn on_early_exit(&self, ended: &Ended) -> Result<()> {
+    fn on_early_exit(&self, ended: &Ended<Role>) -> Result<()> {
         let Ended { role, code, how } = ended;
         let words = self.log_tail(*role);
         let words = words.trim_start_matches("proffer: ");
@@ -216,17 +216,15 @@ impl Cluster {
 
     /// Ends the processes that this chooses; false if some do not end in time.
     async fn stop_roles(&mut self, limit: Duration, chosen: impl Fn(Role) -> bool) -> bool {
-        self.processes.signal(Signal::SIGTERM, &chosen);
-        self.processes.gone(limit, &chosen).await
+        self.processes.stop(Signal::SIGTERM, limit, chosen).await
     }
 
     fn start_role(&mut self, role: Role) -> Result<()> {
         let (program, arguments) = self.layout.command(role)?;
         let mut environment = self.layout.environment(role);
         environment.extend(self.tokens.variable(role));
-        let pid = start(&role.to_string(), &self.layout.directory, &program, &arguments, &environment)?;
-        self.processes.add(pid, role);
-        Ok(())
+        let command = logged(&role.to_string(), &self.layout.directory, &program, &arguments, &environment)?;
+        self.processes.start(role, command).with_context(|| format!("cannot start {role}"))
     }
 
     fn log_tail(&self, role: Role) -> String {

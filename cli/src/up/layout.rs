@@ -4,15 +4,16 @@ use super::{
     agent_resources::{cores, gpu_devices, shares},
     containers,
     ports::Ports,
+    resolver::Resolver,
     role::Role,
     start::this_program,
     zookeeper::Ensemble,
 };
-use crate::{security::login::LOGIN, usage};
+use crate::{security::login::LOGIN, setup::control::Acme, usage};
 use anyhow::{Context, Result};
 use nix::unistd::Uid;
 use proffer_framework::MasterAddress;
-use std::{ops::RangeInclusive, path::PathBuf};
+use std::{net::IpAddr, ops::RangeInclusive, path::PathBuf};
 use tempfile::TempDir;
 
 /// The master's port if nobody says otherwise.
@@ -44,12 +45,38 @@ pub(crate) struct Plan {
     pub(crate) batch_port: u16,
     /// Where HAProxy listens for services that have names; 0: on a free port; none: on the usual one if that is free.
     pub(crate) http_port: Option<u16>,
+    pub(crate) sites: Sites,
     /// Where the name server listens, likewise.
     pub(crate) dns_port: Option<u16>,
     /// The ports that the agents offer to tasks.
     pub(crate) task_ports: RangeInclusive<u16>,
     /// What elects the masters and keeps their registry; none: the directory of the only one.
     pub(crate) zookeeper: Option<ZooKeeper>,
+}
+
+/// How HAProxy serves apps by host name, besides its port for HTTP.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Sites {
+    pub(crate) https_port: Option<u16>,
+    /// None: 127.0.0.1.
+    pub(crate) bind: Option<IpAddr>,
+    pub(crate) acme: Acme,
+}
+
+impl Sites {
+    fn of_marathon(&self) -> Vec<String> {
+        let server = self
+            .acme
+            .acme_server
+            .iter()
+            .flat_map(|url| [format!("--acme-server={url}"), "--acme-accept-terms".to_owned()]);
+        server.chain(self.acme.acme_ca.iter().map(|path| format!("--acme-ca={}", path.display()))).collect()
+    }
+
+    fn of_haproxy_gen(&self) -> Vec<String> {
+        let bind = self.bind.map_or_else(|| "127.0.0.1".to_owned(), |address| address.to_string());
+        vec![format!("--https-port={}", self.https_port.unwrap_or(0)), format!("--bind={bind}")]
+    }
 }
 
 /// Which ZooKeeper is used.
@@ -81,6 +108,9 @@ pub(crate) struct Layout {
     pub(crate) http: Option<u16>,
     /// Where the name server listens.
     pub(crate) dns: u16,
+    /// Where tasks reach the name server. None: they use the machine's.
+    pub(super) resolver: Option<Resolver>,
+    sites: Sites,
     ensemble: Option<Ensemble>,
     resources: Vec<String>,
     _reserved: Ports,
@@ -105,6 +135,11 @@ impl Layout {
                 None
             }
         };
+        if let Some(port) = plan.sites.https_port {
+            http.ok_or_else(|| usage("HTTPS needs HAProxy; install it (on Debian: apt-get install haproxy)"))?;
+            ports.take("--https-port", port)?;
+        }
+        let resolver = masters[0].rsplit(':').next().and_then(|port| Resolver::claim(port.parse().ok()?));
         let dns = asked_dns.map_or_else(|| ports.usual(DNS_PORT), Ok)?;
         let (directory, temporary) = match plan.directory {
             Some(directory) => {
@@ -145,6 +180,8 @@ impl Layout {
             docker,
             http,
             dns,
+            resolver,
+            sites: plan.sites,
             ensemble,
             resources,
             _reserved: ports,
@@ -214,12 +251,14 @@ impl Layout {
                 let cores = cores(self.resources.len(), index, &agent::resources::cores::detected());
                 // Without root, one person tries out several users. `proffer status` warns that they are not kept apart.
                 let flags = ["--resources", resources, "--cores", &cores, "--stop-tasks", "--shared-user"];
-                [words(&[&place[..], &flags].concat()), gpus].concat()
+                let resolver = self.resolver.iter().map(|resolver| format!("--resolver={}", resolver.0)).collect();
+                [words(&[&place[..], &flags].concat()), gpus, resolver].concat()
             }
             Role::Marathon => {
                 let drain: &[&str] = if self.http.is_some() { &["--drain", DRAIN] } else { &["--reset-setting=drain"] };
                 let own = ["marathon", "--listen", marathon, "--dir", &home, "--earlier-role", "marathon"];
-                words(&[&own, drain, &["--stable-addresses", &stable_addresses()]].concat())
+                [words(&[&own, drain, &["--stable-addresses", &stable_addresses()]].concat()), self.sites.of_marathon()]
+                    .concat()
             }
             Role::Batch => words(&["batch", "--listen", &self.batch, "--dir", &home]),
             Role::Docker => {
@@ -230,8 +269,8 @@ impl Layout {
             Role::HaproxyGen => {
                 let http = self.http.unwrap_or(HTTP_PORT).to_string();
                 let own = ["haproxy-gen", "--marathon", marathon, "--dir", &home, "--listen", "127.0.0.1:0"];
-                let ports = ["--stats", "127.0.0.1:0", "--appid-port", "0", "--https-port", "0", "--http-port", &http];
-                words(&[&own[..], &ports, &["--bind", "127.0.0.1", "--stop-haproxy"]].concat())
+                let ports = ["--stats", "127.0.0.1:0", "--appid-port", "0", "--http-port", &http, "--stop-haproxy"];
+                [words(&own), words(&ports), self.sites.of_haproxy_gen()].concat()
             }
             Role::VipProxy => {
                 let own = ["haproxy-gen", "--marathon", marathon, "--dir", &home, "--listen", "127.0.0.1:0"];
@@ -239,7 +278,13 @@ impl Layout {
             }
             Role::Dns => {
                 let listen = local(self.dns);
-                words(&["dns", "--marathon", marathon, "--listen", &listen, "--http-port", "0", "--dir", &home])
+                let resolver =
+                    self.resolver.iter().map(|resolver| format!("--also-listen={}", resolver.socket())).collect();
+                [
+                    words(&["dns", "--marathon", marathon, "--listen", &listen, "--http-port", "0", "--dir", &home]),
+                    resolver,
+                ]
+                .concat()
             }
         };
         let asks_masters = !matches!(role, Role::Master(_));

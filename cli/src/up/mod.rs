@@ -5,18 +5,18 @@ pub(crate) mod cluster;
 pub(crate) mod containers;
 pub(crate) mod layout;
 mod ports;
-mod processes;
+mod resolver;
 mod role;
 mod start;
 mod tokens;
 mod zookeeper;
 
-use crate::{interrupts::Interrupts, security::token::join_commands::quoted, usage};
+use crate::{interrupts::Interrupts, security::token::join_commands::quoted, setup::control::Acme, usage};
 use anyhow::{Context, Result};
 use clap::Args;
 use cluster::Cluster;
-use layout::{BATCH_PORT, Layout, MARATHON_PORT, Plan, ZooKeeper};
-use std::{fmt::Write, ops::RangeInclusive, path::PathBuf, process::ExitCode};
+use layout::{BATCH_PORT, Layout, MARATHON_PORT, Plan, Sites, ZooKeeper};
+use std::{fmt::Write, net::IpAddr, ops::RangeInclusive, path::PathBuf, process::ExitCode};
 
 /// What `up` takes.
 #[derive(Debug, Args)]
@@ -46,6 +46,14 @@ pub(crate) struct Options {
     /// Port on which HAProxy, if installed, serves apps by host name. 0 takes a free port. Default: 8000 if it is free.
     #[arg(long, value_name = "PORT")]
     http_port: Option<u16>,
+    /// Port on which HAProxy serves apps by host name with HTTPS. Default: 443 with --acme-server, otherwise none.
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
+    https_port: Option<u16>,
+    /// Address at which HAProxy serves apps. A public ACME server needs a public address, and --http-port 80.
+    #[arg(long, value_name = "IP", default_value = "127.0.0.1")]
+    bind: IpAddr,
+    #[command(flatten)]
+    acme: Acme,
     /// Port of the DNS server. 0 takes a free port. Default: 8053 if it is free.
     #[arg(long, value_name = "PORT")]
     dns_port: Option<u16>,
@@ -79,6 +87,11 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         marathon_port: options.marathon_port,
         batch_port: options.batch_port,
         http_port: options.http_port,
+        sites: Sites {
+            https_port: options.https_port.or_else(|| options.acme.acme_server.as_ref().map(|_| 443)),
+            bind: Some(options.bind),
+            acme: options.acme,
+        },
         dns_port: options.dns_port,
         task_ports: options.task_ports,
         zookeeper,
@@ -133,6 +146,9 @@ fn welcome(layout: &Layout, docker_host: Option<String>) -> String {
         None => writeln!(text, "  services  on their agents' ports; install HAProxy to reach them by host name"),
     };
     let _ = writeln!(text, "  names     dig @127.0.0.1 -p {} APP.marathon.proffer", layout.dns);
+    if layout.resolver.is_none() {
+        let _ = writeln!(text, "            tasks can look up these names only if `proffer up` runs as root");
+    }
     if layout.http.is_some() {
         let range = layout::stable_addresses();
         let limit = if range.starts_with("127.") { "; not from bridge networks" } else { "" };

@@ -1,16 +1,10 @@
-//! Starting the processes of a cluster.
+//! The commands and the logs of a cluster's processes.
 
 use anyhow::{Context, Result};
-use nix::{
-    sys::{prctl, signal::Signal},
-    unistd::{Pid, getpid, getppid},
-};
-use proffer_os::signals::UsualSignals;
 use std::{
     fs::File,
-    os::unix::process::CommandExt,
     path::{Path, PathBuf},
-    process::{Command, Stdio},
+    process::Command,
 };
 
 /// This same binary, to start a role of the cluster with.
@@ -24,15 +18,14 @@ const FOREIGN: [&str; 3] = ["PROFFER_ZK", "PROFFER_MARATHON_ZK", "PROFFER_DOCKER
 /// How the names begin of what concerns another HAProxy than that of the cluster.
 const FOREIGN_HAPROXY: &str = "PROFFER_HAPROXY";
 
-/// Starts a process of the cluster. It leads its own process group, so that a Ctrl-C of the terminal reaches only its
-/// parent, and is asked to end when its parent dies.
-pub(super) fn start(
+/// The command of a process, with its output in its log.
+pub(super) fn logged(
     name: &str,
     directory: &Path,
     program: &Path,
     arguments: &[String],
     environment: &[(&str, String)],
-) -> Result<Pid> {
+) -> Result<Command> {
     let log = directory.join(format!("{name}.log"));
     let file = File::options().create(true).append(true).open(&log).with_context(|| log.display().to_string())?;
     let mut command = Command::new(program);
@@ -43,24 +36,9 @@ pub(super) fn start(
     command
         .args(arguments)
         .envs(environment.iter().map(|(name, value)| (name, value)))
-        .stdin(Stdio::null())
-        .stdout(Stdio::from(file.try_clone().context("log")?))
-        .stderr(Stdio::from(file))
-        .process_group(0)
-        .usual_signals();
-    let parent = getpid();
-    // SAFETY: between fork and exec only system calls are made; nothing allocates.
-    unsafe {
-        command.pre_exec(move || {
-            prctl::set_pdeathsig(Signal::SIGTERM)?;
-            if getppid() != parent {
-                return Err(std::io::Error::from_raw_os_error(nix::libc::ESRCH));
-            }
-            Ok(())
-        });
-    }
-    let child = command.spawn().with_context(|| format!("cannot start {name}"))?;
-    Ok(Pid::from_raw(child.id().cast_signed()))
+        .stdout(file.try_clone().context("log")?)
+        .stderr(file);
+    Ok(command)
 }
 
 /// The last line that a role wrote.

@@ -1,8 +1,9 @@
 //! A real ensemble of ZooKeeper on this machine, for a cluster with several masters.
 
 use super::{ports::Ports, role::Role};
-use crate::{generate::zookeeper::SETTINGS, usage};
+use crate::usage;
 use anyhow::{Context, Result};
+use control::zookeeper::{Installation, SETTINGS};
 use std::{
     fmt::Write as _,
     fs,
@@ -12,16 +13,10 @@ use std::{
 /// Servers: the fewest of which one may die.
 const SERVERS: usize = 3;
 
-/// Where packages put it: Debian's, then those of an unpacked release.
-const JARS: [&str; 3] = ["/usr/share/java/zookeeper.jar", "/usr/share/zookeeper/lib/*", "/opt/zookeeper/lib/*"];
-
-/// What starts a server.
-const MAIN: &str = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
-
 /// Settings of an ensemble.
 #[derive(Debug)]
 pub(super) struct Ensemble {
-    jar: &'static str,
+    installation: Installation,
     servers: Vec<Server>,
 }
 
@@ -34,16 +29,9 @@ struct Server {
 impl Ensemble {
     /// Writes the settings of servers on free ports, which keep their state in this directory.
     pub(super) fn prepare(directory: &Path, free: &mut Ports) -> Result<Self> {
-        let present = |jar: &&str| Path::new(jar.trim_end_matches("/*")).exists();
-        let jar = JARS.into_iter().find(present).ok_or_else(|| {
-            usage(
-                "--zk: ZooKeeper is not installed; install it (on Debian: apt-get install zookeeper), or use a \
-                 running ensemble with --zk zk://HOST:PORT/PATH",
-            )
+        let installation = Installation::find().map_err(|missing| {
+            usage(format!("--zk: {missing}, or use a running ensemble with --zk zk://HOST:PORT/PATH"))
         })?;
-        if std::process::Command::new("java").arg("-version").output().is_err() {
-            return Err(usage("--zk: ZooKeeper needs java, which is not in the PATH"));
-        }
         let mut ports = Vec::new();
         for _ in 0..SERVERS {
             ports.push([free.free()?, free.free()?, free.free()?]);
@@ -65,7 +53,7 @@ impl Ensemble {
             fs::write(&settings, text).context("zoo.cfg")?;
             servers.push(Server { port: *port, settings });
         }
-        Ok(Self { jar, servers })
+        Ok(Self { installation, servers })
     }
 
     /// How many servers there are.
@@ -75,9 +63,7 @@ impl Ensemble {
 
     /// The program and the arguments that start a server.
     pub(super) fn command(&self, index: usize) -> (PathBuf, Vec<String>) {
-        let settings = self.servers[index].settings.display().to_string();
-        let arguments = ["-Xmx256m", "-XX:+UseSerialGC", "-cp", self.jar, MAIN, &settings].map(str::to_owned);
-        (PathBuf::from("java"), arguments.into())
+        (PathBuf::from("java"), self.installation.arguments(&self.servers[index].settings))
     }
 
     /// The address of the cluster in it.

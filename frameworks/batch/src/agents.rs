@@ -3,24 +3,39 @@
 use crate::{driver::Message, term::Term};
 use batch_core::Input;
 use proffer_framework::operator::{Operator, OperatorError};
-use proffer_proto::v1::{AgentRecord, AgentState};
-use proto_types::{AgentId, AgentInfo};
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use proffer_proto::v1::{AgentRecord, AgentState, ListUsageRequest, usage_service_client::UsageServiceClient};
+use proto_types::{AgentId, AgentInfo, subject::SubjectKind};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 use tokio::{
     sync::Mutex,
-    time::{Instant, sleep, timeout},
+    time::{Instant, sleep, timeout, timeout_at},
 };
 
 /// The greatest age of the list in which agents that are away are looked for, and the longest wait for it.
 const UNREACHABLE_LIST_AGE: Duration = Duration::from_secs(2);
 const UNREACHABLE_LIST_TIMEOUT: Duration = Duration::from_millis(300);
 
+/// The greatest age of the agents' loads, and the longest wait for them.
+const LOADS_AGE: Duration = Duration::from_secs(5);
+const LOADS_TIMEOUT: Duration = Duration::from_secs(2);
+
 /// How often the core gets the list while its demands depend on it, and how soon a failed call is repeated.
 const SUPPLY_EVERY: Duration = Duration::from_secs(10);
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// Asks the master, and remembers the last answer.
-pub(crate) struct Agents(Mutex<Source>);
+pub(crate) struct Agents {
+    source: Mutex<Source>,
+    /// With the time at which the master told them.
+    loads: Mutex<Option<(Instant, Arc<Loads>)>>,
+}
+
+/// The busy processors of the agents' machines, in thousandths, by id.
+type Loads = BTreeMap<String, u64>;
 
 struct Source {
     operator: Operator,
@@ -38,17 +53,27 @@ pub(crate) struct Agent {
 
 impl Agents {
     pub(crate) fn new(operator: Operator) -> Self {
-        Self(Mutex::new(Source { operator, last: Arc::default(), asked: None }))
+        Self { source: Mutex::new(Source { operator, last: Arc::default(), asked: None }), loads: Mutex::default() }
     }
 
     /// The agents. The master is not asked again until `pause` has passed.
     pub(crate) async fn list(&self, pause: Duration) -> Result<Arc<[Agent]>, OperatorError> {
-        let mut source = self.0.lock().await;
+        let mut source = self.source.lock().await;
         if source.asked.is_none_or(|asked| asked.elapsed() >= pause) {
             source.asked = Some(Instant::now());
             source.last = present(source.operator.agents().await?).collect();
         }
         Ok(Arc::clone(&source.last))
+    }
+
+    /// The loads of the last seconds. All callers share one query, because it reads every agent.
+    pub(crate) async fn loads(&self, operator: &Operator) -> Arc<Loads> {
+        let mut kept = self.loads.lock().await;
+        if let Some((_, loads)) = kept.as_ref().filter(|(told, _)| told.elapsed() < LOADS_AGE) {
+            return Arc::clone(loads);
+        }
+        let loads = Arc::new(loads(operator.clone()).await);
+        Arc::clone(&kept.insert((Instant::now(), loads)).1)
     }
 
     /// The ids of the agents that do not answer the master. Empty if the master does not tell soon.
@@ -66,6 +91,23 @@ impl Agents {
 pub(crate) fn present(records: Vec<AgentRecord>) -> impl Iterator<Item = Agent> {
     let records = records.into_iter().filter(|record| record.state() != AgentState::Gone);
     records.filter_map(|mut record| Some(Agent { info: record.info.take()?.try_into().ok()?, record }))
+}
+
+/// The result lacks the agents that the master does not tell soon.
+async fn loads(mut operator: Operator) -> Loads {
+    let mut request = ListUsageRequest { kind: SubjectKind::Agent.name().to_owned(), ..ListUsageRequest::default() };
+    let (mut loads, deadline) = (BTreeMap::new(), Instant::now() + LOADS_TIMEOUT);
+    loop {
+        let asked = &request;
+        let call = |channel| async move { UsageServiceClient::new(channel).list_usage(asked.clone()).await };
+        let Ok(Ok(page)) = timeout_at(deadline, Box::pin(operator.call(call))).await else { return loads };
+        loads
+            .extend(page.records.into_iter().filter_map(|record| Some((record.subject?.id, record.used?.cpus_milli?))));
+        if page.next_page_token.is_empty() {
+            return loads;
+        }
+        request.page_token = page.next_page_token;
+    }
 }
 
 /// Gives the core the list of agents until the term ends.

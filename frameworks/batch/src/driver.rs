@@ -1,6 +1,6 @@
 //! The batch framework's part of the driver: inputs for the core, and what its effects mean.
 
-use crate::{mail::Mailer, term::Term};
+use crate::{mail::Mailer, round_times::RoundTimes, term::Term};
 use batch_core::{
     Answer, Batch, Body, Command, Event, Input, Refused, RequestId,
     slurm::{SCRIPT_JOB, SUPERVISOR_CONFIG},
@@ -27,11 +27,12 @@ pub(crate) struct BatchShell {
     name: String,
     requests: Requests<oneshot::Sender<Result<Answer, Refused>>>,
     mailer: Mailer,
+    round_times: Arc<RoundTimes>,
 }
 
 impl BatchShell {
-    pub(crate) fn new(name: String, mailer: Mailer) -> Self {
-        Self { name, requests: Requests::default(), mailer }
+    pub(crate) fn new(name: String, mailer: Mailer, round_times: Arc<RoundTimes>) -> Self {
+        Self { name, requests: Requests::default(), mailer, round_times }
     }
 
     /// Tells jobs where the masters are, so that their commands find the next leader if this instance dies.
@@ -60,13 +61,18 @@ impl Shell for BatchShell {
     type Message = Message;
     type Term = Term;
 
+    fn handle(&mut self, durable: &mut DurableCore<Batch>, input: Input) {
+        self.round_times.measure(durable, |durable| durable.apply(input));
+    }
+
     fn on_message(&mut self, durable: &mut DurableCore<Batch>, message: Message) {
-        durable.handle(match message {
+        let input = match message {
             Message::Command { command, answer } => {
                 Input::Command { request: RequestId(self.requests.add(answer)), command }
             }
             Message::Input(input) => input,
-        });
+        };
+        self.round_times.measure(durable, |durable| drop(durable.handle(input)));
     }
 
     fn carry_out(&mut self, context: &mut Context<'_>, member: &Member, mut action: Body) {

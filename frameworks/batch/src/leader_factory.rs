@@ -57,13 +57,15 @@ impl LeaderFactory for BatchLeaderFactory {
             common,
             accounting,
             agents: Agents::new(operator.clone()),
+            round_times: Arc::new(crate::round_times::RoundTimes::new()),
             operator,
             role,
             secrets,
             other_work,
             derive_key,
         });
-        let shell = BatchShell::new(options.instance.framework_name.clone(), crate::mail::Mailer::start(&options.mail));
+        let mailer = crate::mail::Mailer::start(&options.mail);
+        let shell = BatchShell::new(options.instance.framework_name.clone(), mailer, Arc::clone(&term.round_times));
         crate::restore::check(&term);
         crate::secrets::supply(&term);
         crate::agents::supply(&term);

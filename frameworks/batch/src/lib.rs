@@ -19,6 +19,7 @@ mod options;
 mod other_work;
 mod problem_detector;
 mod restore;
+mod round_times;
 mod secret_holds;
 mod secrets;
 mod step_files;

@@ -2,11 +2,14 @@
 
 use crate::term::Term;
 use batch_core::{Job, View};
-use framework_durable::Leadership;
+use framework_durable::{
+    Leadership,
+    metrics::{TermMetrics, gauge},
+};
 use prometheus_client::{
     collector::Collector,
-    encoding::{DescriptorEncoder, EncodeLabelSet, EncodeMetric},
-    metrics::{MetricType, counter::Counter, gauge::ConstGauge},
+    encoding::{DescriptorEncoder, EncodeLabelSet},
+    metrics::{MetricType, counter::Counter},
     registry::Registry,
 };
 use std::{collections::BTreeMap, fmt, sync::Arc};
@@ -43,44 +46,26 @@ impl Metrics {
         let mut registry = Registry::default();
         let batch = registry.sub_registry_with_prefix("batch");
         batch.register("terms", "Leadership terms started by this process", metrics.terms.clone());
-        batch.register_collector(Box::new(Jobs(Arc::clone(leadership))));
+        batch.register_collector(TermMetrics::new(leadership, of_term));
         registry.register_collector(Box::new(EachJob(Arc::clone(leadership))));
         (Arc::new(metrics), Arc::new(registry))
     }
 }
 
-/// How many jobs there are in the present term.
-struct Jobs(Arc<Leadership<Term>>);
-
-impl fmt::Debug for Jobs {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Jobs")
+fn of_term(encoder: &mut DescriptorEncoder<'_>, term: &Term) -> fmt::Result {
+    gauge(encoder, "commands_waiting", "Commands in the driver's queue", term.waiting())?;
+    let view = term.view();
+    gauge(encoder, "jobs", "Stored jobs", view.jobs.len())?;
+    gauge(encoder, "records_waiting", "Records that the accounting database lacks", view.unconfirmed_count())?;
+    let mut elements: BTreeMap<&'static str, u32> = BTreeMap::new();
+    for (state, count) in view.jobs.values().flat_map(|job| by_state(job)) {
+        *elements.entry(state).or_default() += count;
     }
-}
-
-impl Collector for Jobs {
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let term = self.0.term();
-        let mut gauge = |name: &str, help: &str, value: usize| {
-            let gauge = ConstGauge::new(i64::try_from(value).unwrap_or(i64::MAX));
-            gauge.encode(encoder.encode_descriptor(name, help, None, gauge.metric_type())?)
-        };
-        gauge("leads", "Whether this instance is the leader", usize::from(term.is_some()))?;
-        let Some(term) = term else { return Ok(()) };
-        gauge("commands_waiting", "Commands in the driver's queue", term.waiting())?;
-        let view = term.view();
-        gauge("jobs", "Stored jobs", view.jobs.len())?;
-        gauge("records_waiting", "Records that the accounting database lacks", view.unconfirmed_count())?;
-        let mut elements: BTreeMap<&'static str, u32> = BTreeMap::new();
-        for (state, count) in view.jobs.values().flat_map(|job| by_state(job)) {
-            *elements.entry(state).or_default() += count;
-        }
-        let mut metric = encoder.encode_descriptor("elements", "Job runs by state", None, MetricType::Gauge)?;
-        for (state, count) in elements {
-            metric.encode_family(&State { state })?.encode_gauge(&i64::from(count))?;
-        }
-        Ok(())
+    let mut metric = encoder.encode_descriptor("elements", "Job runs by state", None, MetricType::Gauge)?;
+    for (state, count) in elements {
+        metric.encode_family(&State { state })?.encode_gauge(&i64::from(count))?;
     }
+    Ok(())
 }
 
 /// The number of a job's elements in each state.

@@ -57,7 +57,7 @@ impl Options {
         Config {
             lost_after: settings.lost_after,
             keep: settings.keep,
-            sends_mail: self.mail.mail_program.is_some(),
+            sends_mail: self.mail.is_enabled(),
             accounting: self.accounting,
             awaits_users: !member.is_open(),
             key: Arc::new(move || keys::draw(&drawer)),

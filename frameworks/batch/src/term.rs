@@ -23,6 +23,7 @@ pub(crate) struct Term {
     /// The role of all jobs.
     pub(crate) role: Role,
     pub(crate) agents: Agents,
+    pub(crate) round_times: Arc<crate::round_times::RoundTimes>,
     pub(crate) other_work: crate::other_work::OtherWorkReader,
     pub(crate) secrets: crate::secrets::SecretStore,
     /// None: it is turned off.

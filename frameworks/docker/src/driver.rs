@@ -44,7 +44,7 @@ impl DockerShell {
                 Ok(_) => return,
                 Err(error) => error.to_string(),
             };
-            tracing::warn!(%agent, path, why, "cannot stop or remove a container");
+            tracing::warn!(%agent, path, why, "cannot start, stop or remove a container");
         }));
     }
 
@@ -87,6 +87,9 @@ impl Shell for DockerShell {
             Action::SetDemands(demands) => context.set_demands(demands),
             Action::Reconcile(queries) => context.reconcile(queries),
             Action::StopContainer(agent, id) => self.tell_engine(agent, Method::POST, format!("/containers/{id}/stop")),
+            Action::StartContainer(agent, id) => {
+                self.tell_engine(agent, Method::POST, format!("/containers/{id}/start"))
+            }
             Action::RemoveContainer(agent, id) => {
                 self.tell_engine(agent, Method::DELETE, format!("/containers/{id}?force=1&v=1"));
             }

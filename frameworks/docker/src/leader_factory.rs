@@ -61,6 +61,7 @@ impl LeaderFactory for DockerLeaderFactory {
             engines,
             in_flight: InFlight::default(),
             copies: Copies::default(),
+            buildkit_claims: Default::default(),
             execs: Execs::default(),
             name: options.instance.framework_name.clone(),
             defaults: config.defaults,

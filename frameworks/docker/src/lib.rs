@@ -36,7 +36,7 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(S
     let api = Api {
         leadership: Arc::clone(&instance.leadership),
         proxy: Arc::new(Proxy::splicing(instance.member.credential())),
-        metrics: metrics::registry(Arc::clone(&instance.leadership)),
+        metrics: metrics::registry(&instance.leadership),
         console: Console {
             cluster: web_console::Cluster::new(instance.member.clone()),
             problems: instance.announce(|term, now| term.view().problems(now.wall)),

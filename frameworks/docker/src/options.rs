@@ -115,7 +115,7 @@ impl Settings {
 }
 
 /// Raise this when the node executor's definition or its tunnel changes within one version.
-const EXECUTOR_REVISION: u32 = 2;
+const EXECUTOR_REVISION: u32 = 3;
 
 /// The master refuses another definition under the id of a running executor, so the id depends on the user too.
 fn executor_id(user: &str) -> ExecutorId {

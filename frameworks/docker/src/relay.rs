@@ -8,7 +8,6 @@ use std::io;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, sink, split};
 
 const BUFFER_BYTES: usize = 64 << 10;
-const UPGRADED: &[u8] = b"HTTP/1.1 101";
 const HEADER_BYTES: usize = 8;
 /// The kinds of frames before it are standard output and standard error.
 const ERROR_FRAME: u8 = 3;
@@ -17,8 +16,6 @@ const CUT: &[u8] = b"the connection to the container was lost, so its output is 
 /// What the server sends next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Expected {
-    /// The head of its first answer, which may upgrade the connection.
-    Head,
     /// Frames, unless the bytes show otherwise.
     Frames,
     /// Anything else, such as the output of a terminal.
@@ -73,15 +70,10 @@ async fn copy(
 }
 
 impl Expected {
-    /// The length of the head or frame at the start of these bytes. None: it is incomplete.
+    /// The length of the frame at the start of these bytes. None: it is incomplete.
     fn take(&mut self, bytes: &[u8]) -> Option<usize> {
         let (kind, rest) = bytes.split_first()?;
         match self {
-            Self::Head if bytes.len() < BUFFER_BYTES && bytes.iter().zip(UPGRADED).all(|(one, other)| one == other) => {
-                let length = bytes.windows(4).position(|end| end == b"\r\n\r\n")? + 4;
-                *self = Self::Frames;
-                Some(length)
-            }
             // The fourth zero belongs to the length, and so limits the buffer to 16 MiB.
             Self::Frames if (1..=ERROR_FRAME).contains(kind) && rest.iter().take(4).all(|byte| *byte == 0) => {
                 let length = HEADER_BYTES + u32::from_be_bytes(*bytes.get(4..)?.first_chunk()?) as usize;
@@ -106,20 +98,19 @@ mod tests {
     use tokio::io::{empty, join};
     use tokio_util::io::StreamReader;
 
-    const HEAD: &[u8] = b"HTTP/1.1 101 UPGRADED\r\n\r\n";
-
     /// What the client gets of bytes that arrive one by one, and whether that counts as complete.
     async fn relayed(sent: &[u8], is_reset: bool) -> (Vec<u8>, bool) {
         let end = is_reset.then(|| Err(io::Error::from(io::ErrorKind::ConnectionReset)));
         let server = StreamReader::new(stream::iter(sent.chunks(1).map(Ok).chain(end)));
         let (mut received, mut is_complete) = (Vec::new(), false);
-        let _ = relay(join(empty(), &mut received), join(server, sink()), Expected::Head, || is_complete = true).await;
+        let _ =
+            relay(join(empty(), &mut received), join(server, sink()), Expected::Frames, || is_complete = true).await;
         (received, is_complete)
     }
 
     #[tokio::test]
     async fn a_cut_at_any_byte_ends_with_an_error_frame() {
-        let first = [HEAD, &frame(1, b"one")].concat();
+        let first = frame(1, b"one");
         let all = [first.clone(), frame(2, b"two")].concat();
         assert_eq!(relayed(&all, false).await, (all.clone(), true));
         let cut = ([first.clone(), frame(ERROR_FRAME, CUT)].concat(), false);
@@ -130,8 +121,8 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn terminals_and_ordinary_answers_pass_unchanged() {
-        for sent in [[HEAD, b"\x01$ "].concat(), b"HTTP/1.1 200 OK\r\n\r\n\x01".to_vec()] {
+    async fn terminals_pass_unchanged() {
+        for sent in [b"\x01$ ".to_vec(), b"$ \x01".to_vec()] {
             assert_eq!(relayed(&sent, true).await, (sent.clone(), false));
         }
     }

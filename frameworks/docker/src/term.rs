@@ -1,7 +1,7 @@
 //! What the Docker front adds to a term of leadership.
 
 use crate::{
-    api::{Copies, Execs, Failure, InFlight},
+    api::{BuildKitClaims, Copies, Execs, Failure, InFlight},
     driver::Message,
     engines::Engines,
     options::{MemLimit, Names},
@@ -28,6 +28,7 @@ pub(crate) struct Term {
     pub(crate) ports: Ports,
     pub(crate) in_flight: InFlight,
     pub(crate) copies: Copies,
+    pub(crate) buildkit_claims: BuildKitClaims,
     pub(crate) execs: Execs,
     /// The framework's name.
     pub(crate) name: String,

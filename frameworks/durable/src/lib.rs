@@ -21,6 +21,7 @@ mod error;
 pub mod explain;
 mod instance;
 mod leadership;
+pub mod metrics;
 pub mod openapi;
 mod options;
 pub mod proxy;

@@ -33,6 +33,7 @@ mod launch;
 pub mod operator;
 mod scheduler;
 mod task;
+mod task_queue;
 #[cfg(feature = "testing")]
 pub mod testing;
 mod timers;
@@ -49,6 +50,7 @@ pub use invalid_task::InvalidTask;
 pub use launch::{Acceptance, Launch, TaskInfo};
 pub use scheduler::Scheduler;
 pub use task::{TaskBuilder, task};
+pub use task_queue::TaskQueue;
 
 pub use proto_types::{
     AgentId, AgentInfo, ClusterId, DirectoryId, ExecutorId, Filters, FrameworkId, KillPolicy, Offer, OfferId,
@@ -73,3 +75,7 @@ pub use proto_types::{
 // The name in 0.2.
 #[doc(hidden)]
 pub use ErrorChain as Trouble;
+
+// For `proffer map`, which has a queue of its own.
+#[doc(hidden)]
+pub use framework_core::Chains;

@@ -2,11 +2,15 @@
 
 use haproxy_gen::source::BACKOFF;
 use imbl::OrdMap;
+use proffer_client::discovery::Discovery;
 use proffer_framework::{
     MasterAddress,
     operator::{
         Operator, OperatorError,
-        v1::{AgentRecord, AgentState, FrameworkRecord, WatchKind, watch_event::Change},
+        v1::{
+            AgentRecord, AgentState, FrameworkRecord, ListMachinesRequest, Machines, WatchKind,
+            discovery_service_client::DiscoveryServiceClient, watch_event::Change,
+        },
     },
 };
 use std::{sync::Arc, time::Duration};
@@ -18,12 +22,15 @@ use tokio::{
 /// How long a master may be silent: a sign of life comes every fifteen seconds.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 
+/// The bounds of the pause between an agent's requests. The master chooses within them.
+const PAUSES: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(300));
+
 /// Where something listens, as it says itself: a name or an address, and a port.
 pub(crate) type HostPort = (String, u16);
 
 /// A cluster as far as names go.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Cluster {
+pub struct Cluster {
     pub(crate) agents: OrdMap<String, Agent>,
     pub(crate) masters: Vec<HostPort>,
     pub(crate) leader: Option<HostPort>,
@@ -55,6 +62,36 @@ pub(crate) fn follow(masters: Vec<MasterAddress>) -> watch::Receiver<Arc<Cluster
         }
     });
     receiver
+}
+
+/// The same for an agent's network. It polls, because a watch would send every change of every agent to every agent.
+#[must_use]
+pub fn follow_for_agent(discovery: Discovery) -> watch::Receiver<Arc<Cluster>> {
+    let (sender, receiver) = watch::channel(Arc::default());
+    tokio::spawn(async move {
+        let (mut digest, mut backoff) = (String::new(), BACKOFF);
+        while !sender.is_closed() {
+            let Some(machines) = timeout(SILENCE_MAX, Box::pin(list(&discovery, &digest))).await.ok().flatten() else {
+                discovery.forget(None);
+                sleep(backoff.next_pause()).await;
+                continue;
+            };
+            backoff.reset();
+            let pause = Duration::from_millis(machines.pause_ms).clamp(PAUSES.0, PAUSES.1);
+            if std::mem::replace(&mut digest, machines.digest.clone()) != machines.digest {
+                sender.send_replace(Arc::new(Cluster::of(machines)));
+            }
+            sleep(pause).await;
+        }
+    });
+    receiver
+}
+
+async fn list(discovery: &Discovery, digest: &str) -> Option<Machines> {
+    let leader = discovery.leader().await.ok()?;
+    let mut client = DiscoveryServiceClient::new(leader.channel.clone());
+    let answer = Box::pin(client.list_machines(ListMachinesRequest { known_digest: digest.to_owned() }));
+    Some(discovery.unless_replaced(&leader, answer).await?.ok()?.into_inner())
 }
 
 async fn keep_watching(masters: Vec<MasterAddress>, sender: &watch::Sender<Arc<Cluster>>) {
@@ -123,6 +160,18 @@ async fn listen(
 }
 
 impl Cluster {
+    fn of(machines: Machines) -> Self {
+        let masters: Vec<HostPort> = machines.masters.iter().filter_map(|master| parse_host_port(master)).collect();
+        let mut cluster = Self { leader: masters.first().cloned(), masters, ..Self::default() };
+        for agent in machines.agents {
+            cluster.take_agent(agent);
+        }
+        for framework in machines.frameworks {
+            cluster.take_framework(framework);
+        }
+        cluster
+    }
+
     /// Returns whether the cluster changed.
     fn take_agent(&mut self, agent: AgentRecord) -> bool {
         let is_there = !matches!(agent.state(), AgentState::Unreachable | AgentState::Gone);

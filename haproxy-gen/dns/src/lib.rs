@@ -13,6 +13,7 @@
 
 mod answer;
 mod cluster;
+mod datagrams;
 mod forward;
 mod metrics;
 mod names;
@@ -20,40 +21,34 @@ mod options;
 mod page;
 mod probe;
 mod publisher;
+mod saved;
 mod server;
+mod service;
 mod web;
 
+pub use cluster::follow_for_agent;
 pub use forward::Forward;
+pub use haproxy_gen_dns_core::DnsOptions;
 pub use options::Options;
+pub use service::{Inputs, NameService};
 pub use web::routes;
 
-use answer::Authority;
-use forward::Forwarder;
 use haproxy_gen::{
     JoinError,
     announcer::{self, Announcer},
     console::Console,
     source::{self, SourceMetrics},
 };
-use haproxy_gen_dns_core::{NameError, Zone};
-use hickory_server::{Server, net::NetError};
-use metrics::Metrics;
-use names::Names;
+use haproxy_gen_dns_core::NameError;
+use hickory_server::net::NetError;
 use proffer_framework::MasterAddress;
 use proffer_server::{origin_check::OriginCheck, shutdown::CancellationToken};
 use prometheus_client::registry::Registry;
-use publisher::Publisher;
-use server::Handler;
-use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 use web::WebState;
 use web_console::Cluster;
 
 const ROLE: &str = "dns";
-
-const SILENCE_MAX: Duration = Duration::from_secs(10);
-
-/// Answers that may wait for a connection to take them.
-const ANSWERS_WAITING_MAX: usize = 32;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -93,24 +88,29 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(B
     let http = SocketAddr::new(options.listen.ip(), options.http_port);
     let (listener, http) = proffer_server::listen::tcp(http, member.may_be_public()).await?;
 
+    let mut sockets = vec![(datagrams, connections)];
+    if let Some(address) = options.also_listen {
+        let (datagrams, connections, _) = proffer_server::listen::udp_and_tcp(address, true).await?;
+        sockets.push((datagrams, connections));
+    }
+
     let mut registry = Registry::default();
-    let metrics = Metrics::register(&mut registry);
     let of_source = SourceMetrics::register(registry.sub_registry_with_prefix("dns"));
     let source = options.source.locate(member.discovery(), &options.framework_name).for_dns();
-    let snapshots = source::follow(&source, BTreeMap::new(), of_source, stop.child_token());
-    let mut zone = Zone::new(names.clone());
-    let outward = own.ip().is_unspecified().then(|| proffer_client::own_address::outward_address(own.ip())).flatten();
-    zone.set_server(&[outward.unwrap_or(own.ip())]);
-    let names_now = Names { zone, snapshot: Arc::default(), problems: Vec::new() };
-    let announcer = Announcer::start(announcer::reporter(ROLE, http, &options.source, &options.dir), &member, &stop);
-    let forwarder = Arc::new(Forwarder::new(&options.forward, own, &options.dir));
-    let publisher =
-        Publisher::new(names_now, snapshots, cluster::follow(masters), forwarder.faults(), metrics.clone(), announcer);
-    let published = publisher.published();
-
-    let authority = Authority::new(&names, options.ttl_s(), published.clone());
+    let inputs = Inputs {
+        names,
+        ttl_s: options.ttl_s(),
+        forward: &options.forward,
+        own,
+        directory: &options.dir,
+        snapshots: source::follow(&source, BTreeMap::new(), of_source, stop.child_token()),
+        clusters: cluster::follow(masters),
+        announcer: Announcer::start(announcer::reporter(ROLE, http, &options.source, &options.dir), &member, &stop),
+    };
+    let service = NameService::new(inputs, &mut registry);
+    let published = service.published.clone();
     let state = WebState {
-        serial_base: authority.serial_base(),
+        serial_base: service.handler.authority.serial_base(),
         published: published.clone(),
         config: Arc::new(options.shown(own, http)),
         framework: options.framework_name.as_str().into(),
@@ -122,19 +122,9 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(B
         web::router(state, Arc::new(registry)).merge(page::router(page::PageState { console, published, dns: own }));
     let origin_check = origin_check.with_error_pages(web_console::error_pages);
     let web = tokio::spawn(proffer_server::serve::serve(listener, origin_check, router, serving.clone()));
-    let mut server = Server::new(Handler { authority, forwarder: Arc::clone(&forwarder), metrics });
-    server.register_socket(datagrams);
-    server.register_listener(connections, SILENCE_MAX, ANSWERS_WAITING_MAX);
     ready(Bound { dns: own, http });
-    let ended = tokio::select! {
-        () = stop.cancelled() => Ok(()),
-        ended = server.block_until_done() => ended.map_err(Error::Receive),
-        () = publisher.run() => Ok(()),
-        () = forwarder.follow() => Ok(()),
-    };
+    let ended = Box::pin(service.serve(sockets, &stop)).await;
     serving.cancel();
-    // Whoever still waits for an answer asks another name server.
-    let _ = server.shutdown_gracefully().await;
     let _ = web.await;
     member.audit_log().flush().await;
     ended

@@ -28,10 +28,13 @@ pub struct Options {
     /// CAP_NET_BIND_SERVICE.
     #[arg(long, env = "PROFFER_DNS_LISTEN", default_value = "127.0.0.1:8053", value_name = "ADDRESS")]
     pub(crate) listen: SocketAddr,
+    /// A second address for DNS, which only this machine can reach. `proffer up` gives it to its tasks.
+    #[arg(long, hide = true)]
+    pub(crate) also_listen: Option<SocketAddr>,
     /// Allow unauthenticated access from other machines.
     #[arg(long)]
     pub(crate) insecure: bool,
-    /// Directory for credentials, the audit log and the last working name servers. It is only created when needed.
+    /// Directory for credentials, the audit log, the last records and the last working name servers.
     #[arg(long, env = "PROFFER_DNS_DIR", default_value = "proffer-dns", value_name = "DIRECTORY")]
     pub(crate) dir: PathBuf,
     #[command(flatten)]

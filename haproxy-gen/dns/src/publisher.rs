@@ -10,7 +10,7 @@ use haproxy_gen_core::{
     problems::{Findings, SOURCE_GRACE_PERIOD},
     source::{App, AppId},
 };
-use haproxy_gen_dns_core::{Agent, Master, Scheduler, Unnamed, UpstreamFault, Zone};
+use haproxy_gen_dns_core::{Agent, Master, Origin, Scheduler, Unnamed, UpstreamFault, Zone};
 use imbl::ordmap::DiffItem;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -100,6 +100,12 @@ impl Publisher {
         let cluster = Arc::clone(&self.clusters.borrow_and_update());
         let serial = self.names.zone.serial();
         self.take_apps(&snapshot);
+        if snapshot.apps.is_some() {
+            self.names.zone.forget_saved(Origin::Marathon);
+        }
+        if cluster.leader.is_some() {
+            self.names.zone.forget_saved(Origin::Master);
+        }
         self.names.snapshot = snapshot;
         let is_other_cluster = !Arc::ptr_eq(&cluster, &self.cluster);
         if self.names.zone.take_has_new_hosts() || is_other_cluster || Instant::now() >= self.poll_at {

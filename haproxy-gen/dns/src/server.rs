@@ -27,8 +27,9 @@ const DATAGRAM_BYTES_MIN: u16 = 512;
 const EDNS_BYTES: u16 = 11;
 
 /// Answers questions: those about names here at once, others by asking others.
+#[derive(Clone)]
 pub(crate) struct Handler {
-    pub(crate) authority: Authority,
+    pub(crate) authority: Arc<Authority>,
     pub(crate) forwarder: Arc<Forwarder>,
     pub(crate) metrics: Metrics,
 }

@@ -120,6 +120,9 @@ impl Generator {
         self.options.taken_ports.retain(|(port, address)| is_taken_for(is_stable, *address, *port));
         if let Some(stable) = &mut self.options.stable {
             stable.bridges = crate::stable::bridges();
+            let addresses = apps.values().flat_map(|app| app.stable_addresses()).map(|one| (one.address, one.port));
+            let own = addresses.filter(|(address, _)| stable.range.contains(address));
+            stable.shadowed = own.filter(|(address, port)| crate::stable::is_shadowed(*address, *port)).collect();
         }
         self.options.taken_ipv6_ports.retain(|port| is_taken(ALL_IPV6, *port));
         self.options.hosts = self.hosts.addresses(&hosts_named(apps)).await;
@@ -140,6 +143,11 @@ impl Generator {
     /// Changes whenever HAProxy gets another version of a file.
     fn files(&self) -> Digest {
         Digest::of(&self.options.certificate_copies)
+    }
+
+    /// The stable addresses at which clients would reach another program.
+    pub(crate) fn shadowed_addresses(&self) -> BTreeSet<Ipv4Addr> {
+        self.options.stable.iter().flat_map(|stable| stable.shadowed.keys()).copied().collect()
     }
 
     /// What is wrong with the templates, while former ones are used.

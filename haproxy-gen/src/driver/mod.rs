@@ -96,7 +96,6 @@ pub(crate) struct Parts {
     pub(crate) drain_timeout: Duration,
     pub(crate) reload_interval: Duration,
     pub(crate) expiry_warning: Duration,
-    pub(crate) stop_haproxy: bool,
     /// Only a proxy for stable addresses has one.
     pub(crate) route: Option<crate::stable::Route>,
     pub(crate) metrics: Metrics,
@@ -121,6 +120,8 @@ pub(crate) struct Driver {
     probes: Probes,
     load_meter: LoadMeter,
     status: Status,
+    /// Whether it has had a round with the source's apps.
+    pub(crate) served: watch::Sender<bool>,
 }
 
 impl Driver {
@@ -139,21 +140,26 @@ impl Driver {
             probes: Probes::start(),
             load_meter: LoadMeter::default(),
             status: Status::default(),
+            served: watch::Sender::new(false),
             parts,
         }
     }
 
-    /// Controls HAProxy until it is asked to stop. HAProxy keeps serving, unless the operator wants it to stop too.
-    pub(crate) async fn run(mut self, stop: &CancellationToken) -> std::io::Result<()> {
+    /// Controls HAProxy until it is asked to stop.
+    pub(crate) async fn run(&mut self, stop: &CancellationToken) -> std::io::Result<()> {
         let mut hangup = signal(SignalKind::hangup())?;
         stop.run_until_cancelled(self.control_loop(&mut hangup)).await;
-        if self.parts.stop_haproxy {
+        Ok(())
+    }
+
+    /// Lets HAProxy keep serving, or stops it.
+    pub(crate) async fn end(mut self, stop_haproxy: bool) {
+        if stop_haproxy {
             self.parts.haproxy.stop().await;
             crate::remove_route(self.parts.files.directory());
         } else {
             self.parts.haproxy.leave();
         }
-        Ok(())
     }
 
     async fn control_loop(&mut self, hangup: &mut Signal) {
@@ -166,11 +172,12 @@ impl Driver {
             };
             self.parts.metrics.on_round(begun.elapsed());
             sleep(begun.elapsed().min(ROUND_PAUSE_MAX)).await;
-            let Parts { snapshots, haproxy, .. } = &mut self.parts;
+            let Parts { snapshots, haproxy, route, .. } = &mut self.parts;
             tokio::select! {
                 changed = snapshots.changed() => if changed.is_err() { return },
                 () = haproxy.ended() => tracing::warn!("HAProxy exited; restarting it"),
                 Ok(()) = self.probes.unreachable.changed() => {}
+                () = crate::stable::networks_changed(route.as_ref()) => {}
                 _ = hangup.recv() => self.forget_loaded(),
                 () = sleep(pause) => {}
             }
@@ -200,6 +207,7 @@ impl Driver {
         self.status.note_certificates(self.parts.generator.certificates());
         let findings = Findings { expiry_warning: self.parts.expiry_warning, ..self.status.findings(&snapshot) };
         self.status.problems = self.parts.announcer.update(findings);
+        self.served.send_if_modified(|served| snapshot.apps.is_some() && !std::mem::replace(served, true));
         self.parts.metrics.on_status(&self.status);
         self.parts.published.show(&self.status);
         let idle = if self.availability.has_faults() { POLL_FAILING } else { POLL };
@@ -222,6 +230,7 @@ impl Driver {
         self.status.note(&generated.built);
         if let Some(route) = &self.parts.route {
             let is_needed = !generated.built.model.services.is_empty();
+            route.block(&self.parts.generator.shadowed_addresses())?;
             route.update(is_needed)?;
             // HAProxy starts with the first stable address.
             if !is_needed && self.parts.haproxy.is_missing() {
@@ -291,6 +300,8 @@ impl Driver {
             Err(_) => return Ok(()),
         };
         self.old_workers.redirect(master, &workers, model, rendered, running).await;
+        let (now, drains, timeout) = (Monotonic(self.start.elapsed()), &self.drains, self.parts.drain_timeout);
+        self.old_workers.end_sessions(master, &workers, |worker| worker.expired(model, drains, now, timeout)).await;
         self.status.old_workers =
             workers.into_iter().map(|worker| Process { uptime: String::new(), ..worker }).collect();
         Ok(())

@@ -2,15 +2,21 @@
 
 use crate::haproxy::master::{Error, Master};
 use haproxy_gen_core::{
-    apply::{OldWorker, Process, Running},
+    apply::{OldWorker, Process, Running, ServerKey, shutdown_commands},
     model::Model,
     render::Rendered,
 };
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 use tokio::time::Instant;
 
 /// How long a worker that did not answer is left alone, so that it does not slow down every round.
 const RETRY: Duration = Duration::from_secs(10);
+
+/// With more commands, a line would be too long for HAProxy.
+const COMMANDS_MAX: usize = 100;
 
 /// The old workers, by process id.
 #[derive(Debug, Default)]
@@ -41,6 +47,34 @@ impl OldWorkers {
             }
         }
         sessions
+    }
+
+    /// Ends the sessions with the servers that `expired` names for each worker.
+    pub(super) async fn end_sessions(
+        &mut self,
+        master: &Master,
+        workers: &[Process],
+        expired: impl Fn(&mut OldWorker) -> BTreeSet<ServerKey>,
+    ) {
+        for worker in workers {
+            let Some(known) = self.0.get_mut(&worker.pid) else { continue };
+            let may_ask = known.failed_at.is_none_or(|failed_at| failed_at.elapsed() >= RETRY);
+            let Some(state) = known.state.as_mut().filter(|_| may_ask) else { continue };
+            let servers = expired(state);
+            if servers.is_empty() {
+                continue;
+            }
+            let ended = async {
+                for commands in shutdown_commands(&master.list_sessions(worker).await?, &servers).chunks(COMMANDS_MAX) {
+                    master.send(worker, commands).await?;
+                }
+                Ok::<(), Error>(())
+            };
+            match ended.await {
+                Ok(()) => state.note_ended(servers),
+                Err(_) => known.failed_at = Some(Instant::now()),
+            }
+        }
     }
 
     pub(super) async fn redirect(

@@ -57,6 +57,11 @@ impl Master {
         )?)
     }
 
+    /// One line for each session of a worker.
+    pub(crate) async fn list_sessions(&self, worker: &Process) -> Result<String, Error> {
+        Ok(self.0.ask_within(SESSIONS_TIMEOUT, &format!("@!{} show sess;quit", worker.pid)).await?)
+    }
+
     /// Gives commands to one of its workers, and returns the answers.
     pub(crate) async fn send(&self, worker: &Process, commands: &[String]) -> Result<String, Error> {
         let commands: String = commands.iter().map(|command| format!("@!{} {command};", worker.pid)).collect();

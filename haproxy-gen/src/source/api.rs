@@ -1,6 +1,6 @@
 //! Questions to Marathon's API.
 
-use super::{Source, drained::BalancerIdentity};
+use super::Source;
 use access::token::Token;
 use bytes::Bytes;
 use haproxy_gen_core::source::{AppId, EVENT_TYPES, InvalidResponse, ParsedApps, TaskId, read_app, read_apps};
@@ -74,6 +74,8 @@ pub(super) struct Api {
     instances: Instances,
     /// The end of the query for apps.
     embed: &'static str,
+    /// The start of the paths of apps and events.
+    root: &'static str,
 }
 
 pub(crate) fn no_credential() -> Credential {
@@ -88,7 +90,7 @@ impl Api {
         let sender = Sender::new(move || builder().connect_timeout(CONNECT_TIMEOUT));
         let foreign = sender.clone().with(no_credential());
         let embed = if source.with_pods { "&embed=apps.stablePods" } else { "" };
-        Self { sender, foreign, embed, instances: source.instances() }
+        Self { sender, foreign, embed, root: source.root, instances: source.instances() }
     }
 
     pub(super) fn count(&self) -> usize {
@@ -105,7 +107,7 @@ impl Api {
         // A fingerprint is given to those only who name one.
         let known = last.as_ref().and_then(|last| last.tag.as_deref()).unwrap_or("\"\"");
         let headers = [(header::IF_NONE_MATCH.as_str(), known)];
-        let path = format!("/v2/apps?embed=apps.tasks&embed=apps.readiness{}", self.embed);
+        let path = format!("{}/apps?embed=apps.tasks&embed=apps.readiness{}", self.root, self.embed);
         let answer = self.get(&path, Some(ANSWER_TIMEOUT), &headers).await;
         let answer = match (answer, &last) {
             (Err(Error::Refused { status: StatusCode::NOT_MODIFIED, .. }), Some(last)) => return Ok(Arc::clone(last)),
@@ -121,7 +123,11 @@ impl Api {
     /// One app with its tasks; none if there is no such app.
     pub(super) async fn app(&self, id: &AppId) -> Result<Option<ParsedApps>, Error> {
         let answer = self
-            .get(&format!("/v2/apps{id}?embed=app.tasks&embed=app.readiness{}", self.embed), Some(ANSWER_TIMEOUT), &[])
+            .get(
+                &format!("{}/apps{id}?embed=app.tasks&embed=app.readiness{}", self.root, self.embed),
+                Some(ANSWER_TIMEOUT),
+                &[],
+            )
             .await;
         let answer = match answer {
             Err(Error::Refused { status: StatusCode::NOT_FOUND, why: Some(_), .. }) => return Ok(None),
@@ -136,7 +142,7 @@ impl Api {
     /// The stream of events, from behind the one that was seen last if the source still knows it.
     pub(super) async fn events(&self, last: Option<&str>) -> Result<Response, Error> {
         // Marathon 1.2 to 1.7 would tell of whole clusters otherwise.
-        let mut path = "/v2/events?plan-format=light".to_owned();
+        let mut path = format!("{}/events?plan-format=light", self.root);
         for kind in EVENT_TYPES {
             // Writing to a string does not fail.
             let _ = write!(path, "&event_type={kind}");
@@ -156,8 +162,7 @@ impl Api {
     }
 
     /// Says that nobody uses a task any more that is being killed, or will be.
-    pub(super) async fn drained(&self, task: &TaskId, identity: &BalancerIdentity) -> Result<(), Error> {
-        let (balancer, balancers) = (identity.balancer.as_deref().unwrap_or("haproxy-gen"), identity.balancers);
+    pub(super) async fn drained(&self, task: &TaskId, balancer: &str, balancers: u32) -> Result<(), Error> {
         let path = format!("/v2/tasks/{task}/drained?balancer={balancer}&balancers={balancers}");
         self.send(Method::POST, &path, Some(REPORT_TIMEOUT), &[]).await.map(drop)
     }

@@ -7,6 +7,8 @@ use super::{
 use clap::Args;
 use futures::{StreamExt, stream};
 use haproxy_gen_core::source::TaskId;
+use membership::Member;
+use proffer_framework::operator::v1::{GetStatusRequest, status_service_client::StatusServiceClient};
 use proffer_server::shutdown::CancellationToken;
 use reqwest::StatusCode;
 use std::{
@@ -15,10 +17,15 @@ use std::{
 };
 use tokio::{
     sync::{mpsc, watch},
-    time::{Instant, sleep_until},
+    time::{Instant, sleep_until, timeout},
 };
 
 const CONCURRENT_MAX: usize = 16;
+
+const BALANCERS_MAX: u32 = 100;
+
+/// How long the masters' number of load balancers is used, and how long their answer may take.
+const COUNT_LIFETIME: Duration = Duration::from_secs(2);
 
 /// Tasks that the source did not know and that are not forgotten yet.
 const UNKNOWN_MAX: usize = 1024;
@@ -29,21 +36,35 @@ const REPEAT_INTERVAL: Duration = Duration::from_secs(5);
 /// Identifies this load balancer among those that serve the same apps.
 #[derive(Debug, Clone, Args)]
 pub struct BalancerIdentity {
-    /// Number of load balancers for the same apps. A draining instance stops when every load balancer reports that
-    /// the instance is idle.
-    #[arg(long, env = "PROFFER_HAPROXY_BALANCERS", default_value_t = 1, value_name = "COUNT",
-          value_parser = clap::value_parser!(u32).range(1..=100))]
-    pub balancers: u32,
+    /// Number of load balancers for the same apps, or `auto` for as many as `proffer server list` shows. A draining
+    /// instance stops when every load balancer reports that the instance is idle.
+    #[arg(long, env = "PROFFER_HAPROXY_BALANCERS", default_value = "1", value_name = "COUNT", value_parser = count)]
+    pub balancers: BalancerCount,
     /// Name of this load balancer, required if there are several: letters, digits, dots, - and _.
     #[arg(long, env = "PROFFER_HAPROXY_BALANCER", value_name = "NAME", value_parser = name)]
     pub balancer: Option<String>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum BalancerCount {
+    Fixed(u32),
+    /// As many as the masters list.
+    Listed,
 }
 
 impl BalancerIdentity {
     /// Whether the others could take it for themselves.
     #[must_use]
     pub fn lacks_name(&self) -> bool {
-        self.balancers > 1 && self.balancer.is_none()
+        self.balancers != BalancerCount::Fixed(1) && self.balancer.is_none()
+    }
+}
+
+fn count(text: &str) -> Result<BalancerCount, &'static str> {
+    match text.parse() {
+        Ok(count @ 1..=BALANCERS_MAX) => Ok(BalancerCount::Fixed(count)),
+        _ if text.eq_ignore_ascii_case("auto") => Ok(BalancerCount::Listed),
+        _ => Err("write a number from 1 to 100, or auto"),
     }
 }
 
@@ -60,6 +81,11 @@ pub struct DrainReports {
 }
 
 impl DrainReports {
+    /// Reports that go nowhere.
+    pub(crate) fn unread() -> Self {
+        Self { unused: watch::Sender::default(), unknown: mpsc::channel(1).1 }
+    }
+
     /// From now on it is these.
     pub fn send(&self, unused: BTreeSet<TaskId>) {
         self.unused.send_if_modified(|before| {
@@ -75,13 +101,26 @@ impl DrainReports {
     }
 }
 
-/// Tells the source of tasks until it is asked to stop.
+/// Tells the source of tasks until it is asked to stop. `member` asks the masters for the number of load balancers.
 #[must_use]
-pub fn report_drained(source: &Source, identity: BalancerIdentity, stop: CancellationToken) -> DrainReports {
+pub fn report_drained(
+    source: &Source,
+    identity: BalancerIdentity,
+    member: Option<Member>,
+    stop: CancellationToken,
+) -> DrainReports {
     let api = Api::new(source);
     let (sender, unused) = watch::channel(BTreeSet::new());
     let (unknown_sender, unknown) = mpsc::channel(UNKNOWN_MAX);
-    let reporter = DrainReporter { api, identity, reported: BTreeMap::new(), refusal: None, unknown: unknown_sender };
+    let reporter = DrainReporter {
+        api,
+        identity,
+        member,
+        listed: None,
+        reported: BTreeMap::new(),
+        refusal: None,
+        unknown: unknown_sender,
+    };
     tokio::spawn(stop.run_until_cancelled_owned(reporter.run(unused)));
     DrainReports { unused: sender, unknown }
 }
@@ -89,6 +128,9 @@ pub fn report_drained(source: &Source, identity: BalancerIdentity, stop: Cancell
 struct DrainReporter {
     api: Api,
     identity: BalancerIdentity,
+    member: Option<Member>,
+    /// The number of load balancers at the masters, and when it was asked for.
+    listed: Option<(u32, Instant)>,
     /// When each is told of again.
     reported: BTreeMap<TaskId, Instant>,
     refusal: Option<String>,
@@ -125,8 +167,12 @@ impl DrainReporter {
         let begun = Instant::now();
         let is_due = |task: &&TaskId| self.reported.get(*task).is_none_or(|again| *again <= begun);
         let due: Vec<TaskId> = unused.iter().filter(is_due).cloned().collect();
-        let (api, identity) = (&self.api, &self.identity);
-        let requests = stream::iter(due).map(|task| async { (api.drained(&task, identity).await, task) });
+        if due.is_empty() {
+            return true;
+        }
+        let Some(count) = self.count().await else { return false };
+        let (api, name) = (&self.api, self.identity.balancer.as_deref().unwrap_or(crate::ROLE));
+        let requests = stream::iter(due).map(|task| async { (api.drained(&task, name, count).await, task) });
         let answers: Vec<(Result<(), Error>, TaskId)> = requests.buffer_unordered(CONCURRENT_MAX).collect().await;
         let mut is_answered = true;
         for (answer, task) in answers {
@@ -153,6 +199,22 @@ impl DrainReporter {
             self.reported.insert(task, again);
         }
         is_answered
+    }
+
+    /// None: the masters have never answered.
+    async fn count(&mut self) -> Option<u32> {
+        if let BalancerCount::Fixed(count) = self.identity.balancers {
+            return Some(count);
+        }
+        if self.listed.is_none_or(|(_, asked)| asked.elapsed() > COUNT_LIFETIME) {
+            let call = |channel| async { StatusServiceClient::new(channel).get_status(GetStatusRequest {}).await };
+            if let Ok(Ok(status)) = timeout(COUNT_LIFETIME, Box::pin(self.member.as_ref()?.ask(call))).await {
+                let servers = status.servers.iter().filter_map(|server| server.announcement.as_ref());
+                let count = u32::try_from(servers.filter(|server| server.role == crate::ROLE).count()).ok()?;
+                self.listed = Some((count.clamp(1, BALANCERS_MAX), Instant::now()));
+            }
+        }
+        self.listed.map(|(count, _)| count)
     }
 
     fn note_refusal(&mut self, error: &Error) {

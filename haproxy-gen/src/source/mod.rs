@@ -25,7 +25,7 @@ mod sse;
 pub(crate) use acme::fetch_certificates;
 pub(crate) use api::no_credential;
 pub use backoff::BACKOFF;
-pub use drained::{BalancerIdentity, DrainReports, report_drained};
+pub use drained::{BalancerCount, BalancerIdentity, DrainReports, report_drained};
 pub(crate) use load::{LoadReports, report_load};
 pub use metrics::SourceMetrics;
 
@@ -75,6 +75,8 @@ pub struct Source {
     user_agent: &'static str,
     /// Whether pods with stable addresses count as apps.
     with_pods: bool,
+    /// The start of the paths of apps and events.
+    root: &'static str,
 }
 
 impl SourceOptions {
@@ -88,6 +90,7 @@ impl SourceOptions {
             resync: self.resync,
             user_agent: proffer_client::framework_api::BALANCER_USER_AGENT,
             with_pods: false,
+            root: "/v2",
         }
     }
 }
@@ -102,6 +105,12 @@ impl Source {
     /// The same for a proxy for stable addresses.
     pub(crate) fn for_vip_proxy(self) -> Self {
         Self { user_agent: proffer_client::framework_api::VIP_PROXY_USER_AGENT, with_pods: true, ..self }
+    }
+
+    /// The same for an agent's network, which may only read addresses.
+    #[must_use]
+    pub fn for_agent(self) -> Self {
+        Self { root: "/v2/network", ..self.for_vip_proxy() }
     }
 
     fn instances(&self) -> Instances {

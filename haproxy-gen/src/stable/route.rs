@@ -1,26 +1,21 @@
 //! The route that makes the range of stable addresses local: `ip route add local RANGE dev lo`.
 
+use super::netlink::{self, AddressChanges, Kind};
 use crate::haproxy::files::Files;
 use ipnet::Ipv4Net;
-use nix::{
-    errno::Errno,
-    libc,
-    sys::socket::{AddressFamily, MsgFlags, SockFlag, SockProtocol, SockType, recv, send, socket},
-};
+use nix::errno::Errno;
 use std::{
+    collections::BTreeSet,
     fs, io,
-    os::fd::AsRawFd,
+    net::Ipv4Addr,
     path::{Path, PathBuf},
 };
 
 /// Holds the range while this proxy has a route, so that the route can be removed after a crash.
 const FILE: &str = "route";
 
-/// Marks our routes, so that an operator's own route is never removed. No routing daemon has registered this number.
-const PROTOCOL: u8 = 80;
-
-/// The index of `lo` in every network namespace.
-const LOOPBACK: u32 = 1;
+/// The same for the addresses that are blocked, one on each line.
+const BLOCKED_FILE: &str = "blocked";
 
 const CAP_NET_ADMIN: u32 = 12;
 
@@ -39,6 +34,8 @@ pub(crate) enum Error {
 pub(crate) struct Route {
     range: Ipv4Net,
     directory: PathBuf,
+    /// None: the kernel refused. New networks are then noticed in the next round.
+    changes: Option<AddressChanges>,
 }
 
 impl Route {
@@ -48,7 +45,7 @@ impl Route {
         if noted(files.directory()) != Some(range) {
             remove_route(files.directory());
         }
-        let route = Self { range, directory: files.directory().to_owned() };
+        let route = Self { range, directory: files.directory().to_owned(), changes: AddressChanges::watch().ok() };
         let config = files.read_config().ok().flatten().unwrap_or_default();
         // The next update tries again, and reports the error.
         let _ = route.update(config.contains(".vip_"));
@@ -58,28 +55,68 @@ impl Route {
     /// Adds or removes the route. It also returns if somebody has removed it.
     pub(crate) fn update(&self, is_needed: bool) -> Result<(), Error> {
         if !is_needed || self.range.addr().is_loopback() {
-            remove_route(&self.directory);
+            remove_range(&self.directory);
             return Ok(());
         }
         if noted(&self.directory).is_none() {
             fs::write(self.directory.join(FILE), format!("{}\n", self.range))?;
         }
-        match request(libc::RTM_NEWROUTE, libc::NLM_F_CREATE | libc::NLM_F_EXCL, self.range) {
-            Ok(()) | Err(Errno::EEXIST) => Ok(()),
+        match netlink::add_route(Kind::Local, self.range) {
+            Ok(()) => Ok(()),
             Err(_) if proffer_client::own_address::is_here(self.range.addr().into()) => Ok(()),
             Err(error) => Err(Error::Add(self.range, error)),
         }
     }
+
+    /// Makes connections to exactly these addresses fail, so that they reach no other program.
+    pub(crate) fn block(&self, addresses: &BTreeSet<Ipv4Addr>) -> Result<(), Error> {
+        Ok(set_blocked(&self.directory, addresses)?)
+    }
 }
 
-/// Removes the route that the proxy with this directory has added, if there is one.
-pub fn remove_route(directory: &Path) {
-    let Some(range) = noted(directory) else { return };
-    match request(libc::RTM_DELROUTE, 0, range) {
-        Ok(()) | Err(Errno::ESRCH | Errno::EPERM) => {}
-        Err(error) => tracing::warn!(%range, %error, "cannot remove the route for the stable addresses"),
+/// Waits until this machine's networks change. Without a route, it waits for ever.
+pub(crate) async fn networks_changed(route: Option<&Route>) {
+    match route.and_then(|route| route.changes.as_ref()) {
+        Some(changes) => changes.next().await,
+        None => std::future::pending().await,
     }
+}
+
+fn set_blocked(directory: &Path, addresses: &BTreeSet<Ipv4Addr>) -> io::Result<()> {
+    let file = directory.join(BLOCKED_FILE);
+    let before = fs::read_to_string(&file).unwrap_or_default();
+    let before: BTreeSet<Ipv4Addr> = before.lines().filter_map(|line| line.parse().ok()).collect();
+    before.difference(addresses).for_each(|address| netlink::remove_route(Kind::Prohibit, (*address).into()));
+    if before != *addresses {
+        fs::write(file, addresses.iter().map(|address| format!("{address}\n")).collect::<String>())?;
+    }
+    for address in addresses {
+        // Without the capability, the reported problem is all that can be done.
+        let _ = netlink::add_route(Kind::Prohibit, (*address).into());
+    }
+    Ok(())
+}
+
+/// Removes the routes that the proxy with this directory has added, if there are any.
+pub fn remove_route(directory: &Path) {
+    let _ = set_blocked(directory, &BTreeSet::new());
+    remove_range(directory);
+}
+
+fn remove_range(directory: &Path) {
+    let Some(range) = noted(directory) else { return };
+    netlink::remove_route(Kind::Local, range);
     let _ = fs::remove_file(directory.join(FILE));
+}
+
+/// Makes one address local, whether an app has a stable address or not.
+pub fn add_address(address: Ipv4Addr) -> io::Result<()> {
+    Ok(if address.is_loopback() { Ok(()) } else { netlink::add_route(Kind::Local, address.into()) }?)
+}
+
+/// Undoes [`add_address`].
+pub fn remove_address(address: Ipv4Addr) {
+    netlink::remove_route(Kind::Local, address.into());
 }
 
 /// Whether this process has `CAP_NET_ADMIN`.
@@ -92,27 +129,4 @@ pub fn may_add_routes() -> bool {
 
 fn noted(directory: &Path) -> Option<Ipv4Net> {
     fs::read_to_string(directory.join(FILE)).ok()?.trim().parse().ok()
-}
-
-/// Sends one message to the kernel, which answers at once. The format is in rtnetlink(7).
-fn request(kind: u16, flags: i32, range: Ipv4Net) -> Result<(), Errno> {
-    let flags = (flags | libc::NLM_F_REQUEST | libc::NLM_F_ACK) as u16;
-    let attribute = |kind: u16, value: [u8; 4]| [&8_u16.to_ne_bytes()[..], &kind.to_ne_bytes(), &value].concat();
-    let (family, length) = (libc::AF_INET as u8, range.prefix_len());
-    let body = [
-        &[family, length, 0, 0, libc::RT_TABLE_LOCAL, PROTOCOL, libc::RT_SCOPE_HOST, libc::RTN_LOCAL, 0, 0, 0, 0][..],
-        &attribute(libc::RTA_DST, range.network().octets()),
-        &attribute(libc::RTA_OIF, LOOPBACK.to_ne_bytes()),
-    ]
-    .concat();
-    let size = 16 + body.len() as u32;
-    let message = [&size.to_ne_bytes()[..], &kind.to_ne_bytes(), &flags.to_ne_bytes(), &[0; 8], &body].concat();
-    let kernel = socket(AddressFamily::Netlink, SockType::Raw, SockFlag::SOCK_CLOEXEC, SockProtocol::NetlinkRoute)?;
-    send(kernel.as_raw_fd(), &message, MsgFlags::empty())?;
-    let mut answer = [0; 256];
-    recv(kernel.as_raw_fd(), &mut answer, MsgFlags::MSG_DONTWAIT)?;
-    match i32::from_ne_bytes([answer[16], answer[17], answer[18], answer[19]]) {
-        0 => Ok(()),
-        code => Err(Errno::from_raw(-code)),
-    }
 }

@@ -12,6 +12,11 @@ pub const USAGE: u8 = 2;
 /// It has ended for good by an operator's word: started again as it is, it would only end again.
 pub const FINAL: u8 = 3;
 
+/// An error after which a command exits with [`USAGE`].
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct Usage(pub String);
+
 /// Says in one line what was wrong with the request; the code to exit with.
 #[must_use]
 pub fn usage(error: &dyn std::error::Error) -> ExitCode {

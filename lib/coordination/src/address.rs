@@ -103,6 +103,19 @@ impl Address {
         Self { path: path.to_owned(), ..self.clone() }
     }
 
+    /// The same path and login at other servers, each `host:port`.
+    #[must_use]
+    pub fn with_servers(&self, servers: Vec<String>) -> Self {
+        Self { servers, ..self.clone() }
+    }
+
+    /// The same password for another user.
+    #[must_use]
+    pub fn with_user(&self, user: &str) -> Self {
+        let password = self.credentials().and_then(|credentials| Some(credentials.split_once(':')?.1));
+        Self { credentials: password.map(|password| format!("{user}:{password}")), ..self.clone() }
+    }
+
     /// The usual place of a framework of these masters: their path, a hyphen and its role.
     #[must_use]
     pub fn of_framework(&self, role: &str) -> Self {

@@ -21,6 +21,17 @@ pub enum InvalidMasters {
     Address(#[from] InvalidAddress),
 }
 
+impl Masters {
+    /// The text with its password: for another process, not for people.
+    #[must_use]
+    pub fn reveal(&self) -> String {
+        match self {
+            Self::Listed(_) => self.to_string(),
+            Self::Elected(address) => address.reveal(),
+        }
+    }
+}
+
 impl FromStr for Masters {
     type Err = InvalidMasters;
 

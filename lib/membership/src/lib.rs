@@ -4,6 +4,8 @@
 //! A role that has not joined works too. It has no certificate and shows no credential, so it only listens on loopback
 //! or with `--insecure`.
 
+mod admission;
+mod borrowed;
 mod certificate;
 mod leader;
 mod member;
@@ -14,6 +16,8 @@ mod server_id;
 mod verifier;
 pub mod wire;
 
+pub use admission::{is_of_other_cluster, join_ahead};
+pub use borrowed::borrow;
 pub use certificate::files::{DIRECTORY, credential_in};
 pub use certificate::hosts::is_shared_host;
 pub use member::{Member, Setup};

@@ -101,7 +101,7 @@ pub(crate) struct Current {
     pub(crate) framework: String,
 }
 
-fn credential_of(keyring: &Arc<Keyring>) -> Credential {
+pub(crate) fn credential_of(keyring: &Arc<Keyring>) -> Credential {
     Credential::of_keyring(Arc::clone(keyring), "with this role's certificate")
 }
 
@@ -317,16 +317,20 @@ impl Member {
     pub(crate) fn change(&self, change: impl FnOnce(&mut Current)) {
         let mut current = self.current();
         change(&mut current);
-        let role = current.given.as_ref().filter(|given| given.names_role());
-        let mut trusted = current.state.fingerprints.clone();
+        current.fill(&self.0.keyring);
+    }
+}
+
+impl Current {
+    pub(crate) fn fill(&mut self, keyring: &Keyring) {
+        let role = self.given.as_ref().filter(|given| given.names_role());
+        let mut trusted = self.state.fingerprints.clone();
         let added =
-            role.iter().flat_map(|given| &given.fingerprints).filter(|one| !current.state.fingerprints.contains(one));
+            role.iter().flat_map(|given| &given.fingerprints).filter(|one| !self.state.fingerprints.contains(one));
         trusted.extend(added.cloned());
         let certificate = |given: &OperatorCertificate| Arc::clone(&given.certificate);
-        self.0
-            .keyring
-            .hold(role.map(certificate).or_else(|| current.issued.clone()), current.given.as_ref().map(certificate));
-        current.authorities = authorities::pem(&current, &trusted).into();
-        self.0.keyring.trust(trusted);
+        keyring.hold(role.map(certificate).or_else(|| self.issued.clone()), self.given.as_ref().map(certificate));
+        self.authorities = authorities::pem(self, &trusted).into();
+        keyring.trust(trusted);
     }
 }

@@ -1,7 +1,8 @@
-//! Linux functions for programs that start other programs: signals, limits, memory figures and output pipes.
+//! Linux functions for programs that start other programs: signals, limits, memory figures, output pipes and supervision.
 
 pub mod memory;
 pub mod program;
 pub mod relay;
 pub mod rlimits;
 pub mod signals;
+pub mod supervisor;

@@ -4,18 +4,19 @@
 //! the thumbprint answers every challenge by itself, and it does not matter which one the ACME server reaches.
 
 mod options;
+mod order;
 mod renewer;
 mod server;
 mod stored;
 
 pub(crate) use options::server_of_term;
-pub use options::{AcmeError, AcmeOptions};
+pub use options::{AcmeError, AcmeOptions, read_acme_ca};
 pub(crate) use renewer::start;
 pub(crate) use stored::select;
 
 use marathon_lite_core::{
-    acme::{Issued, Renewals},
-    app::Timestamp,
+    acme::{ListedCertificate, Renewals},
+    app::{PathId, Timestamp},
     scheduler::View,
 };
 use proto_types::{problem::Problem, subject::SubjectKind};
@@ -55,8 +56,7 @@ struct State {
 }
 
 impl State {
-    fn add(&mut self, host: &str, issued: Issued, pem: String) {
-        self.renewals.on_issued(host, issued);
+    fn add(&mut self, host: &str, pem: String) {
         self.files.insert(host.to_owned(), (proffer_client::secrets::hash(&pem), pem));
     }
 }
@@ -78,6 +78,23 @@ impl Certificates {
             }
         }
         Update { thumbprint, certificates }
+    }
+
+    pub(crate) fn list(&self, now: Timestamp) -> Vec<ListedCertificate> {
+        self.lock().renewals.list(now).collect()
+    }
+
+    /// The app that asks for a certificate for this name.
+    pub(crate) fn app_of(&self, host: &str) -> Option<PathId> {
+        self.lock().renewals.app_of(host).cloned()
+    }
+
+    pub(crate) fn is_new(&self, host: &str, now: Timestamp) -> bool {
+        self.lock().renewals.is_new(host, now)
+    }
+
+    pub(crate) fn replace(&self, host: &str, now: Timestamp) {
+        self.lock().renewals.replace(host, now);
     }
 
     pub(crate) fn problems(&self, view: &View, now: Timestamp) -> Vec<Problem> {

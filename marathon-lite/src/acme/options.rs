@@ -1,6 +1,7 @@
 //! The flags that name the ACME server.
 
-use super::server::Server;
+use super::server::{Binding, Server};
+use base64::{Engine, prelude::BASE64_URL_SAFE_NO_PAD};
 use clap::Args;
 use framework_durable::{Error, StoredSettings};
 use proffer_client::tls::certificate;
@@ -16,7 +17,7 @@ use std::{
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Where certificates come from.
-#[derive(Debug, Clone, Args)]
+#[derive(Debug, Clone, Default, Args)]
 pub struct AcmeOptions {
     /// Accept the terms of service of --acme-server.
     #[arg(long, env = "PROFFER_MARATHON_ACME_ACCEPT_TERMS")]
@@ -25,6 +26,18 @@ pub struct AcmeOptions {
     /// server. Default: the system's CAs.
     #[arg(long, env = "PROFFER_MARATHON_ACME_CA", value_name = "FILE")]
     pub acme_ca: Option<PathBuf>,
+    /// Key id for external account binding, if --acme-server requires that. It is only needed until the account exists.
+    #[arg(long, env = "PROFFER_MARATHON_ACME_EAB_KID", value_name = "ID", requires = "acme_eab_key")]
+    pub acme_eab_kid: Option<String>,
+    /// HMAC key for external account binding, in Base64.
+    #[arg(
+        long,
+        env = "PROFFER_MARATHON_ACME_EAB_KEY",
+        hide_env_values = true,
+        value_name = "KEY",
+        requires = "acme_eab_kid"
+    )]
+    pub acme_eab_key: Option<String>,
 }
 
 /// Why the flags cannot be used.
@@ -36,6 +49,8 @@ pub enum AcmeError {
     Read(PathBuf, #[source] std::io::Error),
     #[error("--acme-ca: {} has no complete certificate in PEM format", .0.display())]
     NoCertificate(PathBuf),
+    #[error("--acme-eab-key: it is not in Base64")]
+    BindingKey,
     #[error("--acme-server: cannot load the trusted CAs; install ca-certificates, or pass --acme-ca")]
     Client(#[source] reqwest::Error),
 }
@@ -53,14 +68,22 @@ impl AcmeOptions {
         if let Some(url) = url.filter(|_| !self.acme_accept_terms) {
             return Err(AcmeError::Terms(url.host_str().unwrap_or_default().to_owned()));
         }
-        let ca = self.acme_ca.as_deref().map(read_ca).transpose()?;
+        self.binding()?;
+        let ca = self.acme_ca.as_deref().map(read_acme_ca).transpose()?;
         url.map(|url| connect(url, ca.as_deref())).transpose()?;
         Ok(ca)
+    }
+
+    /// CAs hand the key out in both alphabets of Base64, with and without padding.
+    fn binding(&self) -> Result<Option<Binding>, AcmeError> {
+        let Some((id, key)) = self.acme_eab_kid.as_ref().zip(self.acme_eab_key.as_ref()) else { return Ok(None) };
+        let key = BASE64_URL_SAFE_NO_PAD.decode(key.trim().trim_end_matches('=').replace('+', "-").replace('/', "_"));
+        Ok(Some(Binding { id: id.trim().to_owned(), key: key.map_err(|_| AcmeError::BindingKey)? }))
     }
 }
 
 /// Only the lines of certificates are kept, because the file may also contain a key.
-fn read_ca(path: &Path) -> Result<String, AcmeError> {
+pub fn read_acme_ca(path: &Path) -> Result<String, AcmeError> {
     const END: &str = "-----END CERTIFICATE-----";
     let text = std::fs::read_to_string(path).map_err(|error| AcmeError::Read(path.to_owned(), error))?;
     certificate::read(&text).map_err(|_| AcmeError::NoCertificate(path.to_owned()))?;
@@ -71,6 +94,7 @@ fn read_ca(path: &Path) -> Result<String, AcmeError> {
 /// The server of a term. `ca` replaces the stored certificates.
 pub(crate) fn server_of_term(
     url: Option<&Url>,
+    options: &AcmeOptions,
     ca: Option<String>,
     stored: &mut StoredSettings,
 ) -> Result<Option<Server>, Error> {
@@ -82,7 +106,9 @@ pub(crate) fn server_of_term(
     stored.set("acme-ca", &ca)?;
     // Apps keep running on a machine that cannot order certificates.
     let server = url.map(|url| connect(url, ca.as_ref().map(|ca| ca.pem.as_str())));
-    Ok(server.and_then(|server| server.inspect_err(|error| tracing::error!("{error}")).ok()))
+    let mut server = server.and_then(|server| server.inspect_err(|error| tracing::error!("{error}")).ok());
+    server.iter_mut().for_each(|server| server.binding = options.binding().ok().flatten());
+    Ok(server)
 }
 
 fn connect(url: &Url, ca: Option<&str>) -> Result<Server, AcmeError> {
@@ -97,7 +123,7 @@ fn connect(url: &Url, ca: Option<&str>) -> Result<Server, AcmeError> {
         let roots: Result<Vec<_>, _> = read.iter().map(|root| Certificate::from_der(root)).collect();
         client = client.tls_certs_only(roots.map_err(AcmeError::Client)?);
     }
-    Ok(Server { url: url.to_string(), client: client.build().map_err(AcmeError::Client)? })
+    Ok(Server::new(url.to_string(), client.build().map_err(AcmeError::Client)?))
 }
 
 #[cfg(test)]
@@ -114,7 +140,7 @@ mod tests {
         assert!(url("http://127.0.0.1:1/dir").is_none() && url("letsencrypt").is_none());
         let empty = tempfile::NamedTempFile::new().unwrap();
         let error = |acme_accept_terms, ca: PathBuf| {
-            let options = AcmeOptions { acme_accept_terms, acme_ca: Some(ca) };
+            let options = AcmeOptions { acme_accept_terms, acme_ca: Some(ca), ..AcmeOptions::default() };
             options.check(url("https://127.0.0.1:1/dir").as_ref()).unwrap_err().to_string()
         };
         assert!(error(false, empty.path().into()).contains("--acme-accept-terms"));
@@ -128,8 +154,13 @@ mod tests {
         for (path, given, expected) in
             [("a", Some("first"), Some("first")), ("a", None, Some("first")), ("b", None, None)]
         {
-            server_of_term(url(&format!("https://127.0.0.1:1/{path}")).as_ref(), given.map(str::to_owned), &mut stored)
-                .unwrap();
+            server_of_term(
+                url(&format!("https://127.0.0.1:1/{path}")).as_ref(),
+                &AcmeOptions::default(),
+                given.map(str::to_owned),
+                &mut stored,
+            )
+            .unwrap();
             let ca = stored.get::<Option<StoredCa>>("acme-ca").unwrap().flatten();
             assert_eq!(ca.map(|ca| ca.pem).as_deref(), expected);
         }

@@ -1,19 +1,20 @@
 //! Requests to the ACME server.
 
+use super::stored::AccountKey;
 use bytes::{Bytes, BytesMut};
 use http_body_util::BodyExt;
-use instant_acme::{
-    Account, BodyWrapper, BytesResponse, ChallengeStatus, ChallengeType, HttpClient, Identifier, Key, NewOrder, Order,
-    OrderStatus, Problem, RetryPolicy,
-};
+use instant_acme::{Account, BodyWrapper, BytesResponse, ExternalAccountKey, HttpClient, Key, NewAccount, Problem};
+use jiff::{Timestamp, fmt::rfc2822::DateTimeParser};
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
-use std::{pin::Pin, time::Duration};
+use serde::de::DeserializeOwned;
+use std::{
+    pin::Pin,
+    sync::{Arc, Mutex, PoisonError},
+    time::Duration,
+};
 
 /// The longest answer. A certificate with its chain has a few kilobytes.
 const ANSWER_BYTES_MAX: usize = 1 << 20;
-
-/// How long the server may take to validate a name, and to issue a certificate.
-const POLLING: RetryPolicy = RetryPolicy::new().backoff(1.5).timeout(Duration::from_secs(90));
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
@@ -27,6 +28,10 @@ pub(super) enum Error {
     Request(#[source] instant_acme::Error),
     #[error("the ACME server sent a certificate that is damaged or almost expired; check the clock")]
     Unusable,
+    #[error("the ACME server sent a certificate for another key")]
+    WrongKey,
+    #[error("cannot make a key")]
+    Key(#[from] rcgen::Error),
     #[error("marathon-lite runs without --acme-server")]
     NoServer,
 }
@@ -40,20 +45,80 @@ impl From<instant_acme::Error> for Error {
     }
 }
 
+/// The credentials of an account at the CA, to which the ACME account is bound (RFC 8555, section 7.3.4).
+#[derive(Clone)]
+pub(crate) struct Binding {
+    pub(super) id: String,
+    pub(super) key: Vec<u8>,
+}
+
 /// The server that the operator has named. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Server {
     pub(super) url: String,
-    pub(super) client: reqwest::Client,
+    client: reqwest::Client,
+    pub(super) binding: Option<Binding>,
+    /// The status and the `Retry-After` of the latest answer, which the library does not show.
+    latest: Arc<Mutex<Latest>>,
+}
+
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Latest {
+    /// None: there was no answer.
+    status: Option<http::StatusCode>,
+    pub(super) wait: Option<Duration>,
+}
+
+impl Latest {
+    /// Whether the server has refused the request itself, so that repeating it is of no use.
+    pub(super) fn is_refusal(self) -> bool {
+        self.status.is_some_and(|status| status.is_client_error() && ![408, 429].contains(&status.as_u16()))
+    }
 }
 
 impl Server {
-    /// The account of this key. The server creates it unless it has it already.
-    pub(super) async fn account(&self, pkcs8: &[u8]) -> Result<Account, Error> {
-        let der = || PrivatePkcs8KeyDer::from(pkcs8.to_vec());
+    pub(super) fn new(url: String, client: reqwest::Client) -> Self {
+        Self { url, client, binding: None, latest: Arc::default() }
+    }
+
+    pub(super) fn latest(&self) -> Latest {
+        *self.latest.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether the operator has named a binding that this key does not have.
+    pub(super) fn needs_other_key(&self, key: &AccountKey) -> bool {
+        self.binding.as_ref().is_some_and(|binding| key.bound_to != Some((self.url.clone(), binding.id.clone())))
+    }
+
+    /// Creates an account with a new key.
+    pub(super) async fn register(&self) -> Result<AccountKey, Error> {
+        let wanted = NewAccount { contact: &[], terms_of_service_agreed: true, only_return_existing: false };
+        let external = self.binding.as_ref().map(|binding| ExternalAccountKey::new(binding.id.clone(), &binding.key));
+        let builder = Account::builder_with_http(Box::new(self.clone()));
+        let (account, credentials) = builder.create(&wanted, self.url.clone(), external.as_ref()).await?;
+        Ok(AccountKey {
+            pkcs8: credentials.private_key().secret_pkcs8_der().to_vec(),
+            thumbprint: account.key_thumbprint().to_owned(),
+            bound_to: self.binding.as_ref().map(|binding| (self.url.clone(), binding.id.clone())),
+        })
+    }
+
+    /// The account of this key. Unless that needs a binding, the server creates it if it does not have it.
+    pub(super) async fn account(&self, stored: &AccountKey) -> Result<Account, Error> {
+        let der = || PrivatePkcs8KeyDer::from(stored.pkcs8.clone());
         let key = (Key::from_pkcs8_der(der())?, PrivateKeyDer::Pkcs8(der()));
         let builder = Account::builder_with_http(Box::new(self.clone()));
-        Ok(builder.create_from_key(key, self.url.clone()).await?.0)
+        Ok(match stored.bound_to.as_ref().is_some_and(|(server, _)| *server == self.url) {
+            true => builder.from_key(key, self.url.clone()).await?.0,
+            false => builder.create_from_key(key, self.url.clone()).await?.0,
+        })
+    }
+
+    /// Reads a resource that needs no signature. None: there is no such answer.
+    pub(super) async fn get<T: DeserializeOwned>(&self, url: &str) -> Option<T> {
+        let request = http::Request::get(url).header(http::header::USER_AGENT, "proffer").body(BodyWrapper::default());
+        let mut answer = self.request(request.ok()?).await.ok().filter(|answer| answer.parts.status.is_success())?;
+        serde_json::from_slice(&answer.body.into_bytes().await.ok()?).ok()
     }
 }
 
@@ -62,18 +127,25 @@ impl HttpClient for Server {
         &self,
         request: http::Request<BodyWrapper<Bytes>>,
     ) -> Pin<Box<dyn Future<Output = Result<BytesResponse, instant_acme::Error>> + Send>> {
-        let client = self.client.clone();
-        Box::pin(async move { send(client, request).await.map_err(instant_acme::Error::Other) })
+        let server = self.clone();
+        Box::pin(async move { send(&server, request).await.map_err(instant_acme::Error::Other) })
     }
 }
 
 async fn send(
-    client: reqwest::Client,
+    server: &Server,
     request: http::Request<BodyWrapper<Bytes>>,
 ) -> Result<BytesResponse, Box<dyn std::error::Error + Send + Sync>> {
     let (parts, body) = request.into_parts();
     let body = body.collect().await?.to_bytes();
-    let mut answer = client.execute(http::Request::from_parts(parts, body).try_into()?).await?;
+    let answer = server.client.execute(http::Request::from_parts(parts, body).try_into()?).await;
+    let wait = answer.as_ref().ok().and_then(|answer| answer.headers().get(http::header::RETRY_AFTER)?.to_str().ok());
+    let latest = Latest {
+        status: answer.as_ref().ok().map(reqwest::Response::status),
+        wait: wait.and_then(|text| retry_after(text, Timestamp::now())),
+    };
+    *server.latest.lock().unwrap_or_else(PoisonError::into_inner) = latest;
+    let mut answer = answer?;
     let (mut parts, ()) = http::Response::new(()).into_parts();
     (parts.status, parts.headers) = (answer.status(), answer.headers().clone());
     let mut body = BytesMut::new();
@@ -90,46 +162,28 @@ async fn send(
     Ok(BytesResponse { parts, body: Box::new(body.freeze()) })
 }
 
-/// A new key for an account, as PKCS #8.
-pub(super) fn new_key() -> Result<Vec<u8>, Error> {
-    Ok(Key::generate_pkcs8()?.1.secret_pkcs8_der().to_vec())
+/// The header has seconds or a date.
+fn retry_after(text: &str, now: Timestamp) -> Option<Duration> {
+    let until =
+        || Some(DateTimeParser::new().parse_timestamp(text).ok()?.duration_since(now).try_into().unwrap_or_default());
+    text.trim().parse().map(Duration::from_secs).ok().or_else(until)
 }
 
-/// Orders a certificate, and returns its chain and its new key as PEM. The load balancers answer any token, so nothing
-/// has to be published first.
-pub(super) async fn order(account: &Account, host: &str) -> Result<String, Error> {
-    let identifiers = [Identifier::Dns(host.to_owned())];
-    let mut order = account.new_order(&NewOrder::new(&identifiers)).await?;
-    if order.state().status == OrderStatus::Pending {
-        validate(&mut order).await?;
-    }
-    let key = order.finalize().await?;
-    let chain = order.poll_certificate(&POLLING).await?;
-    Ok(format!("{}\n{key}", chain.trim_end()))
-}
-
-async fn validate(order: &mut Order) -> Result<(), Error> {
-    let mut authorizations = order.authorizations();
-    while let Some(authorization) = authorizations.next().await {
-        let mut authorization = authorization?;
-        let mut challenge = authorization.challenge(ChallengeType::Http01).ok_or(Error::NoChallenge)?;
-        if challenge.status == ChallengeStatus::Pending {
-            challenge.set_ready().await?;
-        }
-    }
-    match order.poll_ready(&POLLING).await {
-        Ok(OrderStatus::Ready) => return Ok(()),
-        Ok(_) => {}
-        Err(instant_acme::Error::Api(problem)) => return Err(Error::Validation(detail(&problem))),
-        Err(error) => return Err(error.into()),
-    }
-    // Some servers give the reason only in the challenge.
-    let mut authorizations = order.authorizations();
-    let mut authorization = authorizations.next().await.ok_or(Error::NoChallenge)??;
-    let problem = authorization.refresh().await?.challenges.iter().find_map(|challenge| challenge.error.as_ref());
-    Err(Error::Validation(problem.map_or_else(|| "it gives no reason".to_owned(), detail)))
-}
-
-fn detail(problem: &Problem) -> String {
+pub(super) fn detail(problem: &Problem) -> String {
     problem.detail.clone().unwrap_or_else(|| problem.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_servers_wait_is_seconds_or_a_date() {
+        let now = "1994-11-06T08:49:00Z".parse().unwrap();
+        let waits = [" 120", "Sun, 06 Nov 1994 08:49:37 GMT", "Sat, 05 Nov 1994 08:49:37 GMT", "soon"];
+        assert_eq!(
+            waits.map(|text| retry_after(text, now).map(|wait| wait.as_secs())),
+            [Some(120), Some(37), Some(0), None]
+        );
+    }
 }

@@ -9,12 +9,26 @@ const PREFIX: &str = "shell/acme/";
 pub(super) const ACCOUNT_KEY: &str = "shell/acme/account";
 /// The host name follows.
 pub(super) const CERTIFICATE_KEY: &str = "shell/acme/certificates/";
+pub(super) const ORDER_KEY: &str = "shell/acme/orders/";
 
-/// The key stays the same for every server, so the load balancers' answers do too.
+/// The key stays the same for every server without a binding, so the load balancers' answers do too.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct AccountKey {
     pub(super) pkcs8: Vec<u8>,
     pub(super) thumbprint: String,
+    /// The server and the id of the external account, if it has one.
+    #[serde(default)]
+    pub(super) bound_to: Option<(String, String)>,
+}
+
+/// An order that is under way. It is stored before the server gets the key, so that no certificate is issued in vain.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Order {
+    pub(super) server: String,
+    pub(super) url: String,
+    /// The key of the new certificate, as PEM.
+    pub(super) key: String,
+    pub(super) placed_ms: u64,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -68,7 +82,11 @@ mod tests {
 
     #[test]
     fn a_key_from_before_the_cluster_was_secured_is_encrypted() {
-        let plain = seal(&Cipher::default(), ACCOUNT_KEY, &AccountKey { pkcs8: vec![7], thumbprint: "t".into() });
+        let plain = seal(
+            &Cipher::default(),
+            ACCOUNT_KEY,
+            &AccountKey { pkcs8: vec![7], thumbprint: "t".into(), bound_to: None },
+        );
         let mut stored: Stored = [(ACCOUNT_KEY.to_owned(), plain), ("other".to_owned(), vec![0])].into();
         let cipher = Cipher::with_key(1);
         let own = select(&cipher, &mut stored);

@@ -1,4 +1,4 @@
-//! `/v2/acme`: a load balancer reports which challenges it answers, and gets the certificates that it lacks.
+//! Certificates by ACME: `/v2/acme` for load balancers, and `/v2/certificates` for people, without the keys.
 
 use super::{
     Term,
@@ -8,7 +8,11 @@ use super::{
     },
 };
 use access::{Forbidden, Identity, Kind, Permission};
+use axum::{http::StatusCode, response::IntoResponse};
+use marathon_lite_core::{acme::ListedCertificate, app::PathId, scheduler::deploys_within};
+use serde_json::{Value, json};
 
+/// A load balancer reports which challenges it answers, and gets the certificates that it lacks.
 pub(super) fn answer(term: &Term, call: &Call) -> Answered {
     if call.method != "POST" {
         return Err(Failure::method("POST"));
@@ -24,4 +28,50 @@ pub(super) fn may_exchange(caller: &Identity) -> Result<(), Forbidden> {
         return Err(Forbidden("only load balancers that have joined the cluster get the keys of certificates".into()));
     }
     caller.require(&Permission::TlsKeys)
+}
+
+pub(super) fn certificates(term: &Term, call: &Call) -> Answered {
+    match (call.method.as_str(), &call.parts()[2..]) {
+        ("GET", []) => ok(&visible(term, call).iter().map(render).collect::<Vec<_>>()),
+        ("POST", [host, "renew"]) => {
+            let host = host.trim_end_matches('.').to_ascii_lowercase();
+            call.caller.set_audit_object(&host);
+            deploys_within(&call.caller, &PathId::root()).map_err(|why| call.refuse(why))?;
+            let app = term.certificates.app_of(&host).filter(|app| call.view(term).visibility.shows(app));
+            call.changeable(
+                app.ok_or_else(|| Failure::not_found(format!("no app asks for a certificate for {host}")))?,
+            )?;
+            let now = crate::clock::timestamp();
+            // All users share the limits of the ACME server.
+            if term.certificates.is_new(&host, now) && !call.caller.may(&Permission::Operate) {
+                let why = format!(
+                    "the certificate for {host} is less than an hour old, so replacing it needs the permission operate"
+                );
+                return Err(call.refuse(Forbidden(why)));
+            }
+            term.certificates.replace(&host, now);
+            Ok(StatusCode::ACCEPTED.into_response())
+        }
+        (_, []) => Err(Failure::method("GET")),
+        (_, [_, "renew"]) => Err(Failure::method("POST")),
+        _ => Err(Failure::no_such_address()),
+    }
+}
+
+/// The certificates of the apps that the caller sees.
+pub(crate) fn visible(term: &Term, call: &Call) -> Vec<ListedCertificate> {
+    let (view, mut all) = (call.view(term), term.certificates.list(crate::clock::timestamp()));
+    all.retain(|certificate| view.visibility.shows(&certificate.app));
+    all
+}
+
+fn render(certificate: &ListedCertificate) -> Value {
+    json!({
+        "host": certificate.host,
+        "appId": certificate.app.as_str(),
+        "state": certificate.state.name(),
+        "expiresAt": certificate.expires.map(|time| time.to_string()),
+        "nextOrderAt": certificate.next_order.to_string(),
+        "error": certificate.error,
+    })
 }

@@ -11,6 +11,7 @@ mod dry_run;
 mod events;
 mod explain;
 mod groups;
+mod network;
 mod openapi;
 mod permissions;
 mod pods;
@@ -26,6 +27,7 @@ mod volumes;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use acme::visible as visible_certificates;
 pub(crate) use deployments::progress::InstanceProgress;
 pub(crate) use dry_run::DryRunContext;
 pub(crate) use explain::demand_line;
@@ -36,6 +38,7 @@ pub(crate) use permissions::visibility::VisibleView;
 pub(crate) use request::body::check_definition;
 pub(crate) use request::call::Call;
 pub(crate) use request::errors::Failure;
+pub(crate) use secrets::visible as visible_secrets;
 
 use crate::{leader::term::Term, metrics::Metrics};
 use axum::{
@@ -169,7 +172,7 @@ async fn answer(api: &Api, parts: Parts, body: Body) -> Answered {
         Leader::Here(term) => term,
         Leader::At(address) => {
             // The clients of a reverse proxy may not reach the leader's own address.
-            let is_redirected = call.segments.get(1).is_some_and(|name| name == "events")
+            let is_redirected = matches!(call.parts()[1..], ["events", ..] | ["network", "events"])
                 && !proffer_server::origin_check::proxy::is_passed_on(&parts.headers);
             return Ok(api.proxy.pass_on(&api.leadership, &address, is_redirected, parts, body).await?);
         }
@@ -184,9 +187,11 @@ async fn answer(api: &Api, parts: Parts, body: Body) -> Answered {
     let version = parts.version;
     match call.segments.get(1).map(String::as_str) {
         Some("acme") if call.segments.len() == 2 => acme::answer(&term, &call),
+        Some("certificates") => acme::certificates(&term, &call),
         Some("apps") => apps::answer(api, &term, &call).await,
         Some("apply") => apply::answer(api, &term, &call).await,
         Some("dry-run" | "rehearsal") => dry_run::answer(api, &term, &call).await,
+        Some("network") => network::answer(api, &term, &call, version).await,
         Some("explain") => explain::answer(&api.dry_runs, &term, &call).await,
         Some("groups") => groups::answer(api, &term, &call).await,
         Some("deployments") => deployments::answer(&term, &call).await,

@@ -40,7 +40,7 @@ type Users = BTreeMap<(Name, u32), BTreeSet<PathId>>;
 pub(super) async fn answer(api: &Api, term: &Term, call: &Call, kind: Kind) -> Answered {
     let parts = call.parts();
     let (path, change) = match (call.method.as_str(), &parts[2..]) {
-        ("GET", []) => return list(term, call, kind).await,
+        ("GET", []) => return ok(&visible(term, call, kind).await?),
         ("GET", path) => return show(term, call, &name_of(kind, path)?).await,
         ("PUT", path) => (path, None),
         ("POST", [path @ .., "rollback"]) => (path, Some(SecretChange::RollBack(wanted_version(call)?))),
@@ -198,7 +198,8 @@ fn is_visible(caller: &Identity, path: &PathId) -> bool {
     caller.may(&Permission::View) || deploys(caller, path).is_ok()
 }
 
-async fn list(term: &Term, call: &Call, kind: Kind) -> Answered {
+/// The secrets or configuration files that the caller sees, without their values.
+pub(crate) async fn visible(term: &Term, call: &Call, kind: Kind) -> Result<Vec<Value>, Failure> {
     let mut all = BTreeMap::new();
     if let Some(masters) = &term.cluster_secrets {
         let of_masters = masters.list(None).await?.into_iter().filter(|(name, _)| name.kind == kind);
@@ -206,8 +207,8 @@ async fn list(term: &Term, call: &Call, kind: Kind) -> Answered {
     }
     let (view, users) = (term.view(), users(term, call));
     all.extend(view.secrets.list(kind).map(|(name, entry)| (name.clone(), entry.clone())));
-    let visible = all.iter().filter(|(name, _)| is_visible(&call.caller, &name.path));
-    ok(&visible.map(|(name, entry)| render(&view, name, entry, &users)).collect::<Vec<_>>())
+    let shown = all.iter().filter(|(name, _)| is_visible(&call.caller, &name.path));
+    Ok(shown.map(|(name, entry)| render(&view, name, entry, &users)).collect())
 }
 
 async fn show(term: &Term, call: &Call, name: &Name) -> Answered {

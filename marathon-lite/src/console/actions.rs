@@ -12,7 +12,7 @@ use axum::{http::StatusCode, response::Response};
 use marathon_lite_core::{
     app::{PathId, Timestamp},
     deployment::{Deployment, DeploymentId, changed_fields, listed},
-    events::pod_updated,
+    events::{pod_deleted, pod_updated},
     pods::PodDefinition,
     run_spec::RunSpec,
     scheduler::{Answer, Command, Edit, deploys},
@@ -55,7 +55,14 @@ pub(super) fn of_spec(context: &PageContext<'_>, spec: &RunSpec, has_problem: bo
         if has_problem { action.main() } else { action }
     });
     let edit = (!spec.is_pod()).then(|| super::editor::edit_link(id));
-    edit.into_iter().chain([scale]).chain(restart).chain(rollback).collect()
+    let volumes = if spec.is_resident() { " Its volumes keep their data." } else { "" };
+    let delete =
+        Action::post("Delete", "/ui/actions/delete", format!("Stops all instances of {id}, and removes it.{volumes}"))
+            .hidden("app", id)
+            .hidden("force", true)
+            .confirm(format!("Delete {id}"))
+            .command(format!("proffer {} rm {id}", if spec.is_pod() { "pod" } else { "app" }));
+    edit.into_iter().chain([scale]).chain(restart).chain(rollback).chain([delete]).collect()
 }
 
 /// The button of a running deployment, if the viewer may use it. `deployment` must have all its actions.
@@ -94,7 +101,7 @@ pub(super) async fn carry_out(term: &Term, call: &Call, name: &str, fields: &Fie
     let id = call.changeable(path_id(&fields.required::<String>("app", "the path of an app")?)?)?;
     let (edit, notice) = edit(term, call, name, &id, fields)?;
     call.ask(term, Command::Edit { edit, force: fields.get("force") == Some("true"), dry_run: false }, notice).await?;
-    Ok(go_to(&page_path(SubjectKind::App, id.as_str())))
+    Ok(go_to(&if name == "delete" { "/ui/".to_owned() } else { page_path(SubjectKind::App, id.as_str()) }))
 }
 
 /// The edit that an action on an app or pod stands for, and what subscribers are told about it.
@@ -113,6 +120,11 @@ fn edit(term: &Term, call: &Call, name: &str, id: &PathId, fields: &Fields) -> R
         ("scale", None) => Ok(of_app(json!({"instances": instances()?}))),
         ("scale", Some(pod)) => Ok(of_pod(&PodDefinition { instances: instances()?, ..PodDefinition::clone(pod) })),
         ("restart", _) => Ok((Edit::RestartApp(id.clone()), None)),
+        ("delete", None) => Ok((Edit::DeleteApp(id.clone()), None)),
+        ("delete", Some(_)) => {
+            call.caller.set_audit_action("delete pod");
+            Ok((Edit::DeletePod(id.clone()), Some(Notice::pod(call, pod_deleted))))
+        }
         ("rollback", pod) => {
             let notice = if pod.is_some() { Notice::pod(call, pod_updated) } else { Notice::of_app(call, id) };
             Ok((Edit::RollBack { id: id.clone(), version: Some(version()?) }, Some(notice)))

@@ -1,4 +1,4 @@
-//! The web pages: apps, pods and deployments.
+//! The web pages: apps, pods, deployments, secrets and certificates.
 //!
 //! Pages are built from the view, as far as the caller sees it. Actions are the commands of the REST API. A standby passes
 //! every request on to the leader.
@@ -6,6 +6,7 @@
 mod actions;
 mod app;
 mod apps;
+mod certificates;
 mod definition;
 mod deployment;
 mod deployments;
@@ -13,6 +14,7 @@ mod editor;
 mod instances;
 mod output;
 mod requests;
+mod secrets;
 mod state;
 mod volumes;
 
@@ -49,7 +51,12 @@ use web_console::{
 };
 
 /// The lists of this server, with their paths.
-const TABS: [(&str, &str); 2] = [("Apps and pods", "/ui/"), ("Deployments", "/ui/deployments")];
+const TABS: [(&str, &str); 4] = [
+    ("Apps and pods", "/ui/"),
+    ("Deployments", "/ui/deployments"),
+    ("Secrets", "/ui/secrets"),
+    ("Certificates", "/ui/certificates"),
+];
 
 /// What the pages are made from. Cheap to clone.
 #[derive(Clone)]
@@ -130,6 +137,8 @@ impl Console {
             }
             ("GET", ["deployments"]) => Ok(deployments::page(&context().await)),
             ("GET", ["deployments", id]) => deployment::page(&context().await, &term.view(), id).await,
+            ("GET", ["secrets"]) => secrets::page(&context().await, term, call).await,
+            ("GET", ["certificates"]) => Ok(certificates::page(&context().await, term, call)),
             ("GET", ["changes"]) => {
                 let ticks = web_console::ticks(self.leadership.changes()).take_until(term.over().cancelled_owned());
                 Ok(web_console::changes([ticks.boxed()]))

@@ -246,7 +246,9 @@ impl Shell for MarathonShell {
             Body::ListFreeResources { asked, roles } => {
                 free_resources::list(&self.masters, self.term.inbox(), asked, roles)
             }
-            Body::ListCpuUsage(framework) => crate::master::usage::list(&self.masters, self.term.inbox(), framework),
+            Body::ListCpuUsage(framework, apps) => {
+                crate::master::usage::list(&self.masters, self.term.inbox(), &framework, &apps)
+            }
             Body::StartHealthProbe(task, check, probe) => self.probes.start_health(&task, check, probe),
             Body::StartReadinessProbe(task, probe) => self.probes.start_readiness(&task, probe),
             Body::StopProbes(task) => self.probes.stop(&task),

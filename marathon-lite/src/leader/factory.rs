@@ -52,8 +52,12 @@ impl LeaderFactory for MarathonLeaderFactory {
         });
         let mut stored_settings = StoredSettings::among(&after);
         let (config, settings) = self.options.core(self.secrets.clone(), &mut stored_settings)?;
-        let acme =
-            crate::acme::server_of_term(settings.acme_server.as_ref(), self.acme_ca.clone(), &mut stored_settings)?;
+        let acme = crate::acme::server_of_term(
+            settings.acme_server.as_ref(),
+            &self.options.acme,
+            self.acme_ca.clone(),
+            &mut stored_settings,
+        )?;
         // A restore through Marathon's API may bring the apps of a framework with another name.
         stored_settings.set("framework-name", &self.options.instance.framework_name)?;
         after.extend(stored_settings.into_objects());
@@ -94,6 +98,7 @@ impl LeaderFactory for MarathonLeaderFactory {
         // A further marathon-lite, such as one for staging, has its own values under the same paths.
         term.cluster_secrets = (self.options.instance.framework_name == "marathon")
             .then(|| crate::master::secrets::ClusterSecrets::new(instance.member.clone(), cipher.clone()));
+        term.masters = proffer_framework::MasterAddress::list(&self.options.instance.master).unwrap_or_default();
         let term = Arc::new(term);
         crate::master::secrets::keep_publishing(&term);
         let mut durable = DurableCore::new(core, objects, framework.handle());

@@ -33,6 +33,8 @@ pub(crate) struct Term {
     pub(crate) certificates: crate::acme::Certificates,
     /// None: there is no cluster around it.
     pub(crate) cluster_secrets: Option<crate::master::secrets::ClusterSecrets>,
+    /// Empty: there is no cluster around it.
+    pub(crate) masters: Vec<proffer_framework::MasterAddress>,
     /// One change of the callbacks at a time.
     changing_callbacks: tokio::sync::Mutex<()>,
 }
@@ -63,6 +65,7 @@ impl Term {
             balancers: Balancers::new(crate::clock::timestamp()),
             certificates: crate::acme::Certificates::default(),
             cluster_secrets: None,
+            masters: Vec::new(),
             changing_callbacks: tokio::sync::Mutex::new(()),
         }
     }

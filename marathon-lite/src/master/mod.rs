@@ -5,4 +5,5 @@ pub(crate) mod free_resources;
 pub(crate) mod reservations;
 pub(crate) mod secrets;
 pub(crate) mod usage;
+pub(crate) mod volume_agents;
 pub(crate) mod volumes;

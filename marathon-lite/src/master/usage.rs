@@ -1,8 +1,8 @@
-//! Asks the master for the CPU use of this framework's tasks.
+//! Asks the master for the CPU use of the apps that scale by it.
 
 use crate::leader::driver::Message;
 use framework_durable::Inbox;
-use marathon_lite_core::scheduler::Input;
+use marathon_lite_core::{app::PathId, scheduler::Input};
 use proffer_framework::{
     MasterAddress,
     operator::{Operator, OperatorError},
@@ -13,11 +13,20 @@ use std::{collections::BTreeMap, time::Duration};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
+/// With more apps, the request could exceed the limit on messages, so it asks for all.
+const NAMED_APPS_MAX: usize = 1000;
+
 /// The core asks again every second, and `why` says if measurements are missing.
-pub(crate) fn list(masters: &[MasterAddress], inbox: &Inbox<Message>, framework: FrameworkId) {
+pub(crate) fn list(masters: &[MasterAddress], inbox: &Inbox<Message>, framework: &FrameworkId, apps: &[PathId]) {
+    let request = v1::ListUsageRequest {
+        kind: SubjectKind::Task.name().to_owned(),
+        framework_id: framework.to_string(),
+        app_ids: if apps.len() > NAMED_APPS_MAX { Vec::new() } else { apps.iter().map(PathId::to_string).collect() },
+        ..Default::default()
+    };
     let (inbox, mut operator) = (inbox.clone(), Operator::of(masters.to_vec()));
     tokio::spawn(async move {
-        match tokio::time::timeout(TIMEOUT, cpu_usage(&mut operator, &framework)).await {
+        match tokio::time::timeout(TIMEOUT, cpu_usage(&mut operator, request)).await {
             Ok(Ok(milli)) => {
                 inbox.put(Input::CpuUsage(milli)).await;
             }
@@ -27,9 +36,11 @@ pub(crate) fn list(masters: &[MasterAddress], inbox: &Inbox<Message>, framework:
     });
 }
 
-async fn cpu_usage(operator: &mut Operator, framework: &FrameworkId) -> Result<BTreeMap<TaskId, u64>, OperatorError> {
-    let (kind, framework_id) = (SubjectKind::Task.name().to_owned(), framework.to_string());
-    let (mut request, mut milli) = (v1::ListUsageRequest { kind, framework_id, ..Default::default() }, BTreeMap::new());
+async fn cpu_usage(
+    operator: &mut Operator,
+    mut request: v1::ListUsageRequest,
+) -> Result<BTreeMap<TaskId, u64>, OperatorError> {
+    let mut milli = BTreeMap::new();
     let of_task = |record: v1::UsageRecord| Some((TaskId::new(record.subject?.id).ok()?, record.used?.cpus_milli?));
     loop {
         let asked = &request;

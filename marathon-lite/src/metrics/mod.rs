@@ -7,10 +7,11 @@ mod apps;
 use crate::leader::term::Term;
 use apps::AppMetrics;
 use axum::http::StatusCode;
-use framework_durable::Leadership;
-use marathon_lite_core::scheduler::View;
+use framework_durable::{
+    Leadership,
+    metrics::{TermMetrics, gauge},
+};
 use prometheus_client::{
-    collector::Collector,
     encoding::{DescriptorEncoder, EncodeLabelSet},
     metrics::{MetricType, counter::Counter, family::Family, gauge::Gauge, histogram::Histogram},
     registry::{Registry, Unit},
@@ -73,7 +74,7 @@ impl Metrics {
         marathon.register("http_responses", "Responses by status code", metrics.responses.clone());
         marathon.register("effects_held", "Actions that wait until a change is stored", metrics.effects_held.clone());
         marathon.register("requests_waiting", "Requests waiting for a response", metrics.requests_waiting.clone());
-        marathon.register_collector(Box::new(State(Arc::clone(leadership))));
+        marathon.register_collector(TermMetrics::new(leadership, of_term));
         registry.register_collector(Box::new(AppMetrics(Arc::clone(leadership))));
         (Arc::new(metrics), Arc::new(registry))
     }
@@ -100,26 +101,9 @@ fn narrow(count: usize) -> i64 {
     i64::try_from(count).unwrap_or(i64::MAX)
 }
 
-/// How much there is of what in the present term.
-struct State(Arc<Leadership<Term>>);
-
-impl fmt::Debug for State {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("State")
-    }
-}
-
-impl Collector for State {
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let term = self.0.term();
-        gauge(&mut encoder, "leads", "Whether this instance is the leader", usize::from(term.is_some()))?;
-        let Some(term) = term else { return Ok(()) };
-        gauge(&mut encoder, "inputs_waiting", "Messages in the driver's queue", term.waiting())?;
-        show(&mut encoder, &term.view())
-    }
-}
-
-fn show(encoder: &mut DescriptorEncoder<'_>, view: &View) -> fmt::Result {
+fn of_term(encoder: &mut DescriptorEncoder<'_>, term: &Term) -> fmt::Result {
+    gauge(encoder, "inputs_waiting", "Messages in the driver's queue", term.waiting())?;
+    let view = term.view();
     gauge(encoder, "apps", "Defined apps", view.root.apps_len())?;
     gauge(encoder, "deployments", "Deployments in progress", view.deployments.len())?;
     gauge(encoder, "queue", "Apps that wait to be launched", view.queue.len())?;
@@ -132,8 +116,4 @@ fn show(encoder: &mut DescriptorEncoder<'_>, view: &View) -> fmt::Result {
         metric.encode_family(&Condition { condition })?.encode_gauge(&narrow(count))?;
     }
     Ok(())
-}
-
-fn gauge(encoder: &mut DescriptorEncoder<'_>, name: &str, help: &str, value: usize) -> fmt::Result {
-    encoder.encode_descriptor(name, help, None, MetricType::Gauge)?.encode_gauge(&narrow(value))
 }

@@ -14,6 +14,7 @@ mod overview;
 mod relay;
 mod roles;
 mod sections;
+mod standby;
 mod task;
 mod tasks;
 mod terminal;
@@ -31,7 +32,6 @@ use proffer_server::gate::{
     Need::{Caller, Operate, View},
     Route,
 };
-use std::sync::Arc;
 use web_console::{Failure, ticks};
 
 /// Who may ask for which page. Pages for every caller show only what that caller may see.
@@ -69,7 +69,7 @@ pub(crate) const ROUTES: [Route; 30] = [
     Route::new("POST", "/ui/via/{server}/ui/actions/**", Caller),
 ];
 
-/// The pages. A standby sends visitors to the leader.
+/// The pages. A standby fetches them from the leader.
 pub(crate) fn router(shared: &Shared) -> Router {
     Router::new()
         .route("/", get(overview::page))
@@ -90,8 +90,6 @@ pub(crate) fn router(shared: &Shared) -> Router {
         .route(files::DOWNLOAD, get(files::download))
         .route(terminal::PAGE, get(terminal::page))
         .route("/ui/via/{*page}", get(relay::page))
-        .route_layer(from_fn_with_state(Arc::clone(&shared.handle), crate::http::redirect))
-        // Browsers do not let forms and streams of one server go to another.
         .route("/ui/changes", get(changes))
         .route("/ui/output", get(task::follow))
         .route(actions::DRAIN, post(actions::start_drain))
@@ -103,6 +101,7 @@ pub(crate) fn router(shared: &Shared) -> Router {
         .route("/ui/via/{*page}", post(relay::page))
         .route(terminal::OPEN, post(terminal::open))
         .route(terminal::INPUT, post(terminal::input))
+        .route_layer(from_fn_with_state(shared.clone(), standby::pass_on))
         .layer(Extension(terminal::Terminals::default()))
         .merge(web_console::router())
         .with_state(shared.clone())

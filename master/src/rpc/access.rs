@@ -178,10 +178,11 @@ impl AccessService for AccessHandler {
         caller.set_audit_object(format_args!("{} for {what}", token_id(&hash)));
         // ZooKeeper's password opens the whole registry.
         let is_administrator = !caller.is_unchecked() && caller.permissions.are_all();
-        let zookeeper = self.security.policy.zookeeper.as_ref();
+        let zookeeper = self.security.policy.zookeeper();
         let zookeeper = zookeeper.filter(|_| is_administrator && matches!(kind, Kind::Master | Kind::Service));
-        let zookeeper = zookeeper.map(coordination::Address::reveal).unwrap_or_default();
-        Ok(Response::new(v1::CreatedToken { zookeeper, ..created(&access, &token, &hash) }))
+        let zookeeper = zookeeper.as_ref().map(coordination::Address::reveal).unwrap_or_default();
+        let has_control_machines = self.security.policy.is_on_control_machine();
+        Ok(Response::new(v1::CreatedToken { zookeeper, has_control_machines, ..created(&access, &token, &hash) }))
     }
 
     async fn withdraw(&self, request: Request<v1::WithdrawRequest>) -> Answer<v1::WithdrawResponse> {

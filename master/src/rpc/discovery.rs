@@ -1,5 +1,6 @@
 //! Tells clients where the masters and frameworks are, and that this master still leads.
 
+use super::machines::MachineList;
 use crate::shared::Shared;
 use access::Kind;
 use futures::{
@@ -22,15 +23,21 @@ const HEARTBEAT_MS: (u32, u32) = (2000, 10_000);
 const MESSAGES_MAX: usize = 30;
 
 pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
-    routes.add_service(DiscoveryServiceServer::new(DiscoveryHandler(shared.clone())))
+    routes.add_service(DiscoveryServiceServer::new(DiscoveryHandler(shared.clone(), MachineList::default())))
 }
 
 #[derive(Debug)]
-struct DiscoveryHandler(Shared);
+struct DiscoveryHandler(Shared, MachineList);
 
 #[tonic::async_trait]
 impl DiscoveryService for DiscoveryHandler {
     type DiscoverStream = BoxStream<'static, Result<v1::ClusterAddresses, Status>>;
+
+    async fn list_machines(&self, request: Request<v1::ListMachinesRequest>) -> Result<Response<v1::Machines>, Status> {
+        self.0.security.access().await?;
+        let (snapshot, addresses) = (self.0.handle.model()?.snapshot(), self.0.monitor.addresses()?.borrow().clone());
+        Ok(Response::new(self.1.answer(&snapshot, &addresses.masters, &request.get_ref().known_digest)))
+    }
 
     async fn discover(&self, request: Request<v1::DiscoverRequest>) -> Result<Response<Self::DiscoverStream>, Status> {
         let ended = self.0.security.access().await?.ended.clone();

@@ -10,6 +10,7 @@ mod discovery;
 mod dry_run;
 pub(crate) mod exec;
 mod history;
+mod machines;
 mod membership;
 mod operator;
 mod owners;

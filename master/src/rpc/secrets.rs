@@ -141,7 +141,7 @@ impl SecretHandler {
     /// first needs it. Until then, marathon-lite keeps the values that it gets.
     async fn store(&self, is_of_user: bool, is_needed: bool) -> Result<Arc<AccessStore>, Status> {
         let access = self.0.security.access().await?;
-        let is_alone = self.0.security.policy.zookeeper.is_none() && is_of_user;
+        let is_alone = self.0.security.policy.zookeeper().is_none() && is_of_user;
         if is_alone && is_needed {
             access.bootstrap(&proto_types::Principal::anonymous()).await?;
         }

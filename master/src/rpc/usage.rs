@@ -50,6 +50,7 @@ impl UsageService for UsageHandler {
             framework: optional(&request.framework_id, "framework_id")?,
             agent: optional(&request.agent_id, "agent_id")?,
             within: request.within.map(|within| subject(within, "within")).transpose()?,
+            apps: request.app_ids.into_iter().collect(),
         };
         self.0.usages.list(&visibility, &selection, &request.page_token).map(Response::new)
     }

@@ -69,7 +69,8 @@ pub(crate) struct Policy {
     pub(crate) lifetime: Duration,
     pub(crate) directory: PathBuf,
     /// Where further masters have to stand for election.
-    pub(crate) zookeeper: Option<coordination::Address>,
+    zookeeper: Option<coordination::Address>,
+    zookeeper_file: Option<PathBuf>,
 }
 
 impl Policy {
@@ -82,7 +83,18 @@ impl Policy {
             lifetime: options.certificate_lifetime,
             directory: options.dir.join(membership::DIRECTORY),
             zookeeper: options.zk.clone(),
+            zookeeper_file: options.zk_file.clone(),
         }
+    }
+
+    /// ZooKeeper's address. The servers of control machines change while a master runs.
+    pub(crate) fn zookeeper(&self) -> Option<coordination::Address> {
+        let current = self.zookeeper_file.as_ref().and_then(|file| std::fs::read_to_string(file).ok()?.parse().ok());
+        current.or_else(|| self.zookeeper.clone())
+    }
+
+    pub(crate) const fn is_on_control_machine(&self) -> bool {
+        self.zookeeper_file.is_some()
     }
 }
 

@@ -40,7 +40,10 @@ impl AccessStore {
             self.store(self.turn().await, &self.principal(), records, Vec::new()).await?;
         }
         let is_needed = self.policy.is_strict || self.member.operator_name().is_some();
-        if is_needed && let Some(token) = self.bootstrap(&self.principal()).await? {
+        if is_needed
+            && let Some(token) = self.bootstrap(&self.principal()).await?
+            && !self.policy.is_on_control_machine()
+        {
             self.print_next_steps(token);
         }
         self.member.update_security(self.security_state());

@@ -41,7 +41,7 @@ pub(crate) struct StatusMonitor {
     security: Arc<Security>,
     usages: Arc<Usages>,
     events: Arc<Events>,
-    zookeeper: Option<coordination::Address>,
+    has_zookeeper: bool,
     directory: PathBuf,
     term: Mutex<Option<Term>>,
     shown: ArcSwapOption<v1::ClusterStatus>,
@@ -67,7 +67,7 @@ impl StatusMonitor {
             security: Arc::clone(security),
             usages: Arc::clone(usages),
             events: Arc::clone(events),
-            zookeeper: options.zk.clone(),
+            has_zookeeper: options.zk.is_some(),
             directory: std::path::absolute(&options.dir).unwrap_or_else(|_| options.dir.clone()),
             term: Mutex::default(),
             shown: ArcSwapOption::empty(),
@@ -155,10 +155,12 @@ impl StatusMonitor {
     }
 
     fn registry(&self, examined: &[ZooKeeperServer]) -> String {
-        let Some(address) = &self.zookeeper else { return format!("embedded, in {}", self.directory.display()) };
+        let Some(address) = self.security.policy.zookeeper() else {
+            return format!("embedded, in {}", self.directory.display());
+        };
         let (servers, faulty) = (address.servers(), examined.iter().filter(|server| server.fault.is_some()).count());
         let (hosts, path, all) = (servers.join(","), address.path(), servers.len());
-        format!("ZooKeeper at {hosts}{path}, {} of {all} servers available", all - faulty)
+        format!("ZooKeeper at {hosts}{path}, {} of {all} servers available", all.saturating_sub(faulty))
     }
 
     fn url(&self) -> String {

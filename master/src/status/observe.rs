@@ -2,7 +2,7 @@
 
 use super::{StatusMonitor, announcement::MASTER, term::election};
 use crate::{read_model::ReadModel, security::AccessStore};
-use master_core::problems::{Clock, ELECTION_WINDOW, Election, ZooKeeperServer};
+use master_core::problems::{Clock, ELECTION_WINDOW, Election, VIP_PROXY, ZooKeeperServer};
 use proffer_client::datetime;
 use proffer_proto::v1;
 use proffer_server::{gate::Caller, shutdown::CancellationToken};
@@ -99,7 +99,10 @@ impl StatusMonitor {
         });
         let (clocks, security) = (clocks.collect(), access.problems(Wall(datetime::now())));
         let history_error = self.events.error();
-        let setups = self.usages.setups(&snapshot);
+        let is_proxy =
+            |server: &v1::ServerRecord| server.announcement.as_ref().is_some_and(|one| one.role == VIP_PROXY);
+        let has_proxies = self.shown.load().as_ref().is_some_and(|status| status.servers.iter().any(is_proxy));
+        let setups = self.usages.setups(&snapshot, has_proxies);
         self.with_term(model, |term| {
             let observations = &mut term.observations;
             (observations.clocks, observations.security) = (clocks, security);
@@ -125,18 +128,18 @@ impl StatusMonitor {
     }
 
     async fn examine_zookeeper(&self, model: &ReadModel) {
-        let Some(ensemble) = &self.zookeeper else { return };
-        let servers = ensemble.servers();
-        let mut previous = vec![None; servers.len()];
-        loop {
-            let faults = coordination::zookeeper::examine_servers(ensemble).await;
+        let mut faulty: Vec<String> = Vec::new();
+        while let Some(ensemble) = self.security.policy.zookeeper() {
+            let faults = coordination::zookeeper::examine_servers(&ensemble).await;
+            let examined: Vec<_> = ensemble.servers().iter().cloned().zip(faults).collect();
             // A fault counts at the second time it is seen, since servers pause while they elect their own leader.
-            let lasting = faults.iter().zip(&previous).map(|(fault, previous)| previous.as_ref().and(fault.clone()));
-            let states =
-                servers.iter().cloned().zip(lasting).map(|(address, fault)| ZooKeeperServer { address, fault });
+            let states = examined.iter().cloned().map(|(address, fault)| ZooKeeperServer {
+                fault: fault.filter(|_| faulty.contains(&address)),
+                address,
+            });
             self.with_term(model, |term| term.observations.zookeeper = states.collect());
             self.update_wanted.notify_one();
-            previous = faults;
+            faulty = examined.into_iter().filter_map(|(address, fault)| fault.and(Some(address))).collect();
             sleep(ZOOKEEPER_INTERVAL).await;
         }
     }

@@ -43,7 +43,7 @@ impl StatusMonitor {
 
     /// Adds this master to the list, if another one may lead after it.
     pub(super) fn note_leader(&self, model: &ReadModel) {
-        if self.zookeeper.is_none() {
+        if !self.has_zookeeper {
             return;
         }
         let own = v1::Announcement { behind_ms: Some(0), ..self.security.member.stamp(self.as_standby()) };

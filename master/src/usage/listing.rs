@@ -4,7 +4,7 @@ use super::{
     Usages,
     records::{is_reachable, sees_sum, sees_task, sum_record},
 };
-use crate::{read_model::Snapshot, security::Visibility};
+use crate::{lists::least, read_model::Snapshot, security::Visibility};
 use master_core::effect::TaskView;
 use proffer_proto::v1;
 use prost::Message;
@@ -13,7 +13,7 @@ use proto_types::{
     subject::{Subject, SubjectKind},
     time::Monotonic,
 };
-use std::{ops::Bound, sync::Arc};
+use std::{collections::BTreeSet, ops::Bound, sync::Arc};
 use tonic::Status;
 
 /// A page ends after this many bytes of records, so that it stays below the 1 MiB of a message.
@@ -27,6 +27,8 @@ pub(crate) struct Selection {
     pub(crate) agent: Option<AgentId>,
     /// Only the tasks of this app or job.
     pub(crate) within: Option<Subject>,
+    /// Leaves out the tasks of other apps. Empty: all apps.
+    pub(crate) apps: BTreeSet<String>,
 }
 
 struct Listing<'a> {
@@ -71,7 +73,11 @@ impl Listing<'_> {
     fn tasks(&self) -> v1::ListUsageResponse {
         let [_, framework, task] = self.after;
         let last = framework.parse().ok().zip(task.parse().ok()).map(|(framework, task)| TaskKey { framework, task });
-        let tasks = self.snapshot.tasks.range((last.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded));
+        let framework = self.selection.framework.as_ref();
+        let first = framework.map(|framework| TaskKey { framework: framework.clone(), task: least() });
+        let begin = last.map_or_else(|| first.map_or(Bound::Unbounded, Bound::Included), Bound::Excluded);
+        let tasks = self.snapshot.tasks.range((begin, Bound::Unbounded));
+        let tasks = tasks.take_while(|(key, _)| framework.is_none_or(|framework| key.framework <= *framework));
         let wanted = tasks.filter(|(key, task)| self.wants_task(key, task));
         page(wanted.filter_map(|(key, task): (_, &Arc<TaskView>)| {
             self.usages.task_record(key, task, self.now).filter(|_| sees_task(self.visibility, key, task))
@@ -84,7 +90,9 @@ impl Listing<'_> {
             parent.is_some_and(|parent| parent.kind == within.kind && parent.id == within.id)
                 && within.framework.as_ref().is_none_or(|framework| *framework == key.framework)
         };
+        let (apps, app) = (&self.selection.apps, task.info.as_ref().and_then(|info| info.options.app_id.as_ref()));
         self.wants_framework(key.framework.as_str())
+            && (apps.is_empty() || app.is_none_or(|app| apps.contains(app)))
             && self.wants_agent(&task.agent)
             && self.selection.within.as_ref().is_none_or(is_within)
     }

@@ -87,8 +87,11 @@ impl Usages {
     }
 
     /// What connected agents report about their machines.
-    pub(crate) fn setups(&self, snapshot: &Snapshot) -> Vec<SetupProblem> {
-        self.reports().setups(snapshot)
+    /// `has_proxies`: the operator runs proxies for stable addresses beside the agents.
+    pub(crate) fn setups(&self, snapshot: &Snapshot, has_proxies: bool) -> Vec<SetupProblem> {
+        let reports = self.reports();
+        let without_network = if has_proxies { Vec::new() } else { reports.without_network(snapshot) };
+        [reports.setups(snapshot), without_network].concat()
     }
 
     /// The agents whose clocks differ by more than 2 seconds: by how many milliseconds they are ahead, and since when.

@@ -10,10 +10,14 @@ use proffer_client::printable;
 use proffer_proto::v1;
 use proto_types::{
     AgentId, ExecutorId, FrameworkId, Now, TaskKey,
+    attributes::RESOLVER,
     subject::{Subject, SubjectKind},
     time::{Monotonic, Wall},
 };
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// The most records in one report, and the most executors that are kept per agent.
 pub(super) const RECORDS_MAX: usize = 1000;
@@ -145,18 +149,50 @@ impl Reports {
         let all = self.agents.iter().flat_map(|(id, agent)| agent.problems.iter().map(move |problem| (id, problem)));
         let setups = all.filter_map(|(id, problem)| {
             let view = snapshot.agents.get(id).filter(|view| view.state == AgentState::Connected)?;
-            let v1::AgentProblem { state, reason, command } = problem.clone();
-            Some(SetupProblem { agent: Subject::agent(id, &view.info.hostname), state, reason, command })
+            let v1::AgentProblem { state, reason, command, affects_apps } = problem.clone();
+            let apps = if affects_apps { apps_on(snapshot, id) } else { Vec::new() };
+            Some(SetupProblem { agent: Subject::agent(id, &view.info.hostname), state, reason, command, apps })
         });
         setups.collect()
     }
+
+    /// The agents that run apps without a network, although other agents have one.
+    pub(super) fn without_network(&self, snapshot: &Snapshot) -> Vec<SetupProblem> {
+        let has_network = |view: &AgentView| view.info.attributes.named(RESOLVER).next().is_some();
+        if !snapshot.agents.values().any(|view| has_network(view)) {
+            return Vec::new();
+        }
+        let has_reported =
+            |id: &AgentId| self.agents.get(id).is_some_and(|agent| agent.problems.iter().any(|one| one.affects_apps));
+        let agents =
+            snapshot.agents.iter().filter(|(_, view)| view.state == AgentState::Connected && !has_network(view));
+        let setups = agents.filter(|(id, _)| !has_reported(id)).map(|(id, view)| SetupProblem {
+            agent: Subject::agent(id, &view.info.hostname),
+            state: "runs without --network".to_owned(),
+            reason:
+                "Unlike on other agents, its tasks cannot use the cluster's names and stable addresses. Restart it \
+                     with --network."
+                    .to_owned(),
+            command: String::new(),
+            apps: apps_on(snapshot, id),
+        });
+        setups.filter(|setup| !setup.apps.is_empty()).collect()
+    }
+}
+
+fn apps_on(snapshot: &Snapshot, agent: &AgentId) -> Vec<String> {
+    let tasks = crate::lists::on_agent(snapshot, agent, std::ops::Bound::Unbounded)
+        .map(|(_, task)| task)
+        .filter(|task| !task.latest.state.is_terminal());
+    let apps: BTreeSet<&str> = tasks.filter_map(|task| task.info.as_ref()?.app_id()).collect();
+    apps.into_iter().map(str::to_owned).collect()
 }
 
 /// Cuts the texts. The command is left out instead, because a part of a command is wrong.
 fn limited(problem: &v1::AgentProblem) -> v1::AgentProblem {
     let line = |text: &str| printable::line(text, TEXT_MAX).into_owned();
     let command = Some(line(&problem.command)).filter(|command| *command == problem.command).unwrap_or_default();
-    v1::AgentProblem { state: line(&problem.state), reason: line(&problem.reason), command }
+    v1::AgentProblem { state: line(&problem.state), reason: line(&problem.reason), command, ..*problem }
 }
 
 impl ClockDifference {

@@ -168,3 +168,17 @@ fn pages_contain_every_visible_task_once() {
     assert!(listed.eq(&ids) && second.next_page_token.is_empty());
     assert!(list(Caller::of(&Default::default()), "").records.is_empty());
 }
+
+#[test]
+fn a_list_leaves_out_other_frameworks_and_apps() {
+    let world = World::new();
+    world.task("one", "a", TaskState::Running);
+    world.report(&Caller::unchecked(), "a", &["one"], 0).unwrap();
+    let count = |framework: &str, apps: &[&str]| {
+        let (framework, apps) = (framework.parse().ok(), apps.iter().map(|app| (*app).to_owned()).collect());
+        let selection = Selection { kind: Some(SubjectKind::Task), framework, apps, ..Selection::default() };
+        world.usages.list(&Visibility::of(Caller::unchecked().identity()), &selection, "").unwrap().records.len()
+    };
+    assert_eq!([count("e", &[]), count("f", &[]), count("g", &[])], [0, 1, 0]);
+    assert_eq!([count("f", &["/db", "/web"]), count("f", &["/db"])], [1, 0]);
+}

@@ -60,7 +60,7 @@ pub(crate) fn processor_seconds(family: &[u32]) -> f64 {
 }
 
 /// The process's part of memory: pages shared by several are divided among them.
-fn mebibytes(pid: u32) -> f64 {
+pub(crate) fn mebibytes(pid: u32) -> f64 {
     let rollup = std::fs::read_to_string(format!("/proc/{pid}/smaps_rollup")).unwrap_or_default();
     let line = rollup.lines().find_map(|line| line.strip_prefix("Pss:"));
     let kibibytes = line.and_then(|line| line.trim().trim_end_matches("kB").trim().parse::<f64>().ok());

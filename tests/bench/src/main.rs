@@ -13,6 +13,7 @@ mod growth;
 mod harness;
 mod idle;
 mod launch;
+mod nomad;
 mod offers;
 mod python;
 mod registry;
@@ -59,6 +60,10 @@ enum Name {
     Election,
     /// How long a large cluster is without offers when its master fails over; without and with TLS.
     Failover,
+    /// Memory, rounds, answers and failover of a master with 50,000 agents and 500,000 tasks. Needs 12 GiB of memory.
+    Scale,
+    /// Start-up, deployments, the replacement of an instance and memory, against Nomad. Installs it from conda-forge once.
+    Nomad,
     /// Agents admitted per second into a registry in ZooKeeper.
     Registry,
     /// Elements of a job per second, against xargs, and jobs submitted per second.
@@ -194,6 +199,8 @@ async fn measure(name: Name, options: &Options) -> Result<()> {
             }
             failover::run(&figures("failover"), runs).await
         }
+        Name::Scale => failover::scale::run(&figures("scale"), runs).await,
+        Name::Nomad => nomad::run(&figures("nomad"), runs),
         Name::Registry => registry::run(&figures("registry")).await,
         Name::Slurm => batch::slurm::run(&figures("slurm")).await,
         Name::Jobs => batch::jobs::run(&figures("jobs"), runs).await,

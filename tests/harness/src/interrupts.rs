@@ -3,7 +3,11 @@
 //! Both signal the whole process group, so the processes of the running tests end at once.
 
 use nix::sys::signal::{SigHandler, Signal, signal};
-use std::sync::atomic::{AtomicI32, AtomicUsize, Ordering::SeqCst};
+use std::{
+    os::unix::process::ExitStatusExt,
+    process::ExitStatus,
+    sync::atomic::{AtomicI32, AtomicUsize, Ordering::SeqCst},
+};
 
 /// The number of the signal that has arrived, or 0.
 static RECEIVED: AtomicI32 = AtomicI32::new(0);
@@ -34,7 +38,18 @@ impl Drop for Delay {
     }
 }
 
-pub(crate) fn received() -> Option<Signal> {
+/// Whether Ctrl-C was pressed, after a test's process has ended with this status.
+///
+/// The handler runs in another thread, which a busy machine may not have resumed yet. So the status counts too, and
+/// ends this program as the signal would.
+pub(crate) fn detect_ctrl_c(status: ExitStatus) -> bool {
+    if status.signal() == Some(Signal::SIGINT as i32) {
+        RECEIVED.store(Signal::SIGINT as i32, SeqCst);
+    }
+    received() == Some(Signal::SIGINT)
+}
+
+fn received() -> Option<Signal> {
     Signal::try_from(RECEIVED.load(SeqCst)).ok()
 }
 

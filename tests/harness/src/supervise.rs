@@ -40,7 +40,7 @@ pub fn supervise(module: &str, name: &str, body: fn() -> Result<()>) {
     match fs::read_to_string(directory.path().join(OUTCOME)) {
         Ok(missing) if missing.is_empty() => {}
         Ok(missing) => report_skip(&path, &missing),
-        Err(_) if interrupts::received() == Some(Signal::SIGINT) => {}
+        Err(_) if interrupts::detect_ctrl_c(status) => {}
         Err(_) => {
             eprint!("{}", logs::report(directory.path()));
             eprintln!("The test failed ({status}). Its files are in {}", directory.keep().display());

@@ -7,7 +7,7 @@ use harness::{
     wait::block_until,
 };
 use nix::{
-    sys::signal::{Signal, killpg},
+    sys::signal::{Signal, killpg, raise},
     unistd::{Pid, getpgrp},
 };
 use std::{env, fs, os::unix::process::CommandExt, process::Command};
@@ -101,7 +101,15 @@ fn ctrl_c_leaves_nothing() {
     let test = || server("wait").and_then(|_| Ok(killpg(getpgrp(), Signal::SIGINT)?));
     let run = run("ctrl_c_leaves_nothing", &[], test);
     assert!(!run.has_passed, "{}", run.printed);
-    assert_eq!(fs::read_dir(&run.temporary).unwrap().count(), 0);
+    assert_eq!(fs::read_dir(&run.temporary).unwrap().count(), 0, "{}", run.printed);
+}
+
+#[test]
+fn ctrl_c_leaves_nothing_if_the_test_ends_before_its_supervisor_is_told() {
+    let test = || server("wait").and_then(|_| Ok(raise(Signal::SIGINT)?));
+    let run = run("ctrl_c_leaves_nothing_if_the_test_ends_before_its_supervisor_is_told", &[], test);
+    assert!(!run.has_passed, "{}", run.printed);
+    assert_eq!(fs::read_dir(&run.temporary).unwrap().count(), 0, "{}", run.printed);
 }
 
 #[test]

@@ -50,7 +50,7 @@ pub struct Settings {
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) settings: Settings,
-    docker: OnceCell<(Docker, EngineKind)>,
+    docker: OnceCell<(Docker, EngineKind, Arc<version::Agreed>)>,
     /// The parent cgroup as this engine names it.
     pub(crate) cgroup_parent: OnceCell<Option<String>>,
     pub(crate) starts: Arc<Semaphore>,
@@ -79,7 +79,7 @@ impl Engine {
     /// The client for calls that are not here. Before the first call through this type it names no version of the interface,
     /// afterwards the newest one that both know.
     pub fn docker(&self) -> Result<Docker, Error> {
-        if let Some((docker, _)) = self.shared.docker.get() {
+        if let Some((docker, ..)) = self.shared.docker.get() {
             return Ok(docker.clone());
         }
         let socket = self.shared.settings.socket.as_deref().unwrap_or(Path::new(SOCKET)).to_string_lossy();
@@ -145,13 +145,17 @@ impl Engine {
         let negotiate = || async {
             let docker = self.docker()?;
             let agreed = call(SHORT_TIMEOUT, async {
-                let docker = version::negotiate(docker).await?;
+                let (docker, agreed) = version::agree(docker).await?;
                 let version = docker.version().await?;
-                Ok::<_, bollard::errors::Error>((docker, EngineKind::of(&version)))
+                Ok::<_, bollard::errors::Error>((docker, EngineKind::of(&version), agreed))
             });
             agreed.await?.map_err(|error| Error::of("be reached", &error))
         };
-        self.shared.docker.get_or_try_init(negotiate).await.cloned()
+        let (docker, kind, agreed) = self.shared.docker.get_or_try_init(negotiate).await?;
+        if agreed.is_old() {
+            call(SHORT_TIMEOUT, agreed.renew()).await?;
+        }
+        Ok((docker.clone(), *kind))
     }
 
     pub(crate) async fn wait_until_ready(&self) -> Docker {

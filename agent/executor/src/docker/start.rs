@@ -11,7 +11,7 @@ use super::{
     shared_namespaces, state, user_name,
     version::EngineKind,
 };
-use crate::output::retention::Rotation;
+use crate::{output::retention::Rotation, sandbox::staging};
 use bollard::{
     Docker,
     models::{ContainerCreateBody, ContainerCreateResponse, ImageConfig},
@@ -73,23 +73,13 @@ impl Engine {
         cancelled: &CancellationToken,
     ) -> Result<Started, Error> {
         let (docker, engine_kind) = self.connect().await?;
-        Box::pin(owners::check_network(&docker, spec)).await?;
-        let mut body = self.prepare(spec, engine_kind).await?;
-        unless_cancelled(cancelled, Box::pin(self.set_cgroup_parent(&docker, engine_kind, &mut body))).await?;
-        Box::pin(gpus::add(&docker, engine_kind, spec, &mut body)).await?;
-        // On the heap: what they wait for has room for every kind of answer.
-        let find_image = || unless_cancelled(cancelled, Box::pin(self.image(&docker, spec, progress)));
-        let mut image = find_image().await?;
-        unless_cancelled(cancelled, Box::pin(shared_namespaces::wait(&docker, spec))).await?;
-        let mut launched = self.launch(&docker, spec, &image, body.clone(), cancelled).await;
-        if let Err(Failure::LacksImage(_)) = launched {
-            image = find_image().await?;
-            launched = self.launch(&docker, spec, &image, body, cancelled).await;
+        let launched = Box::pin(self.pull_and_launch(&docker, engine_kind, spec, progress, cancelled)).await;
+        let moved = staging::finish(&spec.sandbox, &spec.docker);
+        let (ContainerCreateResponse { id, warnings }, image) = launched?;
+        if let Err(source) = moved {
+            discard(&docker, &id).await;
+            return Err(Error::Output { path: spec.sandbox.clone(), source });
         }
-        let ContainerCreateResponse { id, warnings } = launched.map_err(|failure| match failure {
-            Failure::LacksImage(reason) => Error::MissingImage { image: spec.docker.image.clone(), reason },
-            Failure::Other(error) => error,
-        })?;
         self.follow(&docker, &id, spec.sandbox.clone(), self.rotation(&spec.task));
         let has_address = !matches!(spec.docker.network, container::Network::Host | container::Network::None);
         // The agent needs the pid to adjust the scores of a task that may exceed its requested memory.
@@ -102,12 +92,40 @@ impl Engine {
         Ok(Started { id, image: image.resolved, pid, ip_address, warnings })
     }
 
+    async fn pull_and_launch(
+        &self,
+        docker: &Docker,
+        engine_kind: EngineKind,
+        spec: &Spec,
+        progress: &(dyn Fn(String) + Send + Sync),
+        cancelled: &CancellationToken,
+    ) -> Result<(ContainerCreateResponse, Image), Error> {
+        Box::pin(owners::check_network(docker, spec)).await?;
+        let mut body = self.prepare(spec, engine_kind).await?;
+        unless_cancelled(cancelled, Box::pin(self.set_cgroup_parent(docker, engine_kind, &mut body))).await?;
+        Box::pin(gpus::add(docker, engine_kind, spec, &mut body)).await?;
+        // On the heap: what they wait for has room for every kind of answer.
+        let find_image = || unless_cancelled(cancelled, Box::pin(self.image(docker, spec, progress)));
+        let mut image = find_image().await?;
+        unless_cancelled(cancelled, Box::pin(shared_namespaces::wait(docker, spec))).await?;
+        let mut launched = self.launch(docker, spec, &image, body.clone(), cancelled).await;
+        if let Err(Failure::LacksImage(_)) = launched {
+            image = find_image().await?;
+            launched = self.launch(docker, spec, &image, body, cancelled).await;
+        }
+        let created = launched.map_err(|failure| match failure {
+            Failure::LacksImage(reason) => Error::MissingImage { image: spec.docker.image.clone(), reason },
+            Failure::Other(error) => error,
+        })?;
+        Ok((created, image))
+    }
+
     /// Everything on disk that a container needs.
     async fn prepare(&self, spec: &Spec, engine_kind: EngineKind) -> Result<ContainerCreateBody, Error> {
         let (owned, rotation) = (spec.clone(), self.rotation(&spec.task));
         let work = move || {
             // Made now, so that a sandbox that cannot be written fails the start and not the output.
-            Output::open(&owned.sandbox, rotation)
+            Output::open(&staging::place(&owned.sandbox, &owned.docker), rotation)
                 .map_err(|source| Error::Output { path: owned.sandbox.clone(), source })?;
             create::body(&owned, engine_kind)
         };

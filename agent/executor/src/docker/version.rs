@@ -1,7 +1,11 @@
 //! Negotiates the API version with an engine, and tells Docker from Podman.
 
-use bollard::{BollardRequest, Docker, errors::Error as Api, models::SystemVersion};
+use bollard::{API_DEFAULT_VERSION, BollardRequest, Docker, errors::Error as Api, models::SystemVersion};
 use http::{HeaderValue, Uri};
+use std::{
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::{Duration, Instant},
+};
 
 /// Engines that speak Docker's interface and differ in what they accept.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -20,13 +24,58 @@ impl EngineKind {
     }
 }
 
+/// An engine can be upgraded while an executor runs, and may then refuse the version. So it is agreed again after this time.
+const AGREED_FOR: Duration = Duration::from_secs(2);
+
+/// The version that all clones of a client name.
+#[derive(Debug)]
+pub(super) struct Agreed {
+    /// A client that names none.
+    plain: Docker,
+    /// The beginning of each path, and when it was last asked for.
+    prefix: Mutex<(String, Instant)>,
+}
+
+impl Agreed {
+    fn prefix(&self) -> MutexGuard<'_, (String, Instant)> {
+        self.prefix.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn is_old(&self) -> bool {
+        self.prefix().1.elapsed() >= AGREED_FOR
+    }
+
+    /// If the engine does not answer, the next request reports that.
+    pub(super) async fn renew(&self) {
+        self.prefix().1 = Instant::now();
+        let answer = self.plain.version().await.ok().and_then(|version| version.api_version);
+        if let Some(minor) = answer.and_then(|version| version.strip_prefix("1.")?.parse::<usize>().ok()) {
+            self.prefix().0 = format!("/v1.{}", minor.min(API_DEFAULT_VERSION.minor_version));
+        }
+    }
+}
+
 /// Agrees with an engine on a version of the interface. The client names this version in the path of every request, because
 /// engines will stop to answer requests without one.
 pub async fn negotiate(docker: Docker) -> Result<Docker, Api> {
-    let docker = docker.negotiate_version().await?;
-    let version = docker.client_version();
-    let prefix = format!("/v{}.{}", version.major_version, version.minor_version);
-    Ok(docker.with_request_modifier(move |request| with_version(request, &prefix)))
+    Ok(agree(docker).await?.0)
+}
+
+pub(super) async fn agree(docker: Docker) -> Result<(Docker, Arc<Agreed>), Api> {
+    let plain = docker.negotiate_version().await?;
+    let version = plain.client_version();
+    let prefix = Mutex::new((format!("/v{}.{}", version.major_version, version.minor_version), Instant::now()));
+    let agreed = Arc::new(Agreed { plain: plain.clone(), prefix });
+    let shared = Arc::clone(&agreed);
+    let docker = plain.with_request_modifier(move |request| {
+        // This serves the loops that keep their client, such as the wait for a container's end.
+        if shared.is_old() {
+            let shared = Arc::clone(&shared);
+            tokio::spawn(async move { shared.renew().await });
+        }
+        with_version(request, &shared.prefix().0)
+    });
+    Ok((docker, agreed))
 }
 
 fn with_version(request: BollardRequest, prefix: &str) -> BollardRequest {

@@ -7,6 +7,7 @@ pub mod oom_score;
 pub mod private_tmp;
 pub mod procfs;
 pub(crate) mod recent_users;
+pub mod resolver;
 pub mod rlimits;
 pub mod safe_path;
 pub mod umask;

@@ -33,7 +33,7 @@ const PRIVATE: [(&str, Option<&str>); 3] = [("/tmp", Some("tmp")), ("/var/tmp", 
 pub(crate) const USERS: &str = "private";
 
 /// The name service cache would answer that an id has no name, without a look at the namespace's `/etc/passwd`.
-const NAME_CACHE: &str = "/var/run/nscd";
+pub(super) const NAME_CACHE: &str = "/var/run/nscd";
 
 /// Whether the tasks of this user get such a namespace.
 #[must_use]
@@ -102,11 +102,19 @@ impl Confinement {
     /// # Errors
     /// Those of the system calls.
     pub fn assume(&self, account: &Account) -> io::Result<()> {
+        self.apply(Some(account))
+    }
+
+    /// The same for a process that may keep the caller's account.
+    ///
+    /// # Errors
+    /// Those of the system calls.
+    pub fn apply(&self, account: Option<&Account>) -> io::Result<()> {
         self.namespace.as_ref().map_or(Ok(()), |(namespace, _)| enter(namespace))?;
         if self.no_new_privileges {
             prctl::set_no_new_privs()?;
         }
-        account.assume()?;
+        account.map_or(Ok(()), Account::assume)?;
         // Entering a mount namespace resets the working directory.
         Ok(self.namespace.as_ref().map_or(Ok(()), |(_, directory)| chdir(directory.as_c_str()))?)
     }
@@ -168,18 +176,18 @@ fn bring_back(source: &OwnedFd, path: &Path, is_directory: bool) -> io::Result<(
     bind(source, &path_of(&target))
 }
 
-fn refer(path: &Path) -> io::Result<OwnedFd> {
+pub(super) fn refer(path: &Path) -> io::Result<OwnedFd> {
     Ok(open(path, OFlag::O_PATH | OFlag::O_CLOEXEC, Mode::empty())?)
 }
 
-fn path_of(descriptor: &OwnedFd) -> PathBuf {
+pub(super) fn path_of(descriptor: &OwnedFd) -> PathBuf {
     format!("/proc/thread-self/fd/{}", descriptor.as_raw_fd()).into()
 }
 
-fn bind(source: &OwnedFd, target: &Path) -> io::Result<()> {
+pub(super) fn bind(source: &OwnedFd, target: &Path) -> io::Result<()> {
     Ok(mount(Some(&path_of(source)), target, None::<&str>, MsFlags::MS_BIND | MsFlags::MS_REC, None::<&str>)?)
 }
 
-fn mount_memory(target: &str, options: &str) -> io::Result<()> {
+pub(super) fn mount_memory(target: &str, options: &str) -> io::Result<()> {
     Ok(mount(Some("tmpfs"), target, Some("tmpfs"), MsFlags::MS_NOSUID | MsFlags::MS_NODEV, Some(options))?)
 }

@@ -5,7 +5,7 @@ use crate::layout::Layout;
 use access::NOBODY;
 use nix::unistd::{Gid, Group, Uid, User};
 use proto_types::unix_id::UnixId;
-use std::{fs, io::ErrorKind, os::unix::fs::symlink};
+use std::{fs, io::ErrorKind, os::unix::fs::symlink, path::Path};
 
 /// Distributions give the ids below this one to system accounts.
 const FIRST_PERSONAL_ID: u32 = 1000;
@@ -65,40 +65,61 @@ pub(crate) fn with_entry(mut text: Vec<u8>, line: &str) -> Vec<u8> {
     text
 }
 
-/// Checks that this agent can keep the tasks of `user` apart from those of other owners.
+/// Checks that this agent can keep the tasks of `user` apart from those of other owners. `owner` is that of the task.
 ///
 /// # Errors
 /// It is not root, so all tasks run as itself, and it has already run those of somebody else.
-pub fn admit(layout: &Layout, user: &str) -> Result<(), Error> {
-    if users::own() == 0 { Ok(()) } else { admit_without_root(layout, user) }
+pub fn admit(layout: &Layout, user: &str, owner: Option<&str>) -> Result<(), Error> {
+    if users::own() == 0 { Ok(()) } else { admit_without_root(layout, user, owner) }
 }
 
-fn admit_without_root(layout: &Layout, user: &str) -> Result<(), Error> {
+fn admit_without_root(layout: &Layout, user: &str, owner: Option<&str>) -> Result<(), Error> {
     if !layout.is_secured() || layout.shared_user().exists() {
         return Ok(());
     }
     let id = UnixId::parse(user);
+    let is_account = id.is_none() && user != NOBODY;
     // The task of any other account fails anyway, and must not claim the agent.
-    if id.is_none() && user != NOBODY && users::find_other(user).map_or(true, |other| other.is_some()) {
+    if is_account && users::find_other(user).map_or(true, |other| other.is_some()) {
         return Ok(());
     }
-    let note = layout.sole_owner();
-    let first = match symlink(user, &note) {
-        Err(error) if error.kind() == ErrorKind::AlreadyExists => fs::read_link(&note),
-        made => made.map(|()| user.into()),
-    };
-    let first = first.map_err(Error::SoleOwner)?.to_string_lossy().into_owned();
-    let first_id = UnixId::parse(&first);
+    // One person's tasks may both have their id and name the agent's account. So the note has the id's name too.
+    let person = owner.filter(|_| is_account).map(|owner| UnixId::new(&format!("user-{owner}"), 0));
+    let (person, note) = (person.as_ref().map(UnixId::name), layout.sole_owner());
+    let noted = first_note(&note, &person.map_or_else(|| user.to_owned(), |person| format!("{user} {person}")))?;
+    let (first, first_person) = noted.split_once(' ').map_or((&*noted, None), |(first, person)| (first, Some(person)));
+    let first_id = UnixId::parse(first);
     // Before the switch to ids, a system account also stands in for `nobody`. A person's account must not.
-    if first == user || first_id.is_none() && id.is_none() && users::own() < FIRST_PERSONAL_ID {
-        return Ok(());
-    }
-    if first == NOBODY {
+    let is_same = first == user || first_id.is_none() && id.is_none() && users::own() < FIRST_PERSONAL_ID;
+    let has_name = |id: &Option<UnixId>, name: Option<&str>| id.as_ref().is_some_and(|id| Some(id.name()) == name);
+    if is_same && first_person.is_some() && first_person != person {
+        replace_note(&note, first)
+    } else if is_same || has_name(&first_id, person) {
+        Ok(())
+    } else if has_name(&id, first_person) {
+        replace_note(&note, user)
+    } else if first == NOBODY {
         fs::remove_file(&note).map_err(Error::SoleOwner)?;
-        return admit_without_root(layout, user);
+        admit_without_root(layout, user, owner)
+    } else {
+        let name = |id: Option<UnixId>, user: &str| id.map_or_else(|| user.to_owned(), |id| id.name().to_owned());
+        Err(Error::OtherOwner { first: name(first_id, first), refused: name(id, user) })
     }
-    let name = |id: Option<UnixId>, user: &str| id.map_or_else(|| user.to_owned(), |id| id.name().to_owned());
-    Err(Error::OtherOwner { first: name(first_id, &first), refused: name(id, user) })
+}
+
+/// The text of the note, which becomes `text` if there is none yet.
+fn first_note(note: &Path, text: &str) -> Result<String, Error> {
+    let first = match symlink(text, note) {
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => fs::read_link(note),
+        made => made.map(|()| text.into()),
+    };
+    Ok(first.map_err(Error::SoleOwner)?.to_string_lossy().into_owned())
+}
+
+fn replace_note(note: &Path, text: &str) -> Result<(), Error> {
+    let draft = note.with_extension(nix::unistd::gettid().to_string());
+    let _ = fs::remove_file(&draft);
+    symlink(text, &draft).and_then(|()| fs::rename(&draft, note)).map_err(Error::SoleOwner)
 }
 
 #[cfg(test)]
@@ -125,13 +146,28 @@ mod tests {
         let layout = Layout::new(directory.path());
         fs::write(layout.secured(), "").unwrap();
         for user in ["mistyped", "nobody", "user-ann=70000", "user-ann=70000"] {
-            admit_without_root(&layout, user).unwrap();
+            admit_without_root(&layout, user, None).unwrap();
         }
         for other in ["user-bob=70001", "nobody"] {
-            let error = admit_without_root(&layout, other).unwrap_err().to_string();
+            let error = admit_without_root(&layout, other, None).unwrap_err().to_string();
             assert!(error.contains("user-ann") && error.contains("--shared-user"), "{error}");
         }
         fs::write(layout.shared_user(), "").unwrap();
-        admit_without_root(&layout, "user-bob=70001").unwrap();
+        admit_without_root(&layout, "user-bob=70001", None).unwrap();
+    }
+
+    #[test]
+    fn its_owner_may_also_name_the_agents_account() {
+        let own = users::own().to_string();
+        let (of_ann, of_bob, with_id) = ((&*own, Some("ann")), (&*own, Some("bob")), ("user-ann=70000", Some("ann")));
+        for tasks in [[with_id, of_ann, of_bob], [of_ann, with_id, of_bob], [of_ann, of_bob, with_id]] {
+            let directory = tempfile::tempdir().unwrap();
+            let layout = Layout::new(directory.path());
+            fs::write(layout.secured(), "").unwrap();
+            assert_eq!(
+                tasks.map(|(user, owner)| admit_without_root(&layout, user, owner).is_ok()),
+                [true, true, false]
+            );
+        }
     }
 }

@@ -45,7 +45,7 @@ pub(crate) async fn spec(
         (command.value.clone(), arguments)
     };
     let name = command.user.as_ref().or(launch.user.as_ref());
-    name.map_or(Ok(()), |name| unix_ids::admit(&Layout::around(sandbox), name))?;
+    name.map_or(Ok(()), |name| unix_ids::admit(&Layout::around(sandbox), name, task.options.owner.as_deref()))?;
     let user = match name {
         Some(name) => recent_users::look_up_other(name.clone()).await?,
         None => None,
@@ -54,6 +54,8 @@ pub(crate) async fn spec(
     for (name, value) in users::variables(user.as_ref()) {
         variables.entry(name).or_insert(value);
     }
+    // A fork writes this name into files that all jobs share, so a task must not choose it.
+    let job_start = task.options.job_start.filter(|_| variables.get("PROFFER_HOSTNAME") == Some(&context.hostname));
     let is_confined = || user.is_some() && Layout::around(sandbox).is_secured();
     let mut spec = ProcessSpec {
         task_id: task.id.to_string(),
@@ -75,7 +77,7 @@ pub(crate) async fn spec(
         pids_max: Some(command.pids_max.unwrap_or(context.pids_max)),
         memory_bytes: task.memory_limit().map_or(0, Scalar::milli).saturating_mul(1024 * 1024 / 8) / 125,
         cpu_limit_milli: task.cpu_limit().map_or(0, Scalar::milli),
-        job_start: v1::JobStart::from(task.options.job_start).into(),
+        job_start: v1::JobStart::from(job_start).into(),
         oom_score: oom_score::of(task).unwrap_or(0),
         mount_namespace: namespaces.of_user.unwrap_or_default(),
         no_new_privileges: name.is_some_and(|name| UnixId::parse(name).is_some()),

@@ -4,6 +4,8 @@ mod chown;
 pub(crate) mod prepare;
 pub mod replacement;
 pub(crate) mod secret_files;
+pub(crate) mod staging;
+pub mod user_cache;
 pub mod volume_list;
 pub mod volumes;
 
@@ -59,7 +61,7 @@ impl Access {
     pub(crate) fn to(launch: &TaskLaunch) -> Result<Self, users::Error> {
         let named = launch.task.command.user.as_deref();
         if let Some(user) = named.or(launch.user.as_deref()) {
-            unix_ids::admit(&Layout::around(&launch.sandbox), user)?;
+            unix_ids::admit(&Layout::around(&launch.sandbox), user, launch.task.options.owner.as_deref())?;
         }
         if launch.task.container.is_some() {
             let Some(named) = named else { return Ok(Self::Unnamed) };

@@ -1,16 +1,17 @@
 //! Prepares a sandbox before its task starts: creates it, and adds volumes, fetched files and secrets.
 
-use super::{Error, secret_files, volumes};
+use super::{Error, secret_files, staging, volumes};
 use crate::{
     fetch,
     sandbox::{self, Access},
 };
 use proto_types::executor_messages::TaskLaunch;
-use std::{io, path::Path, sync::Arc};
+use std::{borrow::Cow, io, path::Path, sync::Arc};
 
 /// Fetches what a task needs into its sandbox. Until all is there nobody else gets at it; where something cannot be
 /// fetched, the rest may still be on its way, and the sandbox stays closed.
 pub(crate) async fn fill(launch: &Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>, cache: &Path) -> Result<(), Error> {
+    let launch = &blocking(launch, |launch| Ok(Arc::new(stage(launch)?.into_owned()))).await?;
     let access =
         blocking(launch, move |launch| make(launch, &group, |sandbox, _| sandbox::make_closed(sandbox))).await?;
     let uris: Vec<_> = launch.task.command.uris.iter().filter(|uri| !uri.is_secret()).cloned().collect();
@@ -25,7 +26,11 @@ pub(crate) async fn fill(launch: &Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>, 
 
 /// Makes a task's sandbox, if it is not there. The engine must not make it: it would be root's.
 pub(crate) async fn make_sandbox(launch: &Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>) -> Result<(), Error> {
-    blocking(launch, move |launch| make(launch, &group, sandbox::make)).await.map(drop)
+    blocking(launch, move |launch| make(stage(launch)?.as_ref(), &group, sandbox::make)).await.map(drop)
+}
+
+fn stage(launch: &TaskLaunch) -> Result<Cow<'_, TaskLaunch>, Error> {
+    staging::begin(launch).map_err(|source| Error::Create { path: launch.sandbox.clone(), source })
 }
 
 /// Makes a sandbox in this way, with the directories that it has from elsewhere; says who gets at it.
@@ -54,6 +59,7 @@ mod tests {
     use super::*;
     use proto_types::{
         KillPolicy, TaskInfo,
+        container::{Container, Docker, Mount},
         task::{Command, Uri},
     };
     use std::os::unix::fs::MetadataExt;
@@ -106,5 +112,35 @@ mod tests {
         filled.unwrap();
         assert_eq!(state(), (user.map_or(own, |user| user.uid), 0o750));
         assert_eq!(std::fs::read_to_string(sandbox.join("file")).unwrap(), "hi");
+    }
+
+    #[harness::test]
+    async fn no_user_reaches_a_sandbox_before_the_engine_has_mounted_its_directory() {
+        harness::require!(Root);
+        let place = harness::directory("agent").unwrap();
+        let (layout, file) = (crate::layout::Layout::new(place.path()), place.path().join("file"));
+        std::fs::write(layout.secured(), "").and_then(|()| std::fs::write(&file, "hi")).unwrap();
+        let sandbox = layout.sandboxes().join("f/t");
+        let mount = Mount { source: "./data".to_owned(), container_path: "/data".to_owned(), read_only: false };
+        let docker = Docker { volumes: vec![mount], ..Docker::default() };
+        let mut launch = launch(&sandbox, format!("file://{}", file.display()));
+        Arc::make_mut(&mut Arc::make_mut(&mut launch).task).container = Some(Container::Docker(docker.clone()));
+        std::fs::create_dir_all(sandbox.join("of-an-earlier-task")).unwrap();
+        std::fs::set_permissions(place.path(), std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
+
+        fill(&launch, Vec::new(), place.path()).await.unwrap();
+        std::fs::write(sandbox.join("control"), "").unwrap();
+        make_sandbox(&launch, Vec::new()).await.unwrap();
+        let state = |path: &Path| path.metadata().map(|found| (found.uid(), found.mode() & 0o777)).unwrap();
+        assert_eq!([state(&sandbox), state(&layout.staged_sandboxes())], [(0, 0o700); 2]);
+        assert!(staging::place(&sandbox, &docker).starts_with(layout.staged_sandboxes()));
+
+        // An executor that adopts the container does it again.
+        for _ in 0..2 {
+            staging::finish(&sandbox, &docker).unwrap();
+            assert_eq!(state(&sandbox), (Access::to(&launch).unwrap().owner().unwrap().uid, 0o700));
+            let found = ["file", "control", "of-an-earlier-task"].map(|name| sandbox.join(name).exists());
+            assert_eq!(found, [true, true, false]);
+        }
     }
 }

@@ -10,7 +10,7 @@ use crate::{
         users::{self, Owner},
     },
     layout::Layout,
-    sandbox::{Access, make_traversable, volume_list},
+    sandbox::{Access, make_traversable, user_cache, volume_list},
 };
 use nix::{
     errno::Errno,
@@ -42,12 +42,20 @@ pub(super) const EVERYBODY: u32 = 0o777;
 const ONE_USER: u32 = 0o700;
 /// A link whose text is the number of that user.
 pub(super) const SOLE_USER: &str = "user";
+/// In a member's directory: a link whose text is the number of the user whose cache the task gets instead.
+const CACHE_USER: &str = "cache";
 
 pub(crate) fn source(sandbox: &Path, directory: &Directory) -> PathBuf {
     let layout = Layout::around(sandbox);
     match &directory.source {
         DirectorySource::Host(path) => PathBuf::from(path),
-        DirectorySource::Shared(id) => found(&common(&layout, sandbox, id), &layout.shared_files()),
+        DirectorySource::Shared(id) => {
+            let common = common(&layout, sandbox, id);
+            match fs::read_link(common.join(MEMBERS).join(sandbox.file_name().unwrap_or_default()).join(CACHE_USER)) {
+                Ok(user) => user_cache::files(&layout, &user.to_string_lossy()),
+                Err(_) => found(&common, &layout.shared_files()),
+            }
+        }
         DirectorySource::Volume(id) => found(&layout.volumes().join(id.as_str()), &layout.volume_files()),
     }
 }
@@ -99,6 +107,9 @@ pub(crate) fn prepare(launch: &TaskLaunch, group: &[Arc<TaskLaunch>], access: Ac
             let join = || join(&layout, &common, launch.task.id.as_str(), users_of_common(launch, access));
             // It may just be removed, for want of others.
             join().or_else(|error| if error.kind() == ErrorKind::NotFound { join() } else { Err(error) })?;
+            if id.as_str() == user_cache::NAME {
+                use_cache(&layout, launch, &common, access)?;
+            }
         }
         if let DirectorySource::Volume(id) = &directory.source {
             let volume = layout.volumes().join(id.as_str());
@@ -131,6 +142,17 @@ fn common(layout: &Layout, sandbox: &Path, id: &DirectoryId) -> PathBuf {
 fn join(layout: &Layout, common: &Path, task: &str, users: Users) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(common.join(MEMBERS).join(task))?;
     make_files(layout, common, &layout.shared_files(), users)
+}
+
+/// Leads a task to its user's cache. `nobody`, and a user whom only the image knows, keep the framework's directory.
+fn use_cache(layout: &Layout, launch: &TaskLaunch, common: &Path, access: Access) -> io::Result<()> {
+    let note = common.join(MEMBERS).join(launch.task.id.as_str()).join(CACHE_USER);
+    // An earlier task with this id may have had another user.
+    forget(&note)?;
+    let Some(owner) = owner_of(access).filter(|owner| user_cache::is_personal(*owner)) else { return Ok(()) };
+    let framework = launch.sandbox.parent().and_then(Path::file_name).unwrap_or_default();
+    user_cache::open(layout, Some(owner), &framework.to_string_lossy())?;
+    symlink(owner.uid.to_string(), note)
 }
 
 #[derive(Debug, Clone, Copy)]

@@ -425,6 +425,27 @@ async fn volumes_and_the_sandbox_are_mounted() {
 }
 
 #[harness::test(multi_thread)]
+async fn a_staged_sandbox_keeps_its_mounts_when_it_moves() {
+    require!(Root, Docker);
+    let bench = Bench::new().await;
+    let layout = agent_executor::layout::Layout::new(bench.sandbox.path());
+    let (sandbox, staged) = (layout.sandboxes().join("f/t"), layout.staged_sandboxes().join("f/t"));
+    std::fs::create_dir_all(&sandbox).and_then(|()| std::fs::create_dir_all(&staged)).unwrap();
+    std::os::unix::fs::chown(&staged, Some(1234), Some(1234)).unwrap();
+    std::fs::write(layout.secured(), "").unwrap();
+    let command = format!("until test -e {SANDBOX}/moved; do sleep 0.05; done; echo kept >/data/kept; echo said");
+    let mut spec = Spec { sandbox: sandbox.clone(), user: Some("1234".to_owned()), ..bench.spec(&command) };
+    spec.docker.volumes = vec![mount("./deep/data", "/data", false)];
+    let started = bench.start(&spec).await.unwrap();
+    assert!(!staged.exists());
+    std::fs::write(sandbox.join("moved"), "").unwrap();
+    assert_eq!(bench.wait(&started.id).await.code, 0);
+    let files = ["deep/data/kept", "stdout"].map(|name| bench.file(&format!("sandboxes/f/t/{name}")));
+    assert_eq!(files, ["kept\n", "said\n"]);
+    bench.end().await;
+}
+
+#[harness::test(multi_thread)]
 async fn missing_directories_of_the_machine_are_made() {
     require!(Docker);
     let bench = Bench::new().await;

@@ -17,14 +17,14 @@ use std::{
 
 tests! {
     a_built_in_line_runs_as_the_task_without_the_descriptors_of_the_launcher,
-    the_shell_runs_a_line_that_is_declined_or_meant_for_another_binary,
+    the_shell_runs_a_line_that_is_declined_or_meant_for_another_binary_or_host,
     the_user_of_a_built_in_line_cannot_inspect_its_process,
     a_fork_that_cannot_enter_its_directory_says_so,
 }
 
 const LINE: &str = "echo shell $(umask) ${PWD##*/}";
 
-pub(crate) const BUILT_IN: BuiltIn = BuiltIn { prepare: |_, _, _| {}, run };
+pub(crate) const BUILT_IN: BuiltIn = BuiltIn { prepare: |_, _, _, _| {}, run };
 
 fn job(name: &str) -> TaskInfo {
     let mut task = shell(name, LINE);
@@ -53,11 +53,14 @@ async fn a_built_in_line_runs_as_the_task_without_the_descriptors_of_the_launche
     }
 }
 
-async fn the_shell_runs_a_line_that_is_declined_or_meant_for_another_binary() {
+async fn the_shell_runs_a_line_that_is_declined_or_meant_for_another_binary_or_host() {
     let mut world = World::new().await;
     let mut other = job("other");
     other.command.environment.insert("PROFFER_PROGRAM".to_owned(), "/bin/true".to_owned());
-    for (name, task) in [("declined", job("declined")), ("other", other), ("plain", shell("plain", LINE))] {
+    let mut renamed = job("renamed");
+    renamed.command.environment.insert("PROFFER_HOSTNAME".to_owned(), "elsewhere".to_owned());
+    for task in [job("declined"), other, renamed, shell("plain", LINE)] {
+        let name = &task.id.to_string();
         assert_eq!(world.outcome(task).await.state, TaskState::Finished);
         assert_eq!(world.file(name, "stdout"), format!("shell 0022 {name}\n"));
     }

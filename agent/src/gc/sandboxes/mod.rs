@@ -1,14 +1,17 @@
 //! Removes the sandboxes of ended tasks after a delay. The fuller the disk is, the shorter the delay.
 
 mod ages;
-mod secrets;
+mod ended;
 
 use crate::{
     completed_tasks::CompletedTasks, read_model::Model, resources::disk::used_fraction, sandbox::executor_files,
 };
 use agent_executor::{
     layout::Layout,
-    sandbox::volumes::{MEMBERS, leads_to},
+    sandbox::{
+        user_cache,
+        volumes::{MEMBERS, leads_to},
+    },
 };
 use ages::Ages;
 use proto_types::{ExecutorId, FrameworkId, link::PastTask};
@@ -78,7 +81,7 @@ pub(crate) async fn run(
                 let marks: Vec<EndedSandbox> = std::mem::take(&mut marks).into_iter().flatten().collect();
                 let model = model.clone();
                 let work = move || {
-                    secrets::collect(&layout, &model);
+                    ended::collect(&layout, &model);
                     mark(&layout, &marks, &mut ages);
                     completed_tasks.add(marks.into_iter().map(|EndedSandbox(task)| *task));
                     ages
@@ -110,7 +113,7 @@ fn mark(layout: &Layout, retired: &[EndedSandbox], ages: &mut Ages) {
 }
 
 fn collect(layout: &Layout, model: &Model, policy: Policy, completed_tasks: &CompletedTasks, ages: &mut Ages) {
-    secrets::collect(layout, model);
+    ended::collect(layout, model);
     let keep = policy.keep(used_fraction(layout.root()));
     let scanned = ages.scan_if_due(layout);
     let (mut removed, gone) = ages.collect(layout, model, keep);
@@ -123,7 +126,7 @@ fn collect(layout: &Layout, model: &Model, policy: Policy, completed_tasks: &Com
     }
     // A shared directory becomes due with its last sandbox, or later if it was still new then.
     if scanned || removed > 0 || keep < AGE_MIN {
-        removed += collect_shared(layout) + sweep_shared(layout);
+        removed += collect_shared(layout) + sweep_shared(layout) + collect_user_caches(layout);
     }
     if ages.are_executors_due(keep) {
         for root in [layout.runs(), layout.executor_sandboxes()] {
@@ -148,6 +151,13 @@ fn collect_shared(layout: &Layout) -> u32 {
         let _ = fs::remove_dir(&path);
     }
     removed
+}
+
+fn collect_user_caches(layout: &Layout) -> u32 {
+    let is_used = |place: &Path| user_cache::is_used(layout, place, AGE_MIN);
+    let trash = layout.root().join(TRASH);
+    let unused = directories(&layout.user_caches()).into_iter().filter(|(place, _)| !is_used(place));
+    unused.map(|(place, _)| remove_unless(&place, &trash, || is_used(&trash))).sum()
 }
 
 /// Whether any task that has the directory in common with others still has its sandbox; also if nobody can tell.

@@ -18,7 +18,7 @@ pub(super) fn find(root: &Path) -> Vec<DetectedGpu> {
         let own = device(&root.join(format!("dev/dri/renderD{minor}")), Some(DeviceNumber { major: MAJOR, minor }));
         let shared = GpuFile { path: root.join("dev/kfd").display().to_string(), number: None };
         let uuid = field::<u64>(&properties, "unique_id").filter(|id| *id != 0).map(|id| format!("GPU-{id:016x}"));
-        Some(DetectedGpu { names: uuid.into_iter().collect(), files: vec![own, shared], is_instance: false })
+        Some(DetectedGpu { names: uuid.into_iter().collect(), files: vec![own, shared], ..DetectedGpu::default() })
     };
     numbered(&nodes, "").into_iter().filter_map(gpu).collect()
 }

@@ -70,7 +70,12 @@ impl Gpus {
         );
         tracing::warn!("{reason}");
         let command = if self.detected.is_amd { "ls -l /dev/kfd /dev/dri" } else { "nvidia-smi -L" };
-        vec![AgentProblem { state: "has GPUs without device files".to_owned(), reason, command: command.to_owned() }]
+        vec![AgentProblem {
+            state: "has GPUs without device files".to_owned(),
+            reason,
+            command: command.to_owned(),
+            affects_apps: false,
+        }]
     }
 }
 

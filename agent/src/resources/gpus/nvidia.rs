@@ -5,7 +5,7 @@ use proffer_proto::storage::v1::{DeviceNumber, GpuFile};
 use proto_types::GpuDevice;
 use std::{
     fs,
-    path::Path,
+    path::{Path, PathBuf},
     process::{Command, Stdio},
     thread,
     time::{Duration, Instant},
@@ -24,7 +24,8 @@ pub(super) fn find(root: &Path) -> Vec<DetectedGpu> {
     if !lacks_driver && gpus.iter().all(|gpu| gpu.missing_files().next().is_none()) {
         return gpus;
     }
-    create_device_files();
+    // After a boot, the first program that uses a GPU loads the driver and creates its device files.
+    nvidia_smi(root, &["-L"]);
     let gpus = described(root);
     if gpus.is_empty() {
         tracing::warn!("this machine has a GPU of NVIDIA, but its driver is not loaded, so the GPU is not offered");
@@ -54,7 +55,26 @@ fn described(root: &Path) -> Vec<DetectedGpu> {
     if minors.iter().any(|minor| gpus.iter().all(|(known, _)| known != minor)) {
         gpus = minors.into_iter().map(|minor| (minor, None)).collect();
     }
-    gpus.into_iter().flat_map(|(minor, uuid)| whole_or_instances(root, minor, uuid.as_ref())).collect()
+    // Only GPUs that can be divided have this directory.
+    let is_divisible = gpus.iter().any(|(minor, _)| mig_directory(root, *minor).is_dir());
+    let in_mig_mode = if is_divisible { in_mig_mode(root) } else { Vec::new() };
+    let mut all: Vec<_> =
+        gpus.into_iter().flat_map(|(minor, uuid)| whole_or_instances(root, minor, uuid.as_ref())).collect();
+    for gpu in all.iter_mut().filter(|gpu| gpu.names.iter().any(|name| in_mig_mode.contains(name))) {
+        tracing::warn!("{} is in MIG mode and has no instances, so it is not offered", gpu.names[0]);
+        gpu.lacks_instances = true;
+    }
+    all
+}
+
+fn mig_directory(root: &Path, minor: u32) -> PathBuf {
+    root.join(format!("proc/driver/nvidia/capabilities/gpu{minor}/mig"))
+}
+
+/// The UUIDs of the GPUs in MIG mode. The driver's files do not tell.
+fn in_mig_mode(root: &Path) -> Vec<String> {
+    let modes = nvidia_smi(root, &["--query-gpu=uuid,mig.mode.current", "--format=csv,noheader"]).unwrap_or_default();
+    modes.lines().filter_map(|line| line.trim().strip_suffix(", Enabled")).map(str::to_owned).collect()
 }
 
 fn whole_or_instances(root: &Path, minor: u32, uuid: Option<&GpuDevice>) -> Vec<DetectedGpu> {
@@ -63,7 +83,11 @@ fn whole_or_instances(root: &Path, minor: u32, uuid: Option<&GpuDevice>) -> Vec<
     if !instances.is_empty() {
         return instances;
     }
-    vec![DetectedGpu { names: uuid.iter().map(ToString::to_string).collect(), files: vec![file], is_instance: false }]
+    vec![DetectedGpu {
+        names: uuid.iter().map(ToString::to_string).collect(),
+        files: vec![file],
+        ..DetectedGpu::default()
+    }]
 }
 
 /// Each compute instance of each GPU instance. A program needs a capability file for both.
@@ -72,7 +96,7 @@ fn instances(root: &Path, minor: u32, uuid: &GpuDevice, of_gpu: &GpuFile) -> Vec
         let minor: u32 = field(&place.join("access"), "DeviceFileMinor")?;
         Some(device(&root.join(format!("dev/nvidia-caps/nvidia-cap{minor}")), None))
     };
-    let all = root.join(format!("proc/driver/nvidia/capabilities/gpu{minor}/mig"));
+    let all = mig_directory(root, minor);
     let mut instances = Vec::new();
     for gpu_instance in numbered(&all, "gi") {
         let place = all.join(format!("gi{gpu_instance}"));
@@ -80,24 +104,30 @@ fn instances(root: &Path, minor: u32, uuid: &GpuDevice, of_gpu: &GpuFile) -> Vec
             let files =
                 [Some(of_gpu.clone()), capability(&place), capability(&place.join(format!("ci{compute_instance}")))];
             let names = vec![format!("MIG-{uuid}/{gpu_instance}/{compute_instance}")];
-            instances.push(DetectedGpu { names, files: files.into_iter().flatten().collect(), is_instance: true });
+            instances.push(DetectedGpu {
+                names,
+                files: files.into_iter().flatten().collect(),
+                is_instance: true,
+                lacks_instances: false,
+            });
         }
     }
     instances
 }
 
-/// After a boot, the first program that uses a GPU loads the driver and creates its device files.
-fn create_device_files() {
-    let mut command = Command::new("nvidia-smi");
-    let started = command.arg("-L").stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-    let Ok(mut program) = started else { return };
-    let deadline = Instant::now() + NVIDIA_SMI_TIMEOUT;
+/// The output of `nvidia-smi`, which must fit into a pipe. None if it cannot run or hangs.
+fn nvidia_smi(root: &Path, arguments: &[&str]) -> Option<String> {
+    let installed = Some(root.join("usr/bin/nvidia-smi")).filter(|path| path.exists());
+    let mut command = Command::new(installed.unwrap_or_else(|| "nvidia-smi".into()));
+    let started = command.args(arguments).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
+    let (mut program, deadline) = (started.ok()?, Instant::now() + NVIDIA_SMI_TIMEOUT);
     while matches!(program.try_wait(), Ok(None)) {
         if Instant::now() > deadline {
             // It is not waited for: with a broken GPU it may hang in the kernel.
             let _ = program.kill();
-            return;
+            return None;
         }
         thread::sleep(Duration::from_millis(50));
     }
+    std::io::read_to_string(program.stdout?).ok()
 }

@@ -18,6 +18,8 @@ pub(super) struct DetectedGpu {
     pub(super) files: Vec<GpuFile>,
     /// Whether it is an instance of a GPU that is divided with MIG.
     pub(super) is_instance: bool,
+    /// Whether it is in MIG mode, but not divided yet. No program can use it then.
+    pub(super) lacks_instances: bool,
 }
 
 impl DetectedGpu {
@@ -26,7 +28,7 @@ impl DetectedGpu {
     }
 
     fn is_usable(&self) -> bool {
-        self.missing_files().next().is_none()
+        !self.lacks_instances && self.missing_files().next().is_none()
     }
 }
 
@@ -47,7 +49,7 @@ impl DetectedGpus {
         if is_amd {
             gpus = amd::find(root);
         }
-        let is_divided = gpus.iter().any(|gpu| gpu.is_instance);
+        let is_divided = gpus.iter().any(|gpu| gpu.is_instance || gpu.lacks_instances);
         // Programs count only GPUs with device files. A container sees the descriptions of all, but only its own files.
         for (index, gpu) in gpus.iter_mut().filter(|gpu| gpu.is_usable()).enumerate() {
             if is_amd {
@@ -76,7 +78,7 @@ impl DetectedGpus {
 
     /// The index of each name. CUDA only finds the instances of divided GPUs by name, and then counts the others differently.
     pub(crate) fn indexes(&self) -> BTreeMap<GpuDevice, usize> {
-        let is_divided = self.gpus.iter().any(|gpu| gpu.is_instance);
+        let is_divided = self.gpus.iter().any(|gpu| gpu.is_instance || gpu.lacks_instances);
         let counted = self.gpus.iter().filter(|gpu| gpu.is_usable() && !is_divided).enumerate();
         let names = counted.flat_map(|(index, gpu)| gpu.names.iter().map(move |name| (name, index)));
         names.filter_map(|(name, index)| Some((name.parse().ok()?, index))).collect()
@@ -194,6 +196,20 @@ mod tests {
         let devices = format!("- name: \"0:0\"\n  {}\n- name: \"0:1\"\n  {}\n", nodes(103), nodes(22));
         write(&root, "etc/cdi/nvidia.yaml", &format!("kind: nvidia.com/gpu\ndevices:\n{devices}"));
         assert_eq!(DetectedGpus::scan(root.path()).cdi_names, ["nvidia.com/gpu=0:1", "nvidia.com/gpu=0:0", ""]);
+    }
+
+    #[test]
+    fn a_gpu_in_mig_mode_is_not_offered_without_instances() {
+        let root = tempfile::tempdir().unwrap();
+        for (minor, uuid) in [(0, "GPU-a"), (1, "GPU-b")] {
+            describe(&root, &format!("0000:0{minor}:00.0"), uuid, minor);
+            write(&root, &format!("dev/nvidia{minor}"), "");
+            fs::create_dir_all(root.path().join(format!("proc/driver/nvidia/capabilities/gpu{minor}/mig"))).unwrap();
+        }
+        write(&root, "usr/bin/nvidia-smi", "#!/bin/sh\necho 'GPU-a, Enabled'; echo 'GPU-b, Disabled'\n");
+        let executable = std::os::unix::fs::PermissionsExt::from_mode(0o755);
+        fs::set_permissions(root.path().join("usr/bin/nvidia-smi"), executable).unwrap();
+        assert_eq!(usable(&root), ["GPU-b"]);
     }
 
     #[test]

@@ -7,7 +7,7 @@ use super::{
     file::Reader,
     stores::{StoreOptions, show},
 };
-use crate::{output, usage};
+use crate::{output, setup::owner::AsOwner, usage};
 use anyhow::{Context, Result, anyhow, ensure};
 use clap::Args;
 use framework_durable::{FrameworkRestore, backup::StoreLocation};
@@ -75,7 +75,9 @@ fn open(path: &std::path::Path) -> std::io::Result<File> {
     file.rewind().map(|()| file)
 }
 
-pub(super) async fn run(options: Options) -> Result<ExitCode> {
+pub(super) async fn run(mut options: Options) -> Result<ExitCode> {
+    let machine = options.places.control.as_deref().map(control::State::read).transpose()?;
+    machine.iter().for_each(|machine| options.places.use_control_machine(machine));
     options.places.check()?;
     let refused = |error: anyhow::Error| usage(format!("cannot restore {}: {error:#}", options.file.display()));
     let mut file = open(&options.file).map_err(|error| refused(error.into()))?;
@@ -84,18 +86,34 @@ pub(super) async fn run(options: Options) -> Result<ExitCode> {
     let (cluster, created) =
         (backup.cluster.cluster_id.clone(), proffer_client::datetime::show(backup.cluster.created_ms));
     let frameworks = choose(std::mem::take(&mut backup.frameworks), &options)?;
+    let _owner = machine.as_ref().map(|machine| AsOwner::of(&machine.directory.join("control"))).transpose()?;
+    let was_paused = set_paused(machine.as_ref(), true).await?;
     let mut stores = Stores::default();
-    let restored = match stores.take(backup, frameworks, &options.places).await {
-        Ok(()) => stores.replace(&file).await.context("the restore is incomplete; remove the cause and run it again"),
-        Err(error) => Err(error.context("nothing was restored")),
-    };
+    let taken = stores.take(backup, frameworks, &options.places).await.context("nothing was restored");
+    let replaced = if taken.is_ok() { stores.replace(&file).await } else { Ok(()) };
     stores.close().await;
-    restored?;
+    replaced.context("the restore is incomplete; remove the cause and run it again")?;
+    set_paused(machine.as_ref().filter(|_| taken.is_ok() || !was_paused), false).await?;
+    taken?;
+    let first = if machine.is_some() {
+        "The masters and frameworks are starting. Read"
+    } else {
+        "Start the masters and the frameworks, read"
+    };
     output::text(&format!(
-        "This is the state of cluster {cluster} at {created}. Start the masters and the frameworks, read \
-         `proffer status`, and then run `proffer backup release`."
+        "This is the state of cluster {cluster} at {created}. {first} `proffer status`, and then run `proffer backup release`."
     ))?;
     Ok(ExitCode::SUCCESS)
+}
+
+async fn set_paused(machine: Option<&control::State>, is_paused: bool) -> Result<bool> {
+    let Some(machine) = machine else { return Ok(false) };
+    if is_paused {
+        eprintln!(
+            "proffer: pausing the control machines; if you interrupt this, run it again, or `proffer control resume`"
+        );
+    }
+    Ok(control::set_paused(machine, is_paused).await?)
 }
 
 /// Reads and checks the whole file.

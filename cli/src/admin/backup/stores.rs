@@ -11,6 +11,11 @@ use std::path::PathBuf;
 /// The flags that say where the servers keep their state.
 #[derive(Debug, Args)]
 pub(super) struct StoreOptions {
+    /// Restore all parts on this control machine, whose --dir may follow. All control machines pause meanwhile.
+    #[arg(long, value_name = "DIR", num_args = 0..=1, default_missing_value = control::DIRECTORY, conflicts_with_all = [
+        "dir", "master_dir", "marathon_dir", "marathon_zk", "batch_dir", "batch_zk", "docker_dir", "docker_zk"
+    ])]
+    pub(super) control: Option<PathBuf>,
     /// The --dir of `proffer up`. This restores all parts.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["master_dir", "marathon_dir", "batch_dir", "docker_dir"])]
     dir: Option<PathBuf>,
@@ -41,6 +46,11 @@ pub(super) struct StoreOptions {
 }
 
 impl StoreOptions {
+    /// Fills in the places of a control machine. They are those of `proffer up` with a ZooKeeper.
+    pub(super) fn use_control_machine(&mut self, state: &control::State) {
+        (self.dir, self.zk) = (Some(state.directory.clone()), Some(state.zookeeper()));
+    }
+
     pub(super) fn check(&self) -> Result<()> {
         if self.zk.is_none() && self.dir.as_ref().is_some_and(|dir| dir.join("zookeeper1").exists()) {
             return Err(usage(
@@ -52,7 +62,7 @@ impl StoreOptions {
             FRAMEWORK_ROLES.into_iter().filter_map(|role| Some(show(&self.framework(role)?))).collect();
         if self.master().is_none() && stores.is_empty() {
             return Err(usage(
-                "say where to restore: --dir for `proffer up`, or --master-dir (also with --zk), --marathon-dir or \
+                "say where to restore: --control, --dir for `proffer up`, or --master-dir (also with --zk), --marathon-dir or \
                  --marathon-zk, --batch-dir or --batch-zk, and --docker-dir or --docker-zk",
             ));
         }

@@ -4,13 +4,13 @@ mod table;
 
 use super::lists::usage;
 use crate::{
-    failure::Usage,
     lookup::{find_agents, find_framework},
     master_option::MasterOption,
     output::{self, Output},
 };
 use anyhow::{Context, Result, bail};
 use clap::{Args, ValueEnum};
+use proffer_client::exit::Usage;
 use proffer_framework::operator::{Operator, v1};
 use proto_types::subject::SubjectKind;
 use std::{

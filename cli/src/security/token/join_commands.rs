@@ -4,19 +4,50 @@ use crate::{output, security::expiry};
 use proffer_framework::operator::v1;
 use std::{borrow::Cow, collections::BTreeSet, io};
 
+/// How a printed command starts a whole machine.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Start {
+    Unit,
+    Foreground,
+}
+
+/// Prints the commands for control machines, agents and load balancers, each with its token.
+pub(crate) fn print_as(tokens: &[v1::CreatedToken], start: Start) -> io::Result<()> {
+    for created in tokens {
+        let (machine, command) = match (created.record.as_ref().map(|record| record.kind.as_str()), start) {
+            (Some("master"), Start::Unit) => ("further control machine", "setup control"),
+            (Some("master"), Start::Foreground) => ("further control machine", "control"),
+            (Some("agent"), Start::Unit) => ("agent", "setup agent"),
+            (Some("agent"), Start::Foreground) => ("agent", "agent --network"),
+            _ => ("load balancer", "setup load-balancer"),
+        };
+        explain(created, &format!("Run this on each {machine}:"));
+        output::text(&format!(
+            "proffer {command} --join {} --master {}",
+            created.token,
+            quoted(&created.masters.join(","))
+        ))?;
+    }
+    Ok(())
+}
+
+fn explain(created: &v1::CreatedToken, advice: &str) {
+    let record = created.record.clone().unwrap_or_default();
+    let machines = match record.uses_left {
+        Some(uses) => proto_types::wording::count(u64::from(uses), "machine"),
+        None => "any number of machines".to_owned(),
+    };
+    eprintln!("# Token {} admits {machines} (expires: {}). {advice}", record.id, expiry(record.expires_ms));
+}
+
 /// Prints the commands on standard output, and their explanation on standard error. `known` are the cluster's servers.
 /// Each role gets one command, with the first token that it may use.
 pub(crate) fn print(tokens: &[v1::CreatedToken], known: &[v1::Announcement]) -> io::Result<()> {
     let mut roles = BTreeSet::new();
     for created in tokens {
-        let record = created.record.clone().unwrap_or_default();
-        let machines = match record.uses_left {
-            Some(uses) => proto_types::wording::count(u64::from(uses), "machine"),
-            None => "any number of machines".to_owned(),
-        };
         let (advice, mut commands) = commands(created, known);
         commands.retain(|command| roles.insert(command.split(' ').nth(1).map(str::to_owned)));
-        eprintln!("# Token {} admits {machines} (expires: {}). {advice}", record.id, expiry(record.expires_ms));
+        explain(created, advice);
         output::text(&commands.join("\n"))?;
     }
     Ok(())
@@ -64,7 +95,8 @@ fn commands(created: &v1::CreatedToken, known: &[v1::Announcement]) -> (&'static
             "It only reads, which is enough for DNS, stable addresses and load balancers without ACME:",
             vec![server("haproxy-gen", "haproxy", 9092), join("dns") + " --dir /var/lib/proffer/dns"],
         ),
-        _ => ("Run this on each agent:", vec![join("agent")]),
+        _ if is_local => ("Run this on each agent:", vec![join("agent")]),
+        _ => ("Run this on each agent:", vec![join("agent") + " --network"]),
     }
 }
 

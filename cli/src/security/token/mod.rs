@@ -42,6 +42,10 @@ pub(crate) enum Action {
 enum Kind {
     /// Lets machines join as agents.
     Agent,
+    /// Lets machines join as control machines.
+    Control,
+    /// Lets machines join as load balancers.
+    LoadBalancer,
     /// Lets machines join as standby masters.
     Master,
     /// Lets marathon-lite, the batch framework, haproxy-gen and the DNS server join.
@@ -99,10 +103,19 @@ async fn create(options: &Create) -> Result<()> {
     let tokens = match options.kind {
         Kind::All => create_all(options, &account).await?,
         Kind::LoginNode => return create_for_login_node(options, account).await,
+        Kind::Control => vec![create_one(options, Kind::Master, account).await?],
+        Kind::LoadBalancer => {
+            let granted = [control::BALANCER_PERMISSIONS, &account.granted].join(",").trim_end_matches(',').to_owned();
+            vec![create_one(options, Kind::Service, v1::AccountChange { granted, ..account }).await?]
+        }
         kind => vec![create_one(options, kind, account).await?],
     };
     if options.quiet || options.kind == Kind::User {
         return tokens.iter().try_for_each(|created| show_for_user(created, options.quiet));
+    }
+    let is_for_agent = options.kind == Kind::Agent && tokens.iter().any(|created| created.has_control_machines);
+    if is_for_agent || matches!(options.kind, Kind::Control | Kind::LoadBalancer) {
+        return Ok(join_commands::print_as(&tokens, join_commands::Start::Unit)?);
     }
     let mut known = Vec::new();
     if tokens.iter().any(|created| !created.zookeeper.is_empty()) {
@@ -117,7 +130,7 @@ async fn create_all(options: &Create, account: &v1::AccountChange) -> Result<Vec
         return Err(usage("--quiet, permissions and limits apply to a single token; name its kind instead of `all`"));
     }
     let mut tokens = Vec::new();
-    let services = ["", "view,tls-keys", "view"].map(|granted| (Kind::Service, granted));
+    let services = ["", control::BALANCER_PERMISSIONS, "view"].map(|granted| (Kind::Service, granted));
     for (kind, granted) in [(Kind::Master, ""), (Kind::Agent, "")].into_iter().chain(services) {
         let account = v1::AccountChange { granted: granted.to_owned(), ..Default::default() };
         tokens.push(create_one(options, kind, account).await?);

@@ -1,6 +1,6 @@
 //! Documents: what files say about services.
 
-use super::{parse, wrong};
+use super::wrong;
 use crate::services::refusal::Problem;
 use anyhow::Result;
 use serde_json::{Value, json};
@@ -151,8 +151,8 @@ fn values(path: &Path) -> Result<Vec<Document>> {
         io::ErrorKind::InvalidData => wrong(&name, "it is not saved as UTF-8; save it again with this encoding"),
         _ => wrong(&name, error),
     })?;
-    let values = parse::documents(&text, &ending(path)).map_err(|error| wrong(&name, error))?;
-    if let Some(path) = values.iter().find_map(parse::without_value) {
+    let values = marathon_lite::documents::read(&text, &ending(path)).map_err(|error| wrong(&name, error))?;
+    if let Some(path) = values.iter().find_map(marathon_lite::documents::without_value) {
         eprintln!("warning: {name}: {} is null, so it is left out", proffer_client::printable::lines(&path));
     }
     let is_single = values.len() == 1;

@@ -1,7 +1,6 @@
 //! `proffer apply`: services are as files say, however they were before.
 
 pub(super) mod documents;
-pub(super) mod parse;
 mod placements;
 pub(super) mod plan;
 pub(super) mod volumes;

@@ -202,7 +202,7 @@ impl BatchClient {
     }
 
     /// Whom the framework takes this client for. Without a credential, that is not asked.
-    pub(crate) async fn caller_identity(&self) -> Result<CallerIdentity, Refusal> {
+    pub async fn caller_identity(&self) -> Result<CallerIdentity, Refusal> {
         match self.local_identity().await? {
             CallerIdentity::Unauthenticated => caller_identity(&self.remote).await,
             known => Ok(known.clone()),

@@ -20,7 +20,7 @@ mod submission;
 pub use client::{BatchClient, BatchOption, Refusal};
 pub use failure::Failure;
 pub use import::{Import, import};
-pub use options::JobOptions;
+pub use options::{JobOptions, OptionName};
 pub use pending_reasons::with_reasons;
 pub use submission::Submission;
 
@@ -65,6 +65,7 @@ async fn dispatch(name: &str, arguments: &[String]) -> Result<i32, Failure> {
         "sreport" => report::sreport::sreport(arguments).await,
         "sshare" => report::sshare(arguments).await,
         "sprio" => report::sprio(arguments).await,
+        "sdiag" => report::sdiag(arguments).await,
         "sacctmgr" => control::sacctmgr(arguments).await,
         "scancel" => control::scancel(arguments).await,
         "scontrol" => control::scontrol(arguments).await,

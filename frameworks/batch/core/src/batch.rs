@@ -116,6 +116,7 @@ pub struct View {
     pub(crate) step_files: OrdMap<crate::accounting::RecordKey, crate::slurm::StepFile>,
     /// The jobs with tasks whose state has been unknown for too long.
     pub(crate) unknown_tasks: OrdMap<JobId, crate::status::problems::UnknownTasks>,
+    pub(crate) statistics: crate::Statistics,
 }
 
 /// Everything that the framework knows and does, as one value: what happens goes in with the time, what is to be done

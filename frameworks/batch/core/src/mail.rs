@@ -183,6 +183,7 @@ impl Topic<'_> {
             (_, None) => format!("Run time {ran}, {state}"),
         };
         let index = element.filter(|_| job.spec.array.is_some()).map(|(index, _)| index);
+        let spec = element.map_or_else(|| job.spec.clone(), |(_, element)| element.spec_for_attempt(&job.spec));
         let facts = [
             ("Job", "SLURM_JOB_ID", Some(index.map_or(job.id.0, |index| job.number(index)).to_string())),
             ("Array", "SLURM_ARRAY_JOB_ID", job.spec.array.as_ref().map(|_| job.id.to_string())),
@@ -190,8 +191,8 @@ impl Topic<'_> {
             ("Name", "SLURM_JOB_NAME", Some(name.clone())),
             ("User", "SLURM_JOB_USER", Some(job.user.clone())),
             ("Cluster", "SLURM_CLUSTER_NAME", Some(CLUSTER.to_owned())),
-            ("Account", "SLURM_JOB_ACCOUNT", job.spec.account().map(str::to_owned)),
-            ("Partition", "SLURM_JOB_PARTITION", job.spec.partition().map(str::to_owned)),
+            ("Account", "SLURM_JOB_ACCOUNT", spec.account().map(str::to_owned)),
+            ("Partition", "SLURM_JOB_PARTITION", spec.partition().map(str::to_owned)),
             ("Nodes", "SLURM_JOB_NODELIST", (!hosts.is_empty()).then(|| hostlist::compress(&hosts))),
             ("Event", "SLURM_JOB_MAIL_TYPE", Some(event.to_owned())),
             ("State", "SLURM_JOB_STATE", Some(state.to_owned())),

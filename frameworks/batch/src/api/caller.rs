@@ -1,6 +1,7 @@
 //! Identifies callers: by their credential, or through the Unix socket where they need none.
 
 use super::Failure;
+use crate::term::Term;
 use axum::{
     Json,
     extract::{FromRequestParts, Request},
@@ -11,6 +12,7 @@ use axum::{
 use batch_core::{Caller, CallerIdentity, Command, UnixUser};
 use nix::unistd::{Uid, User};
 use proffer_server::{gate, serve::PeerUser};
+use std::sync::Arc;
 use tokio::task::spawn_blocking;
 
 /// The header with the [`UnixUser`] as JSON, so that a standby passes it on to the leader. It only counts for clients
@@ -37,7 +39,11 @@ impl<S: Sync> FromRequestParts<S> for Identified {
         }
         let user = parts.headers.get(CALLER).map(|value| serde_json::from_slice(value.as_bytes())).transpose();
         let user = user.map_err(|error| Failure::new(StatusCode::BAD_REQUEST, format!("{CALLER}: {error}")))?;
-        Ok(Self(user.map_or(Caller::Unknown, Caller::Local)))
+        let Some(mut user): Option<UnixUser> = user else { return Ok(Self(Caller::Unknown)) };
+        if let Some(term) = parts.extensions.get::<Arc<Term>>() {
+            user.is_operator |= term.view().policy.users.get(&user.name).is_some_and(|one| one.admin_level.is_some());
+        }
+        Ok(Self(Caller::Local(user)))
     }
 }
 

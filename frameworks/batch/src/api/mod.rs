@@ -20,6 +20,7 @@ mod progress;
 mod routes;
 mod shares;
 mod start_estimate;
+mod statistics;
 mod steps;
 
 pub(crate) use console::Console;
@@ -72,6 +73,7 @@ pub(crate) fn router(api: Api) -> Router {
         .route("/v1/policy", get(policy::show).put(policy::apply))
         .route("/v1/shares", get(shares::shares))
         .route("/v1/priorities", get(shares::priorities))
+        .route("/v1/statistics", get(statistics::show))
         .route(framework_durable::dry_run::PATH, post(dry_run::answer))
         .route(framework_durable::dry_run::OLD_PATH, post(dry_run::answer))
         .merge(accounting::router())

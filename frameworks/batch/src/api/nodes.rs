@@ -15,7 +15,10 @@ use proffer_proto::{
     convert::resources_from_wire,
     v1::{AgentDuty, AgentState},
 };
-use proto_types::{ResourceName, Resources, attributes::DOCKER_ENGINE};
+use proto_types::{
+    ResourceName, Resources,
+    attributes::{DOCKER_ENGINE, RESOLVER},
+};
 use std::{sync::Arc, time::Duration};
 use tokio::time::timeout;
 
@@ -27,8 +30,14 @@ pub(super) async fn list(
     Identified(caller): Identified,
 ) -> Result<Json<Vec<Node>>, Failure> {
     caller.require_lists(&term.view())?;
-    let (agents, view) = (agents(&term).await?, term.view());
-    Ok(Json(agents.iter().map(|agent| node(&view, agent)).collect()))
+    let (agents, loads) = tokio::join!(agents(&term), term.agents.loads(&term.operator));
+    let view = term.view();
+    Ok(Json(
+        agents?
+            .iter()
+            .map(|agent| Node { load_milli: loads.get(&agent.record.id).copied(), ..node(&view, agent) })
+            .collect(),
+    ))
 }
 
 pub(super) async fn update(
@@ -71,13 +80,14 @@ fn node(view: &View, Agent { info, record }: &Agent) -> Node {
         _ => NodeState::Down,
     };
     // As in Slurm, features are what the operator has named.
-    let features = info.attributes.0.iter().filter(|one| one.name != DOCKER_ENGINE);
+    let features = info.attributes.0.iter().filter(|one| ![DOCKER_ENGINE, RESOLVER].contains(&one.name.as_str()));
     view.with_outage(Node {
         name: info.hostname.clone(),
         state,
         total,
         used,
         custom: custom.collect(),
+        load_milli: None,
         disk: info.resources.scalar(&ResourceName::Disk).milli() / 1000,
         features: features.map(|one| format!("{}={}", one.name, one.value)).collect(),
         since_ms: record.since_ms,

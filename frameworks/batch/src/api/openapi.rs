@@ -70,6 +70,12 @@ pub fn openapi() -> Description {
         "The waiting jobs.",
         priorities,
     );
+    let statistics = api.schema::<batch_core::Statistics>();
+    route(api, "GET /v1/statistics", "Counts the leader's jobs and rounds.").answer_with(
+        200,
+        "The counts.",
+        statistics,
+    );
     super::policy::describe(api);
     super::accounting::describe(api);
     framework_durable::openapi::describe(api);

@@ -31,6 +31,7 @@ pub fn routes() -> Table {
         Route::new("PUT", "/v1/policy", Need::Caller).changes("apply job policy"),
         Route::new("GET", "/v1/shares", Need::Caller),
         Route::new("GET", "/v1/priorities", Need::Caller),
+        Route::new("GET", "/v1/statistics", Need::View),
         Route::new("POST", dry_run::PATH, Need::View),
         Route::new("POST", dry_run::OLD_PATH, Need::View),
         proffer_server::openapi::ROUTE,

@@ -6,9 +6,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
-pub const COMMANDS: [&str; 15] = [
-    "sacct", "sacctmgr", "salloc", "sbatch", "sbcast", "scancel", "scontrol", "seff", "sinfo", "sprio", "squeue",
-    "sreport", "srun", "sshare", "sstat",
+pub const COMMANDS: [&str; 16] = [
+    "sacct", "sacctmgr", "salloc", "sbatch", "sbcast", "scancel", "scontrol", "sdiag", "seff", "sinfo", "sprio",
+    "squeue", "sreport", "srun", "sshare", "sstat",
 ];
 
 /// The command that `mpirun` uses in place of `ssh`.

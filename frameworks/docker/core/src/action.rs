@@ -20,6 +20,8 @@ pub enum Action {
     Reconcile(Vec<Query>),
     /// Stop the container with this id at the agent's engine. The core repeats this until it sees the result.
     StopContainer(AgentId, String),
+    /// Start it there, once.
+    StartContainer(AgentId, String),
     /// The same for a removal, with `force` and with its anonymous volumes.
     RemoveContainer(AgentId, String),
     /// Log this, and record it in the history.
@@ -104,6 +106,7 @@ impl durable_core::Action for Action {
             Self::Accept(_)
             | Self::Kill(_)
             | Self::StopContainer(..)
+            | Self::StartContainer(..)
             | Self::RemoveContainer(..)
             | Self::Record(_)
             | Self::Reply(..) => true,

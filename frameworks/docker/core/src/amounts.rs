@@ -10,6 +10,9 @@ const MIB: u64 = 1 << 20;
 /// The least MiB of a claim. An agent limits the node executor to the memory of its tasks, and it needs this much.
 const MEM_MIN: u64 = 64;
 
+/// The engine's least `--cpus`. Fewer shares claim as much.
+const MILLICPUS_MIN: u64 = 10;
+
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Amounts {
     pub millicpus: u64,
@@ -26,7 +29,7 @@ impl Amounts {
         let period = number("CpuPeriod")?.unwrap_or(100_000);
         let millicpus = (number("NanoCpus")?.map(|nano| nano.div_ceil(1_000_000)))
             .or(number("CpuQuota")?.map(|quota| quota.saturating_mul(1000).div_ceil(period)))
-            .or(number("CpuShares")?.map(|shares| shares.saturating_mul(1000).div_ceil(1024)));
+            .or(number("CpuShares")?.map(|shares| shares.saturating_mul(1000).div_ceil(1024).max(MILLICPUS_MIN)));
         let requests = host_config["DeviceRequests"].as_array();
         let gpus = requests.map(|requests| requests.iter().map(gpus_of).fold(0, u64::saturating_add));
         Ok(Self {

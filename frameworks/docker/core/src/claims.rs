@@ -4,7 +4,7 @@
 
 use crate::{Action, Claim, ClaimState, Container, Key, Pool, Refusal, containers::SETTLE, store::Object};
 use proto_types::{
-    AgentId, Rejection, RejectionKind, TaskId, TaskState, TaskStatus, reconcile::Query, time::Monotonic,
+    AgentId, Rejection, RejectionKind, TaskId, TaskState, TaskStatus, reconcile::Query, status::Reason, time::Monotonic,
 };
 use std::{collections::BTreeMap, ops::Bound, time::Duration};
 
@@ -75,6 +75,12 @@ impl Pool {
             (Some(ClaimState::Launched | ClaimState::Held), TaskState::Killing) => {
                 self.containers.progress.entry(key.clone()).or_default().kill_at = now + REPEAT_AFTER;
                 self.set_claim_state(&key, ClaimState::Ending);
+                // An engine takes the stop for the owner's wish, and would never restart the container.
+                let container = &self.view.containers[&key];
+                let restarts = container.has_restart_policy && container.state != crate::ContainerState::Created;
+                if status.reason == Some(Reason::AgentDraining) && restarts {
+                    self.set_resumes(&key, true);
+                }
             }
             _ => {}
         }

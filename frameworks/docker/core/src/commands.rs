@@ -67,6 +67,7 @@ impl Pool {
             Command::Created { key, id } => self.created(&key, id)?,
             Command::Abandon(key) => self.abandon(&key),
             Command::StartFailed(key) => self.start_failed(&key),
+            Command::StayStopped(key) => self.set_resumes(&key, false),
             Command::Removed(key) => self.forget_removed(&key),
             Command::Rename { key, name } => self.rename(&key, &name)?,
             Command::SetRestartPolicy { key, has_restart_policy } => {
@@ -76,7 +77,7 @@ impl Pool {
             Command::CreateNetwork { owner, name, is_overlay, body } => {
                 return self.create_network(owner, name, is_overlay, body).map(Answer::Network).map(Some);
             }
-            Command::NetworkCreated { id, engine_id } => self.network_created(&id, engine_id)?,
+            Command::NetworkCreated { id, engine_id, agent } => self.network_created(&id, engine_id, agent)?,
             Command::ConnectNetwork { id, key } => {
                 return self.connect_network(&id, &key).map(Answer::Network).map(Some);
             }
@@ -152,6 +153,11 @@ impl Pool {
         progress.starting_until = now + START_WITHIN;
         self.change(key, |container| container.is_starting = true);
         Ok(())
+    }
+
+    pub(crate) fn set_resumes(&mut self, key: &Key, resumes: bool) {
+        self.change(key, |container| container.resumes = resumes);
+        self.unsaved.now(Object::Container(key.clone()));
     }
 
     fn start_failed(&mut self, key: &Key) {

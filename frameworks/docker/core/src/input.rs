@@ -45,6 +45,8 @@ pub enum Command {
     Start(Key),
     /// The engine did not start the container. Frees its ports and its claim, unless it runs.
     StartFailed(Key),
+    /// Its owner stops a container that a drain has stopped, so it does not start again by itself.
+    StayStopped(Key),
     /// The engine has removed the container, or does not know it.
     Removed(Key),
     /// Comes before the engine's `rename`. If that fails, rename the container back.
@@ -68,6 +70,7 @@ pub enum Command {
     NetworkCreated {
         id: String,
         engine_id: String,
+        agent: AgentId,
     },
     /// Comes before the engine's `connect`. Pins a local network to the container's agent. The answer is
     /// [`crate::Answer::Network`].
@@ -107,7 +110,7 @@ pub struct Placement {
     pub name: Option<String>,
     /// The image as the client named it, for lists.
     pub image: String,
-    /// The agents that have the image. They are preferred.
+    /// The agents that have the image. That breaks ties.
     pub image_on: BTreeSet<AgentId>,
     /// The command as one line, for lists.
     pub command: String,
@@ -122,8 +125,10 @@ pub struct Placement {
     /// References to the owner's containers that must be on the same agent, as for `--volumes-from` or `--link`.
     pub beside: Vec<String>,
     pub ports: Vec<PortRequest>,
-    /// The caller's own agent, if the caller is a container.
+    /// The caller's own agent, if the caller is a container. For a build: the agent with the cache.
     pub near: Option<AgentId>,
     pub auto_remove: bool,
     pub has_restart_policy: bool,
+    /// Whether it only claims room for a build. No container is created, and `Abandon` ends it.
+    pub is_build: bool,
 }

@@ -13,3 +13,9 @@ pub const KEY: &str = "proffer.container";
 pub const TASK: &str = "proffer.task";
 /// What the container claims and uses, with a signature. Images can have any labels, so only this one is trusted.
 pub const RECORD: &str = "proffer.record";
+/// Of a copy's volume: the path on the user's machine.
+pub const COPY_OF: &str = "proffer.copy-of";
+/// Of a copy's volume: its Compose project. With Compose's own label, `down --volumes` could remove it.
+pub const COPY_FOR: &str = "proffer.copy-for";
+/// Of a copy's volume: random digits, which tell it from an earlier volume of the same name.
+pub const COPY_ID: &str = "proffer.copy-id";

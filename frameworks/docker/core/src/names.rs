@@ -22,7 +22,8 @@ pub(crate) fn check(kind: &str, name: &str) -> Result<(), Refusal> {
         let bytes = name.len();
         return Err(Refusal::Invalid(format!("a {kind} name has at most {NAME_BYTES_MAX} bytes, not {bytes}")));
     }
-    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_.-".contains(&byte);
+    let is_allowed =
+        |byte: u8| byte.is_ascii_alphanumeric() || b"_.-".contains(&byte) || byte == b' ' && kind == "network";
     if name.starts_with(|first: char| first.is_ascii_alphanumeric()) && name.bytes().all(is_allowed) {
         return Ok(());
     }

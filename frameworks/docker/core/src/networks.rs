@@ -25,7 +25,17 @@ impl Pool {
             return Err(Refusal::Conflict(format!("network with name {name} already exists")));
         }
         let (id, created_ms) = (self.ids.digits(64), self.now.wall.0);
-        Ok(self.put_network(Network { id, name, owner, created_ms, is_overlay, body, agent: None, engine_id: None }))
+        Ok(self.put_network(Network {
+            id,
+            name,
+            owner,
+            created_ms,
+            is_overlay,
+            body,
+            agent: None,
+            engine_id: None,
+            created_on: None,
+        }))
     }
 
     pub(crate) fn put_network(&mut self, network: Network) -> Arc<Network> {
@@ -40,10 +50,19 @@ impl Pool {
         self.view.networks.get(id).cloned().ok_or_else(|| Refusal::NotFound(format!("network {id} not found")))
     }
 
-    pub(crate) fn network_created(&mut self, id: &str, engine_id: String) -> Result<(), Refusal> {
+    pub(crate) fn network_created(
+        &mut self,
+        id: &str,
+        engine_id: String,
+        agent: proto_types::AgentId,
+    ) -> Result<(), Refusal> {
         let network = self.network(id)?;
         if network.engine_id.as_ref() != Some(&engine_id) {
-            self.put_network(Network { engine_id: Some(engine_id), ..Network::clone(&network) });
+            self.put_network(Network {
+                engine_id: Some(engine_id),
+                created_on: Some(agent),
+                ..Network::clone(&network)
+            });
         }
         Ok(())
     }

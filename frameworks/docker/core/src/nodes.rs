@@ -4,8 +4,8 @@
 //! after the first request, and again whenever the agent has no tunnel.
 
 use crate::{
-    Answer, Engine, Network, Node, NodeReport, NodeState, Pool, RequestId, claims::backoff, store::Object,
-    view::has_engine_attribute,
+    Answer, Engine, Network, Node, NodeReport, NodeState, Pool, RequestId, claims::backoff, protocol::API_VERSION_MAX,
+    store::Object, view::has_engine_attribute,
 };
 use proto_types::{AgentId, AgentInfo, TaskId, time::Monotonic};
 use std::{
@@ -125,13 +125,9 @@ impl Pool {
             NodeReport::EngineChanged(_) | NodeReport::Container(_) => {}
             NodeReport::Removed(id) => self.on_container_removed(agent, &id),
             NodeReport::Images(images) => self.add_node(agent).images = Arc::new(images),
-            NodeReport::EngineDown(why) => {
-                self.set_node_state(agent, NodeState::EngineDown(why));
-                self.compare_versions();
-            }
+            NodeReport::EngineDown(why) => self.set_node_state(agent, NodeState::EngineDown(why)),
             NodeReport::Disconnected if self.view.nodes.contains_key(agent) => {
                 self.set_node_state(agent, NodeState::Away(String::new()));
-                self.compare_versions();
             }
             NodeReport::Disconnected => {}
         }
@@ -139,25 +135,17 @@ impl Pool {
     }
 
     fn set_engine(&mut self, agent: &AgentId, engine: Engine) {
-        self.add_node(agent).engine = Arc::new(engine);
-        self.offers.ask_again();
-        self.compare_versions();
-    }
-
-    /// Leaves out the engines that cannot speak the version of the oldest one.
-    fn compare_versions(&mut self) {
-        let reporting = || self.view.nodes.values().filter(|node| node.is_reporting());
-        let Some(pool) = reporting().filter_map(|node| node.engine.api_version()).min() else { return };
-        let state = |node: &Node| match node.engine.min_api_version().filter(|least| *least > pool) {
+        let (major, minor) = API_VERSION_MAX;
+        let state = match engine.min_api_version().filter(|least| *least > API_VERSION_MAX) {
             None => NodeState::Ready,
             Some(least) => NodeState::LeftOut(format!(
-                "its engine needs API version {}.{}, but the oldest engine of the pool has {}.{}",
-                least.0, least.1, pool.0, pool.1
+                "its engine needs API version {}.{}, but this release knows at most {major}.{minor}",
+                least.0, least.1
             )),
         };
-        let changed = reporting().filter(|node| node.state != state(node));
-        let changed: Vec<_> = changed.map(|node| (node.id.clone(), state(node))).collect();
-        changed.into_iter().for_each(|(agent, state)| self.set_node_state(&agent, state));
+        self.add_node(agent).engine = Arc::new(engine);
+        self.set_node_state(agent, state);
+        self.offers.ask_again();
     }
 
     /// An executor or a whole agent is lost. Only the tunnel says whether the engine can still be reached.

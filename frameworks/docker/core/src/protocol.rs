@@ -8,6 +8,9 @@ use proto_types::Labels;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+/// The newest version of the API that the front knows. A later one could have fields that it does not check or translate.
+pub(crate) const API_VERSION_MAX: (u32, u32) = (1, 52);
+
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum NodeReport {

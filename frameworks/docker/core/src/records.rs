@@ -37,6 +37,9 @@ pub struct Container {
     pub volumes: BTreeSet<String>,
     pub auto_remove: bool,
     pub has_restart_policy: bool,
+    /// Whether a drain has stopped it despite its restart policy. It starts again when its agent has room.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub resumes: bool,
     pub claim: Option<Claim>,
     /// The claim of another container, whose room it gets for its first claim.
     #[serde(default, with = "optional_text", skip_serializing_if = "Option::is_none")]
@@ -125,6 +128,9 @@ pub struct Network {
     pub agent: Option<AgentId>,
     /// The engine's id, once an engine has created the network.
     pub engine_id: Option<String>,
+    /// The agent of that engine. A local network may be created before its first container, and then moves to it.
+    #[serde(default, with = "optional_text")]
+    pub created_on: Option<AgentId>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

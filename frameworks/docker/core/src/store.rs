@@ -4,7 +4,7 @@
 //! wait. So `docker run` waits for one write.
 
 use crate::{Config, Container, Key, Network, Pool, Volume, secret::Secret};
-use durable_core::RESTORED_KEY;
+use durable_core::{RESTORED_KEY, Unreadable};
 use proto_types::{AgentId, FrameworkId, Now, ids::InvalidId, time::Wall};
 use serde::{Deserialize, Serialize};
 use serde_json::from_slice;
@@ -13,14 +13,6 @@ use std::{collections::BTreeSet, str::Utf8Error, sync::Arc};
 const FRAMEWORK: &str = "framework";
 const POOL: &str = "pool";
 const SECRET: &str = "secret";
-
-/// A stored object that this program cannot read. Going on without it could lose a volume.
-#[derive(Debug, thiserror::Error)]
-#[error("the stored object {key:?} cannot be read: {why}; a newer version may have written it")]
-pub struct Unreadable {
-    key: String,
-    why: Malformed,
-}
 
 #[derive(Debug, thiserror::Error)]
 enum Malformed {
@@ -75,7 +67,7 @@ impl Pool {
         let (mut pool, mut containers) = (Self::new(config, now), Vec::new());
         for (key, bytes) in objects {
             let key = key.as_ref();
-            pool.read(key, bytes.as_ref(), &mut containers).map_err(|why| Unreadable { key: key.to_owned(), why })?;
+            pool.read(key, bytes.as_ref(), &mut containers).map_err(|why| Unreadable::new(&key, &why))?;
         }
         containers.into_iter().for_each(|container| pool.recover_container(container));
         pool.unsaved = Unsaved::default();

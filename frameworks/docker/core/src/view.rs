@@ -1,6 +1,6 @@
 //! What readers see, and how references are resolved. A lookup with an owner only finds what that user owns.
 
-use crate::{Conditions, Container, Engine, Image, Key, Network, Refusal, Tag, Volume};
+use crate::{Conditions, Container, Engine, Image, Key, Network, Refusal, Tag, Volume, protocol::API_VERSION_MAX};
 use imbl::{OrdMap, OrdSet};
 use proto_types::{AgentId, AgentInfo, FrameworkId, time::Wall};
 use std::sync::Arc;
@@ -62,7 +62,7 @@ pub enum NodeState {
     /// It has no tunnel. The text is the reason, if one is known.
     Away(String),
     EngineDown(String),
-    /// Its engine cannot speak the pool's version of the API.
+    /// Its engine only speaks later versions of the API than the front.
     LeftOut(String),
 }
 
@@ -133,7 +133,7 @@ impl View {
     /// The pool's version of the API, such as `(1, 41)`: the lowest of its engines.
     #[must_use]
     pub fn api_version(&self) -> Option<(u32, u32)> {
-        self.engines().filter_map(|node| node.engine.api_version()).min()
+        self.engines().filter_map(|node| node.engine.api_version()).min().map(|own| own.min(API_VERSION_MAX))
     }
 
     /// The agent for builds, pulls and loads. It is the oldest one that meets the constraints, so its cache is reused.

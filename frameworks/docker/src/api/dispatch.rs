@@ -63,6 +63,10 @@ async fn dispatch(api: Api, mut request: Request) -> Result<Response, Failure> {
 fn unknown(method: &Method, path: &str) -> Failure {
     let plain = routes::without_version(path).1;
     let first = plain.split('/').nth(1).unwrap_or_default();
+    // `docker inspect` tries each kind of object, and stops at any other error.
+    if method == Method::GET && first == "plugins" && plain.ends_with("/json") {
+        return Failure::not_found("No such plugin: the Docker front has none");
+    }
     if SWARM_AND_PLUGINS.contains(&first) || first == "containers" && plain.contains("/checkpoints") {
         return Failure::unavailable(format!(
             "{method} {path}: Proffer's Docker front has no Swarm mode, plugins or checkpoints; run services with `proffer app`"

@@ -17,7 +17,7 @@ pub(crate) use call::{Call, body};
 pub(crate) use console::Console;
 pub(crate) use containers::Execs;
 pub(crate) use failure::Failure;
-pub(crate) use images::Copies;
+pub(crate) use images::{BuildKitClaims, Copies};
 pub(crate) use in_flight::InFlight;
 pub use routes::routes;
 

@@ -56,6 +56,17 @@ pub(super) fn name_is_taken(call: &Call, kind: &str, name: &str, agent: &AgentId
     Failure::conflict(format!("agent {agent} already has a {kind} {name} that is not yours; choose another name"))
 }
 
+/// Whether an engine lists the driver of a new network or volume. `kind` is `Network` or `Volume`.
+pub(super) fn has_known_driver(call: &Call, kind: &str, body: &Value) -> bool {
+    let Some(driver) = text(body, "Driver") else { return true };
+    let view = call.term.view();
+    let lists = view.engines().filter_map(|node| node.engine.info["Plugins"][kind].as_array());
+    lists
+        .flatten()
+        .filter_map(Value::as_str)
+        .any(|name| name.trim_end_matches(":latest") == driver.trim_end_matches(":latest"))
+}
+
 /// The client's labels, and the agent if there is one.
 pub(super) fn shown_labels(call: &Call, body: &Value, agent: Option<&AgentId>) -> Value {
     let mut shown = object(&body["Labels"]);

@@ -47,6 +47,8 @@ struct Link {
     opener: Opener,
     executor: String,
     is_here: bool,
+    /// The oldest version of the API that its engine accepts.
+    oldest_version: Mutex<(u32, u32)>,
     stop: CancellationToken,
 }
 
@@ -78,6 +80,11 @@ impl Engines {
     /// Whether an agent has the same ports as this process. None: it has no tunnel.
     pub(crate) fn is_here(&self, agent: &AgentId) -> Option<bool> {
         self.table().get(agent).map(|link| link.is_here)
+    }
+
+    pub(super) fn oldest_version(&self, agent: &AgentId) -> (u32, u32) {
+        let of = |link: &Arc<Link>| *link.oldest_version.lock().unwrap_or_else(PoisonError::into_inner);
+        self.table().get(agent).map(of).unwrap_or_default()
     }
 
     pub(crate) fn invitation(&self, agent: &AgentId, executor: &str, pool: &str) -> Invitation {
@@ -112,7 +119,8 @@ impl Engines {
         let Ok((opener, driven)) = tunnel::open(socket).await else { return };
         let is_here = greeting.network.is_some() && greeting.network == self.0.network;
         let stop = self.0.setup.stop.child_token();
-        let link = Arc::new(Link { opener, executor: greeting.executor, is_here, stop });
+        let link =
+            Arc::new(Link { opener, executor: greeting.executor, is_here, oldest_version: Mutex::default(), stop });
         if let Some(replaced) = self.table().insert(agent.clone(), Arc::clone(&link)) {
             replaced.stop.cancel();
         }
@@ -121,7 +129,7 @@ impl Engines {
             biased;
             () = link.stop.cancelled() => None,
             error = driven => Some(error),
-            ended = self.forward_reports(&agent, &link.opener) => ended.err(),
+            ended = self.forward_reports(&agent, &link) => ended.err(),
         };
         if let Some(error) = why {
             tracing::warn!(%agent, %error, "lost the tunnel to a node executor");
@@ -137,8 +145,8 @@ impl Engines {
         }
     }
 
-    async fn forward_reports(&self, agent: &AgentId, opener: &Opener) -> io::Result<()> {
-        let mut lines = BufReader::new(opener.stream(&Target::Reports)?);
+    async fn forward_reports(&self, agent: &AgentId, link: &Link) -> io::Result<()> {
+        let mut lines = BufReader::new(link.opener.stream(&Target::Reports)?);
         loop {
             let mut line = Vec::new();
             (&mut lines).take(REPORT_BYTES_MAX).read_until(b'\n', &mut line).await?;
@@ -147,6 +155,10 @@ impl Engines {
             }
             match serde_json::from_slice(&line) {
                 Ok(report) => {
+                    if let NodeReport::EngineUp { engine, .. } = &report {
+                        let oldest = engine.min_api_version().unwrap_or_default();
+                        *link.oldest_version.lock().unwrap_or_else(PoisonError::into_inner) = oldest;
+                    }
                     if self.0.reports.send((agent.clone(), report)).await.is_err() {
                         return Ok(());
                     }

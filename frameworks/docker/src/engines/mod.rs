@@ -25,12 +25,17 @@ use proffer_server::gate::Hold;
 use proto_types::AgentId;
 use serde_json::Value;
 use std::{error::Error as _, io, sync::Arc, time::Duration};
-use tokio::{io::AsyncReadExt, sync::oneshot, time::timeout};
+use tokio::{
+    io::{AsyncReadExt, AsyncWriteExt},
+    sync::oneshot,
+    time::timeout,
+};
 
 /// How long one agent may hold up an answer that is merged from all.
 pub(crate) const MERGE_TIMEOUT: Duration = Duration::from_secs(20);
 
 const PATH_BYTES_MAX: u64 = 4096;
+const REASON_BYTES_MAX: u64 = 2 * PATH_BYTES_MAX;
 
 /// The engines during one term. Cheap to clone.
 #[derive(Clone)]
@@ -89,9 +94,19 @@ impl Engines {
 
     /// Asks all linked agents at once. An engine that hangs counts as one that does not answer.
     pub(crate) async fn all(&self, method: Method, path: &str) -> Vec<(AgentId, Result<Reply, Error>)> {
+        self.all_within(MERGE_TIMEOUT, method, path).await
+    }
+
+    /// Like [`Self::all`], with another time limit.
+    pub(crate) async fn all_within(
+        &self,
+        limit: Duration,
+        method: Method,
+        path: &str,
+    ) -> Vec<(AgentId, Result<Reply, Error>)> {
         let method = &method;
         let ask = |agent: AgentId| async move {
-            let reply = timeout(MERGE_TIMEOUT, self.call(&agent, method.clone(), path, None)).await;
+            let reply = timeout(limit, self.call(&agent, method.clone(), path, None)).await;
             let reply = reply.unwrap_or_else(|_| Err(Error::Engine(agent.clone())));
             (agent, reply)
         };
@@ -102,7 +117,7 @@ impl Engines {
     /// credentials stay here. A changed body must come without the old `Content-Length`.
     pub(crate) async fn send(&self, agent: &AgentId, mut request: Request<Body>) -> Result<Response<Body>, Error> {
         let stream = self.stream(agent, &Target::Engine)?;
-        *request.uri_mut() = request.uri().path_and_query().cloned().map_or_else(Uri::default, Uri::from);
+        *request.uri_mut() = accepted_uri(request.uri(), self.oldest_version(agent));
         *request.version_mut() = Version::HTTP_11;
         let headers = request.headers_mut();
         for name in [header::AUTHORIZATION, header::COOKIE, header::EXPECT] {
@@ -162,10 +177,31 @@ impl Engines {
         Some(stream)
     }
 
+    /// Deletes these paths in a volume.
+    pub(crate) async fn delete_files(&self, agent: &AgentId, volume: &str, paths: &[String]) -> Result<(), Error> {
+        let (mut stream, mut answer) = (self.stream(agent, &Target::Delete(volume.to_owned()))?, String::new());
+        let deleted = async {
+            stream.write_all(format!("{}\n", Value::from(paths)).as_bytes()).await?;
+            stream.take(REASON_BYTES_MAX).read_to_string(&mut answer).await?;
+            if answer == "\n" { Ok(()) } else { Err(io::Error::other(answer.trim_end())) }
+        };
+        deleted.await.map_err(|error| Error::Broken(agent.clone(), error))
+    }
+
     /// Connects to a port that a container publishes. The stream fails unless the container runs and has the port.
     pub(crate) fn connect_port(&self, agent: &AgentId, container: &str, port: u16) -> Result<Stream, Error> {
         self.stream(agent, &Target::Port(container.to_owned(), port))
     }
+}
+
+/// The path and query for an engine. The pool speaks the version of its oldest engine, which the newest may refuse.
+fn accepted_uri(uri: &Uri, (major, minor): (u32, u32)) -> Uri {
+    let Some(path) = uri.path_and_query() else { return Uri::default() };
+    let raised = || {
+        let (asked, rest) = path.as_str().strip_prefix("/v1.")?.split_once('/')?;
+        ((1, asked.parse().ok()?) < (major, minor)).then(|| format!("/v{major}.{minor}/{rest}").parse().ok())?
+    };
+    raised().unwrap_or_else(|| path.clone().into())
 }
 
 /// The client's connection has its own.
@@ -180,4 +216,16 @@ async fn join(client: OnUpgrade, engine: OnUpgrade, complete: oneshot::Sender<()
     let mut stream = parts.io.into_inner();
     stream.unread(&parts.read_buf);
     relay(TokioIo::new(client), stream, Expected::Frames, || _ = complete.send(())).await.ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_version_that_the_engine_refuses_is_raised() {
+        let sent = |path: &str| accepted_uri(&path.parse().unwrap(), (1, 44)).to_string();
+        assert_eq!(sent("http://front/v1.41/containers/json?all=1"), "/v1.44/containers/json?all=1");
+        assert_eq!(["/v1.51/info", "/info"].map(sent), ["/v1.51/info", "/info"]);
+    }
 }

@@ -11,7 +11,7 @@ use proto_types::Labels;
 use serde_json::{Value, json};
 use std::{
     io,
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket},
     path::PathBuf,
     time::Duration,
 };
@@ -158,11 +158,24 @@ pub(super) fn published_address(inspected: &Value, port: u16) -> Option<SocketAd
     let bindings = ports.iter().filter(|(name, _)| name.ends_with("/tcp")).flat_map(|(_, bindings)| items(bindings));
     let ips = bindings.filter(|binding| text(&binding["HostPort"]).parse() == Ok(port));
     let ip = match ips.filter_map(|binding| text(&binding["HostIp"]).parse::<IpAddr>().ok()).min()? {
-        IpAddr::V4(Ipv4Addr::UNSPECIFIED) => Ipv4Addr::LOCALHOST.into(),
+        IpAddr::V4(Ipv4Addr::UNSPECIFIED) => own_gateway(inspected).unwrap_or(Ipv4Addr::LOCALHOST).into(),
         IpAddr::V6(Ipv6Addr::UNSPECIFIED) => Ipv6Addr::LOCALHOST.into(),
         ip => ip,
     };
     Some(SocketAddr::new(ip, port))
+}
+
+/// This machine's address on the container's only network. The kernel forwards connections to it, while those to the
+/// loopback address pass through `docker-proxy`, which copies every byte.
+fn own_gateway(inspected: &Value) -> Option<Ipv4Addr> {
+    // With several networks, the engine does not tell to which one it forwards.
+    let networks = inspected["NetworkSettings"]["Networks"].as_object().filter(|networks| networks.len() == 1)?;
+    let gateway: Ipv4Addr = text(&networks.values().next()?["Gateway"]).parse().ok()?;
+    // The engine may be rootless, or the gateway a router. Only to its own address does a machine send from that address.
+    // Connecting a UDP socket sends nothing, and unlike a list of all interfaces it does not grow with the containers.
+    let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok()?;
+    socket.connect((gateway, 1)).ok()?;
+    (socket.local_addr().ok()?.ip() == gateway).then_some(gateway)
 }
 
 #[cfg(test)]
@@ -188,5 +201,11 @@ mod tests {
         };
         assert_eq!([found(true, 81).unwrap(), found(true, 82).unwrap()], ["127.0.0.1:81", "127.0.0.2:82"]);
         assert_eq!([found(true, 83), found(true, 4), found(false, 81)], [None, None, None]);
+    }
+
+    #[test]
+    fn only_a_gateway_of_this_machine_is_used() {
+        let of = |gateway| own_gateway(&json!({"NetworkSettings": {"Networks": {"a": {"Gateway": gateway}}}}));
+        assert_eq!([of("127.0.0.1"), of("203.0.113.1")], [Some(Ipv4Addr::LOCALHOST), None]);
     }
 }

@@ -3,6 +3,7 @@
 //! Its tasks start nothing. They are claims, whose states follow the containers that clients create through the tunnel.
 //! It stores nothing either, so containers survive its death, and the next executor finds them by their labels.
 
+mod copies;
 mod engine;
 mod link;
 mod sockets;

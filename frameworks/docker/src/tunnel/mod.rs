@@ -66,6 +66,9 @@ pub(crate) enum Target {
     Socket(String),
     /// While this stream is open, the container with this key keeps its claim when it exits. One byte confirms that.
     Restart(String),
+    /// Deletes paths in the volume of this name. It reads one line with their list in JSON, and answers with one line: the
+    /// reason of a failure, or nothing.
+    Delete(String),
 }
 
 impl Target {
@@ -77,6 +80,7 @@ impl Target {
             ["", "port", container, port] => Some(Self::Port(text(container)?, port.parse().ok()?)),
             ["", "socket", key] => Some(Self::Socket(text(key)?)),
             ["", "restart", key] => Some(Self::Restart(text(key)?)),
+            ["", "delete", volume] => Some(Self::Delete(text(volume)?)),
             _ => None,
         }
     }
@@ -90,6 +94,7 @@ impl fmt::Display for Target {
             Self::Port(container, port) => write!(f, "/port/{}/{port}", hex::encode(container)),
             Self::Socket(key) => write!(f, "/socket/{}", hex::encode(key)),
             Self::Restart(key) => write!(f, "/restart/{}", hex::encode(key)),
+            Self::Delete(volume) => write!(f, "/delete/{}", hex::encode(volume)),
         }
     }
 }
@@ -107,7 +112,12 @@ mod tests {
     #[test]
     fn a_target_survives_its_path_whatever_it_names() {
         let odd = "a/../ü %?".to_owned();
-        let named = [Target::Port(odd.clone(), 80), Target::Socket(odd.clone()), Target::Restart(odd)];
+        let named = [
+            Target::Port(odd.clone(), 80),
+            Target::Socket(odd.clone()),
+            Target::Restart(odd.clone()),
+            Target::Delete(odd),
+        ];
         for target in [Target::Engine, Target::Reports].into_iter().chain(named) {
             let path = target.to_string();
             assert_eq!(Target::parse(&path), Some(target));

@@ -12,6 +12,20 @@ use std::{collections::BTreeMap, fmt};
 /// milliseconds since 1970, as text.
 pub const RESTORED_KEY: &str = "restored";
 
+/// A stored object that this program cannot read. Going on without it could lose work or data.
+#[derive(Debug, thiserror::Error)]
+#[error("the stored object {key:?} cannot be read: {why}; a newer version may have written it")]
+pub struct Unreadable {
+    key: String,
+    why: String,
+}
+
+impl Unreadable {
+    pub fn new(key: &impl fmt::Display, why: &impl fmt::Display) -> Self {
+        Self { key: key.to_string(), why: why.to_string() }
+    }
+}
+
 /// A core: a function of state, time and input.
 pub trait Machine: Send + 'static {
     /// What happens.

@@ -46,6 +46,11 @@ impl<M: Machine> DurableCore<M> {
         }
     }
 
+    /// The core, with changes that may not be stored yet.
+    pub const fn core(&self) -> &M {
+        &self.core
+    }
+
     /// Like [`Self::apply`], and returns what readers will see. While a view exists, the core must copy what it changes.
     pub fn handle(&mut self, input: M::Input) -> Arc<M::View> {
         self.apply(input);

@@ -15,6 +15,7 @@
 mod accept;
 mod accept_refusal;
 mod calls;
+mod chains;
 mod config;
 mod demands;
 mod effect;
@@ -30,6 +31,7 @@ mod tasks;
 mod updates;
 mod user_calls;
 
+pub use chains::Chains;
 pub use config::{Check, Config, TASKS_MAX};
 pub use effect::{Effect, Outcome, Unanswered};
 pub use input::{CallEnd, CallId, Input, Moment, Question, StreamEnd, StreamId, Ticket, UserCall};

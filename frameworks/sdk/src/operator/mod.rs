@@ -88,7 +88,7 @@ impl Operator {
     }
 
     /// Creates a client that finds the leader through these masters. An empty list means the default address.
-    /// The client learns and stores the other masters. A call waits up to 30 seconds while they elect a leader.
+    /// The client learns and stores the other masters. A call waits up to 45 seconds while they elect a leader.
     #[must_use]
     pub fn of(masters: Vec<MasterAddress>) -> Self {
         let masters = if masters.is_empty() { vec![MasterAddress::default()] } else { masters };

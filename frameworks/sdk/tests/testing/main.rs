@@ -5,3 +5,4 @@ mod faults;
 mod manual;
 mod queue;
 mod steps;
+mod task_queue;

@@ -21,6 +21,10 @@ impl Drains {
         self.spared = servers;
     }
 
+    pub(super) fn is_spared(&self, key: &ServerKey) -> bool {
+        self.spared.contains(&key.server)
+    }
+
     /// What is to be done about a server that is not wanted any more, and that may keep its sessions for so long. Sticky
     /// clients get no say in it.
     pub(super) fn drain_and_remove(
@@ -34,7 +38,7 @@ impl Drains {
         let deadline = *self.deadlines.entry(key.clone()).or_insert(now + drain_timeout);
         let rest = if sticky { ServerState::Maintenance } else { ServerState::Drain };
         let mut commands = Vec::new();
-        if server.sessions > 0 && (now < deadline || self.spared.contains(&key.server)) {
+        if server.sessions > 0 && (now < deadline || self.is_spared(key)) {
             if server.state < rest {
                 commands.push(Command::SetState(key.clone(), rest));
             }

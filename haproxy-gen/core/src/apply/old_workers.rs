@@ -4,14 +4,17 @@
 //! accept new servers and variables. So when its servers stop, it gets a current server, and a variable that makes the
 //! backend use that server.
 
-use super::{Running, RunningServer, ServerKey};
+use super::{Drains, Running, RunningServer, ServerKey};
 use crate::{
     labels::Mode,
     model::{Model, Server, ServerState, Service},
     render::{Rendered, add_server, redirect_variable},
 };
-use proto_types::retry::Backoff;
-use std::{collections::BTreeMap, time::Duration};
+use proto_types::{retry::Backoff, time::Monotonic};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// Up to this number of old workers, reloads are not delayed.
 const FEW: usize = 16;
@@ -30,12 +33,28 @@ pub fn reload_pause(old_workers: usize) -> Duration {
     }
 }
 
+/// The commands that end the sessions with these servers. `sessions` is the answer to `show sess`. An old worker refuses
+/// the command that takes a server.
+#[must_use]
+pub fn shutdown_commands(sessions: &str, servers: &BTreeSet<ServerKey>) -> Vec<String> {
+    let command = |line: &str| {
+        let field = |name| line.split(' ').find_map(|word| word.strip_prefix(name)).map(str::to_owned);
+        let id = line.split_once(": ")?.0;
+        let is_id = id.strip_prefix("0x").is_some_and(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()));
+        let key = ServerKey { backend: field("be=")?, server: field("srv=")? };
+        (is_id && servers.contains(&key)).then(|| format!("shutdown session {id}"))
+    };
+    sessions.lines().filter_map(command).collect()
+}
+
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct OldWorker {
     /// The states of its servers, by backend and name.
     backends: BTreeMap<String, BTreeMap<String, ServerState>>,
     /// The server that gets the last requests, by backend.
     targets: BTreeMap<String, String>,
+    /// When the sessions of each server end that has left its service. None: they have been ended.
+    deadlines: BTreeMap<ServerKey, Option<Monotonic>>,
 }
 
 /// Sends an old worker's last requests for one backend to a current server.
@@ -67,6 +86,35 @@ impl OldWorker {
         let ServerKey { backend, server } = redirect.target;
         self.backends.entry(backend.clone()).or_default().entry(server.clone()).or_insert(ServerState::Maintenance);
         self.targets.insert(backend, server);
+    }
+
+    /// The servers whose sessions must end now, as they would in the current worker. A service that is gone as a whole
+    /// keeps its connections.
+    pub fn expired(
+        &mut self,
+        model: &Model,
+        drains: &Drains,
+        now: Monotonic,
+        timeout: Duration,
+    ) -> BTreeSet<ServerKey> {
+        let mut deadlines = BTreeMap::new();
+        for (backend, servers) in &self.backends {
+            let Some(service) = model.services.get(backend) else { continue };
+            for server in servers.keys().filter(|server| !service.servers.contains_key(*server)) {
+                let key = ServerKey { backend: backend.clone(), server: server.clone() };
+                let deadline = self.deadlines.get(&key).copied().unwrap_or(Some(now + timeout));
+                deadlines.insert(key, deadline);
+            }
+        }
+        self.deadlines = deadlines;
+        let is_due = |key: &ServerKey, deadline: Option<Monotonic>| {
+            deadline.is_some_and(|deadline| deadline <= now) && !drains.is_spared(key)
+        };
+        self.deadlines.iter().filter(|(key, deadline)| is_due(key, **deadline)).map(|(key, _)| key.clone()).collect()
+    }
+
+    pub fn note_ended(&mut self, servers: BTreeSet<ServerKey>) {
+        self.deadlines.extend(servers.into_iter().map(|key| (key, None)));
     }
 
     fn redirect(&self, service: &Service, rendered: &Rendered, running: &Running) -> Option<Redirect> {

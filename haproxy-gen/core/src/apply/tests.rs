@@ -417,7 +417,8 @@ fn answers_about_the_state_and_the_processes_are_read() {
         "Name: HAProxy\nPid: 17\n\nadmin\n\n{STATE}admin\n\n# pxname,svname,qcur,qmax,scur,smax\nweb_10000,FRONTEND,,,5,\n\
          web_10000,a,1,2,3,\nweb_10000,BACKEND,0,0,3,\n\nadmin\n\n\nadmin\n\n\
          Unknown map identifier. Please use #<id> or <file>.\n\nadmin\n\n\
-         Unknown map identifier. Please use #<id> or <file>.\n\nadmin\n\n0x1 /a a_1\n0x2 /a b_1\n\nadmin\n\n"
+         Unknown map identifier. Please use #<id> or <file>.\n\nadmin\n\n0x1 /a a_1\n0x2 /a b_1\n\nadmin\n\n\
+         Unknown map identifier. Please use #<id> or <file>.\n\nadmin\n\n"
     );
     let running = Running::read(&answer).expect("readable");
     assert_eq!((running.pid, running.backends), (17, ["web_10000".to_owned()].into()));
@@ -541,4 +542,22 @@ fn an_old_worker_sends_its_last_requests_to_a_current_server() {
         assert!(replaced.ends_with("str(10_0_0_3_31000)"), "{replaced}");
         assert_eq!(commands(&[(3, false), (4, false)]), "");
     }
+}
+
+#[test]
+fn an_old_worker_ends_its_sessions_with_a_server_that_is_gone() {
+    let ready =
+        RunningServer { id: 1, address: None, port: 31000, weight: 100, state: ServerState::Ready, sessions: 1 };
+    let mut worker = OldWorker::new([(key(1), ready), (key(2), ready)].into());
+    let (built, _) = wanted(&[(2, false)], json!({}));
+    let expired =
+        |worker: &mut OldWorker, second| worker.expired(&built.model, &Drains::default(), at(second), DRAIN_TIMEOUT);
+    assert_eq!((expired(&mut worker, 0), expired(&mut worker, 59)), ([].into(), [].into()));
+    let due = expired(&mut worker, 60);
+    let sessions = "0x7f1: proto=tcpv4 fe=web be=web_10000 srv=10_0_0_1_31000 ts=00\n\
+                    0x7f2: proto=tcpv4 fe=web be=web_10000 srv=10_0_0_2_31000 ts=00\n\
+                    0x1;reload: be=web_10000 srv=10_0_0_1_31000";
+    assert_eq!(super::shutdown_commands(sessions, &due), ["shutdown session 0x7f1"]);
+    worker.note_ended(due);
+    assert_eq!(expired(&mut worker, 61), [].into());
 }

@@ -85,6 +85,7 @@ pub fn build(apps: &Apps, options: &Options) -> Built {
     let Built { model, reports } = &mut built;
     host_names::remove_foreign(&mut model.services, &claimants, &options.owners, &mut model.owners, reports);
     model.routes = route(&model.services, &claimants, &options.owners, &mut model.owners, reports);
+    model.routes.clients = options.stable.iter().flat_map(super::StableOptions::clients).collect();
     model.acme = acme_of(&with_acme, &model.routes, options);
     model.owners.inherit(&options.owners, reports);
     built.reports.sort_by(|one, other| (&one.app, one.port, &one.label).cmp(&(&other.app, other.port, &other.label)));

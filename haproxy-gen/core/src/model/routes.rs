@@ -2,7 +2,10 @@
 
 use super::{Owners, Report, Service, owners::Claimant};
 use crate::labels::{Effect, Host, Mode, UrlPath};
-use std::{cmp::Reverse, collections::BTreeMap};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 /// The keys of HAProxy's maps, and the backends they lead to.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -18,6 +21,8 @@ pub struct Routes {
     pub apps: BTreeMap<String, String>,
     /// For each name, the service whose certificates clients see. This is not a map of HAProxy.
     pub certificates: BTreeMap<String, String>,
+    /// The networks from which stable addresses may be used. Empty: this is a load balancer.
+    pub clients: BTreeSet<String>,
 }
 
 impl Routes {

@@ -9,7 +9,11 @@ use crate::{
     source::{App, Apps, StableAddress},
 };
 use ipnet::Ipv4Net;
-use std::{collections::BTreeSet, net::Ipv4Addr, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::Ipv4Addr,
+    sync::Arc,
+};
 
 const LOOPBACK: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(127, 0, 0, 0), 8);
 
@@ -19,27 +23,50 @@ pub struct StableOptions {
     pub range: Ipv4Net,
     /// The networks of this machine's containers.
     pub bridges: BTreeSet<Ipv4Net>,
+    /// The addresses at which another process would get the connections of a port, each with that port.
+    pub shadowed: BTreeMap<Ipv4Addr, u16>,
+}
+
+impl StableOptions {
+    #[must_use]
+    pub fn new(range: Ipv4Net) -> Self {
+        Self { range, bridges: BTreeSet::new(), shadowed: BTreeMap::new() }
+    }
+
+    /// These go into a map, because containers' networks come and go too often for a reload.
+    pub(super) fn clients(&self) -> impl Iterator<Item = String> {
+        self.bridges.iter().chain([&self.range]).map(ToString::to_string)
+    }
+
+    /// Why an address is not served, and the remedy.
+    fn fault(&self, address: Ipv4Addr) -> Option<(String, &'static str)> {
+        if !self.range.contains(&address) {
+            let remedy = "give marathon-lite and the proxies the same --stable-addresses, then change the app";
+            return Some((format!("its address {address} is not in {}", self.range), remedy));
+        }
+        let port = self.shadowed.get(&address)?;
+        let why = format!("another process on this machine listens on port {port} of {address}, or of all addresses");
+        Some((why, "let that process listen on single addresses, or choose another port in the VIP label"))
+    }
 }
 
 /// One candidate for each stable address. The `HAPROXY_*` labels are for load balancers, and mean nothing here.
 pub(super) fn candidates(apps: &Apps, options: &StableOptions, reports: &mut Vec<Report>) -> Vec<Candidate> {
     // A process that connects to an address of a local route has that address as its source.
-    let clients = [options.range, LOOPBACK].into_iter().chain(options.bridges.iter().copied());
-    let clients: Vec<Prefix> = clients.map(Prefix::from).collect();
+    let clients = [options.range, LOOPBACK].map(Prefix::from);
     let mut candidates = Vec::new();
     for app in apps.values() {
         for stable in app.stable_addresses() {
-            if options.range.contains(&stable.address) {
-                candidates.push(candidate(app, stable, clients.clone()));
+            let Some((why, remedy)) = options.fault(stable.address) else {
+                candidates.push(candidate(app, stable, clients.to_vec()));
                 continue;
-            }
+            };
             reports.push(Report {
                 app: app.id.clone(),
                 port: Some(stable.index),
                 label: format!("{}.vip", stable.name),
-                why: format!("its address {} is not in {}", stable.address, options.range),
-                remedy: "give marathon-lite and the proxies the same --stable-addresses, then change the app"
-                    .to_owned(),
+                why,
+                remedy: remedy.to_owned(),
                 effect: Effect::PortLeftOut,
             });
         }
@@ -79,7 +106,7 @@ mod tests {
             json!({"id": id, "host": "10.0.0.5", "state": "TASK_RUNNING", "ports": ports,
                    "healthCheckResults": [{"alive": alive}]})
         };
-        let addresses = "db:80 198.18.0.1 0, admin:80 198.18.0.2 1, far:80 10.0.0.9 0";
+        let addresses = "db:80 198.18.0.1 0, admin:80 198.18.0.2 1, far:80 10.0.0.9 0, old:80 198.18.0.3 0";
         let apps = json!({"apps": [
             {"id": "/db", "ports": [10_000, 10_001], "healthChecks": [{"protocol": "HTTP"}],
              "labels": {"PROFFER_STABLE_ADDRESSES": addresses, "HAPROXY_0_VHOST": "db.org"},
@@ -89,7 +116,8 @@ mod tests {
         let mut cache = AppCache::default();
         cache.merge(read_apps(apps.to_string().as_bytes()).unwrap());
         let (range, bridge) = ("198.18.0.0/16".parse().unwrap(), "172.17.0.0/16".parse().unwrap());
-        let stable = Some(StableOptions { range, bridges: [bridge].into() });
+        let shadowed = [(Ipv4Addr::new(198, 18, 0, 3), 80)].into();
+        let stable = Some(StableOptions { range, bridges: [bridge].into(), shadowed });
         let built = build(cache.apps(), &Options { stable, reserved_ports: BTreeSet::new(), ..Options::default() });
         let mut shown = Vec::new();
         for service in built.model.services.values() {
@@ -97,12 +125,14 @@ mod tests {
                 service.listens && service.mode == Mode::Tcp && service.vhosts.is_empty() && service.check.is_none()
             );
             let allowed: Vec<String> = service.allowed.iter().map(ToString::to_string).collect();
-            assert_eq!(allowed, ["198.18.0.0/16", "127.0.0.0/8", "172.17.0.0/16"]);
+            assert_eq!(allowed, ["198.18.0.0/16", "127.0.0.0/8"]);
             let servers: Vec<&String> = service.servers.keys().collect();
             shown.push(format!("{} {} {servers:?}", service.name, service.address));
         }
         assert_eq!(shown, [r#"admin.vip_80 198.18.0.2 ["10_0_0_5_2"]"#, r#"db.vip_80 198.18.0.1 ["10_0_0_5_1"]"#]);
         let reasons: Vec<&str> = built.reports.iter().map(|report| report.why.as_str()).collect();
-        assert_eq!(reasons, ["its address 10.0.0.9 is not in 198.18.0.0/16"]);
+        assert_eq!(reasons[0], "its address 10.0.0.9 is not in 198.18.0.0/16");
+        assert!(reasons[1].contains("listens on port 80 of 198.18.0.3"), "{reasons:?}");
+        assert!(built.model.routes.clients.iter().eq(["172.17.0.0/16", "198.18.0.0/16"]));
     }
 }

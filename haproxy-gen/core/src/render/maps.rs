@@ -10,10 +10,12 @@ pub enum Map {
     /// The same for services that ignore the case of paths; keys are in lower case.
     AnyCasePaths,
     Apps,
+    /// The networks that may use stable addresses.
+    Clients,
 }
 
 impl Map {
-    pub const ALL: [Self; 4] = [Self::Domains, Self::Paths, Self::AnyCasePaths, Self::Apps];
+    pub const ALL: [Self; 5] = [Self::Domains, Self::Paths, Self::AnyCasePaths, Self::Apps, Self::Clients];
 
     /// The name of its file. Those that marathon-lb has too have its names.
     #[must_use]
@@ -23,6 +25,7 @@ impl Map {
             Self::Paths => "path2backend.map",
             Self::AnyCasePaths => "ipath2backend.map",
             Self::Apps => "app2backend.map",
+            Self::Clients => "clients.map",
         }
     }
 
@@ -43,6 +46,7 @@ impl Maps {
             (Map::Paths, routes.paths.clone()),
             (Map::AnyCasePaths, routes.any_case_paths.clone()),
             (Map::Apps, routes.apps.clone()),
+            (Map::Clients, routes.clients.iter().map(|network| (network.clone(), "allowed".to_owned())).collect()),
         ]))
     }
 

@@ -27,6 +27,8 @@ pub struct Params {
     pub directory: String,
     /// Where HAProxy logs to, as in `127.0.0.1:514 local0`.
     pub log: Option<String>,
+    /// The user and group ids of the workers; none for those of HAProxy's master.
+    pub account: Option<(u32, u32)>,
     /// The most connections; HAProxy finds out by itself if none is named.
     pub maxconn: Option<u32>,
     /// The most open files. HAProxy before 3.1 reserves memory for as many as the system allows, which may be a billion.
@@ -71,6 +73,7 @@ impl Default for Params {
             certificates: Vec::new(),
             directory: "/etc/haproxy".to_owned(),
             log: None,
+            account: None,
             maxconn: None,
             fd_hard_limit: Some(Self::OPEN_FILES_MAX),
             hard_stop: false,

@@ -107,7 +107,7 @@ impl<'t> ConfigBuilder<'t> {
         let views: Vec<(&Service, minijinja::Value)> = model
             .services
             .values()
-            .map(|service| (service, minijinja::Value::from(Serde(ServiceView::of(service)))))
+            .map(|service| (service, minijinja::Value::from(Serde(Self::view(service, model)))))
             .collect();
         for (service, view) in views.iter().filter(|(service, _)| service.auth.is_some()) {
             let text = self.part(Part::Userlist, context! { service => view.clone(), params => params.clone() })?;
@@ -118,6 +118,16 @@ impl<'t> ConfigBuilder<'t> {
             self.service(service, view)?;
         }
         Ok(self.rendered)
+    }
+
+    fn view(service: &Service, model: &Model) -> ServiceView {
+        // Other names may have their certificates at a proxy in front.
+        let lacks_certificate = |host: &&str| {
+            model.acme.hosts.get(*host).is_some_and(Option::is_none) && !model.routes.certificates.contains_key(*host)
+        };
+        let redirected = service.vhosts.iter().filter(|host| service.redirect_to_https && !host.is_wildcard());
+        let without_certificate = redirected.map(|host| host.as_str()).filter(lacks_certificate);
+        ServiceView::of(service, without_certificate.map(str::to_owned).collect())
     }
 
     fn frontends(&mut self, model: &Model) -> Result<(), TemplateError> {
@@ -158,8 +168,13 @@ impl<'t> ConfigBuilder<'t> {
             return Err(TemplateError { part: Part::ServerOptions, line: None, why });
         }
         let listener = service.listens.then(|| self.part(Part::Frontend, context.clone())).transpose()?;
-        let Sections { frontend, backend: text } =
-            Sections::join(&service.name, listener, self.part(Part::Backend, context)?)?;
+        let mut backend = self.part(Part::Backend, context)?;
+        // This line is no part of the template, so that operators' templates get it too.
+        if self.rendered.maps.entries(Map::Clients).next().is_some() {
+            backend +=
+                &format!("  acl network_allowed src,map_ip({}) -m found\n", Map::Clients.path(&self.params.directory));
+        }
+        let Sections { frontend, backend: text } = Sections::join(&service.name, listener, backend)?;
         if let Some(frontend) = frontend {
             self.section(format!("frontend {}", service.name), &frontend);
         }

@@ -37,6 +37,8 @@ pub(super) struct ServiceView {
     auth: Option<AuthView>,
     allowed: Vec<String>,
     redirect_to_https: bool,
+    /// The names that are not redirected, because clients would get the certificate of another site, or none.
+    hosts_without_certificate: Vec<String>,
     hsts: bool,
     proxypass: Option<String>,
     revproxy: Option<String>,
@@ -87,7 +89,7 @@ fn texts<T: ToString>(items: &[T]) -> Vec<String> {
 }
 
 impl ServiceView {
-    pub(super) fn of(service: &Service) -> Self {
+    pub(super) fn of(service: &Service, hosts_without_certificate: Vec<String>) -> Self {
         let hosts: Vec<String> =
             service.vhosts.iter().filter(|host| !host.is_wildcard()).map(ToString::to_string).collect();
         let host_pattern = hosts.iter().map(|host| host.replace('.', "[.]")).collect::<Vec<_>>().join("|");
@@ -121,6 +123,7 @@ impl ServiceView {
             }),
             allowed: texts(&service.allowed),
             redirect_to_https: service.redirect_to_https,
+            hosts_without_certificate,
             hsts: service.hsts,
             proxypass: service.proxypass.as_ref().map(|path| path.pattern()),
             revproxy: service.revproxy.as_ref().map(|path| path.as_str().trim_end_matches('/').to_owned()),

@@ -123,6 +123,7 @@ fn is_ours(line: &str) -> bool {
     let first = line.split_whitespace().next();
     first.is_none_or(|word| {
         WORDS.contains(&word)
+            || ["srvtcpka-idle", "srvtcpka-intvl", "srvtcpka-cnt"].contains(&word)
             || ["http-response", "http-after-response", "http-reuse", "tcp-request", ".if", ".endif"].contains(&word)
     })
 }

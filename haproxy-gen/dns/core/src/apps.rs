@@ -3,10 +3,10 @@
 use super::{
     Unnamed, Zone,
     table::{Entry, Owner},
-    tasks::{Layout, TaskRecords},
+    tasks::{Layout, TaskRecords, withheld},
 };
 use haproxy_gen_core::source::{App, AppId, Task, TaskId};
-use imbl::{OrdMap, ordmap::DiffItem};
+use imbl::{OrdMap, OrdSet, ordmap::DiffItem};
 use std::{net::IpAddr, sync::Arc};
 
 #[derive(Debug, Clone)]
@@ -14,6 +14,8 @@ pub(crate) struct NamedApp {
     app: Arc<App>,
     layout: Arc<Layout>,
     pub(crate) records: OrdMap<Arc<str>, Arc<TaskRecords>>,
+    /// The tasks that have no records because they are not ready.
+    withheld: OrdSet<TaskId>,
 }
 
 impl Zone {
@@ -29,6 +31,10 @@ impl Zone {
         let before = old.as_ref().map(|old| old.app.tasks.clone()).unwrap_or_default();
         let mut named = old.unwrap_or_else(|| self.add_app(app));
         named.app = Arc::clone(app);
+        let was_withheld = std::mem::replace(&mut named.withheld, withheld(app, self.options()));
+        for id in was_withheld.symmetric_difference(named.withheld.clone()) {
+            self.set_records(&mut named, &id, app.tasks.get(&id).map(Arc::as_ref));
+        }
         self.set_stable(&app.id, app.stable_addresses());
         for change in before.diff(&app.tasks) {
             match change {
@@ -81,7 +87,7 @@ impl Zone {
     fn add_app(&mut self, app: &Arc<App>) -> NamedApp {
         let layout = Arc::new(Layout::of(app, self.options()));
         self.set_shared(&app.id, &layout);
-        NamedApp { app: Arc::clone(app), layout, records: OrdMap::new() }
+        NamedApp { app: Arc::clone(app), layout, records: OrdMap::new(), withheld: OrdSet::new() }
     }
 
     fn set_shared(&mut self, id: &AppId, layout: &Layout) {
@@ -119,6 +125,7 @@ impl Zone {
     }
 
     fn set_records(&mut self, named: &mut NamedApp, id: &TaskId, task: Option<&Task>) {
+        let task = task.filter(|_| !named.withheld.contains(id));
         let new =
             task.and_then(|task| named.layout.records(&named.app, task, &self.hosts, self.options())).map(Arc::new);
         let old = match &new {

@@ -7,6 +7,7 @@ mod machines;
 mod name;
 mod options;
 mod records;
+mod saved;
 mod stable;
 mod table;
 mod tasks;
@@ -19,6 +20,7 @@ pub use machines::{Master, Scheduler};
 pub use name::{Name, NameError};
 pub use options::DnsOptions;
 pub use records::{Kind, Record};
+pub use saved::Origin;
 pub use upstreams::{Probe, Upstreams};
 pub use zone::{Answer, Zone};
 

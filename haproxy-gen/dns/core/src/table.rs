@@ -24,6 +24,8 @@ pub(crate) enum Owner {
     Stable(AppId),
     /// The frameworks that users have started.
     UserSchedulers,
+    /// The records of an earlier run, until their sources answer.
+    Saved(super::Origin),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

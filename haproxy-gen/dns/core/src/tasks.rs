@@ -5,7 +5,8 @@ use super::{
     name::{LABEL_MAX, fit},
     table::Owner,
 };
-use haproxy_gen_core::source::{App, HealthState, Network, Task, TaskState};
+use haproxy_gen_core::source::{App, HealthState, Network, Task, TaskId, TaskState};
+use imbl::OrdSet;
 use sha2::{Digest as _, Sha256};
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
@@ -88,9 +89,7 @@ impl Layout {
 
     /// The records of one task, or none if it is not to be found now.
     pub(crate) fn records(&self, app: &App, task: &Task, hosts: &Hosts, options: &DnsOptions) -> Option<TaskRecords> {
-        let healthy = !options.healthy_only || app.checks.is_empty() || task.verdict == HealthState::Alive;
-        // Names are kept for a while by those who asked: a task that is about to end must not be given out any more.
-        if !healthy || task.state != TaskState::Running {
+        if !serves(app, task, options) {
             return None;
         }
         let agent: Option<IpAddr> = task.host.parse().ok().or_else(|| hosts.get(&task.host).copied());
@@ -118,6 +117,19 @@ impl Layout {
         records.shared.sort_by_key(|(number, _)| *number);
         Some(records)
     }
+}
+
+/// Clients cache names, so a task that is about to end must not be given out any more.
+fn serves(app: &App, task: &Task, options: &DnsOptions) -> bool {
+    let healthy = !options.healthy_only || app.checks.is_empty() || task.verdict == HealthState::Alive;
+    healthy && task.state == TaskState::Running
+}
+
+/// The tasks that are left out because they are not ready. As at a load balancer, they count if no other task does.
+pub(crate) fn withheld(app: &App, options: &DnsOptions) -> OrdSet<TaskId> {
+    let Some(unready) = &app.unready else { return OrdSet::new() };
+    let has_ready = app.tasks.values().any(|task| serves(app, task, options) && !unready.contains(&task.id));
+    if has_ready && options.healthy_only { unready.clone() } else { OrdSet::new() }
 }
 
 /// Whose addresses a name has.

@@ -430,3 +430,20 @@ fn servers_follow_the_address_of_their_task() {
     known.apply(read_event(event.to_string().as_bytes()).expect("an event"));
     assert_eq!(addresses(&known), "[10.0.0.3] Records([A(10.0.0.3)])");
 }
+
+#[test]
+fn an_instance_gets_its_names_when_it_is_ready_or_no_other_one_is() {
+    let mut zone = zone();
+    let read = known(&[web(&[task("old", "agent1.lan", 31000), task("new", "agent2.lan", 31000)])]);
+    let mut addresses = |unready: &[&str]| {
+        let mut app = std::sync::Arc::unwrap_or_clone(read.apps().values().next().expect("an app").clone());
+        app.unready = Some(app.tasks.keys().filter(|id| unready.contains(&id.to_string().as_str())).cloned().collect());
+        zone.update_app(&app.into());
+        let mut found = ask(&zone, "web.shop.marathon.proffer", Kind::A);
+        found.sort();
+        found
+    };
+    assert_eq!(addresses(&["new"]), ["10.0.0.1"]);
+    assert_eq!(addresses(&[]), ["10.0.0.1", "10.0.0.2"]);
+    assert_eq!(addresses(&["old", "new"]), ["10.0.0.1", "10.0.0.2"]);
+}

@@ -6,7 +6,7 @@ use super::{
     apps::NamedApp,
     machines::{self, Records},
     table::{self, Entry, Owner, Owners, Table},
-    tasks::{Hosts, Layout},
+    tasks::{Hosts, Layout, withheld},
 };
 use haproxy_gen_core::source::{App, AppId, Task, TaskId};
 use imbl::{OrdMap, OrdSet};
@@ -128,7 +128,9 @@ impl Zone {
     #[must_use]
     pub fn of_task(&self, app: &App, task: &Task) -> Vec<(Name, Record)> {
         let layout = Layout::of(app, &self.options);
-        let records = layout.records(app, task, &self.hosts, &self.options).unwrap_or_default();
+        let is_given_out = !withheld(app, &self.options).contains(&task.id);
+        let records =
+            layout.records(app, task, &self.hosts, &self.options).filter(|_| is_given_out).unwrap_or_default();
         let shared = layout.shared.iter().flat_map(|((_, name), number)| repeat(name).zip(records.of_shared(*number)));
         let own = records.own.iter().flat_map(|((_, name), records)| repeat(name).zip(records));
         let mut all: Vec<_> = shared.chain(own).map(|(name, record)| (name.clone(), record.clone())).collect();

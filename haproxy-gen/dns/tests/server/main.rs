@@ -218,3 +218,34 @@ async fn tools_of_mesos_dns_are_answered() {
     let record = json!({"name": "web.marathon.mesos.", "host": "10.0.0.1", "rtype": "A"});
     assert!(tasks[0]["records"].as_array().expect("records").contains(&record));
 }
+
+#[harness::test]
+async fn a_server_on_all_addresses_answers_from_the_one_that_was_asked() -> anyhow::Result<()> {
+    let _network = harness::process::machine::Network::enter()?;
+    let server = NameServer::start_at("0.0.0.0:0", "127.0.0.1:1", &["--forward", "none", "--insecure"]).await;
+    // The client's socket is connected, so it takes no answer from 127.0.0.1.
+    let asked = question("web.marathon.proffer.", RecordType::A);
+    let answer = ask(([127, 0, 0, 2], server.bound.dns.port()).into(), &asked).await;
+    assert_eq!(answer.metadata.id, asked.metadata.id);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_server_that_restarts_while_its_source_is_away_has_its_last_names() {
+    let api = FakeApi::start().await;
+    api.has(&[app("/web", &[task("web.1", "10.0.0.1")])]);
+    let first = NameServer::start(&api.address, &["--forward", "none"]).await;
+    let saved = async || {
+        std::fs::read_to_string(first.directory.path().join("records.txt"))
+            .ok()
+            .filter(|text| text.contains("10.0.0.1"))
+    };
+    let (saved, directory) =
+        (harness::wait::until("the names are saved", saved).await.unwrap(), tempfile::tempdir().unwrap());
+    std::fs::write(directory.path().join("records.txt"), saved + "marathon cut").unwrap();
+    api.always_answers("<html>");
+    let second = NameServer::start_in(directory, "127.0.0.1:0", &api.address, &["--forward", "none"]).await;
+    assert_eq!(second.look_up("web.marathon.proffer.", RecordType::A).await, ["10.0.0.1"]);
+    api.has(&[]);
+    second.says("web.marathon.proffer.", ResponseCode::NXDomain).await;
+}

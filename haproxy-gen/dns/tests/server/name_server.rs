@@ -9,6 +9,7 @@ use hickory_server::proto::{
 };
 use proffer_server::shutdown::CancellationToken;
 use std::net::SocketAddr;
+use tempfile::TempDir;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpStream, UdpSocket},
@@ -28,6 +29,7 @@ pub(crate) struct NameServer {
     pub(crate) bound: Bound,
     stop: CancellationToken,
     serving: JoinHandle<Result<(), Error>>,
+    pub(crate) directory: TempDir,
 }
 
 impl Drop for NameServer {
@@ -45,14 +47,18 @@ impl NameServer {
 
     /// The same with this address for DNS.
     pub(crate) async fn start_at(listen: &str, source: &str, flags: &[&str]) -> Self {
+        Self::start_in(tempfile::tempdir().expect("a directory"), listen, source, flags).await
+    }
+
+    pub(crate) async fn start_in(directory: TempDir, listen: &str, source: &str, flags: &[&str]) -> Self {
         let free = ["dns", "--listen", listen, "--http-port", "0", "--master", "127.0.0.1:1"];
-        let followed = ["--marathon", source];
+        let followed = ["--marathon", source, "--dir", directory.path().to_str().expect("a plain path")];
         let arguments = free.iter().chain(&followed).chain(flags);
         let options = Command::parse_from(arguments).options;
         let (stop, (ready, bound)) = (CancellationToken::new(), oneshot::channel());
         let ready = |bound| ready.send(bound).expect("the test waits");
         let serving = tokio::spawn(run(options, stop.clone(), ready));
-        Self { bound: bound.await.expect("it starts"), stop, serving }
+        Self { bound: bound.await.expect("it starts"), stop, serving, directory }
     }
 
     /// Asks it over UDP, as a client that knows nothing newer.

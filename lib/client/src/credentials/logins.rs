@@ -91,7 +91,8 @@ pub fn remove(fingerprints: &[String]) -> io::Result<()> {
 }
 
 /// The user's configuration directory for Proffer.
-pub(crate) fn configuration() -> Option<PathBuf> {
+#[must_use]
+pub fn configuration() -> Option<PathBuf> {
     let home = || variable("HOME").map(|home| PathBuf::from(home).join(".config"));
     Some(variable("XDG_CONFIG_HOME").map(PathBuf::from).or_else(home)?.join("proffer"))
 }

@@ -3,9 +3,10 @@
 use std::{fmt, time::Duration};
 use tokio::time::{Instant, sleep};
 
-/// How long clients wait while part of the cluster answers. An election takes ZooKeeper's session timeout, 10 seconds
-/// by default, and the new leader then has to read its state.
-pub const FAILOVER_TIME: Duration = Duration::from_secs(30);
+/// How long clients wait while part of the cluster answers. If the dead machine had ZooKeeper's leader too, ZooKeeper
+/// needs 10 seconds to notice, and only then begins the session timeout of 10 seconds. The new master then reads its
+/// state, and the others have to find it.
+pub const FAILOVER_TIME: Duration = Duration::from_secs(45);
 
 /// How long commands wait if a cluster that they have used before does not answer at all.
 pub const RESTART_TIME: Duration = Duration::from_secs(5);

@@ -46,9 +46,9 @@ pub(super) enum NoSession {
 
 /// A session of ZooKeeper. It ends when this is dropped.
 pub(super) struct Client {
-    zookeeper: zookeeper_client::Client,
+    pub(super) zookeeper: zookeeper_client::Client,
     state: StateWatcher,
-    acls: Acls<'static>,
+    pub(super) acls: Acls<'static>,
     watches: Arc<Watches>,
     changes: mpsc::UnboundedReceiver<String>,
     /// Ends what is still asked: the session lives as long as anybody waits for an answer.

@@ -12,6 +12,7 @@ mod log;
 mod node;
 mod runtime;
 mod server_kind;
+mod session;
 mod store;
 pub mod takeover;
 #[cfg(test)]
@@ -23,6 +24,7 @@ pub use detector::{Detector, NoLeader};
 pub use diagnosis::examine_servers;
 pub use leader_state::LeaderState;
 pub use node::{Node, NodeError};
+pub use session::{Session, SessionError, Versioned, Voters};
 pub use store::ZooKeeper;
 
 use crate::{

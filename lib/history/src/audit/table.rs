@@ -38,7 +38,7 @@ const MIGRATIONS: &[Migration] = &[Migration {
 impl Record for Entry {
     const SINGULAR: &'static str = "audit entry";
     const PLURAL: &'static str = "audit entries";
-    const SCHEMA: Schema = Schema { table: "history_store", migrations: MIGRATIONS };
+    const SCHEMA: Schema = Schema { table: "history_store", without_primary_key: &[], migrations: MIGRATIONS };
     const TABLE: &'static str = "audit";
     const COLUMNS: &'static str = "id, time_ms, server, principal, address, action, object, result, message, reporter";
     const STORED_COLUMNS: &'static str =

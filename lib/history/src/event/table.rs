@@ -63,7 +63,7 @@ const MIGRATIONS: &[Migration] = &[Migration {
 impl Record for Event {
     const SINGULAR: &'static str = "event";
     const PLURAL: &'static str = "events";
-    const SCHEMA: Schema = Schema { table: "events_store", migrations: MIGRATIONS };
+    const SCHEMA: Schema = Schema { table: "events_store", without_primary_key: &[], migrations: MIGRATIONS };
     const TABLE: &'static str = "events";
     const COLUMNS: &'static str = "id, time_ms, kind, is_failure, principal, owner, summary, subjects, details, output";
     const TRANSACTION_PAUSE: Duration = Duration::from_millis(100);

@@ -45,6 +45,7 @@ macro_rules! tables {
 
 pub(super) const SCHEMA: Schema = Schema {
     table: "job_store",
+    without_primary_key: &[("job_records", "job_records_key")],
     migrations: &[Migration {
         sqlite: tables!("INTEGER PRIMARY KEY", "WITHOUT ROWID"),
         postgres: tables!("BIGINT GENERATED ALWAYS AS IDENTITY", ""),

@@ -160,6 +160,7 @@ async fn migrate(client: &Client, schema: Schema) -> Answer<u64> {
     if is_missing.try_get::<_, bool>(0)? {
         client.batch_execute(&schema.creation()).await?;
     }
+    set_replica_identity(client, table, "FULL").await?;
     let known = client.query_typed(&format!("SELECT schema_number FROM {table}"), &[]).await?;
     let known = known.first().map(|row| row.try_get::<_, i64>(0)).transpose()?;
     if known.is_none() {
@@ -170,8 +171,21 @@ async fn migrate(client: &Client, schema: Schema) -> Answer<u64> {
         client.batch_execute(migration.postgres).await?;
         client.batch_execute(&schema.counting()).await?;
     }
+    for (table, index) in schema.without_primary_key {
+        set_replica_identity(client, table, &format!("USING INDEX {index}")).await?;
+    }
     client.batch_execute("COMMIT").await?;
     Ok(found)
+}
+
+/// A publication forbids changes in a table that has neither this nor a primary key. It is no migration, because earlier
+/// releases must be able to use the same tables, and only a table's owner can set it.
+async fn set_replica_identity(client: &Client, table: &str, identity: &str) -> Answer<()> {
+    let lacks = format!("oid = to_regclass('{table}') AND relreplident = 'd' AND pg_has_role(relowner, 'USAGE')");
+    if !client.query_typed(&format!("SELECT 1 FROM pg_class WHERE {lacks}"), &[]).await?.is_empty() {
+        client.batch_execute(&format!("ALTER TABLE {table} REPLICA IDENTITY {identity}")).await?;
+    }
+    Ok(())
 }
 
 /// With their types, values need no prepared statement.

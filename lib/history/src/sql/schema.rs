@@ -17,6 +17,8 @@ pub(crate) struct Schema {
     pub(crate) table: &'static str,
     /// The schema number is the number of steps that were applied. Append steps, and never change released ones.
     pub(crate) migrations: &'static [Migration],
+    /// The tables in PostgreSQL that have none, each with a unique index.
+    pub(crate) without_primary_key: &'static [(&'static str, &'static str)],
 }
 
 impl Schema {

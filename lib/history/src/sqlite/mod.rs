@@ -9,6 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use nix::sys::statfs::statfs;
 use sqlx::{
     AnyPool, ConnectOptions, Executor,
     any::{AnyConnectOptions, AnyPoolOptions},
@@ -67,6 +68,12 @@ impl Pools {
     pub(crate) async fn open(path: &Path, name: &str, schema: Schema) -> Result<Self, Error> {
         let failed = |error: sqlx::Error| Error::database(name, error);
         create(path).await.map_err(|error| Error::database(name, error))?;
+        if let Some(system) =
+            statfs(path).ok().and_then(|system| network_file_system(system.filesystem_type().0 as u32))
+        {
+            let path = path.display();
+            tracing::warn!("{path} is on {system}, where SQLite can corrupt it; put the directory on a local disk");
+        }
         let options = options(path).map_err(failed)?;
         let writer = pool(options.clone(), 1);
         let mut connection = writer.acquire().await.map_err(failed)?;
@@ -75,6 +82,19 @@ impl Pools {
         connection.execute(pragmas).await.map_err(failed)?;
         let store = schema::prepare(&mut connection, schema, name).await?;
         Ok(Self { store, writer, readers: pool(options, 2) })
+    }
+}
+
+/// The name of a file system by the kernel's number, if it lacks the shared memory and the locks that SQLite's WAL needs.
+const fn network_file_system(number: u32) -> Option<&'static str> {
+    match number {
+        0x6969 => Some("NFS"),
+        0xff53_4d42 | 0xfe53_4d42 | 0x517b => Some("SMB"),
+        0x0bd0_0bd0 => Some("Lustre"),
+        0x4750_4653 => Some("GPFS"),
+        0x00c3_6400 => Some("CephFS"),
+        0x1983_0326 => Some("BeeGFS"),
+        _ => None,
     }
 }
 
@@ -99,4 +119,16 @@ fn options(path: &Path) -> sqlx::Result<AnyConnectOptions> {
 /// Connections stay open, because opening the file again needs free space on the disk.
 fn pool(options: AnyConnectOptions, connections: u32) -> AnyPool {
     AnyPoolOptions::new().max_connections(connections).idle_timeout(None).max_lifetime(None).connect_lazy_with(options)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::network_file_system;
+    use nix::sys::statfs::{EXT4_SUPER_MAGIC, NFS_SUPER_MAGIC, SMB_SUPER_MAGIC, TMPFS_MAGIC};
+
+    #[test]
+    fn only_network_file_systems_get_a_warning() {
+        let all = [NFS_SUPER_MAGIC, SMB_SUPER_MAGIC, EXT4_SUPER_MAGIC, TMPFS_MAGIC];
+        assert_eq!(all.map(|kind| network_file_system(kind.0 as u32)), [Some("NFS"), Some("SMB"), None, None]);
+    }
 }

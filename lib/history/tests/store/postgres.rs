@@ -80,3 +80,22 @@ async fn a_malformed_url_is_refused_without_showing_it() {
         assert!(!format!("{error} {error:?} {settings:?}").contains("secret"), "{url}");
     }
 }
+
+#[harness::test]
+async fn all_tables_work_under_a_publication() {
+    let (server, directory) = (Server::create().await, harness::directory("files").unwrap());
+    server.execute("CREATE PUBLICATION everything FOR ALL TABLES").await;
+    let history = AuditLog::start(with_postgres(&directory.path().join("audit"), &server.url())).unwrap();
+    record(&history, 0..1);
+    eventually(async || server.count().await == Some(1)).await;
+    let events = history::EventLog::start(with_postgres(&directory.path().join("events"), &server.url())).unwrap();
+    events.query(&history::EventFilter::default()).await.unwrap();
+    history::JobStore::new(&directory.path().join("jobs"), Some(&server.url()), "batch")
+        .unwrap()
+        .insert(&[])
+        .await
+        .unwrap();
+    server
+        .execute("DELETE FROM audit; DELETE FROM events; DELETE FROM job_records; UPDATE job_store SET id = id")
+        .await;
+}

@@ -81,6 +81,22 @@ impl Member {
         Ok(())
     }
 
+    /// Enrols with this token only, and gives up after `limit`.
+    pub(crate) async fn join_with(&self, token: &Token, limit: Duration) -> Result<(), Error> {
+        let (mut retry, mut last) = (Retry::new(), "the master does not answer".to_owned());
+        let joining = async {
+            loop {
+                match self.enrol(Some(token)).await {
+                    Ok(()) => return Ok(()),
+                    Err(Failure::Final(error)) => return Err(error),
+                    Err(Failure::Transient(why)) => last = why,
+                }
+                retry.pause("waiting for a certificate", last.clone()).await;
+            }
+        };
+        timeout(limit, Box::pin(joining)).await.unwrap_or(Err(Error::Refused(last)))
+    }
+
     pub(crate) async fn keep_renewing(&self) {
         // A single master has nobody to ask. It signs its own certificate as soon as it leads.
         if self.0.kind == Kind::Master && !self.0.leader.is_named() {
@@ -128,7 +144,7 @@ impl Member {
     }
 
     /// The token of `--join`, unless it has joined with that already.
-    fn new_token(&self) -> Option<&Token> {
+    pub(crate) fn new_token(&self) -> Option<&Token> {
         self.0
             .options
             .join

@@ -13,6 +13,9 @@ use std::{collections::BTreeMap, time::Duration};
 /// A load balancer finds a new leader, or loads a new app, within this time.
 const GRACE_PERIOD: Duration = Duration::from_secs(60);
 
+/// An order usually takes a few seconds.
+const ORDER_TIME_MAX: Duration = Duration::from_secs(300);
+
 impl Renewals {
     /// At most one problem for each app: that of its worst name. `subject` names an app.
     #[must_use]
@@ -30,10 +33,13 @@ impl Renewals {
     fn problem(&self, name: &str, host: &Host, now: Timestamp) -> Option<Problem> {
         let (since, cause, remedy) = match &host.failure {
             Some(failure) => {
-                let next = span(failure.retry_at.since(now));
-                let cause =
-                    format!("{} The next attempt is in {next}, or after a restart of the app.", sentence(&failure.why));
-                (failure.since, cause, format!("proffer app restart {}", host.app))
+                let next = span(host.next_attempt().since(now));
+                let cause = format!("{} The next attempt is in {next}.", sentence(&failure.why));
+                (failure.since, cause, format!("proffer certificate renew {name}"))
+            }
+            None if let Some(since) = host.ordered.filter(|since| now.since(*since) >= ORDER_TIME_MAX) => {
+                let cause = format!("The ACME server has been working on the order for {}.", span(now.since(since)));
+                (since.after(ORDER_TIME_MAX), cause, "proffer certificate list".to_owned())
             }
             None if now.since(host.seen) >= GRACE_PERIOD => {
                 let cause = "No load balancer answers the ACME server's challenges for that name. haproxy-gen must serve \

@@ -10,7 +10,7 @@ use proto_types::{
     problem::{Problem, ProblemKind, Severity},
     subject::{Subject, SubjectKind},
 };
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 fn at(seconds: u64) -> Timestamp {
     Timestamp::from_millis(seconds * 1000)
@@ -103,7 +103,7 @@ fn failures_are_repeated_ever_more_rarely_until_the_app_changes() {
     for second in 0..9000 {
         if is_ordered(&mut renewals, second) {
             attempts.push(second);
-            renewals.on_failed("a.org", "no".into(), at(second));
+            renewals.on_failed("a.org", "no".into(), None, at(second));
         }
     }
     assert_eq!(attempts, [3, 8, 38, 158, 758, 4358, 7958]);
@@ -116,17 +116,17 @@ fn failures_are_repeated_ever_more_rarely_until_the_app_changes() {
 #[test]
 fn a_failing_name_does_not_hold_up_another() {
     let mut renewals = wanting("a.org,b.org");
-    renewals.on_failed("a.org", "no".into(), at(0));
+    renewals.on_failed("a.org", "no".into(), None, at(0));
     assert_eq!(renewals.next(false, at(100)), Some("b.org"));
 }
 
 #[test]
 fn a_failed_renewal_is_a_problem_until_it_succeeds() {
     let mut renewals = wanting("a.org");
-    renewals.on_failed("a.org", "the server is away".into(), at(1));
+    renewals.on_failed("a.org", "the server is away".into(), None, at(1));
     assert_eq!(problems(&renewals, 1)[0].title, "/shop/web has no certificate for a.org");
     renewals.on_issued("a.org", issued(0, 30));
-    renewals.on_failed("a.org", "the server is away".into(), at(20));
+    renewals.on_failed("a.org", "the server is away".into(), None, at(20));
     let problem = problems(&renewals, 20).remove(0);
     assert_eq!((problem.kind, problem.severity), (ProblemKind::CertificateExpiring, Severity::Warning));
     assert!(problem.reason.starts_with("The server is away. The next attempt is in 5 s"), "{problem:?}");
@@ -154,4 +154,64 @@ proptest! {
         prop_assert!(!is_accepted || !names.is_empty());
         prop_assert!(names.iter().all(|name| !name.contains(['/', ' ', '*', '\n']) && !name.contains("..")));
     }
+}
+
+#[test]
+fn the_servers_wait_outlasts_a_restart_and_a_users_wish() {
+    let mut renewals = wanting("a.org");
+    renewals.on_answered("a.org", at(0));
+    renewals.on_failed("a.org", "too many".to_owned(), Some(Duration::from_secs(20)), at(5));
+    renewals.follow(&root("a.org", 6), at(6));
+    renewals.replace("a.org", at(7));
+    assert!(!is_ordered(&mut renewals, 24) && is_ordered(&mut renewals, 25));
+}
+
+#[test]
+fn a_slow_order_is_polled_when_the_server_says_and_becomes_a_problem() {
+    let mut renewals = wanting("a.org");
+    renewals.on_pending("a.org", Some(Duration::from_secs(120)), at(0));
+    assert_eq!((0..=400).find(|second| is_ordered(&mut renewals, *second)), Some(120));
+    renewals.on_answered("a.org", at(299));
+    assert_eq!(problems(&renewals, 299), []);
+    assert!(problems(&renewals, 300)[0].reason.contains("working on the order"));
+}
+
+#[test]
+fn the_servers_advice_brings_a_renewal_forward_but_not_into_the_first_hour() {
+    let (mut renewals, day) = (wanting("a.org"), 86_400);
+    renewals.on_received("a.org", issued(0, 90 * day), at(0));
+    assert_eq!(renewals.next_for_advice(at(0)), Some("a.org"));
+    renewals.on_advice("a.org", Some(at(80 * day)), Duration::from_secs(600), at(0));
+    assert_eq!(renewals.list(at(0)).next().unwrap().next_order, at(60 * day));
+    assert_eq!((renewals.next_for_advice(at(599)), renewals.next_for_advice(at(600))), (None, Some("a.org")));
+    renewals.on_advice("a.org", Some(at(0)), Duration::ZERO, at(600));
+    assert_eq!((600..4000).find(|second| is_ordered(&mut renewals, *second)), Some(3600));
+}
+
+#[test]
+fn a_certificate_that_a_user_replaces_stays_due_until_the_new_one_is_there() {
+    let mut renewals = wanting("a.org");
+    let state = |renewals: &Renewals| renewals.list(at(14)).next().unwrap().state.name();
+    renewals.on_issued("a.org", issued(0, 9000));
+    renewals.replace("a.org", at(10));
+    renewals.on_advice("a.org", Some(at(5000)), Duration::ZERO, at(11));
+    assert_eq!(state(&renewals), "ordering");
+    renewals.on_pending("a.org", None, at(12));
+    renewals.on_failed("a.org", "no".to_owned(), None, at(13));
+    assert_eq!(state(&renewals), "failing");
+    renewals.on_received("a.org", issued(14, 9000), at(14));
+    assert_eq!(state(&renewals), "valid");
+}
+
+#[test]
+fn a_user_cannot_repeat_a_failing_order_without_a_pause() {
+    let (mut renewals, mut attempts) = (wanting("a.org"), 0);
+    for second in 0..600 {
+        renewals.replace("a.org", at(second));
+        if is_ordered(&mut renewals, second) {
+            renewals.on_failed("a.org", "no".to_owned(), None, at(second));
+            attempts += 1;
+        }
+    }
+    assert_eq!(attempts, 8);
 }

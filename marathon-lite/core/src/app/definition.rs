@@ -170,7 +170,11 @@ impl AppDefinition {
     /// How long an instance gets to end.
     #[must_use]
     pub fn kill_policy(&self) -> KillPolicy {
-        let is_balanced = || self.labels.keys().any(|label| label.starts_with("HAPROXY_"));
+        // The drain of an instance whose replacement has to wait for it would only add to the outage.
+        let has_stable_address = self.labels.contains_key(crate::group::STABLE_ADDRESSES_LABEL)
+            && !self.is_resident()
+            && !self.is_single_instance();
+        let is_balanced = || has_stable_address || self.labels.keys().any(|label| label.starts_with("HAPROXY_"));
         let drain = drain(&self.labels).or_else(|| self.balanced_drain.filter(|_| is_balanced()));
         KillPolicy { drain, grace: self.kill_grace }
     }

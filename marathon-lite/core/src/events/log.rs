@@ -9,6 +9,8 @@ pub struct LoggedEvent {
     pub id: EventId,
     pub kind: &'static str,
     pub frame: Frame,
+    /// The frame with only the fields for agents, once the first one has asked for it.
+    pub for_agents: std::sync::OnceLock<Option<Frame>>,
 }
 
 /// How much is kept: the only bound that subscribers have, for each keeps but a place in the log.
@@ -53,7 +55,12 @@ impl EventLog {
     pub fn push(&mut self, event: &Event) -> EventId {
         self.last += 1;
         let id = self.last();
-        let logged = LoggedEvent { id, kind: event.kind, frame: Frame::new(Some(id), event) };
+        let logged = LoggedEvent {
+            id,
+            kind: event.kind,
+            frame: Frame::new(Some(id), event),
+            for_agents: std::sync::OnceLock::new(),
+        };
         self.bytes += size(&logged);
         self.kept.push_back(Arc::new(logged));
         while self.kept.len() > self.limits.events as usize || self.bytes > self.limits.bytes {

@@ -44,6 +44,11 @@ impl Root {
         }
     }
 
+    /// Whether both certainly have the same apps, pods and groups. It takes constant time.
+    pub(crate) fn is_clone_of(&self, other: &Self) -> bool {
+        self.apps.ptr_eq(&other.apps) && self.pods.ptr_eq(&other.pods) && self.groups.ptr_eq(&other.groups)
+    }
+
     /// The part that is in a scope, with the groups above it. It is for reading: ports, roles and run-once
     /// apps are not counted.
     #[must_use]

@@ -48,6 +48,8 @@ pub struct PodDefinition {
     pub version: Timestamp,
     /// When what changed; not shown.
     pub version_info: VersionInfo,
+    /// The server's default drain time, which applies if the pod has a stable address.
+    pub default_drain: Option<std::time::Duration>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -109,7 +111,8 @@ impl PodDefinition {
     #[must_use]
     pub fn kill_policy(&self) -> KillPolicy {
         let grace = self.containers.iter().filter_map(|container| container.kill_grace).max();
-        KillPolicy { drain: drain(&self.labels), grace }
+        let is_proxied = self.labels.contains_key(crate::group::STABLE_ADDRESSES_LABEL) && !self.is_resident();
+        KillPolicy { drain: drain(&self.labels).or(self.default_drain.filter(|_| is_proxied)), grace }
     }
 
     /// The pod with its version after a change: a new one if anything changed, and the old pod if nothing did.

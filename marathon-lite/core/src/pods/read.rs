@@ -84,6 +84,7 @@ pub fn read(item: &Item<'_>, known: Option<&PathId>, capabilities: &Capabilities
         (UpgradeStrategy::of_services(), UnreachableStrategy::default())
     };
     let pod = PodDefinition {
+        default_drain: capabilities.drain,
         labels: placement_strategy::pod_labels(&fields),
         user: fields.read("user", Item::non_empty_text),
         environment: fields.read("environment", read_container::environment).unwrap_or_default(),

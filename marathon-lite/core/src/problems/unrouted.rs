@@ -39,9 +39,9 @@ impl View {
     #[must_use]
     pub fn without_vip_proxy(&self, unread_since: Timestamp, now: Timestamp) -> Option<Problem> {
         let apps = self.unserved(|spec| spec.labels().contains_key(STABLE_ADDRESSES_LABEL), unread_since, now);
-        let reason = "No proxy for stable addresses reads the apps from marathon-lite. Install HAProxy and start a \
-                      proxy on every agent, or remove the VIP labels.";
-        let remedy = "systemctl enable --now proffer-vip-proxy";
+        let reason = "No proxy for stable addresses reads the apps from marathon-lite. Install HAProxy on every \
+                      agent and start the agents with --network, or remove the VIP labels.";
+        let remedy = "proffer agent --network";
         self.traffic_problem(&apps, "No proxy serves the stable address of", reason.to_owned(), remedy)
     }
 

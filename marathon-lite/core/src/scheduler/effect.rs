@@ -2,7 +2,7 @@
 
 use super::RequestId;
 use crate::{
-    app::{AppDefinition, Timestamp},
+    app::{AppDefinition, PathId, Timestamp},
     deployment::{Deployment, DeploymentId},
     events::{Event, Record},
     health::Probe,
@@ -49,8 +49,8 @@ pub enum Body {
         /// The roles whose limits matter.
         roles: BTreeSet<Role>,
     },
-    /// Ask the master for the CPU use of all tasks. It answers with [`super::Input::CpuUsage`], or not at all.
-    ListCpuUsage(proto_types::FrameworkId),
+    /// Ask the master for the CPU use of these apps' tasks. It answers with [`super::Input::CpuUsage`], or not at all.
+    ListCpuUsage(proto_types::FrameworkId, Vec<PathId>),
     /// Ask an instance again and again, until told to stop.
     StartHealthProbe(TaskId, usize, Probe),
     /// As long as it is not ready.
@@ -127,7 +127,7 @@ impl Action for Body {
             Self::Decline(..)
             | Self::SetRoles(_)
             | Self::ListFreeResources { .. }
-            | Self::ListCpuUsage(_)
+            | Self::ListCpuUsage(..)
             | Self::StartHealthProbe(..)
             | Self::StartReadinessProbe(..)
             | Self::StopProbes(_) => false,

@@ -52,6 +52,8 @@ pub enum Input {
         instance: TaskId,
         response: ReadinessResponse,
     },
+    /// The master's description of the agents that [`super::View::volume_agents_for`] has named.
+    VolumeAgents(std::collections::BTreeMap<proto_types::AgentId, std::sync::Arc<proto_types::AgentInfo>>),
     /// The master has answered [`super::Body::ListFreeResources`].
     FreeResources {
         /// When it was asked.

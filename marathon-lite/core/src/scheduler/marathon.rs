@@ -1,5 +1,6 @@
 //! The state, and what goes on when something happens.
 
+use super::deployments::dependencies::RunOnceDependencies;
 use super::{
     Body, Config, Input, View,
     failover::{
@@ -48,8 +49,11 @@ pub struct Marathon {
     pub(super) drains: Drains,
     pub(super) fallbacks: Fallbacks,
     pub(super) demands: Demands,
+    pub(super) run_once_dependencies: RunOnceDependencies,
     pub(super) scaling: super::scaling::Scaling,
     pub(super) free_query: FreeResourcesQuery,
+    /// The agents with volumes, as the master described them before the latest edit that concerned one.
+    pub(super) volume_agents: std::collections::BTreeMap<proto_types::AgentId, Arc<proto_types::AgentInfo>>,
     pub(super) restore_grace: Option<RestoreGrace>,
     pub(super) outbox: Outbox<Body>,
     /// The time of the input that is being handled.
@@ -99,6 +103,7 @@ impl Machine for Marathon {
             Input::Volumes(list) => self.on_volumes(list.as_ref()),
             Input::Health { instance, check, result } => self.on_health(&instance, check, &result),
             Input::Readiness { instance, response } => self.on_readiness(&instance, response),
+            Input::VolumeAgents(agents) => self.volume_agents = agents,
             Input::FreeResources { asked, scenario } => self.on_free_resources(asked, *scenario),
             Input::CpuUsage(milli) => self.on_cpu_usage(milli),
             Input::Balancers(listed) => self.on_balancers(listed),
@@ -164,8 +169,10 @@ impl Marathon {
             drains: Drains::default(),
             fallbacks: Fallbacks::default(),
             demands: Demands::default(),
+            run_once_dependencies: RunOnceDependencies::default(),
             scaling: super::scaling::Scaling::default(),
             free_query: FreeResourcesQuery::default(),
+            volume_agents: std::collections::BTreeMap::new(),
             restore_grace: None,
             outbox: Outbox::default(),
             now,

@@ -31,7 +31,6 @@ pub use config::{Config, SecretStore, VERSIONS_KEPT};
 pub use dry_run::{DryRun, Placement};
 pub use effect::{Answer, Body, Refused};
 pub use explain::Explanation;
-pub use failover::recover::Unreadable;
 pub use input::{Command, Edit, Input, RequestId};
 pub use marathon::Marathon;
 pub use releases::{ReleaseFailure, Releases};

@@ -150,3 +150,23 @@ fn an_instance_with_a_stable_address_gets_its_whole_drain_time() {
     world.pass(50);
     assert_eq!(draining(&world), [task]);
 }
+
+#[test]
+fn the_default_drain_also_covers_stable_addresses_unless_the_replacement_has_to_wait() {
+    let with = |labels: Value| {
+        let mut world = World::new(&[("a1", "cpus:8;mem:800;ports:[31000-31100]")]);
+        world.config.capabilities.drain = Some(std::time::Duration::from_secs(60));
+        world.crash();
+        let strategy = json!({"minimumHealthCapacity": 0, "maximumOverCapacity": 0});
+        world.create(
+            json!({"id": "/web", "cmd": "one", "cpus": 1, "mem": 10, "labels": labels, "upgradeStrategy": strategy}),
+        );
+        world.pass(5);
+        world.update("/web", json!({"cmd": "two"}));
+        world.pass(10);
+        draining(&world).len()
+    };
+    assert_eq!(with(json!({})), 0);
+    assert_eq!(with(json!({"VIP_0": "/web:80"})), 1);
+    assert_eq!(with(json!({"VIP_0": "/web:80", "MARATHON_SINGLE_INSTANCE_APP": "true"})), 0);
+}

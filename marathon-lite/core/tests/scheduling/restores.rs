@@ -72,6 +72,20 @@ fn web(instances: u32) -> Value {
 }
 
 #[test]
+fn instances_that_were_replaced_since_the_backup_count_as_no_failures_while_the_master_is_away() {
+    let mut world = restored_after_an_update(8, web(3));
+    world.crash_without_master();
+    world.settle();
+    for _ in 0..5 {
+        world.answer_health(|_| ProbeResult::Failed("refused".to_owned()));
+    }
+    assert!(world.instances().iter().all(|instance| instance.goal_stopped));
+    world.subscribe();
+    world.pass(5);
+    assert!(!world.view().restarts.contains_key(&path("/web")));
+}
+
+#[test]
 fn instances_that_the_backup_lacks_serve_until_their_replacements_do() {
     let mut world = restored_after_an_update(4, web(2));
     assert!(world.view().restore.holds_balancers());

@@ -523,3 +523,30 @@ fn attaching_to_an_app_with_older_data_asks_which_volume_to_replace() {
     assert!(matches!(&answer, Err(Refused::Conflict(why)) if why.contains("--replace")), "{answer:?}");
     assert_eq!(resident_hosts(&world), data);
 }
+
+#[test]
+fn a_change_that_cannot_start_beside_the_data_is_refused_before_anything_stops() {
+    let (mut world, data, _) = running(1);
+    let edit = |body: Value| Edit::UpdateApp { id: path("/db"), body, partial: true, create: false };
+    let at_port = |port: u16| edit(json!({"requirePorts": true, "portDefinitions": [{"port": port}]}));
+    let wanted = world.view().volume_agents_for(&Identity::unchecked(), &at_port(2000));
+    assert_eq!(wanted.len(), 1);
+    assert_eq!(world.view().volume_agents_for(&Identity::unchecked(), &Edit::RestartApp(path("/other"))).len(), 0);
+    let agents = world.cluster.scenario(&[]).agents.into_iter().filter(|(id, _)| wanted.contains(id));
+    world.input(Input::VolumeAgents(agents.map(|(id, agent)| (id, agent.info)).collect()));
+
+    let before = world.running();
+    for (change, why) in [
+        (at_port(2000), "it needs port 2000, and the agent offers the ports [1000-1009]"),
+        (edit(json!({"mem": 1001})), "it needs 1001 mem, and the agent has 1000"),
+    ] {
+        let refused = format!("{:?}", world.edit(change).unwrap_err());
+        assert!(refused.contains("where its volume is") && refused.contains(why), "{refused}");
+    }
+    world.pass(10);
+    assert_eq!(world.running(), before);
+
+    world.deploy(at_port(1009));
+    world.pass(10);
+    assert_eq!((world.instances()[0].host_ports.clone(), resident_hosts(&world)), (vec![1009], data));
+}

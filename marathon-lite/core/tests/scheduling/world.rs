@@ -101,7 +101,7 @@ impl World {
         self.marathon.view()
     }
 
-    fn subscribe(&mut self) {
+    pub(crate) fn subscribe(&mut self) {
         self.cluster.subscribe();
         self.cluster.roles = self.marathon.roles();
         self.input(Input::Scheduler(SchedulerEvent::Subscribed {
@@ -112,6 +112,11 @@ impl World {
 
     /// The leader dies with everything that it had not done yet; another one begins with what is stored.
     pub(crate) fn crash(&mut self) {
+        self.crash_without_master();
+        self.subscribe();
+    }
+
+    pub(crate) fn crash_without_master(&mut self) {
         self.crashes += 1;
         if let Some(command) = self.dies_too.take() {
             let dying = self.cluster.alive().find(|(_, task)| task.command.trim() == command);
@@ -125,7 +130,6 @@ impl World {
         let seed = u128::from(self.crashes) + 1;
         self.marathon = Marathon::recover(self.config.clone(), &self.store, seed, self.now).expect("what was stored");
         self.condemned = self.instances().iter().filter(|one| one.goal_stopped).map(|one| one.id.clone()).collect();
-        self.subscribe();
     }
 
     pub(crate) fn input(&mut self, input: Input) {
@@ -248,8 +252,11 @@ impl World {
                     self.input(Input::FreeResources { asked, scenario });
                 }
             }
-            Body::ListCpuUsage(_) => {
-                let used = |(id, _): (&TaskId, _)| Some((id.clone(), self.cluster.cpu_milli?));
+            Body::ListCpuUsage(_, apps) => {
+                let is_listed =
+                    |id: &TaskId| apps.iter().any(|app| id.as_str().starts_with(&app.as_str()[1..].replace('/', "_")));
+                let used =
+                    |(id, _): (&TaskId, _)| Some((id.clone(), self.cluster.cpu_milli.filter(|_| is_listed(id))?));
                 let milli = self.cluster.alive().filter_map(used).collect();
                 self.input(Input::CpuUsage(milli));
             }

@@ -2,7 +2,7 @@
 
 pub(crate) mod embeds;
 pub(crate) mod info;
-mod stable_pods;
+pub(super) mod stable_pods;
 
 use super::{
     Api, Term,

@@ -11,7 +11,7 @@ use marathon_lite_core::{
 use serde_json::{Value, json};
 
 /// The pod as an app whose ports are the endpoints of all containers. None if it has no stable address.
-pub(super) fn as_app(pod: &PodDefinition, view: &View) -> Option<Value> {
+pub(crate) fn as_app(pod: &PodDefinition, view: &View) -> Option<Value> {
     let addresses = pod.labels.get(STABLE_ADDRESSES_LABEL)?;
     let endpoints: Vec<&Endpoint> = pod.containers.iter().flat_map(|container| &container.endpoints).collect();
     let is_checked = pod.containers.iter().any(|container| container.health_check.is_some());

@@ -37,6 +37,15 @@ pub(crate) fn answer(term: &Arc<Term>, call: &Call, version: Version) -> Answere
     if call.segments.len() > 2 {
         return Err(Failure::no_such_address());
     }
+    open(term, call, version, Some(Visibility::of(&call.caller, &term.view())))
+}
+
+/// Answers a request for `/v2/network/events`.
+pub(super) fn stream_for_agents(term: &Arc<Term>, call: &Call, version: Version) -> Answered {
+    open(term, call, version, None)
+}
+
+fn open(term: &Arc<Term>, call: &Call, version: Version, visibility: Option<Visibility>) -> Answered {
     if call.method != "GET" || !call.accepts("text/event-stream") {
         return Err(Failure::method("GET"));
     }
@@ -51,7 +60,7 @@ pub(crate) fn answer(term: &Arc<Term>, call: &Call, version: Version) -> Answere
     let subscriber = Subscriber {
         events,
         filter: Filter::new(call.query.all("event_type")),
-        visibility: Visibility::of(&call.caller, &term.view()),
+        visibility,
         heartbeat,
         over: term.over(),
         greeting,
@@ -99,7 +108,8 @@ impl Drop for Attached {
 struct Subscriber {
     events: Reader,
     filter: Filter,
-    visibility: Visibility,
+    /// None: it only gets what says where instances are.
+    visibility: Option<Visibility>,
     heartbeat: Interval,
     over: CancellationToken,
     /// What it hears before any event.
@@ -134,7 +144,10 @@ impl Subscriber {
                 return Some(Bytes::from_static(TOO_SLOW.as_bytes()));
             };
             let wanted = logged.iter().filter(|event| self.filter.wants(event.kind));
-            let frames: String = wanted.filter_map(|event| visibility::frame(event, &self.visibility)).collect();
+            let frames: String = match &self.visibility {
+                Some(visibility) => wanted.filter_map(|event| visibility::frame(event, visibility)).collect(),
+                None => wanted.filter_map(|event| super::network::frame(event)).collect(),
+            };
             if !frames.is_empty() {
                 return Some(frames.into());
             }

@@ -2,7 +2,7 @@
 
 use crate::api::request::path;
 use proffer_server::gate::{
-    Need::{Caller, Nothing, Operate, View},
+    Need::{Caller, Machine, Nothing, Operate, View},
     Route, Table,
 };
 
@@ -15,11 +15,14 @@ const ROUTES: &[Route] = &[
     Route::new("GET", "/ui/apps/**", Caller),
     Route::new("GET", "/ui/deployments", Caller),
     Route::new("GET", "/ui/deployments/{id}", Caller),
+    Route::new("GET", "/ui/secrets", Caller),
+    Route::new("GET", "/ui/certificates", Caller),
     Route::new("GET", "/ui/editor", Caller),
     Route::new("GET", "/ui/output", Caller).stream(),
     Route::new("POST", "/ui/actions/apply", Caller).changes("apply"),
     Route::new("POST", "/ui/actions/scale", Caller).changes("change app"),
     Route::new("POST", "/ui/actions/restart", Caller).changes("restart app"),
+    Route::new("POST", "/ui/actions/delete", Caller).changes("delete app"),
     Route::new("POST", "/ui/actions/rollback", Caller).changes("change app"),
     Route::new("POST", "/ui/actions/rollback-deployment", Caller).changes("roll back deployment"),
     Route::new("POST", "/ui/actions/promote", Caller).changes("promote deployment"),
@@ -60,6 +63,9 @@ const ROUTES: &[Route] = &[
     Route::new("GET", "/v2/info", Caller),
     Route::new("GET", "/v2/leader", Caller),
     Route::new("DELETE", "/v2/leader", Operate).changes("give up leadership"),
+    Route::new("GET", "/v2/network/apps", Machine),
+    Route::new("GET", "/v2/network/apps/**", Machine),
+    Route::new("GET", "/v2/network/events", Machine).stream(),
     Route::new("GET", "/v2/plugins", Caller),
     Route::new("POST", "/v2/pods", Caller).changes("create pod"),
     Route::new("GET", "/v2/pods/**/::status", Caller),
@@ -89,6 +95,8 @@ const ROUTES: &[Route] = &[
     Route::new("PUT", "/v2/secret-holds", Caller),
     Route::new("POST", "/v2/rollback/**", Caller).changes("roll back release"),
     Route::new("POST", "/v2/acme", Caller),
+    Route::new("GET", "/v2/certificates", Caller),
+    Route::new("POST", "/v2/certificates/{host}/renew", Caller).changes("renew certificate"),
     Route::new("POST", "/v2/load", Caller),
     Route::new("GET", "/v2/rebalance", Caller),
     Route::new("POST", "/v2/rebalance/**", Caller).changes("rebalance"),

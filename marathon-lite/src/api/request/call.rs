@@ -133,6 +133,7 @@ impl Call {
         audit::describe(&self.caller, &command);
         if let Command::Edit { edit, .. } = &command {
             Box::pin(crate::api::secrets::take_those_in(term, self, edit)).await?;
+            Box::pin(crate::master::volume_agents::describe(term, &self.caller, edit)).await;
         }
         term.ask(self.caller.identity(), command, notice).await?.map_err(|refused| match refused {
             Refused::Forbidden(forbidden) => self.refuse(forbidden),

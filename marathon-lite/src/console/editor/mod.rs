@@ -83,7 +83,7 @@ pub(super) async fn submit(
 ) -> Result<Response, Failure> {
     let draft = Draft {
         app: fields.get("app").map(path_id).transpose()?,
-        text: fields.required("definition", "an app in JSON")?,
+        text: fields.required("definition", "an app in JSON or YAML")?,
         instances: fields.get("instances").and_then(|number| number.parse().ok()),
     };
     let checked = fields.get("checked").filter(|_| fields.get("dry_run").is_none());
@@ -143,8 +143,11 @@ impl Draft {
 
     /// The app's id, and the text as a JSON object.
     fn parse(&self) -> Result<(PathId, Value), Failure> {
-        let parsed = serde_json::from_str::<Value>(self.text.trim_start_matches('\u{feff}'));
-        let definition = parsed.map_err(|error| invalid(format!("the definition is not valid JSON: {error}")))?;
+        let documents = crate::documents::read(&self.text, "")
+            .map_err(|why| invalid(format!("cannot read the definition: {why}")))?;
+        let Ok([definition]) = <[Value; 1]>::try_from(documents) else {
+            return Err(invalid("the editor takes one app. For several, use `proffer apply -f FILE`"));
+        };
         let id =
             definition["id"].as_str().ok_or_else(|| invalid("the definition needs an \"id\", such as \"/web\""))?;
         let id = PathId::resolve(id, &PathId::root()).map_err(|error| invalid(format!("/id: {error}")))?;
@@ -157,11 +160,11 @@ impl Draft {
     fn page(&self, above: Vec<Section>, fingerprint: Option<String>) -> Page {
         let explanation = match self.app {
             Some(_) => "A value that is shown as *** keeps its present value. A dry run changes nothing.",
-            None => "Describe the app in Marathon's JSON format. A dry run changes nothing.",
+            None => "Describe the app in Marathon's format, as JSON or YAML. A dry run changes nothing.",
         };
         let mut form = Action::post("Dry run", "/ui/actions/apply", explanation)
             .lines("definition", "Definition", &self.text)
-            .command("proffer apply FILE");
+            .command("proffer apply -f FILE");
         let mut page = Page::new(self.app.as_ref().map_or_else(|| "New app".to_owned(), |id| format!("Edit {id}")))
             .crumb(Cell::link(TABS[0].0, TABS[0].1));
         if let Some(id) = &self.app {

@@ -20,7 +20,7 @@ pub use clocks::{Clock, clock_ahead_ms};
 pub use cluster::{ELECTION_WINDOW, Election, ZooKeeperServer};
 pub use machines::{Machines, agent_host};
 pub use proto_types::server::ServerKey;
-pub use servers::{ServerReport, StoredServers, TooManyServers};
+pub use servers::{ServerReport, StoredServers, TooManyServers, VIP_PROXY};
 pub use setup::SetupProblem;
 pub use volumes::volumes_at_stake;
 

@@ -29,7 +29,7 @@ const SERVERS_MAX: usize = 1024;
 const SERVERS_OF_SENDER_MAX: usize = 32;
 
 /// Every agent may have a proxy for stable addresses. They leave room for the frameworks, which clients find in this list.
-const VIP_PROXY: &str = "vip-proxy";
+pub const VIP_PROXY: &str = "vip-proxy";
 const SERVERS_WITH_PROXIES_MAX: usize = 900;
 
 pub type StoredServers = BTreeMap<ServerKey, ServerState>;

@@ -6,7 +6,7 @@ use proto_types::{
     subject::Subject,
     time::Wall,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Something that an agent cannot do because of how its machine is set up.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,6 +18,8 @@ pub struct SetupProblem {
     pub reason: String,
     /// A command for the agent's machine. Empty: there is none.
     pub command: String,
+    /// The apps on the agent that may fail because of it.
+    pub apps: Vec<String>,
 }
 
 pub(super) fn problems(setups: &[SetupProblem], now: Wall) -> Vec<Problem> {
@@ -30,13 +32,16 @@ pub(super) fn problems(setups: &[SetupProblem], now: Wall) -> Vec<Problem> {
 }
 
 fn problem(same: &[&SetupProblem], since: Wall) -> Problem {
-    let SetupProblem { agent, state, reason, command } = same[0];
+    let SetupProblem { agent, state, reason, command, .. } = same[0];
     let (title, reason) = if same.len() == 1 {
         (format!("Agent {} {state}", agent.name), reason.clone())
     } else {
         let hostnames = names(same.iter().map(|setup| setup.agent.name.as_str()));
         (format!("Each of {} agents {state}", same.len()), format!("This affects {hostnames}. {reason}"))
     };
+    let apps: BTreeSet<&str> = same.iter().flat_map(|setup| &setup.apps).map(String::as_str).collect();
+    let reason =
+        if apps.is_empty() { reason } else { format!("{reason} The apps there are {}.", names(apps.into_iter())) };
     Problem {
         kind: ProblemKind::AgentSetup,
         severity: Severity::Warning,
@@ -59,6 +64,7 @@ mod tests {
             state: format!("has no {state} limits"),
             reason: "Delegate it.".to_owned(),
             command: "cat /proc/cgroups".to_owned(),
+            apps: Vec::new(),
         };
         let setups = [("a", "cpu"), ("b", "cpu"), ("c", "cpu"), ("d", "cpu"), ("e", "memory")].map(setup);
         let found = problems(&setups, Wall(1));

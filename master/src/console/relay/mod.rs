@@ -41,7 +41,7 @@ const MEDIA_TYPES: [&str; 3] = ["text/html; charset=utf-8", "text/event-stream",
 static TO_FRAMEWORKS: LazyLock<Sender> = LazyLock::new(sender);
 static TO_OTHERS: LazyLock<Sender> = LazyLock::new(|| sender().expecting(Expected::Anybody));
 
-fn sender() -> Sender {
+pub(super) fn sender() -> Sender {
     Sender::new(|| {
         let builder = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none());
         builder.connect_timeout(CONNECT_TIMEOUT).read_timeout(READ_TIMEOUT)
@@ -115,7 +115,7 @@ async fn ask(
 
 /// The master has checked the request's origin, which means nothing at another address. Without a prefix, the server
 /// writes relative links, and those work behind any proxy.
-fn request_headers(parts: &Parts) -> HeaderMap {
+pub(super) fn request_headers(parts: &Parts) -> HeaderMap {
     let mut headers = HeaderMap::new();
     for name in [header::ACCEPT, header::CONTENT_TYPE, HeaderName::from_static(REFRESH), FORWARDED_FOR] {
         for value in parts.headers.get_all(&name) {

@@ -7,6 +7,9 @@ use std::fmt;
 /// still have an engine: that may have started later, and agents of version 0.2 do not set it.
 pub const DOCKER_ENGINE: &str = "docker-engine";
 
+/// The attribute with the address of the name server that an agent gives its tasks.
+pub const RESOLVER: &str = "proffer-resolver";
+
 /// The value of an attribute.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum AttributeValue {

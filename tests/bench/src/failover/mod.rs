@@ -3,6 +3,7 @@
 mod core;
 pub(crate) mod election;
 mod network;
+pub(crate) mod scale;
 pub(crate) mod simulated;
 
 use crate::harness::{

@@ -2,12 +2,13 @@
 //! on ZooKeeper are shared, for real agents are on machines of their own.
 
 use crate::harness::{
-    agents::{Agent, Lifetime},
+    agents::{Agent, Lifetime, Link, connect},
     enrolment,
     watcher::role,
 };
 use anyhow::{Context, Result, bail};
 use coordination::Detector;
+use futures::future::{join_all, try_join_all};
 use proffer_proto::v1::{AgentTask, Command, Resource, TaskInfo, TaskState, TaskStatus, resource};
 use std::{sync::Arc, time::Duration};
 use tokio::task::JoinSet;
@@ -23,6 +24,9 @@ const START_PAUSE: Duration = Duration::from_micros(500);
 
 /// Until an agent that got no link tries again, at most.
 const RETRY: Duration = Duration::from_secs(1);
+
+/// A process may be unable to open more files, so further agents share these connections.
+const CONNECTIONS_MAX: usize = 12_500;
 
 /// With what this program is started to be so many agents.
 pub(super) fn arguments(
@@ -50,10 +54,13 @@ pub(crate) async fn run(arguments: &[String]) -> Result<()> {
     let certificates = std::fs::read(CERTIFICATES_FILE).context("read the agents' certificates")?;
     let mut credentials = enrolment::credentials(serde_json::from_slice(&certificates)?)?;
     let mut living = JoinSet::new();
-    for index in 0..agents {
+    let mut all = (0..agents).map(|index| {
         let held = (0..tasks).map(|number| task(index, number, frameworks)).collect();
-        let agent = Agent::new(index, cpus).with_tasks(held).with_credential(credentials.pop());
-        living.spawn(live(agent, Arc::clone(&detector)));
+        Agent::new(index, cpus).with_tasks(held).with_credential(credentials.pop())
+    });
+    let sharing = agents.div_ceil(CONNECTIONS_MAX);
+    for _ in 0..agents.div_ceil(sharing) {
+        living.spawn(live(all.by_ref().take(sharing).collect(), Arc::clone(&detector)));
         tokio::time::sleep(START_PAUSE).await;
     }
     living.join_all().await;
@@ -61,15 +68,15 @@ pub(crate) async fn run(arguments: &[String]) -> Result<()> {
 }
 
 /// Comes back to whoever leads, as an agent does: not at the same moment as all others.
-async fn live(mut agent: Agent, detector: Arc<Detector>) {
+async fn live(mut agents: Vec<Agent>, detector: Arc<Detector>) {
     let mut home = String::new();
     loop {
         let leader = detector.other_than(&home).await.address;
-        tokio::time::sleep(agent.reconnect_within.mul_f64(rand::random())).await;
-        match agent.link(&leader).await {
-            Ok(link) => {
+        tokio::time::sleep(agents[0].reconnect_within.mul_f64(rand::random())).await;
+        match link(&mut agents, &leader).await {
+            Ok(links) => {
                 home = leader;
-                link.serve(Lifetime::None).await;
+                join_all(links.into_iter().map(|link| link.serve(Lifetime::None))).await;
             }
             Err(error) => {
                 eprintln!("{error:#}");
@@ -77,6 +84,14 @@ async fn live(mut agent: Agent, detector: Arc<Detector>) {
             }
         }
     }
+}
+
+async fn link(agents: &mut [Agent], leader: &str) -> Result<Vec<Link>> {
+    if let [agent] = agents {
+        return Ok(vec![agent.link(leader).await?]);
+    }
+    let channel = connect(leader).await?;
+    try_join_all(agents.iter_mut().map(|agent| agent.register(channel.clone()))).await
 }
 
 /// A running task with one cpu, of one of these frameworks.

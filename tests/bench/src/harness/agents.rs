@@ -4,8 +4,9 @@ use anyhow::{Context, Result, bail};
 use futures::StreamExt;
 use proffer_client::credentials::Credential;
 use proffer_proto::v1::{
-    AgentInfo, AgentMessage, AgentTask, AgentUpdate, AgentUpdates, MasterMessage, Pong, Range, Ranges, Register,
-    Resource, TaskState, TaskStatus, agent_message, agent_service_client::AgentServiceClient, master_message, resource,
+    AgentInfo, AgentMessage, AgentTask, AgentUpdate, AgentUpdates, Capability, MasterMessage, Pong, Range, Ranges,
+    Register, Resource, TaskState, TaskStatus, agent_message, agent_service_client::AgentServiceClient, master_message,
+    resource,
 };
 use std::time::Duration;
 use tokio::{sync::mpsc, task::JoinHandle};
@@ -101,6 +102,8 @@ impl Agent {
             agent: Some(self.info.clone()),
             epoch: self.epoch,
             tasks: self.tasks.clone(),
+            // A secured master refuses tasks for an agent without it.
+            capabilities: vec![Capability::UnixIds.into()],
             ..Register::default()
         };
         let register = AgentMessage { message: Some(agent_message::Message::Register(register)) };

@@ -169,6 +169,12 @@ impl Masters {
         Ok(())
     }
 
+    /// The process of the master at this address.
+    pub(crate) fn pid(&self, address: &str) -> Result<u32> {
+        let (_, process) = self.running.iter().find(|(listen, _)| listen == address).context("no master is there")?;
+        Ok(process.pid().as_raw().cast_unsigned())
+    }
+
     pub(crate) fn binary(&self) -> &std::path::Path {
         &self.binary
     }

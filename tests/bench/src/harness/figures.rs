@@ -1,5 +1,8 @@
 //! What a benchmark prints: figures for people, or one JSON object a line.
 
+use anyhow::{Context, Result, bail, ensure};
+use std::process::{Command, Stdio};
+
 /// The figures of one benchmark.
 #[derive(Debug)]
 pub(crate) struct Figures {
@@ -28,6 +31,19 @@ impl Figures {
         } else {
             println!("{:<16} {figure:<36} {value:>12.3} {unit}", self.bench);
         }
+    }
+
+    /// Runs a script that prints one figure per line: its name, its value and its unit.
+    pub(crate) fn print_output_of(&self, script: &mut Command) -> Result<()> {
+        script.env("TMPDIR", tempfile::env::temp_dir()).stderr(Stdio::inherit());
+        let output = script.output().context("start the script")?;
+        ensure!(output.status.success(), "the script failed: {}", output.status);
+        for line in String::from_utf8(output.stdout)?.lines() {
+            let words: Vec<&str> = line.split_whitespace().collect();
+            let [figure, value, unit] = words[..] else { bail!("the script printed no figure: {line}") };
+            self.print(figure, value.parse().with_context(|| format!("read {line}"))?, unit);
+        }
+        Ok(())
     }
 }
 

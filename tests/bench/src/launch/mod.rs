@@ -4,3 +4,4 @@ pub(crate) mod arrays;
 pub(crate) mod docker;
 pub(crate) mod latency;
 pub(crate) mod process;
+mod queue;

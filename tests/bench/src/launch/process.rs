@@ -11,7 +11,10 @@ use crate::{
     },
 };
 use anyhow::{Context, Result};
-use e2e::cluster::Security::{self, Open, Secured};
+use e2e::cluster::{
+    Cluster,
+    Security::{self, Open, Secured},
+};
 use proffer_framework::{Scalar, task};
 
 const TASKS: usize = size(10_000);
@@ -20,7 +23,7 @@ pub(crate) async fn run(figures: &Figures, zookeeper: bool, runs: usize) -> Resu
     let mut backend = RegistryBackend::prepare(zookeeper).await?;
     let figures = backend.figures(figures);
     let (mut rates, mut floors, mut wide) = (Vec::new(), Vec::new(), Vec::new());
-    let (has_tls, mut secured) = (clusters::has_tls()?, Vec::new());
+    let (has_tls, mut secured, mut queued) = (clusters::has_tls()?, Vec::new(), Vec::new());
     for _ in 0..runs {
         floors.push(xargs::processes_per_second(TASKS)?);
         rates.push(rate(&mut backend, Open, Scalar::from_milli(100), TASKS).await?);
@@ -28,6 +31,9 @@ pub(crate) async fn run(figures: &Figures, zookeeper: bool, runs: usize) -> Resu
             secured.push(rate(&mut backend, Secured, Scalar::from_milli(100), TASKS).await?);
         }
         wide.push(rate(&mut backend, Open, Scalar::from_units(1), TASKS / 4).await?);
+        let cluster = start(&mut backend, Open).await?;
+        queued.push(super::queue::rate(&cluster.address, TASKS / 2).await?);
+        clusters::end(cluster);
     }
     let (rate, floor, wide) = (median(&mut rates), median(&mut floors), median(&mut wide));
     figures.print("tasks_per_second", rate, "1/s");
@@ -35,6 +41,9 @@ pub(crate) async fn run(figures: &Figures, zookeeper: bool, runs: usize) -> Resu
     figures.print("ratio_to_floor", rate / floor, "1");
     figures.print("tasks_per_second_cpus_1", wide, "1/s");
     figures.print("ratio_to_floor_cpus_1", wide / floor, "1");
+    let queued = median(&mut queued);
+    figures.print("tasks_per_second_queue", queued, "1/s");
+    figures.print("ratio_to_floor_queue", queued / floor, "1");
     if has_tls {
         let secured = median(&mut secured);
         figures.print("tasks_per_second_tls", secured, "1/s");
@@ -44,10 +53,14 @@ pub(crate) async fn run(figures: &Figures, zookeeper: bool, runs: usize) -> Resu
 }
 
 async fn rate(backend: &mut RegistryBackend, security: Security, cpus: Scalar, tasks: usize) -> Result<f64> {
-    let cores = std::thread::available_parallelism().context("count the cores")?;
-    let cluster = backend.start(security, 1, &format!("cpus:{cores};mem:4096")).await?;
+    let cluster = start(backend, security).await?;
     let feeder = Feeder::new(tasks, cpus, Until::Finished, |index| task(format!("t{index}")).command(["true"]));
     let rate = feeder.run(&cluster.address).await?.rate();
     clusters::end(cluster);
     Ok(rate)
+}
+
+async fn start(backend: &mut RegistryBackend, security: Security) -> Result<Cluster> {
+    let cores = std::thread::available_parallelism().context("count the cores")?;
+    backend.start(security, 1, &format!("cpus:{cores};mem:4096")).await
 }

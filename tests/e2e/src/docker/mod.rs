@@ -96,7 +96,7 @@ pub struct Pool {
     pub engines: Vec<Engine>,
     pub machines: Vec<Machine>,
     pub network: Network,
-    plugins: Option<PathBuf>,
+    plugins: Vec<PathBuf>,
     plan: PoolPlan,
     _engine_files: TempDir,
 }
@@ -121,7 +121,7 @@ impl PoolPlan {
     /// Starts it, and waits until the front answers.
     pub async fn start(self) -> Result<Pool> {
         let binary = crate::binary::proffer(self.profile)?;
-        let plugins = self.plugins.then(docker_plugins::directory).transpose()?;
+        let plugins = self.plugins.then(docker_plugins::directories).transpose()?.unwrap_or_default();
         let kinds = self.engine_kinds()?;
 
         let network = Network::enter()?;
@@ -137,7 +137,7 @@ impl PoolPlan {
         let cluster = self.cluster(binary, &machines, &engines).start().await?;
         let address = format!("{TEST_HOST}:{}", free_port()?);
         let front = start_front(&cluster, "docker", &address, &words(self.front))?;
-        let docker = administrator(&cluster, &engines, plugins.as_deref())?.at(&format!("tcp://{address}"));
+        let docker = administrator(&cluster, &engines, &plugins)?.at(&format!("tcp://{address}"));
         let mut pool = Pool {
             docker,
             connections: Vec::new(),
@@ -191,7 +191,7 @@ impl Pool {
     /// Adds a user with these permissions to a secured cluster. The client uses `proffer docker connect`.
     pub async fn user(&mut self, name: &str, permissions: &str) -> Result<Client> {
         let token = self.docker.run(&format!("proffer user add {name} --may {permissions} --quiet")).await?;
-        let client = at_home(&self.docker, &self.cluster.home().join(name), self.plugins.as_deref())?;
+        let client = at_home(&self.docker, &self.cluster.home().join(name), &self.plugins)?;
         self.connect(client.with(access::token::VARIABLE, &token)).await
     }
 
@@ -275,7 +275,7 @@ pub fn start_front(cluster: &Cluster, name: &str, address: &str, flags: &[String
     Process::start(name, cluster.home(), cluster.binary(), &arguments).map(Process::watched)
 }
 
-fn administrator(cluster: &Cluster, engines: &[Engine], plugins: Option<&Path>) -> Result<Client> {
+fn administrator(cluster: &Cluster, engines: &[Engine], plugins: &[PathBuf]) -> Result<Client> {
     let programs = cluster.home().join("programs");
     fs::create_dir(&programs)?;
     symlink(cluster.binary(), programs.join("proffer"))?;
@@ -290,11 +290,11 @@ fn administrator(cluster: &Cluster, engines: &[Engine], plugins: Option<&Path>) 
 }
 
 /// The same client in a new home directory.
-fn at_home(client: &Client, directory: &Path, plugins: Option<&Path>) -> Result<Client> {
+fn at_home(client: &Client, directory: &Path, plugins: &[PathBuf]) -> Result<Client> {
     let (name, logins) = logins_below(directory);
     let client = client.with("HOME", &directory.display().to_string()).with(&name, &logins);
     let client = Client { directory: directory.to_owned(), ..client };
-    client.write(".docker/config.json", &json!({"cliPluginsExtraDirs": plugins.as_slice()}).to_string())?;
+    client.write(".docker/config.json", &json!({"cliPluginsExtraDirs": plugins}).to_string())?;
     Ok(client)
 }
 

@@ -108,7 +108,8 @@ pub(super) fn certify(directory: &Path) -> Result<PathBuf> {
     let new = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "2"];
     let authority = ["-keyout", "authority.key", "-out", "authority.pem", "-subj", "/CN=an authority of a test"];
     let server = ["-keyout", "server.key", "-out", "server.pem", "-subj", "/CN=a server of a test"];
-    let address = ["-addext", "subjectAltName=IP:127.0.0.1", "-addext", "basicConstraints=critical,CA:FALSE"];
+    let address =
+        ["-addext", "subjectAltName=IP:127.0.0.1,IP:10.0.0.1", "-addext", "basicConstraints=critical,CA:FALSE"];
     openssl(directory, &[&["req", "-x509"], &new[..], &authority[..]].concat())?;
     let signed = ["req", "-x509", "-CA", "authority.pem", "-CAkey", "authority.key"];
     openssl(directory, &[&signed[..], &new[..], &server[..], &address[..]].concat())?;

@@ -1,5 +1,6 @@
 //! Sets up external software that tests need: ZooKeeper, Docker, PostgreSQL, Python and an HTTPS server.
 
+pub mod conda;
 pub mod docker_engine;
 pub mod docker_plugins;
 pub mod https;

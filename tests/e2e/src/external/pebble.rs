@@ -1,4 +1,4 @@
-//! Pebble, a real ACME server for tests, with a DNS server that resolves every name to 127.0.0.1.
+//! Pebble, a real ACME server for tests, with a DNS server that resolves every name to one address.
 
 use crate::{cluster::free_port, process::Process, wait::until};
 use anyhow::{Context, Result, ensure};
@@ -25,33 +25,61 @@ pub struct Pebble {
     arguments: Vec<String>,
 }
 
+/// How a [`Pebble`] runs.
+#[derive(Debug, Clone, Copy)]
+pub struct Setup<'a> {
+    /// Its address: 127.0.0.1, or the test's in a private network.
+    pub host: &'a str,
+    /// The address and the port at which it validates every name.
+    pub sites: (&'a str, u16),
+    pub validity: Duration,
+    /// The id and the key of the external account that it requires.
+    pub binding: Option<(&'a str, &'a str)>,
+}
+
+impl Setup<'_> {
+    /// On loopback, with certificates for 90 days.
+    #[must_use]
+    pub const fn local(http_port: u16) -> Self {
+        Self {
+            host: "127.0.0.1",
+            sites: ("127.0.0.1", http_port),
+            validity: Duration::from_secs(90 * 86_400),
+            binding: None,
+        }
+    }
+}
+
 impl Pebble {
-    /// Starts one that validates names at this port of 127.0.0.1, and issues certificates that last so long.
-    pub async fn start(directory: &Path, http_port: u16, validity: Duration) -> Result<Self> {
+    pub async fn start(directory: &Path, setup: Setup<'_>) -> Result<Self> {
+        let Setup { host, sites: (sites, http_port), validity, binding } = setup;
         harness::require!(Program("pebble"), Program("curl"));
         let directory = directory.join("pebble");
         fs::create_dir_all(&directory)?;
         let authority = super::https::certify(&directory)?;
         let (port, management, dns, dns_management) = (free_port()?, free_port()?, free_port()?, free_port()?);
         let config = json!({"pebble": {
-            "listenAddress": format!("127.0.0.1:{port}"),
+            "listenAddress": format!("{host}:{port}"),
             "managementListenAddress": format!("127.0.0.1:{management}"),
             "certificate": "server.pem",
             "privateKey": "server.key",
             "httpPort": http_port,
             "tlsPort": http_port,
             "certificateValidityPeriod": validity.as_secs(),
+            "externalAccountBindingRequired": binding.is_some(),
+            "externalAccountMACKeys": std::collections::BTreeMap::from_iter(binding),
         }});
         fs::write(directory.join("config.json"), config.to_string())?;
         let mut flags = ["-http01=", "-https01=", "-tlsalpn01=", "-defaultIPv6="].map(str::to_owned).to_vec();
         flags.extend([format!("-dns01=127.0.0.1:{dns}"), format!("-management=127.0.0.1:{dns_management}")]);
+        flags.push(format!("-defaultIPv4={sites}"));
         let names = Process::start("names", &directory, Path::new("pebble-challtestsrv"), &flags)?.watched();
         listens(dns_management).await?;
         let arguments = vec!["-config=config.json".to_owned(), format!("-dnsserver=127.0.0.1:{dns}")];
         let process = run(&directory, &arguments)?;
-        let server = format!("https://127.0.0.1:{port}/dir");
+        let server = format!("https://{host}:{port}/dir");
         let pebble = Self { server, authority, process, _names: names, management, directory, arguments };
-        listens(port).await?;
+        until("Pebble listens", || async { TcpStream::connect((host, port)).await.ok().map(drop) }).await?;
         pebble.fetch_root().await?;
         Ok(pebble)
     }
@@ -64,10 +92,9 @@ impl Pebble {
     }
 
     /// The file with the root of the certificates that it issues.
-    pub async fn root(&self) -> Result<PathBuf> {
-        let path = self.directory.join("roots.pem");
-        ensure!(tokio::fs::try_exists(&path).await?, "Pebble has no root");
-        Ok(path)
+    #[must_use]
+    pub fn root(&self) -> PathBuf {
+        self.directory.join("roots.pem")
     }
 
     /// Asks a site at this port of 127.0.0.1, and trusts only Pebble. Returns the body and the certificate's serial number.
@@ -83,7 +110,7 @@ impl Pebble {
     async fn ask(&self, host: &str, port: u16, flag: &str) -> Result<(String, String)> {
         let (resolve, url) = (format!("{host}:{port}:127.0.0.1"), format!("https://{host}:{port}/"));
         let arguments = [flag, "--resolve", &resolve, "--write-out", "\u{1}%{certs}", &url];
-        let printed = curl(&self.root().await?, &arguments).await?;
+        let printed = curl(&self.root(), &arguments).await?;
         let (body, certificates) = printed.split_once('\u{1}').context("curl printed no certificates")?;
         let serial = certificates.lines().find_map(|line| line.strip_prefix("Serial Number:"));
         Ok((body.to_owned(), serial.context("curl printed no serial number")?.to_owned()))
@@ -103,7 +130,7 @@ impl Pebble {
     async fn fetch_root(&self) -> Result<()> {
         listens(self.management).await?;
         let root = curl(&self.authority, &[&format!("https://127.0.0.1:{}/roots/0", self.management)]).await?;
-        let path = self.directory.join("roots.pem");
+        let path = self.root();
         Ok(fs::write(&path, fs::read_to_string(&path).unwrap_or_default() + &root)?)
     }
 }

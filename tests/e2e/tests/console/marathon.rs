@@ -292,5 +292,15 @@ async fn the_editor_applies_only_what_a_dry_run_has_shown_and_keeps_hidden_value
     let stored = &api.get("/v2/apps/shop/web").await?["app"];
     assert_eq!(json!([stored["mem"], stored["instances"], stored["env"]]), json!([48, 0, {"KEY": "hunter2"}]));
     assert_eq!(stored["resourceLimits"], json!({"mem": "unlimited"}));
+
+    let (status, page) = admin.edit(&[("definition", "# A comment\r\nid: /other\r\ncmd: yes\r\n")]).await?;
+    assert!(status == 200 && page.contains("create /other") && page.contains("proffer apply -f FILE"), "{page}");
+    assert_eq!(admin.edit(&[("definition", "id: /a\ncmd: a\n---\nid: /b\ncmd: b")]).await?.0, 422);
+    api.put("/v2/secrets/shop/key", &json!({"value": "hunter2"})).await?;
+    assert!(!admin.sees("/ui/secrets", &["/shop/key"]).await?.contains("hunter2"));
+    admin.sees("/ui/certificates", &["No app asks for a certificate"]).await?;
+    admin.sees("/ui/apps/shop/web", &["proffer app rm /shop/web"]).await?;
+    assert_eq!(admin.press("delete", "app=/shop/web&force=true").await?.0, 303);
+    assert_eq!(api.get("/v2/apps").await?["apps"], json!([]));
     Ok(())
 }

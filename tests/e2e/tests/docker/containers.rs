@@ -55,7 +55,8 @@ async fn neighbours_and_directories(docker: &Client) -> Result<()> {
     docker.prints(&format!("docker run --rm -v {volume}:/old $IMAGE cat /old/name"), "web").await?;
 
     docker.prints("echo here >file; docker run --rm -v $PWD:/host:ro $IMAGE cat /host/file", "here").await?;
-    docker.fails("docker run --rm -v $PWD/missing:/host $IMAGE true", 125, "does not exist").await?;
+    docker.prints("docker run --rm -v $PWD/new:/host $IMAGE true 2>&1 | grep -c 'new, empty directory'", "1").await?;
+    docker.fails("docker run --rm -v $PWD/missing/too:/host $IMAGE true", 125, "does not exist").await?;
     // The name and the port are free as soon as the client has ended.
     docker.run("for _ in 1 2 3; do docker run --rm --name once -p 8000:80 $IMAGE true; done").await.map(drop)
 }

@@ -128,6 +128,11 @@ async fn claims_follow_what_the_engine_the_network_and_operators_do() -> Result<
     pool.docker.run(&format!("{run} always --restart always $IMAGE sleep 600; {run} once $IMAGE sleep 600")).await?;
     pool.claims_are(&["always", "once"]).await?;
 
+    pool.engines[1].signal(Signal::SIGSTOP)?;
+    let listed = pool.docker.run(&format!("curl -fsS http://{}/volumes", pool.address)).await;
+    pool.engines[1].signal(Signal::SIGCONT)?;
+    assert!(listed?.contains("anonymous volumes may be missing"));
+
     pool.engines[0].restart(Signal::SIGTERM).await?;
     pool.docker.eventually("docker ps --format '{{.Names}}'", "always").await?;
     pool.claims_are(&["always"]).await?;

@@ -161,7 +161,6 @@ async fn users_cannot_replace_shared_images_or_those_of_others() -> Result<()> {
     }
     both_run(&alice, name, "alice").await?;
     both_run(&bob, name, "shared").await?;
-    alice.fails(&format!("docker push {name}"), 1, "needs the permission privileged").await?;
     alice.fails("echo no archive | docker load", 1, "no valid tar").await?;
 
     let list = "docker images --format '{{.Repository}}' | sort | xargs";

@@ -7,6 +7,7 @@ mod containers;
 mod faults;
 mod images;
 mod overlay;
+mod projects;
 mod sharing;
 mod steps;
 mod stores;

@@ -48,6 +48,11 @@ async fn a_pull_only_replaces_pulled_images(pool: &Pool, user: &Client) -> Resul
         let build = format!("docker build {option} --build-arg constraint:node==node{node} -");
         user.run(&format!("echo FROM {from} {NAME} | DOCKER_BUILDKIT=0 {build} || true")).await?;
     }
+    let (registry, rest) = NAME.split_once('/').unwrap_or_default();
+    for from in [format!("{registry}/\\\n{rest}"), format!("${{A:+{NAME}}}")] {
+        let dockerfile = format!("ARG A=1\nFROM --platform=linux/s390x {from}");
+        user.fails(&format!("printf %s '{dockerfile}' | DOCKER_BUILDKIT=0 docker build -"), 1, "plainly").await?;
+    }
     both_run(user, NAME, "local").await?;
     admin.run(&format!("docker push {NAME}")).await?;
     // Only a pull that reaches the engine reports a digest.

@@ -98,6 +98,9 @@ async fn tasks_reach_only_their_owners_networks_and_images_which_a_purge_removes
         ann.run(&line).await?;
         joe.fails(&format!("{line} || exit 1"), 1, "belongs to another user").await?;
     }
+    // The sandbox of such a task is staged until its container has started.
+    let write = "sh -c 'echo kept >/out/file; cat $PROFFER_SANDBOX/out/file'";
+    joe.prints(&format!("proffer run --cpus 0.1 --docker $IMAGE --volume ./out:/out -- {write}"), "kept").await?;
 
     let left = "user ann is removed\nleft: container db\nleft: network back\nleft: volume data";
     admin.prints("proffer user remove ann", left).await?;
@@ -142,6 +145,7 @@ async fn others_are_hidden(ann: &Client, joe: &Client) -> Result<()> {
     let socket =
         "pid=$(docker inspect -f '{{.State.Pid}}' own); export DOCKER_HOST=unix:///proc/$pid/root/var/run/docker.sock";
     joe.prints(&format!("{socket}; {NAMES}"), "own").await?;
+    joe.fails(&format!("{socket}; docker run -v $HOME:/host $IMAGE true"), 125, NEEDS_PRIVILEGED).await?;
     joe.fails(&format!("{socket}; docker run --privileged $IMAGE true"), 125, NEEDS_PRIVILEGED).await.map(drop)
 }
 
@@ -153,8 +157,8 @@ async fn the_machine_is_out_of_reach(joe: &Client) -> Result<()> {
         "--cap-add SYS_ADMIN",
         "--device /dev/null",
         "--security-opt systempaths=unconfined",
-        "-v $HOME:/host",
-        "--mount type=bind,source=$HOME,target=/host",
+        "-v /:/host",
+        "--mount type=bind,source=/proc,target=/host",
         "--mount target=/host,volume-opt=type=none,volume-opt=o=bind,volume-opt=device=$HOME",
     ] {
         joe.fails(&format!("docker run --rm {option} $IMAGE true"), 125, NEEDS_PRIVILEGED).await?;

@@ -8,7 +8,8 @@ use access::token::{FINGERPRINT_DIGITS, PREFIX, SECRET_DIGITS};
 use anyhow::{Context, Result};
 use std::{collections::BTreeSet, fs};
 
-const ROLES: [&str; 8] = ["master", "agent", "marathon", "batch", "docker", "haproxy-gen", "dns", "login-node"];
+const ROLES: [&str; 9] =
+    ["control", "master", "agent", "marathon", "batch", "docker", "haproxy-gen", "dns", "login-node"];
 
 fn generate(arguments: &[&str]) -> Result<String> {
     output(isolated(&["generate"])?.args(arguments))

@@ -12,4 +12,4 @@ mod sdk;
 mod shell;
 mod variables;
 mod walk;
-mod web_application;
+pub(crate) mod web_application;

@@ -2,6 +2,7 @@
 
 mod addresses;
 mod advertising;
+mod control_machine;
 mod go;
 mod identity;
 mod links;
@@ -47,7 +48,7 @@ async fn work_goes_on_while_leaders_are_killed_and_stopped() -> Result<()> {
 }
 
 #[harness::test(multi_thread)]
-async fn a_standby_sends_everybody_to_the_leader() -> Result<()> {
+async fn a_standby_sends_programs_to_the_leader_and_shows_its_pages() -> Result<()> {
     let mut cluster = Elected::start(2, 1, Sessions::Default).await?;
     let leader = cluster.leader(&[]).await?;
     let standby = 1 - leader;
@@ -55,6 +56,10 @@ async fn a_standby_sends_everybody_to_the_leader() -> Result<()> {
     assert_eq!(answer.status(), 307);
     let location = format!("https://{}/api/v1/agents?page_size=1", cluster.master(leader));
     assert_eq!(answer.headers()["location"], location);
+    // A browser would ask for the login again at the leader's address.
+    let page = cluster.auth().http().get(cluster.master(standby), "/ui/agents")?.send().await?;
+    assert!(page.status() == 200 && page.headers().contains_key("content-security-policy"), "{page:?}");
+    assert!(page.text().await?.contains("Agents"));
     let list = |master: String| {
         let mut command = Command::new(cluster.binary());
         command.args(["agents", "--json", "--master", &master]).envs(cluster.auth().environment());

@@ -1,15 +1,20 @@
 //! The cluster under test with its apps, and the state to which it has to return after each operation.
 
+use crate::manual::web_application;
 use crate::operations::{
     changes::SETTINGS,
     jobs::Jobs,
     machine::Machine,
     record::Record,
-    setup,
+    setup::Manual,
     shell::{AGENT_CPUS, Shell},
     visitors::{self, Visitors},
 };
 use anyhow::{Context, Result, ensure};
+use e2e::{
+    external::pebble::{Pebble, Setup},
+    process::machine::{Network, TEST_HOST},
+};
 use harness::wait::eventually;
 use proffer_client::datetime::now;
 use rustls::pki_types::{CertificateDer, pem::PemObject};
@@ -24,7 +29,12 @@ use std::{
 
 const HEALTH_CHECK: &str = r#"'healthChecks=[{"protocol":"HTTP","path":"/","intervalSeconds":1,"timeoutSeconds":10}]'"#;
 
+/// The load balancer that the visitors and the ACME server use. The manual has a second one.
+pub(crate) const BALANCER: &str = "10.0.0.7";
+
 pub(crate) struct Cluster {
+    pub(crate) manual: Manual,
+    pub(crate) pebble: Pebble,
     pub(crate) machines: Vec<Machine>,
     /// A user on a machine of their own, who knows one master's address.
     pub(crate) user: Shell,
@@ -42,11 +52,13 @@ pub(crate) struct Cluster {
     pub(crate) rows: usize,
 }
 
-/// Puts `proffer` and the suite's programs where tasks of every Unix user can read them.
+/// Puts `proffer`, its units and the suite's programs where tasks of every Unix user can read them.
 fn install_programs(directory: &Path) -> Result<PathBuf> {
     let programs = directory.join("bin");
     fs::create_dir(&programs)?;
-    for source in fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/operations/programs"))? {
+    let sources = ["tests/operations/programs", "../../packaging/systemd"]
+        .map(|path| Path::new(env!("CARGO_MANIFEST_DIR")).join(path));
+    for source in fs::read_dir(&sources[0])?.chain(fs::read_dir(&sources[1])?) {
         let source = source?;
         fs::copy(source.path(), programs.join(source.file_name()))?;
         fs::set_permissions(programs.join(source.file_name()), PermissionsExt::from_mode(0o755))?;
@@ -56,7 +68,7 @@ fn install_programs(directory: &Path) -> Result<PathBuf> {
 }
 
 impl Cluster {
-    /// Sets it up in this directory, and deploys the site, the stream and the database.
+    /// Sets it up in this directory, and deploys the manual's shop, the site, the stream and the database.
     pub(crate) async fn start(directory: &Path) -> Result<Self> {
         let user = Shell { home: directory.join("user"), programs: install_programs(directory)?, machine: None };
         let evidence = directory.join("evidence");
@@ -64,10 +76,15 @@ impl Cluster {
             fs::create_dir_all(path)?;
             fs::set_permissions(path, PermissionsExt::from_mode(mode))?;
         }
-        let machines = setup::follow_the_manual(&user).await?;
-        let balancer = machines.iter().find(|machine| machine.runs("haproxy-gen")).context("no load balancer")?;
+        let network = Network::enter()?;
+        let pebble =
+            Pebble::start(directory, Setup { host: TEST_HOST, sites: (BALANCER, 80), ..Setup::local(80) }).await?;
+        let mut manual = Manual::new(network, &user, &pebble)?;
+        let machines = manual.set_up_all_but_one_agent().await?;
         let mut cluster = Self {
-            visitors: Rc::new(Visitors::of(&balancer.address)?),
+            manual,
+            pebble,
+            visitors: Rc::new(Visitors::of(BALANCER)?),
             jobs: Jobs::new(&user, evidence.join("elements")),
             record: Rc::default(),
             certificate: String::new(),
@@ -79,6 +96,15 @@ impl Cluster {
             evidence,
         };
         eventually(async || cluster.expect_all_servers().await).await?;
+        Box::pin(cluster.check_joining()).await?;
+        let (user, balancer) = (&cluster.user, format!("{BALANCER}:443"));
+        Box::pin(web_application::follow(&user.home, &cluster.pebble, &balancer, async |line| user.run(line).await))
+            .await?;
+        let second = format!(
+            "curl -q --noproxy '*' --fail --cacert {} --connect-to ::10.0.0.6:",
+            cluster.pebble.root().display()
+        );
+        eventually(async || cluster.user.run(&format!("{second} https://{}/", web_application::HOST)).await).await?;
         cluster.certificate = cluster.new_certificate().await?;
         cluster.install_certificate(&cluster.certificate)?;
         for kind in ["secret", "config"] {
@@ -87,7 +113,7 @@ impl Cluster {
         let fields = format!("instances=2 labels.HAPROXY_0_SSL_CERT=/etc/ssl/private/web.pem {SETTINGS}");
         cluster.add_app("web", &fields).await?;
         // Its connection never ends by itself, so each stop takes the whole drain time.
-        cluster.add_app("stream", "labels.PROFFER_DRAIN_SECONDS=1").await?;
+        cluster.add_app("stream", "labels.PROFFER_DRAIN_SECONDS=1 labels.VIP_0=/stream:81").await?;
         cluster.add_database().await?;
         cluster.add_row().await?;
         Ok(cluster)
@@ -151,7 +177,7 @@ impl Cluster {
         let servers = status["servers"].as_array().into_iter().flatten().filter(|server| server["down"].is_null());
         // The leading master is not in the list.
         let present = 1 + servers.count() as u64 + status["cluster"]["agents"]["connected"].as_u64().unwrap_or(0);
-        let started = self.machines.iter().map(|machine| machine.servers.len() as u64).sum::<u64>();
+        let started = self.machines.iter().map(|machine| machine.roles().len() as u64).sum::<u64>();
         ensure!(present == started, "{present} of {started} servers are there: {status}");
         Ok(())
     }

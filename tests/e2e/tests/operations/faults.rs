@@ -1,6 +1,6 @@
 //! Unplanned events. Requests may fail only if the machine carries traffic, and the cluster has to keep working.
 
-use crate::operations::cluster::Cluster;
+use crate::operations::cluster::{BALANCER, Cluster};
 use anyhow::{Result, ensure};
 use harness::wait::eventually;
 use nix::sys::signal::Signal;
@@ -16,17 +16,19 @@ pub(crate) enum Failure {
     Lost,
     /// Its processes stand still, while its kernel still accepts connections.
     Frozen,
+    /// Its power is cut, and a new control machine takes its place.
+    Replaced,
 }
 
 impl Cluster {
     /// Takes a machine away, deploys a new version and submits a job without it, and brings it back.
     pub(crate) async fn fail_machine(&mut self, index: usize, failure: Failure) -> Result<()> {
         let (began, machine) = (now(), &mut self.machines[index]);
-        let (is_balancer, is_agent) = (machine.runs("haproxy-gen"), machine.runs("agent"));
+        let (is_balancer, is_agent) = (machine.address == BALANCER, machine.runs("agent"));
         println!("  {}", machine.address);
         let fault = (is_balancer || is_agent).then(|| self.record.borrow_mut().begin_fault(began));
         match failure {
-            Failure::Lost => machine.power_off().await?,
+            Failure::Lost | Failure::Replaced => machine.power_off().await?,
             Failure::Frozen => machine.signal(Signal::SIGSTOP)?,
         }
         // Neither command is repeated: each has to wait for the failover by itself.
@@ -44,8 +46,9 @@ impl Cluster {
         match failure {
             Failure::Lost => machine.boot().await?,
             Failure::Frozen => machine.signal(Signal::SIGCONT)?,
+            Failure::Replaced => self.replace_control_machine(index).await?,
         }
-        let number = machine.number;
+        let number = self.machines[index].number;
         self.wait_for_recovery().await?;
         let mut record = self.record.borrow_mut();
         record.reruns.extend((failure == Failure::Lost).then(|| (number, began..now())));
@@ -69,9 +72,9 @@ impl Cluster {
             let first = format!("10.0.0.{}", machine.number);
             let address = if machine.address == first { format!("10.0.0.{}", machine.number + 100) } else { first };
             println!("  {} becomes {address}", machine.address);
-            machine.stop("agent").await?;
+            machine.systemctl("stop").await?;
             machine.set_address(address).await?;
-            machine.start("agent")?;
+            machine.systemctl("restart").await?;
         }
         self.wait_for_recovery().await?;
         self.record.borrow_mut().faults[fault].end = now();

@@ -2,23 +2,20 @@
 
 use crate::operations::shell::Shell;
 use anyhow::{Context, Result};
-use e2e::process::{
-    Process,
-    machine::{MachinePlan, Network, TEST_HOST},
-};
+use e2e::process::machine::{MachinePlan, Network, TEST_HOST};
 use nix::sys::signal::Signal;
-use std::{cell::RefCell, collections::BTreeMap, fs};
+use std::fs;
 
 const MOUNTS: &str = "
-    mkdir -p var-lib etc-zookeeper certificates
+    mkdir -p var-lib certificates
     mount --bind var-lib /var/lib
-    mount --bind etc-zookeeper /etc/zookeeper
     mount --bind certificates /etc/ssl/private
     # Agents recognise a reboot by this id.
     cat /proc/sys/kernel/random/uuid >/run/boot_id
     mount --bind /run/boot_id /proc/sys/kernel/random/boot_id
     # No name server is in reach, and waiting for one would slow ZooKeeper down.
-    [ ! -e /etc/resolv.conf ] || mount --bind /dev/null /etc/resolv.conf";
+    echo 'nameserver 127.0.0.53' >/run/resolv.conf
+    mount --bind /run/resolv.conf /etc/resolv.conf";
 
 /// A machine. All its processes end when this is dropped.
 pub(crate) struct Machine {
@@ -27,12 +24,9 @@ pub(crate) struct Machine {
     /// Its address, which is also its host name.
     pub(crate) address: String,
     pub(crate) shell: Shell,
-    /// The lines that start its servers, by role.
-    pub(crate) servers: Vec<(String, String)>,
-    pub(crate) has_zookeeper: bool,
+    /// The command of `proffer setup` that it has joined with.
+    pub(crate) setup: String,
     network: Network,
-    /// For each role, the `nsenter` that waits outside the machine for the server, and exits with it.
-    running: RefCell<BTreeMap<String, Process>>,
 }
 
 impl Machine {
@@ -41,21 +35,22 @@ impl Machine {
         let number = address.strip_prefix("10.0.0.").context("an address outside the network")?.parse()?;
         let shell = Shell { home: user.home.with_file_name(address), ..user.clone() };
         fs::create_dir(&shell.home)?;
-        let (address, running) = (address.to_owned(), RefCell::default());
-        Ok(Self { number, address, shell, servers: Vec::new(), has_zookeeper: false, network, running })
+        Ok(Self { number, address: address.to_owned(), shell, setup: String::new(), network })
+    }
+
+    /// The servers that report to the masters.
+    pub(crate) fn roles(&self) -> Vec<&'static str> {
+        let own: &[&str] = if self.unit() == "agent" { &["agent"] } else { &["master", "marathon", "batch", "docker"] };
+        own.iter().copied().chain(self.setup.contains("--load-balancer").then_some("haproxy-gen")).collect()
     }
 
     pub(crate) fn runs(&self, role: &str) -> bool {
-        self.line(role).is_some()
+        self.roles().contains(&role)
     }
 
-    /// The `--zk` of one of its servers.
-    pub(crate) fn zookeeper_address(&self, role: &str) -> Option<&str> {
-        self.line(role)?.split(' ').skip_while(|word| *word != "--zk").nth(1)
-    }
-
-    fn line(&self, role: &str) -> Option<&str> {
-        self.servers.iter().find(|(own, _)| own == role).map(|(_, line)| line.as_str())
+    /// `control` or `agent`.
+    pub(crate) fn unit(&self) -> &str {
+        self.setup.split(' ').nth(2).unwrap_or_default()
     }
 
     /// Switches it on, and starts its servers.
@@ -65,11 +60,8 @@ impl Machine {
         let plan = MachinePlan { name, host: self.number, has_own_pids: true, setup };
         self.shell.machine = Some(self.network.boot(plan, &self.shell.home).await?);
         self.set_address(self.address.clone()).await?;
-        if self.has_zookeeper {
-            self.shell.run("service zookeeper restart").await?;
-        }
-        for (role, _) in &self.servers {
-            self.start(role)?;
+        if self.shell.home.join(format!("{}.enabled", self.unit())).exists() {
+            self.systemctl("restart").await?;
         }
         Ok(())
     }
@@ -84,37 +76,28 @@ impl Machine {
         self.shell.run(&steps.join(" && ")).await.map(drop)
     }
 
-    pub(crate) fn start(&self, role: &str) -> Result<()> {
-        let line = self.line(role).context("no such server")?;
-        let mut command = self.shell.command(&format!("echo $$ >/run/{role}.pid; exec {line}"));
-        let server = Process::spawn(role, &self.shell.home, &mut command)?.watched();
-        self.running.borrow_mut().insert(role.to_owned(), server);
-        Ok(())
+    pub(crate) async fn systemctl(&self, verb: &str) -> Result<()> {
+        self.shell.run(&format!("systemctl {verb} proffer-{}", self.unit())).await.map(drop)
     }
 
-    /// Sends a server SIGTERM, and waits for its end.
-    pub(crate) async fn stop(&self, role: &str) -> Result<()> {
-        let mut server = self.running.borrow_mut().remove(role).context("the server does not run")?;
-        server.expect_exit();
-        self.shell.run(&format!("kill $(cat /run/{role}.pid)")).await?;
-        server.ended().await.map(drop)
+    /// The command lines of the processes that its unit has started, each behind its process id.
+    pub(crate) async fn children(&self) -> Result<Vec<String>> {
+        let listed = self.shell.run(&format!("pgrep -aP $(cat /run/{}.pid)", self.unit())).await?;
+        Ok(listed.lines().map(str::to_owned).collect())
+    }
+
+    /// The log of its unit.
+    pub(crate) fn log(&self) -> String {
+        fs::read_to_string(self.shell.home.join(format!("{}.log", self.unit()))).unwrap_or_default()
     }
 
     pub(crate) async fn power_off(&mut self) -> Result<()> {
-        let servers = self.running.take();
-        servers.values().for_each(Process::expect_exit);
         // The shell keeps its clone, so that a later command fails instead of running on the real machine.
         self.shell.machine.clone().context("the machine is off")?.power_off().await
     }
 
     /// Stops or continues all its processes.
     pub(crate) fn signal(&self, signal: Signal) -> Result<()> {
-        self.shell.machine.as_ref().context("the machine is off")?.signal(signal)?;
-        // `nsenter` stops with its child, but does not continue with it.
-        self.running
-            .borrow()
-            .values()
-            .filter(|_| signal == Signal::SIGCONT)
-            .try_for_each(|server| server.signal(signal))
+        self.shell.machine.as_ref().context("the machine is off")?.signal(signal)
     }
 }

@@ -9,17 +9,20 @@ mod cluster;
 mod database;
 mod faults;
 mod jobs;
+mod joining;
 mod machine;
 mod planned;
 mod record;
 mod setup;
 mod shell;
+mod shop;
 mod visitors;
 
 use anyhow::{Context, Result, bail, ensure};
 use cluster::Cluster;
 use faults::Failure;
 use rand::{RngExt, SeedableRng, rngs::StdRng, seq::SliceRandom};
+use shop::Shop;
 use std::{
     path::Path,
     rc::Rc,
@@ -39,7 +42,7 @@ enum Operation {
     Maintenance,
     RenewCertificate,
     BreakCertificate,
-    RestartRole,
+    RestartUnits,
     Restore,
     LoseMachine,
     FreezeMachine,
@@ -60,7 +63,7 @@ impl Operation {
         Self::Maintenance,
         Self::RenewCertificate,
         Self::BreakCertificate,
-        Self::RestartRole,
+        Self::RestartUnits,
         Self::Restore,
         Self::LoseMachine,
         Self::FreezeMachine,
@@ -82,7 +85,7 @@ impl Operation {
             Self::Maintenance => cluster.empty_agents(true).await,
             Self::RenewCertificate => cluster.renew_certificate().await,
             Self::BreakCertificate => cluster.break_certificate(random).await,
-            Self::RestartRole => cluster.restart_role(random).await,
+            Self::RestartUnits => cluster.restart_units(random).await,
             Self::Restore => cluster.restore().await,
             Self::LoseMachine => cluster.fail_machine(machine, Failure::Lost).await,
             Self::FreezeMachine => cluster.fail_machine(machine, Failure::Frozen).await,
@@ -106,13 +109,14 @@ fn setting(name: &str, default: u64) -> Result<u64> {
 
 async fn operate(cluster: &mut Cluster, seed: u64, duration: Duration) -> Result<()> {
     let (start, mut random) = (Instant::now(), StdRng::seed_from_u64(seed));
+    let shop = Shop::of(cluster)?;
+    Box::pin(shop.serves_during("an agent joins", cluster.add_last_agent())).await?;
     cluster.jobs.submit_backlog().await?;
     cluster.wait_for_recovery().await?;
-    // Every other machine and the user were given only this machine's address.
-    println!("   0 s  the first machine is lost");
     cluster.jobs.keep_busy().await?;
-    cluster.fail_machine(0, Failure::Lost).await.context("the first machine is lost")?;
-    println!("  failed requests: {}", cluster.record.borrow().failures.len());
+    // Every other machine and the user were given only this machine's address.
+    Box::pin(shop.serves_during("the first machine is replaced", cluster.fail_machine(0, Failure::Replaced))).await?;
+    cluster.user.run("proffer group rm /shop --no-wait").await?;
     for round in 0.. {
         let mut operations = Operation::ALL;
         operations.shuffle(&mut random);
@@ -148,6 +152,7 @@ async fn run(directory: &Path, seed: u64, duration: Duration) -> Result<()> {
         operated = Box::pin(operate(&mut cluster, seed, duration)) => operated?,
         _ = Box::pin(load) => bail!("the load has ended"),
     }
+    cluster.check_logs()?;
     let record = record.borrow();
     let violations = record.traffic_violations();
     ensure!(violations.is_empty(), "{}", violations.join("\n"));
@@ -167,6 +172,8 @@ async fn services_and_jobs_stay_safe_through_operations() -> Result<()> {
         Program("psql"),
         Program("haproxy"),
         Program("openssl"),
+        Program("pebble"),
+        Program("dig"),
         Program("busybox"),
         Program("/usr/bin/python3")
     );

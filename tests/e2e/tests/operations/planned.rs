@@ -1,6 +1,6 @@
 //! Operations that an operator plans. None of them may lose a request.
 
-use crate::operations::{cluster::Cluster, machine::Machine};
+use crate::operations::cluster::Cluster;
 use anyhow::{Context, Result, ensure};
 use harness::wait::eventually;
 use proffer_client::datetime::now;
@@ -25,7 +25,7 @@ impl Cluster {
     pub(crate) async fn add_or_remove_app(&mut self) -> Result<()> {
         self.has_extra_app = !self.has_extra_app;
         match self.has_extra_app {
-            true => self.add_app("extra", "").await,
+            true => self.add_app("extra", "labels.PROFFER_DRAIN_SECONDS=2").await,
             false => self.user.run("proffer app rm /extra").await.map(drop),
         }
     }
@@ -76,22 +76,12 @@ impl Cluster {
         self.renew_certificate().await
     }
 
-    /// Restarts every server of one role, one after the other.
-    pub(crate) async fn restart_role(&self, random: &mut StdRng) -> Result<()> {
-        let roles = ["zookeeper", "master", "agent", "marathon", "batch", "haproxy-gen"];
-        let role = *roles.choose(random).context("no role")?;
-        println!("  {role}");
-        for machine in &self.machines {
-            if machine.runs(role) {
-                machine.stop(role).await?;
-                machine.start(role)?;
-            } else if role == "zookeeper" && machine.has_zookeeper {
-                machine.shell.run("service zookeeper restart").await?;
-                let serves = "echo srvr | busybox nc 127.0.0.1 2181 | grep Mode";
-                eventually(async || machine.shell.run(serves).await).await?;
-            } else {
-                continue;
-            }
+    /// Restarts the units of all control machines or of all agents, one after the other.
+    pub(crate) async fn restart_units(&self, random: &mut StdRng) -> Result<()> {
+        let unit = *["control", "agent"].choose(random).context("no unit")?;
+        println!("  {unit}");
+        for machine in self.machines.iter().filter(|machine| machine.unit() == unit) {
+            machine.systemctl("restart").await?;
             self.wait_for_recovery().await?;
         }
         Ok(())
@@ -117,21 +107,7 @@ impl Cluster {
     }
 
     pub(crate) async fn restore_from(&self, file: &Path) -> Result<()> {
-        let with_state = ["master", "marathon", "batch"];
-        let of_role = |role| self.machines.iter().filter(move |machine| machine.runs(role)).map(move |one| (one, role));
-        let servers: Vec<(&Machine, &str)> = with_state.into_iter().flat_map(of_role).collect();
-        for (machine, role) in servers.iter().rev() {
-            machine.stop(role).await?;
-        }
-        let first = &self.machines[0];
-        let [master, marathon, batch] = with_state.map(|role| first.zookeeper_address(role).unwrap_or_default());
-        let stores =
-            format!("--zk {master} --marathon-zk {marathon} --batch-zk {batch} --batch-dir /var/lib/proffer/batch");
-        let restore = format!("proffer backup restore {} --master-dir /var/lib/proffer/master", file.display());
-        first.shell.run(&format!("{restore} {stores}")).await?;
-        for (machine, role) in servers {
-            machine.start(role)?;
-        }
-        Ok(())
+        let machine = self.machines.iter().find(|machine| machine.runs("master")).context("no control machine")?;
+        machine.shell.run(&format!("proffer backup restore {} --control", file.display())).await.map(drop)
     }
 }

@@ -28,7 +28,7 @@ impl Shell {
         command.env("PATH", format!("{}:/usr/sbin:/usr/bin:/sbin:/bin", self.programs.display()));
         // The engine and the control groups belong to the real machine, and would outlast a lost one.
         command.env("PROFFER_DOCKER_SOCKET", self.home.join("no-engine")).env("PROFFER_AGENT_ISOLATION", "posix");
-        command.env("PROFFER_AGENT_RESOURCES", AGENT_CPUS);
+        command.env("PROFFER_AGENT_RESOURCES", AGENT_CPUS).env("PROFFER_AGENT_FORWARD", "none");
         command.stdin(Stdio::null());
         command
     }

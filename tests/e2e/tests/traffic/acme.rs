@@ -3,8 +3,9 @@
 use anyhow::{Context, Result};
 use e2e::{
     cluster::{Cluster, auth::logins_below, services::plan},
-    external::pebble::Pebble,
+    external::pebble::{Pebble, Setup},
     ports::{Ports, own_port},
+    process::Process,
     require,
     roles::{
         balancer::{Balancer, web},
@@ -66,7 +67,7 @@ async fn a_label_gets_a_certificate_that_outlasts_failures_and_is_renewed() -> R
     let cluster = plan(1, &ports).start().await?;
     let (directory, binary) = (cluster.directory.path(), cluster.binary());
     let http = own_port()?;
-    let mut pebble = Pebble::start(directory, http, VALIDITY).await?;
+    let mut pebble = Pebble::start(directory, Setup { validity: VALIDITY, ..Setup::local(http) }).await?;
     let flags = pebble.flags();
     let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
     let mut marathon = Marathon::start("marathon", directory, binary, &cluster.address, &flags).await?;
@@ -115,5 +116,72 @@ async fn a_label_gets_a_certificate_that_outlasts_failures_and_is_renewed() -> R
     for place in ["marathon", "marathon.log", "haproxy-gen.log"] {
         assert!(!contains(&directory.join(place), key), "{place} has the key");
     }
+    Ok(())
+}
+
+#[harness::test(multi_thread)]
+async fn an_order_outlasts_a_busy_server_and_a_restart_and_is_replaced_early() -> Result<()> {
+    require!(Program("pebble"), Program("haproxy"), Program("/usr/bin/python3"));
+    let ports = Ports::claim()?;
+    let cluster = plan(1, &ports).start().await?;
+    let (directory, binary, http, port) = (cluster.directory.path(), cluster.binary(), own_port()?, own_port()?);
+    let binding = Some(("kid", "c2VjcmV0IG9mIGF0IGxlYXN0IDMyIGJ5dGVzIG9mIGxlbmd0aA"));
+    let pebble = Pebble::start(directory, Setup { binding, ..Setup::local(http) }).await?;
+    let (home, script) =
+        (directory.join("pebble"), concat!(env!("CARGO_MANIFEST_DIR"), "/tests/traffic/python/busy_acme.py"));
+    fs::write(home.join("busy"), "")?;
+    let front = Process::start(
+        "front",
+        &home,
+        Path::new("/usr/bin/python3"),
+        &[script.to_owned(), port.to_string(), pebble.server.clone()],
+    )?;
+    let count = |request: &str| front.printed().matches(request).count();
+    until("the front listens", async || (count("listens") > 0).then_some(())).await?;
+    let own = [format!("--acme-server=https://127.0.0.1:{port}/dir"), "--acme-eab-kid=kid".to_owned()];
+    let flags = [&pebble.flags()[1..], &own, &[format!("--acme-eab-key={}==", binding.context("a key")?.1)]].concat();
+    let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
+    let mut marathon = Marathon::start("marathon", directory, binary, &cluster.address, &flags).await?;
+    let balancer = Balancer::start_at(directory, binary, &marathon.api.address, http).await?;
+    let mut app = web("web", "1", 1);
+    app["labels"] = json!({"HAPROXY_0_VHOST": HOST, "HAPROXY_0_ACME": "true", "HAPROXY_0_BIND_ADDR": "127.0.0.1",
+                           "HAPROXY_0_REDIRECT_TO_HTTPS": "true"});
+    app["portDefinitions"] = json!([{"port": own_port()?}]);
+    marathon.api.post("/v2/apps", &app).await?;
+
+    status_shows(&cluster, "the download has failed", |printed| printed.contains("The next attempt is in 5")).await?;
+    assert_eq!(marathon.api.get("/v2/certificates").await?[0]["state"], "failing");
+    let client = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none()).build()?;
+    let plain = async || client.get(format!("http://127.0.0.1:{http}/")).header("host", HOST).send().await.ok();
+    until("a name without a certificate is not redirected", async || {
+        plain().await.filter(|answer| answer.status() == 200)
+    })
+    .await?;
+
+    fs::remove_file(home.join("busy"))?;
+    marathon.leave_out(&flags);
+    marathon.restart().await?;
+    let other_than = async |old: &str| {
+        until("a new certificate is served", async || {
+            pebble.get(HOST, balancer.https).await.ok().map(|got| got.1).filter(|new| new != old)
+        })
+        .await
+    };
+    let first = other_than("").await?;
+    assert_eq!(count("finalize-order"), 1, "{}", front.printed());
+
+    // The front advises a renewal at once, which only the next leader follows.
+    until("the server was asked for advice", async || (count("advice") > 0).then_some(())).await?;
+    marathon.restart().await?;
+    let second = other_than(&first).await?;
+    let mut renew = Command::new(binary);
+    renew
+        .args(["certificate", "renew", "Web.Org."])
+        .envs(cluster.auth.environment())
+        .env("PROFFER_MASTER", &cluster.address);
+    let renewed = renew.envs([logins_below(directory)]).output().await?;
+    assert!(renewed.status.success(), "{renewed:?}");
+    other_than(&second).await?;
+    assert_eq!(count("finalize-order"), 3, "{}", front.printed());
     Ok(())
 }

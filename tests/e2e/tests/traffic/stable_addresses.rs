@@ -113,11 +113,28 @@ async fn stable_addresses_serve_processes_and_containers_of_their_machine() -> R
     let refusal = shell.run("! \"$PROFFER\" app add /thief cmd=true labels.VIP_0=/pod:81").await?;
     assert!(refusal.contains("pod.vip of /thief already belongs to /pod"), "{refusal}");
 
+    let workers = "pgrep -P $(cat cluster/vip-proxy/haproxy.pid) | tail -n 1";
+    let worker = shell.run(workers).await?;
     shell.run("docker network create later").await?;
     for network in ["bridge", "later"] {
         let fetch = format!("docker run --rm --network {network} {BUSYBOX} wget -qO- {address}");
         assert_eq!(shell.eventually(&fetch).await?, "app", "{network}");
     }
+
+    assert_eq!(shell.run(workers).await?, worker, "a new network needs no reload");
+    let by_name = |kind: &str| format!("\"$PROFFER\" run --cpus 0.1 --mem 32 {kind} -- wget -qO- app.vip.proffer");
+    assert_eq!(
+        shell.eventually(&by_name(&format!("--docker {BUSYBOX}"))).await?.lines().filter(|line| *line == "app").count(),
+        1
+    );
+
+    // An earlier program on all addresses must not get the traffic of a later stable address.
+    let _earlier = shell.start("echo wrong >index.html; exec /bin/busybox httpd -f -p 8099")?;
+    shell.eventually("curl -fs --noproxy '*' 127.0.0.1:8099").await?;
+    shell.run("\"$PROFFER\" app add /late cmd='sleep 999' cpus=0.1 mem=32 labels.VIP_0=/late:8099").await?;
+    let late = shell.eventually("dig @127.0.0.1 -p 18053 +short late.vip.proffer").await?;
+    shell.eventually(&format!("\"$PROFFER\" status | grep -F 'port 8099 of {late}'")).await?;
+    shell.run(&format!("! curl -fsm 5 --noproxy '*' {late}:8099 && \"$PROFFER\" app rm /late")).await?;
 
     let neighbour = Shell { machine: &other, home };
     neighbour.run(&format!("ip route add {address} via {}", machine.address)).await?;

@@ -121,7 +121,7 @@ impl World {
             }
             Body::ListVolumes => return self.give_marathon(index, Input::Volumes(Some(Default::default()))),
             // No simulated app scales by its CPU use.
-            Body::ListCpuUsage(_) => return,
+            Body::ListCpuUsage(..) => return,
             Body::StartHealthProbe(task, check, probe) => return self.start_probe(index, task, check, probe),
             Body::StopProbes(task) => return self.stop_probes(index, &task),
             Body::Reply(request, answer) => return self.on_marathon_answer(request, &answer),

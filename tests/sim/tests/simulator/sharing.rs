@@ -19,5 +19,5 @@ fn frameworks_share_a_cluster_with_a_guarantee_and_reclaimable_jobs() {
 
 #[test]
 fn frameworks_share_a_cluster_without_settings() {
-    assert_shared(2);
+    assert_shared(6);
 }

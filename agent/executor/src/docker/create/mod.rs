@@ -11,9 +11,13 @@ mod user;
 use super::{Error, Spec, version::EngineKind};
 use crate::{
     cgroup::{CPU_PERIOD, PIDS_MAX_DEFAULT, cpu_quota},
-    host::{oom_score, safe_path::make_directory},
+    host::{
+        oom_score,
+        safe_path::make_directory,
+        users::{self, Owner},
+    },
     layout::Layout,
-    sandbox::volumes,
+    sandbox::{staging, volumes},
 };
 use bollard::models::{
     ContainerCreateBody, HostConfig, HostConfigLogConfig, Mount, MountType, PortBinding, PortMap, ResourcesUlimits,
@@ -25,7 +29,7 @@ use proto_types::{
     metering,
     task::DirectorySource,
 };
-use std::{collections::HashMap, path::Path};
+use std::{collections::HashMap, os::unix::fs::MetadataExt, path::Path};
 
 /// Where a container finds its sandbox.
 pub const SANDBOX: &str = "/mnt/proffer/sandbox";
@@ -62,6 +66,7 @@ pub(crate) fn body(spec: &Spec, engine_kind: EngineKind) -> Result<ContainerCrea
         user::set(&mut body, name).map_err(Error::User)?;
     }
     options::set(&docker.options, &mut body)?;
+    use_resolver(&Layout::around(&spec.sandbox), body.host_config.get_or_insert_default());
     set_limits(&spec.task, body.host_config.get_or_insert_default());
     if let Some(user) = spec.user.as_deref().filter(|_| Layout::around(&spec.sandbox).is_secured()) {
         confine(body.host_config.get_or_insert_default(), user);
@@ -91,6 +96,14 @@ fn host(spec: &Spec, ports: &[container::PortMapping], engine_kind: EngineKind) 
         log_config: Some(log(engine_kind)),
         ..HostConfig::default()
     })
+}
+
+/// Gives the container the agent's resolver, unless it has name servers of its own or of another container.
+fn use_resolver(layout: &Layout, host: &mut HostConfig) {
+    let mode = host.network_mode.as_deref().unwrap_or_default();
+    if host.dns.is_none() && mode != "none" && !mode.starts_with("container:") {
+        host.dns = std::fs::read_to_string(layout.resolver()).ok().map(|address| vec![address]);
+    }
 }
 
 /// The task's own options for CPU time win, because the engine refuses two limits. They cannot lower its OOM score.
@@ -194,8 +207,8 @@ fn limits(spec: &Spec) -> Vec<ResourcesUlimits> {
 /// All mounts. Paths of the machine are bound as `docker run -v` does it, because the engine then creates missing
 /// directories.
 fn volumes(spec: &Spec) -> Result<(Vec<String>, Vec<Mount>), Error> {
-    let mut binds = Vec::new();
-    let mut mounts = vec![bind(spec.sandbox.to_string_lossy().into_owned(), SANDBOX, false)];
+    let (mut binds, sandbox) = (Vec::new(), staging::place(&spec.sandbox, &spec.docker));
+    let mut mounts = vec![bind(sandbox.to_string_lossy().into_owned(), SANDBOX, false)];
     let mut add_host = |source: &str, path: &str, read_only: bool| -> Result<(), Error> {
         let path = in_container(path);
         if !source.contains(':') && !path.contains(':') {
@@ -225,7 +238,7 @@ fn volumes(spec: &Spec) -> Result<(Vec<String>, Vec<Mount>), Error> {
     }
     mounts.extend(prepared);
     for volume in spec.docker.volumes.iter().filter(|volume| !volume.source.starts_with('/')) {
-        mounts.push(mount(volume, &spec.sandbox)?);
+        mounts.push(mount(volume, &sandbox)?);
     }
     Ok((binds, mounts))
 }
@@ -237,8 +250,9 @@ fn make_missing(source: &Path) -> Result<(), Error> {
 
 /// A directory of the sandbox, or a volume of the engine.
 fn mount(volume: &container::Mount, sandbox: &Path) -> Result<Mount, Error> {
-    let (kind, source) = if volume.source.contains('/') {
-        make_directory(sandbox, Path::new(&volume.source), None)
+    let (kind, source) = if staging::is_in_sandbox(volume) {
+        let owner = sandbox.metadata().ok().map(|found| Owner { uid: found.uid(), gid: found.gid() });
+        make_directory(sandbox, Path::new(&volume.source), owner.filter(|owner| owner.uid != users::own()))
             .map_err(|error| Error::Volume { volume: volume.source.clone(), reason: error.to_string() })?;
         (MountType::BIND, sandbox.join(&volume.source).to_string_lossy().into_owned())
     } else {

@@ -1,7 +1,7 @@
 //! Finds the credentials for an image's registry. The engine stores none, so each pull sends them.
 
 use super::config_file::{self, DOCKER_HUB, Logins};
-use crate::{docker::Spec, host::safe_path::open_file};
+use crate::{docker::Spec, host::safe_path::open_file, sandbox::staging};
 use bollard::auth::DockerCredentials;
 use proto_types::wording::span;
 use std::{
@@ -100,7 +100,7 @@ fn in_sandbox<'a>(
     server: &'a str,
 ) -> impl Iterator<Item = Result<Option<DockerCredentials>, SourceError>> + 'a {
     IN_SANDBOX.into_iter().filter_map(move |name| {
-        let text = open_file(&spec.sandbox, name).and_then(read).ok()?;
+        let text = open_file(&staging::place(&spec.sandbox, &spec.docker), name).and_then(read).ok()?;
         let found = Logins::parse(&text).and_then(|logins| logins.stored(server));
         Some(found.map_err(|why| SourceError::Sandbox(name, why)))
     })

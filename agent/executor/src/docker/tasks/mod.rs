@@ -9,7 +9,7 @@ use crate::{
     environment::{ExecutorContext, environment},
     event::Event,
     fetch::hex,
-    sandbox::{prepare::make_sandbox, substitute_in_container},
+    sandbox::{prepare::make_sandbox, staging, substitute_in_container},
 };
 use executor_core::{Adoption, Exit, Input, task_oom_cause};
 use orphans::{OrphanCleanup, Orphans};
@@ -140,6 +140,11 @@ impl Containers {
         let wanted = stable_labels(context, &launch);
         tokio::spawn(async move {
             let task = launch.task.id.clone();
+            if let Some(Container::Docker(docker)) = &launch.task.container
+                && let Err(error) = staging::finish(&launch.sandbox, docker)
+            {
+                tracing::warn!(%error, %task, "cannot move a staged sandbox to its place");
+            }
             let found = loop {
                 match engine.find(&wanted).await {
                     Ok(found) => break found,

@@ -42,7 +42,7 @@ const PANICKED: i32 = 101;
 #[derive(Debug, Clone, Copy)]
 pub struct BuiltIn {
     /// Runs first, as the agent's user. It may create files that all tasks share.
-    pub prepare: fn(start: JobStart, work_directory: &Path, program: &Path),
+    pub prepare: fn(start: JobStart, variables: &BTreeMap<String, String>, work_directory: &Path, program: &Path),
     /// Runs as the task. It must start no threads, and must end or execute a program within a second.
     pub run: Run,
 }
@@ -123,7 +123,7 @@ impl<'a> Fork<'a> {
             return NOT_EXECUTED;
         }
         let layout = Layout::around(Path::new(&self.spec.sandbox));
-        (self.built_in.prepare)(self.start, layout.root(), self.program);
+        (self.built_in.prepare)(self.start, &self.spec.environment, layout.root(), self.program);
         let score = File::options().read(true).write(true).open("/proc/self/oom_score_adj").ok();
         let entered = spawn::enter_task(prepared).and_then(|()| match self.spec.user {
             // The kernel has done this already, unless fs.suid_dumpable is 1.

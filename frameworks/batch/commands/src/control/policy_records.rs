@@ -54,11 +54,12 @@ pub(super) fn reservation(name: &str, one: &Reservation, nodes: &[Node]) -> Vec<
     let duration = clock(one.end.0.saturating_sub(one.start.0) / 1000);
     let hosts = if one.agents.eq_ignore_ascii_case(ALL_AGENTS) { nodes::host_list(&nodes) } else { one.agents.clone() };
     let [users, accounts] = [&one.users, &one.accounts].map(|names| or_null(&names.join(",")));
+    let flags = if one.maintenance { "MAINT,SPEC_NODES" } else { "SPEC_NODES" };
     let state = if is_active(one) { "ACTIVE" } else { "INACTIVE" };
     vec![
         format!("ReservationName={name} StartTime={start} EndTime={end} Duration={duration}"),
         format!(
-            "Nodes={hosts} NodeCnt={} CoreCnt={cpus} Features=(null) PartitionName=(null) Flags=SPEC_NODES",
+            "Nodes={hosts} NodeCnt={} CoreCnt={cpus} Features=(null) PartitionName=(null) Flags={flags}",
             nodes.len()
         ),
         format!("TRES=cpu={cpus}"),

@@ -12,11 +12,12 @@ use batch_core::{
     listing::{Amounts, Node},
     slurm::hostlist,
 };
+use std::collections::BTreeMap;
 
-/// `is_detailed` adds the lines of `scontrol --details`.
-pub(super) fn job(job: &Entry, is_detailed: bool) -> Vec<String> {
+/// `is_detailed` adds the lines of `scontrol --details`. `gpus` has the name of each agent's GPUs.
+pub(super) fn job(job: &Entry, is_detailed: bool, gpus: &BTreeMap<String, String>) -> Vec<String> {
     let derived = Vec::from_iter(is_detailed.then(|| format!("DerivedExitCode={}", job.derived_exit())));
-    let shares = if is_detailed { shares(job) } else { Vec::new() };
+    let shares = if is_detailed { shares(job, gpus) } else { Vec::new() };
     let reservation = Some(job.label("reservation")).filter(|name| !name.is_empty());
     let reservation = Vec::from_iter(reservation.map(|name| format!("Reservation={name}")));
     [status(job), derived, times(job), resources(job), shares, requirements(job), reservation, texts(job)].concat()
@@ -70,16 +71,21 @@ fn resources(job: &Entry) -> Vec<String> {
 }
 
 /// What the job has on its agents. Those with the same amounts share a line.
-fn shares(job: &Entry) -> Vec<String> {
-    let gres = |gpus: u64| if gpus > 0 { format!("gpu:{gpus}") } else { String::new() };
-    let lines = job.hosts().chunk_by(|one, next| one.1 == next.1).map(|same| {
+fn shares(job: &Entry, gpu_names: &BTreeMap<String, String>) -> Vec<String> {
+    let name_on = |host: &String| gpu_names.get(host).map_or("gpu", String::as_str);
+    let gres = |name: &str, gpus: u64| if gpus > 0 { format!("{name}:{gpus}") } else { String::new() };
+    let lines = job.hosts().chunk_by(|one, next| one.1 == next.1 && name_on(&one.0) == name_on(&next.0)).map(|same| {
         let names = hostlist::compress(&same.iter().map(|(name, _)| name).collect::<Vec<_>>());
         let Amounts { cpus, mem, gpus } = same[0].1;
         let ids = if cpus > 1 { format!("0-{}", cpus - 1) } else { "0".to_owned() };
-        format!("  Nodes={names} CPU_IDs={ids} Mem={mem} GRES={}", gres(gpus))
+        format!("  Nodes={names} CPU_IDs={ids} Mem={mem} GRES={}", gres(name_on(&same[0].0), gpus))
     });
-    let total = job.first_host().map(|_| format!("JOB_GRES={}", or_null(&gres(job.amounts().gpus))));
-    total.into_iter().chain(lines).collect()
+    let mut sums: BTreeMap<&str, u64> = BTreeMap::new();
+    for (host, amounts) in job.hosts().iter().filter(|(_, amounts)| amounts.gpus > 0) {
+        *sums.entry(name_on(host)).or_default() += amounts.gpus;
+    }
+    let all = Vec::from_iter(sums.into_iter().map(|(name, gpus)| gres(name, gpus))).join(",");
+    job.first_host().map(|_| format!("JOB_GRES={}", or_null(&all))).into_iter().chain(lines).collect()
 }
 
 fn requirements(job: &Entry) -> Vec<String> {
@@ -125,7 +131,7 @@ pub(super) fn node(node: &Node) -> Vec<String> {
     let started = nodes::is_responding(node).then_some(node.since_ms);
     let mut lines = vec![
         format!("NodeName={name} CoresPerSocket=1"),
-        format!("CPUAlloc={} CPUEfctv={cpus} CPUTot={cpus} CPULoad=N/A", used.cpus),
+        format!("CPUAlloc={} CPUEfctv={cpus} CPUTot={cpus} CPULoad={}", used.cpus, nodes::load(node)),
         format!("AvailableFeatures={features}"),
         format!("ActiveFeatures={features}"),
         format!("Gres={}", or_null(&nodes::gres(node))),

@@ -67,10 +67,10 @@ pub(super) async fn show(client: &BatchClient, entity: &str, words: &[String], f
         Some("jobs" | "jobid") => jobs(client, name, form).await,
         Some("nodes") => agents(client, name, form).await,
         Some("partitions") => partition(client, name, form).await,
+        Some("licenses") => licenses(client, name, form).await,
         Some(entity) if form.json => Err(Failure::Other(format!("--json is not supported for `show {entity}`"))),
         Some("steps") => steps(client, name, form).await,
         Some("reservations") => reservations(client, name, form).await,
-        Some("licenses") => licenses(client, name, form).await,
         Some("configuration") => configuration(client).await,
         Some(entity) => hosts(entity, name),
         None => Err(plain_failure(format!(
@@ -85,6 +85,10 @@ async fn jobs(client: &BatchClient, id: Option<&str>, form: Form) -> Result<(), 
     let jobs = id.into_iter().map(str::parse).collect::<Result<_, _>>().map_err(|_| unknown())?;
     let period = if id.is_some() { Period::Any } else { Period::Recent };
     let jobs = entry::fetch(client, &Selection { jobs, period, details: true, ..Selection::default() }).await?;
+    let has_gpus = form.details && jobs.iter().any(|job| job.first_host().is_some() && job.amounts().gpus > 0);
+    // Without the agents, only the models are missing.
+    let agents = if has_gpus { client.nodes().await.unwrap_or_default() } else { Vec::new() };
+    let gpus = agents.iter().map(|node| (node.name.clone(), nodes::gpu_name(node))).collect();
     match jobs.as_slice() {
         [] if id.is_some() => Err(unknown()),
         _ if form.json => json::print("jobs", jobs.iter().map(json::job)),
@@ -93,7 +97,7 @@ async fn jobs(client: &BatchClient, id: Option<&str>, form: Form) -> Result<(), 
         _ => form.print(
             jobs.chunk_by(|one, next| one.row.job == next.row.job)
                 .flat_map(|parts| parts.iter().rev())
-                .map(|job| records::job(job, form.details)),
+                .map(|job| records::job(job, form.details, &gpus)),
         ),
     }
 }
@@ -150,10 +154,18 @@ async fn reservations(client: &BatchClient, name: Option<&str>, form: Form) -> R
 async fn licenses(client: &BatchClient, name: Option<&str>, form: Form) -> Result<(), Failure> {
     let mut all = client.policy().await?.policy.licenses;
     all.retain(|one, _| name.is_none_or(|name| name == one));
-    if all.is_empty() {
+    if all.is_empty() && (name.is_some() || !form.json) {
         return name.map_or_else(|| print("No licenses configured in Slurm.\n"), |name| not_found("License", name));
     }
     let used = policy_records::licenses_in_use(client).await?;
+    if form.json {
+        let as_json = |(name, total): (&String, &u32)| {
+            let used = used.get(name).copied().unwrap_or(0);
+            let free = total.saturating_sub(used);
+            serde_json::json!({"LicenseName": name, "Total": total, "Used": used, "Free": free, "Reserved": 0, "Remote": false})
+        };
+        return json::print("licenses", all.iter().map(as_json));
+    }
     let record = |(name, total): (&String, &u32)| {
         let lines = policy_records::license(name, *total, used.get(name).copied().unwrap_or(0));
         lines.join(if form.oneliner { " " } else { "\n    " }) + "\n"

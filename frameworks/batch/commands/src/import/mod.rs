@@ -70,6 +70,8 @@ struct Conversion {
     /// The host lists with each feature.
     features: BTreeMap<String, Vec<String>>,
     node_sets: BTreeMap<String, Vec<Setting>>,
+    /// The hostnames of the nodes whose names differ from them. Agents go by their hostnames.
+    hostnames: BTreeMap<String, String>,
     /// The number of hosts in all lists that were expanded.
     hosts_read: usize,
 }
@@ -84,7 +86,7 @@ impl Conversion {
         match first.name.to_ascii_lowercase().as_str() {
             "partitionname" if first.has_value(DEFAULT) => inherit(&mut self.defaults, rest),
             "partitionname" => self.read_partition(line)?,
-            "nodename" => self.read_nodes(line),
+            "nodename" => self.read_nodes(line)?,
             "nodeset" => self.read_node_set(line),
             "downnodes" => self.read_general(line, first)?,
             _ => std::iter::once(first).chain(rest).try_for_each(|setting| self.read_general(line, setting))?,
@@ -150,45 +152,67 @@ impl Conversion {
         self.node_sets.insert(line.first.value.clone(), known);
     }
 
-    fn read_nodes(&mut self, line: &Line) {
+    fn read_nodes(&mut self, line: &Line) -> Result<(), Rejected> {
         let own = line.rest.iter().find(|setting| setting.is("Feature") || setting.is("Features"));
         let features = own.map_or(&self.default_features, |setting| &setting.value).clone();
         if line.first.has_value(DEFAULT) {
             self.default_features = features;
-            return;
+            return Ok(());
         }
+        line.rest
+            .iter()
+            .filter(|setting| setting.is("NodeHostname"))
+            .try_for_each(|one| self.read_hostnames(line, one))?;
         for feature in items(&features) {
             self.features.entry(feature.to_owned()).or_default().push(line.first.value.clone());
         }
         let attributes = items(&features).map(|feature| format!("{feature}:yes")).collect::<Vec<_>>().join(";");
         let flag = if attributes.is_empty() { attributes } else { format!("; give them --attributes '{attributes}'") };
         self.leave_out(line, &line.first.to_string(), &format!("agents report their own resources{flag}"));
+        Ok(())
     }
 
-    /// A host list in which the names of node sets are replaced by their hosts.
+    fn read_hostnames(&mut self, line: &Line, setting: &Setting) -> Result<(), Rejected> {
+        let (names, hosts) = (self.expand(&line.first, &line.first.value)?, self.expand(setting, &setting.value)?);
+        if hosts.len() != 1 && hosts.len() < names.len() {
+            return Err(setting.invalid(format!("write one hostname for each of the {} nodes", names.len())));
+        }
+        let renamed: Vec<_> =
+            names.into_iter().zip(hosts.into_iter().cycle()).filter(|(name, host)| name != host).collect();
+        if !renamed.is_empty() {
+            let why =
+                format!("agents go by their hostnames, so the partitions and your scripts use {:.100}", setting.value);
+            self.leave_out(line, &format!("the names in {}", line.first), &why);
+        }
+        self.hostnames.extend(renamed);
+        Ok(())
+    }
+
+    fn expand(&mut self, setting: &Setting, list: &str) -> Result<Vec<String>, Rejected> {
+        let hosts = hostlist::expand(list).map_err(|why| setting.invalid(why))?;
+        self.hosts_read += hosts.len().max(1);
+        if self.hosts_read > HOSTS_MAX {
+            return Err(setting.invalid(format!("all host lists together can have at most {HOSTS_MAX} hosts")));
+        }
+        Ok(hosts)
+    }
+
+    /// A host list in which the names of nodes and node sets are replaced by their hostnames.
     fn hosts(&mut self, setting: &Setting) -> Result<String, Rejected> {
-        let mut expand = |list: &str| {
-            let hosts = hostlist::expand(list).map_err(|why| setting.invalid(why))?;
-            self.hosts_read += hosts.len().max(1);
-            if self.hosts_read > HOSTS_MAX {
-                let limit = format!("the host lists of all partitions together can have at most {HOSTS_MAX} hosts");
-                return Err(setting.invalid(limit));
-            }
-            Ok(hosts)
-        };
         let mut hosts = Vec::new();
-        for name in expand(&setting.value)? {
+        for name in self.expand(setting, &setting.value)? {
             let Some(parts) = self.node_sets.get(&name) else {
                 hosts.push(name);
                 continue;
             };
             let listed = parts.iter().filter(|part| part.is("Nodes")).map(|part| &part.value);
             let featured = parts.iter().filter(|part| part.is("Feature"));
-            for list in listed.chain(featured.filter_map(|part| self.features.get(&part.value)).flatten()) {
-                hosts.extend(expand(list)?);
+            let lists = listed.chain(featured.filter_map(|part| self.features.get(&part.value)).flatten());
+            for list in Vec::from_iter(lists.cloned()) {
+                hosts.extend(self.expand(setting, &list)?);
             }
         }
-        Ok(hosts.join(","))
+        Ok(Vec::from_iter(hosts.iter().map(|name| self.hostnames.get(name).unwrap_or(name).as_str())).join(","))
     }
 
     fn read_partition(&mut self, line: &Line) -> Result<(), Rejected> {
@@ -217,6 +241,10 @@ impl Conversion {
                 }
                 invalid @ Rejected::Invalid { .. } => return Err(invalid),
             }
+        }
+        // Slurm shortens a default that is too long for the partition.
+        if !line.rest.iter().any(|setting| setting.is("DefaultTime")) {
+            one.default_time = one.default_time.map(|time| time.min(one.max_time.unwrap_or(time)));
         }
         for account in &one.allowed_accounts {
             if self.import.policy.accounts.insert(account.clone(), Default::default()).is_none() {
@@ -279,6 +307,17 @@ mod tests {
         ];
         assert_eq!(left_out.len(), starts.len(), "{left_out:?}");
         assert!(left_out.iter().zip(starts).all(|(line, start)| line.starts_with(start)), "{left_out:?}");
+    }
+
+    #[test]
+    fn partitions_get_hostnames_and_a_default_time_that_they_allow() {
+        let text = "NodeName=n[1-2] NodeHostname=rack[7-8]\nNodeName=n3 NodeHostname=n3\n\
+            PartitionName=DEFAULT DefaultTime=60\nPartitionName=debug Nodes=n[2-3] MaxTime=5";
+        let Import { policy, left_out } = convert(&[("a.conf", text)]).unwrap();
+        let debug = json!({"agents": "rack8,n3", "default_time": "00:05:00", "max_time": "00:05:00"});
+        assert_eq!(json!(policy), json!({"partitions": {"debug": debug}}));
+        assert_eq!(left_out.iter().filter(|line| line.contains("your scripts use rack[7-8]")).count(), 1);
+        assert!(convert(&[("a.conf", "NodeName=n[1-3] NodeHostname=a,b")]).unwrap_err().contains("each of the 3"));
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Jobs that last as long as the `srun` or `salloc` that has asked for them.
 
-use crate::{BatchClient, Failure, JobOptions, Submission, options::Tool, with_reasons};
+use crate::{BatchClient, Failure, JobOptions, OptionName, Submission, options::Tool, with_reasons};
 use batch_core::{JobId, Progress, slurm::Variables};
 use batch_steps::{Allocation, control::Hold, process::inherited};
 use reqwest::Method;
@@ -28,13 +28,14 @@ pub(super) struct InteractiveJob {
 pub(super) async fn allocate(tool: Tool, mut options: JobOptions, words: &[String]) -> Result<InteractiveJob, Failure> {
     let command = if tool == Tool::Srun { "srun" } else { "salloc" };
     let variable = if tool == Tool::Srun { "SLURM_IMMEDIATE" } else { "SALLOC_IMMEDIATE" };
-    if let Some(seconds) = crate::report::arguments::variable(variable).filter(|_| options.text("immediate").is_none())
+    if let Some(seconds) =
+        crate::report::arguments::variable(variable).filter(|_| options.text(OptionName::Immediate).is_none())
     {
-        options.set("immediate", seconds);
+        options.set(OptionName::Immediate, seconds);
     }
-    let limit = match options.text("immediate") {
+    let limit = match options.text(OptionName::Immediate) {
         Some("") => NOTICE_AFTER,
-        _ => options.get("immediate")?.map_or(Duration::MAX, Duration::from_secs).max(NOTICE_AFTER),
+        _ => options.get(OptionName::Immediate)?.map_or(Duration::MAX, Duration::from_secs).max(NOTICE_AFTER),
     };
     let job = Submission::new(tool, options, words.to_vec(), None, &inherited::variables())?;
     let (client, mut interrupted) = (BatchClient::from_environment()?, pin!(interruption()?));
@@ -50,11 +51,11 @@ pub(super) async fn allocate(tool: Tool, mut options: JobOptions, words: &[Strin
         }
     };
     let say = |text: &str| {
-        if !job.options.has("quiet") {
+        if !job.options.has(OptionName::Quiet) {
             eprintln!("{command}: job {id} {text}");
         }
     };
-    let speaker = (!job.options.has("quiet")).then_some(command);
+    let speaker = (!job.options.has(OptionName::Quiet)).then_some(command);
     let taken = with_reasons(&client, id, speaker, take(&client, id, say));
     let held = tokio::select! {
         held = timeout(limit, taken) => held.unwrap_or_else(|_| Err(failed("Requested nodes are busy".to_owned()))),

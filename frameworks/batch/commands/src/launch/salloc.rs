@@ -1,7 +1,7 @@
 //! `salloc`.
 
 use super::allocation::{InteractiveJob, allocate, termination};
-use crate::{Failure, options::Tool, submission};
+use crate::{Failure, OptionName, options::Tool, submission};
 use batch_steps::{Allocation, mpi::Launchers, process::inherited, symlinks};
 use nix::{
     sys::signal::{Signal, kill},
@@ -12,13 +12,13 @@ use tokio::process::Command;
 /// Runs a command on this machine while it holds a job, and returns the command's exit code.
 pub(crate) async fn salloc(arguments: &[String]) -> Result<i32, Failure> {
     let (options, mut words) = Tool::Salloc.parse(arguments)?;
-    let (directory, is_quiet) = (submission::directory(&options)?, options.has("quiet"));
+    let (directory, is_quiet) = (submission::directory(&options)?, options.has(OptionName::Quiet));
     let say = |text: String| {
         if !is_quiet {
             eprintln!("salloc: {text}");
         }
     };
-    let has_shell = !options.has("no-shell");
+    let has_shell = !options.has(OptionName::NoShell);
     let name = words.first().map_or(if has_shell { "interactive" } else { "no-shell" }, String::as_str).to_owned();
     let InteractiveJob { id, variables: of_job, mut hold } = allocate(Tool::Salloc, options, &[name]).await?;
     say(format!("Granted job allocation {id}"));

@@ -1,6 +1,6 @@
 //! `sbatch`.
 
-use crate::{BatchClient, Failure, Submission, failure::print, options::Tool, with_reasons};
+use crate::{BatchClient, Failure, OptionName, Submission, failure::print, options::Tool, with_reasons};
 use batch_core::{Progress, spec::SCRIPT_BYTES_MAX};
 use batch_steps::process::inherited;
 use std::{
@@ -13,18 +13,18 @@ use std::{
 pub(crate) async fn sbatch(arguments: &[String]) -> Result<i32, Failure> {
     let (options, mut words) = Tool::Sbatch.parse(arguments)?;
     let mut script = None;
-    if options.text("wrap").is_none() {
+    if options.text(OptionName::Wrap).is_none() {
         script = Some(text_of(read(words.first())?).map_err(|why| Failure::Other(why.to_owned()))?);
         words.extend(words.is_empty().then(|| "sbatch".to_owned()));
     }
     let job = Submission::new(Tool::Sbatch, options, words, script, &inherited::variables())?;
-    if job.options.has("test-only") {
+    if job.options.has(OptionName::TestOnly) {
         return job.test_as("sbatch").await;
     }
     let client = BatchClient::from_environment()?;
     let failed = |refusal| Failure::Other(format!("Batch job submission failed: {refusal}"));
     let id = job.submit(&client, None, "sbatch").await.map_err(failed)?;
-    let printed = match (job.options.has("parsable"), job.options.has("quiet")) {
+    let printed = match (job.options.has(OptionName::Parsable), job.options.has(OptionName::Quiet)) {
         (true, _) => print(&format!("{id}\n")),
         (false, false) => print(&format!("Submitted batch job {id}\n")),
         (false, true) => Ok(()),
@@ -33,8 +33,8 @@ pub(crate) async fn sbatch(arguments: &[String]) -> Result<i32, Failure> {
     if !matches!(printed, Err(Failure::Exit(0))) {
         printed?;
     }
-    let speaker = (!job.options.has("quiet")).then_some("sbatch");
-    if job.options.has("wait")
+    let speaker = (!job.options.has(OptionName::Quiet)).then_some("sbatch");
+    if job.options.has(OptionName::Wait)
         && let Progress::Over { exit_code, .. } = with_reasons(&client, id, speaker, client.wait(id, "over")).await?
     {
         return Ok(exit_code);

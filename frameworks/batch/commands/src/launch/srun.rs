@@ -2,7 +2,7 @@
 
 use super::{allocation::allocate, multi_prog, step_request};
 use crate::{
-    BatchClient, Failure, JobOptions, Submission,
+    BatchClient, Failure, JobOptions, OptionName, Submission,
     failure::print,
     options::{Tool, values::OpenMode},
     submission::{self, GpuRequest, Order},
@@ -27,10 +27,10 @@ pub(crate) async fn srun(arguments: &[String]) -> Result<i32, Failure> {
     line.check_conflicts()?;
     let options = submission::distribution::complete(options, &variables)?;
     options.check()?;
-    if options.text("mpi") == Some("list") {
+    if options.text(OptionName::Mpi) == Some("list") {
         return print("MPI plugin types are...\n\tnone\n\tpmi2\n\tpmix\n").map(|()| 0);
     }
-    if options.has("test-only") {
+    if options.has(OptionName::TestOnly) {
         return Submission::new(Tool::Srun, options, words, None, &variables)?.test_as("srun").await;
     }
     if words.is_empty() {
@@ -41,15 +41,15 @@ pub(crate) async fn srun(arguments: &[String]) -> Result<i32, Failure> {
     }
     let step = settings(&options, words)?;
     let current = variables.get("SLURM_JOB_ID").and_then(|id| id.parse::<JobId>().ok());
-    let id = options.get("jobid")?.or(current);
-    if !options.has("quiet") {
+    let id = options.get(OptionName::Jobid)?.or(current);
+    if !options.has(OptionName::Quiet) {
         submission::warnings::of_step(&line, &options, id.is_some()).iter().for_each(|note| eprintln!("srun: {note}"));
     }
     let Some(id) = id else {
         let held = allocate(Tool::Srun, options.clone(), &step.command).await?;
         submission::enter_job(&mut variables, held.variables);
         // The job enforces the time limit, and the tasks may use all that it has.
-        let bind = step.bind.filter(|_| !options.has("exclusive"));
+        let bind = step.bind.filter(|_| !options.has(OptionName::Exclusive));
         let code = run(Step { time_limit: None, is_exact: false, bind, ..step }, &options, variables, true).await?;
         held.hold.release(code).await;
         return Ok(code);
@@ -80,20 +80,20 @@ async fn run(mut step: Step, options: &JobOptions, variables: Variables, is_own_
     };
     distribute(&mut step, options, &variables, &job)?;
     let program = step.command[0].rsplit('/').next().unwrap_or_default();
-    step.request.name = options.text("job-name").unwrap_or(program).to_owned();
-    if options.has("multi-prog") {
+    step.request.name = options.text(OptionName::JobName).unwrap_or(program).to_owned();
+    if options.has(OptionName::MultiProg) {
         step.commands = multi_prog::read(&step.command, step.request.tasks)?;
     }
     let is_always_passed = |name: &str| name.starts_with("SLURM_") || name.starts_with("PROFFER_");
     step.variables = submission::exported("ALL", &variables, is_always_passed);
-    let list = options.text("export").unwrap_or("ALL");
+    let list = options.text(OptionName::Export).unwrap_or("ALL");
     step.variables.extend(submission::exported(list, &variables, |_| true));
     if list.split(',').any(|entry| entry.eq_ignore_ascii_case("ALL")) {
         // Unlike in `sbatch`, the caller's values take precedence over those in the list.
         step.variables.extend(variables);
     }
-    step.variables.extend(options.text("job-name").map(|name| ("SLURM_JOB_NAME".to_owned(), name.to_owned())));
-    if options.text("cpus-per-task").is_some() {
+    step.variables.extend(options.text(OptionName::JobName).map(|name| ("SLURM_JOB_NAME".to_owned(), name.to_owned())));
+    if options.text(OptionName::CpusPerTask).is_some() {
         step.variables.insert("SLURM_CPUS_PER_TASK".to_owned(), step.request.cpus_per_task.max(1).to_string());
     }
     if !step.request.overlap {
@@ -114,7 +114,9 @@ fn distribute(step: &mut Step, options: &JobOptions, variables: &Variables, job:
         Order::Arbitrary(mut hosts) => {
             let inherited = variables.get("SLURM_NTASKS").and_then(|text| text.parse::<usize>().ok());
             hosts.truncate(
-                inherited.filter(|tasks| *tasks > 0 && options.text("ntasks").is_none()).unwrap_or(usize::MAX),
+                inherited
+                    .filter(|tasks| *tasks > 0 && options.text(OptionName::Ntasks).is_none())
+                    .unwrap_or(usize::MAX),
             );
             let nodes = hosts.iter().map(|host| job.position(host)).collect::<Result<Vec<_>, _>>()?;
             let mut counts: BTreeMap<usize, u32> = BTreeMap::new();
@@ -133,40 +135,43 @@ fn settings(options: &JobOptions, command: Vec<String>) -> Result<Step, Failure>
     Ok(Step {
         command,
         directory: submission::directory(options)?,
-        input: options.get("input")?,
-        output: options.get("output")?,
-        error: options.get("error")?,
-        append: options.get("open-mode")? == Some(OpenMode(true)),
-        label: options.has("label"),
-        unbuffered: options.has("unbuffered"),
-        terminal: options.has("pty"),
-        kill_on_bad_exit: options.has("kill-on-bad-exit"),
-        wait: options.get("wait")?.map(Duration::from_secs).filter(|wait| !wait.is_zero()),
+        input: options.get(OptionName::Input)?,
+        output: options.get(OptionName::Output)?,
+        error: options.get(OptionName::Error)?,
+        append: options.get(OptionName::OpenMode)? == Some(OpenMode(true)),
+        label: options.has(OptionName::Label),
+        unbuffered: options.has(OptionName::Unbuffered),
+        terminal: options.has(OptionName::Pty),
+        kill_on_bad_exit: options.has(OptionName::KillOnBadExit),
+        wait: options.get(OptionName::WaitSeconds)?.map(Duration::from_secs).filter(|wait| !wait.is_zero()),
         time_limit: submission::time_limit(options)?.map(Duration::from_secs),
         bind: binding(options),
-        is_exact: options.has("exact")
-            || options.has("exclusive")
-            || (options.text("cpus-per-task").is_some() && !options.has("whole")),
+        is_exact: options.has(OptionName::Exact)
+            || options.has(OptionName::Exclusive)
+            || (options.text(OptionName::CpusPerTask).is_some() && !options.has(OptionName::Whole)),
         hide_gpus: gpus.per_node.or(gpus.total) == Some(0),
-        gpu_binding: options.get("gpu-bind")?.or(options.count("ntasks-per-gpu")?.map(GpuBinding::Single)),
+        gpu_binding: options
+            .get(OptionName::GpuBind)?
+            .or(options.count(OptionName::NtasksPerGpu)?.map(GpuBinding::Single)),
         mpi: mpi(options)?,
         ..Step::default()
     })
 }
 
 fn binding(options: &JobOptions) -> Option<bool> {
-    let mut words = options.text("cpu-bind").into_iter().flat_map(|list| list.split(','));
+    let mut words = options.text(OptionName::CpuBind).into_iter().flat_map(|list| list.split(','));
     let named = words.find_map(|word| match word {
         "no" | "none" | "sockets" | "ldoms" => Some(false),
         "core" | "cores" | "thread" | "threads" | "rank" => Some(true),
         _ => None,
     });
-    let is_exact = ["exact", "exclusive", "cpus-per-task"].iter().any(|name| options.has(name));
-    named.or((is_exact && !options.has("overlap") && !options.has("whole")).then_some(true))
+    let is_exact =
+        [OptionName::Exact, OptionName::Exclusive, OptionName::CpusPerTask].into_iter().any(|name| options.has(name));
+    named.or((is_exact && !options.has(OptionName::Overlap) && !options.has(OptionName::Whole)).then_some(true))
 }
 
 fn mpi(options: &JobOptions) -> Result<Option<Mpi>, Failure> {
-    let Some(given) = options.last_of(&["mpi"]) else { return Ok(None) };
+    let Some(given) = options.last_of(&[OptionName::Mpi]) else { return Ok(None) };
     match given.value.split('_').next() {
         Some("none") => Ok(Some(Mpi::None)),
         Some("pmi2" | "pmi1") => Ok(Some(Mpi::Pmi)),

@@ -1,7 +1,7 @@
 //! The resources that a step requests from its job: by its options, and otherwise as the job was submitted.
 
 use crate::{
-    Failure, JobOptions,
+    Failure, JobOptions, OptionName,
     options::{
         Tool,
         values::{Gpus, Gres, NodeCount},
@@ -18,24 +18,27 @@ pub(super) const IN_RESERVING_STEP: &str = "PROFFER_STEP_RESERVES";
 pub(super) fn of(options: &JobOptions, variables: &Variables, job: &Allocation) -> Result<StepRequest, Failure> {
     check_gres(options, variables)?;
     let inherited = |name: &str| variables.get(name)?.parse::<u32>().ok().filter(|count| *count > 0);
-    let required = hosts(options, "nodelist")?.iter().map(|host| job.position(host)).collect::<Result<Vec<_>, _>>()?;
+    let required =
+        hosts(options, OptionName::Nodelist)?.iter().map(|host| job.position(host)).collect::<Result<Vec<_>, _>>()?;
     let mut excluded: Vec<usize> =
-        hosts(options, "exclude")?.iter().filter_map(|host| job.position(host).ok()).collect();
-    let range = options.get("nodes")?;
+        hosts(options, OptionName::Exclude)?.iter().filter_map(|host| job.position(host).ok()).collect();
+    let range = options.get(OptionName::Nodes)?;
     if let Some(NodeCount(least, _)) = range.filter(|NodeCount(least, _)| *least as usize > job.hosts.len()) {
         return Err(Failure::Other(format!("Only allocated {} nodes asked for {least}", job.hosts.len())));
     }
-    if let Some(first) = options.get::<usize>("relative")? {
-        let count = range.map(|NodeCount(_, most)| most).or(options.count("ntasks")?).unwrap_or(u32::MAX) as usize;
+    if let Some(first) = options.get::<usize>(OptionName::Relative)? {
+        let count =
+            range.map(|NodeCount(_, most)| most).or(options.count(OptionName::Ntasks)?).unwrap_or(u32::MAX) as usize;
         excluded.extend((0..job.hosts.len()).filter(|node| *node < first || *node - first >= count));
     }
     let usable = (0..job.hosts.len()).filter(|node| !excluded.contains(node)).count().max(1) as u32;
     let NodeCount(least, most) = range.unwrap_or(NodeCount(1, usable));
-    let (most, per_node) = (most.min(usable), options.count("ntasks-per-node")?);
-    let by_gpus = options.count("ntasks-per-gpu")?.zip(GpuRequest::of(options)?.total);
+    let (most, per_node) = (most.min(usable), options.count(OptionName::NtasksPerNode)?);
+    let by_gpus = options.count(OptionName::NtasksPerGpu)?.zip(GpuRequest::of(options)?.total);
     let by_gpus = by_gpus.map(|(each, gpus)| each.saturating_mul(gpus).max(1));
-    let filling = options.get("cpus-per-task")?.and_then(|cpus: f64| tasks_that_fill(variables, most, cpus as u32));
-    let tasks = options.count("ntasks")?.or(by_gpus).or(inherited("SLURM_NTASKS"));
+    let filling =
+        options.get(OptionName::CpusPerTask)?.and_then(|cpus: f64| tasks_that_fill(variables, most, cpus as u32));
+    let tasks = options.count(OptionName::Ntasks)?.or(by_gpus).or(inherited("SLURM_NTASKS"));
     let tasks = tasks.or(per_node.map(|each| each.saturating_mul(most))).or(filling).unwrap_or(most);
     let tasks_per_node = per_node.filter(|each| each.saturating_mul(most) >= tasks);
     if tasks_per_node != per_node {
@@ -55,13 +58,14 @@ pub(super) fn of(options: &JobOptions, variables: &Variables, job: &Allocation) 
         request.excluded.extend((0..job.hosts.len()).filter(|node| !listed.contains(node)));
     }
     // A terminal or an outer step must not block the steps that are started in it.
-    request.overlap = options.has("overlap") || options.has("pty") || variables.contains_key(IN_RESERVING_STEP);
+    request.overlap =
+        options.has(OptionName::Overlap) || options.has(OptionName::Pty) || variables.contains_key(IN_RESERVING_STEP);
     add_amounts(request, options, variables, job)
 }
 
 /// Checks that the job has the custom resources that the step asks for. All its steps share them.
 fn check_gres(options: &JobOptions, variables: &Variables) -> Result<(), Failure> {
-    let Some(given) = options.last_of(&["gres"]) else { return Ok(()) };
+    let Some(given) = options.last_of(&[OptionName::Gres]) else { return Ok(()) };
     let of_job = variables.get("SLURM_JOB_GRES").and_then(|text| text.parse::<Gres>().ok()).unwrap_or_default().custom;
     for (name, amount) in given.parse::<Gres>()?.custom {
         let present = of_job.get(&name).copied().unwrap_or(0);
@@ -90,7 +94,7 @@ pub(super) fn of_whole_job(
     job: &Allocation,
 ) -> Result<StepRequest, Failure> {
     let of_job = distribution::complete(JobOptions::of_variables(Tool::Srun, variables), variables)?;
-    Ok(StepRequest { overlap: options.has("pty"), ..of(&of_job, variables, job)? })
+    Ok(StepRequest { overlap: options.has(OptionName::Pty), ..of(&of_job, variables, job)? })
 }
 
 fn add_amounts(
@@ -103,10 +107,10 @@ fn add_amounts(
     let mut slots: Vec<u32> = job.hosts.iter().map(|host| host.slots).collect();
     slots.sort_unstable();
     // In a job of one task, exact steps are meant to divide its cpus.
-    let divides = slots == [1] && (options.has("exact") || options.has("exclusive"));
+    let divides = slots == [1] && (options.has(OptionName::Exact) || options.has(OptionName::Exclusive));
     let is_like_job = !divides && request.tasks <= slots.iter().rev().take(request.nodes.1 as usize).sum();
     let inherited = |name: &str| variables.get(name).filter(|_| is_like_job);
-    let cpus = options.get::<f64>("cpus-per-task")?.map(|cpus| (cpus as u32).max(1));
+    let cpus = options.get::<f64>(OptionName::CpusPerTask)?.map(|cpus| (cpus as u32).max(1));
     let gpus = GpuRequest::of(options)?;
     let of_whole_job = variables.get("SLURM_GPUS").and_then(|text| text.parse::<Gpus>().ok()).map(|gpus| gpus.count);
     // The job's GPUs may be spread unevenly. A step that reserves none sees all that each agent has.
@@ -118,12 +122,13 @@ fn add_amounts(
         .and_then(|text| text.parse::<Gpus>().ok());
     let in_all = shared.map(|each| each.saturating_mul(request.nodes.1)).or(gpus.total);
     let gpus_each = gpus.per_task.or(in_all.map(|all| all / request.tasks.max(1)));
-    let by_gpus = options.count("cpus-per-gpu")?.zip(gpus_each).map(|(cpus, gpus)| cpus.saturating_mul(gpus).max(1));
+    let by_gpus =
+        options.count(OptionName::CpusPerGpu)?.zip(gpus_each).map(|(cpus, gpus)| cpus.saturating_mul(gpus).max(1));
     let cpus = cpus.or(by_gpus).or(inherited("SLURM_CPUS_PER_TASK").and_then(|text| text.parse().ok())).unwrap_or(1);
     Ok(StepRequest {
         // A total of GPUs was divided among all these agents.
         nodes: if gpus.total.is_some() { (request.nodes.1, request.nodes.1) } else { request.nodes },
-        cpus_per_task: if options.has("overcommit") { 0 } else { cpus },
+        cpus_per_task: if options.has(OptionName::Overcommit) { 0 } else { cpus },
         gpus_per_task: gpus.per_task.or(of_job.map(|gpus| gpus.count)).unwrap_or(0),
         gpus_per_node: shared.unwrap_or(0),
         ..request

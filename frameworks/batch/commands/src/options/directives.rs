@@ -51,12 +51,16 @@ fn without_comment(text: &str, origin: Origin) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::OptionName;
 
     #[test]
     fn directives_end_at_the_first_command() {
         let script = "#!/bin/sh\n  \n  # x\n#SBATCH -J 'a #b' # it's\n##SBATCH -J no\n#$ -t 1\n#SBATCH\t-n2#two\necho\n#SBATCH --nonsense";
         let found = read(script).unwrap();
-        assert_eq!((found.options.text("job-name"), found.options.text("ntasks")), (Some("a #b"), Some("2")));
+        assert_eq!(
+            (found.options.text(OptionName::JobName), found.options.text(OptionName::Ntasks)),
+            (Some("a #b"), Some("2"))
+        );
         assert_eq!(found.foreign, ["#$"].into());
     }
 

@@ -5,12 +5,13 @@ pub(crate) mod directives;
 mod parser;
 mod table;
 pub(crate) mod values;
+mod variables;
 
 pub(crate) use parser::Tool;
+pub use table::OptionName;
 
 use crate::Failure;
 use batch_core::slurm::{CLUSTER, Variables};
-use parser::name_of;
 use std::{fmt::Display, num::NonZeroU32, str::FromStr};
 
 /// Options in the order of their precedence: the last one counts.
@@ -19,7 +20,7 @@ pub struct JobOptions(Vec<Given>);
 
 #[derive(Debug, Clone)]
 pub(crate) struct Given {
-    pub(crate) name: &'static str,
+    pub(crate) name: OptionName,
     /// Empty for a flag.
     pub(crate) value: String,
     pub(crate) origin: Origin,
@@ -49,9 +50,9 @@ impl JobOptions {
     /// The options that a tool takes from variables.
     pub(crate) fn of_variables(tool: Tool, variables: &Variables) -> Self {
         let (prefix, names) = match tool {
-            Tool::Sbatch | Tool::Submit => ("SBATCH_", table::JOB_VARIABLES),
-            Tool::Salloc => ("SALLOC_", table::JOB_VARIABLES),
-            Tool::Srun => ("", table::STEP_VARIABLES),
+            Tool::Sbatch | Tool::Submit => ("SBATCH_", variables::JOB_VARIABLES),
+            Tool::Salloc => ("SALLOC_", variables::JOB_VARIABLES),
+            Tool::Srun => ("", variables::STEP_VARIABLES),
         };
         Self::of_table(prefix, names, variables)
     }
@@ -59,14 +60,14 @@ impl JobOptions {
     /// The same for a new job. `srun` then also reads the variables that would otherwise describe its job.
     pub(crate) fn of_job_variables(tool: Tool, variables: &Variables) -> Self {
         let is_new = tool == Tool::Srun && !variables.contains_key("SLURM_JOB_ID");
-        let names = if is_new { table::NEW_JOB_VARIABLES } else { &[] };
+        let names = if is_new { variables::NEW_JOB_VARIABLES } else { &[] };
         Self::of_table("SLURM_", names, variables).overridden_by(Self::of_variables(tool, variables))
     }
 
-    fn of_table(prefix: &str, names: &'static [(&'static str, &'static str)], variables: &Variables) -> Self {
+    fn of_table(prefix: &str, names: &[(&str, OptionName)], variables: &Variables) -> Self {
         let given = names.iter().filter_map(|(variable, name)| {
             let value = variables.get(&format!("{prefix}{variable}")).filter(|value| !value.is_empty())?;
-            Some(Given { name, value: value.clone(), origin: Origin::Slurm })
+            Some(Given { name: *name, value: value.clone(), origin: Origin::Slurm })
         });
         Self(given.collect())
     }
@@ -79,43 +80,43 @@ impl JobOptions {
 
     #[must_use]
     pub fn in_sandbox(mut self) -> Self {
-        self.0.push(Given { name: "sandbox", value: String::new(), origin: Origin::ProfferCommand });
+        self.0.push(Given { name: OptionName::Sandbox, value: String::new(), origin: Origin::ProfferCommand });
         self
     }
 
     /// Sets one of Slurm's options.
-    pub(crate) fn set(&mut self, name: &'static str, value: String) {
+    pub(crate) fn set(&mut self, name: OptionName, value: String) {
         self.0.push(Given { name, value, origin: Origin::Slurm });
     }
 
     /// All occurrences of an option.
-    pub(crate) fn all(&self, name: &str) -> impl Iterator<Item = &Given> {
+    pub(crate) fn all(&self, name: OptionName) -> impl Iterator<Item = &Given> {
         self.0.iter().filter(move |given| given.name == name)
     }
 
     /// The last of several options that replace each other.
-    pub(crate) fn last_of(&self, names: &[&str]) -> Option<&Given> {
+    pub(crate) fn last_of(&self, names: &[OptionName]) -> Option<&Given> {
         self.0.iter().rfind(|given| names.contains(&given.name))
     }
 
     /// The value of an option as text.
-    pub(crate) fn text(&self, name: &str) -> Option<&str> {
+    pub(crate) fn text(&self, name: OptionName) -> Option<&str> {
         self.last_of(&[name]).map(|given| given.value.as_str())
     }
 
     /// Whether a flag is set. Variables turn one off with `0` or `no`.
     #[must_use]
-    pub fn has(&self, name: &str) -> bool {
+    pub fn has(&self, name: OptionName) -> bool {
         self.text(name).is_some_and(|value| value != "0" && !value.eq_ignore_ascii_case("no"))
     }
 
     /// The value of an option.
-    pub(crate) fn get<T: FromStr<Err: Display>>(&self, name: &str) -> Result<Option<T>, Failure> {
+    pub(crate) fn get<T: FromStr<Err: Display>>(&self, name: OptionName) -> Result<Option<T>, Failure> {
         self.last_of(&[name]).map(Given::parse).transpose()
     }
 
     /// The value of an option that counts something.
-    pub(crate) fn count(&self, name: &str) -> Result<Option<u32>, Failure> {
+    pub(crate) fn count(&self, name: OptionName) -> Result<Option<u32>, Failure> {
         let count = |given: &Given| {
             given.value.parse().map(NonZeroU32::get).map_err(|_| given.invalid("write a whole number of at least 1"))
         };
@@ -127,12 +128,11 @@ impl JobOptions {
         let is_valid = |given: &&Given| {
             ["", "0", "1", "yes", "no", "true", "user", "mcs", "exclusive"].contains(&&*given.value.to_lowercase())
         };
-        if let Some(given) = self.last_of(&["exclusive"]).filter(|given| !is_valid(given)) {
+        if let Some(given) = self.last_of(&[OptionName::Exclusive]).filter(|given| !is_valid(given)) {
             return Err(given.invalid("write --exclusive or --exclusive=user"));
         }
-        let mut rejected = table::REJECTED.iter().map(|(syntax, remedy)| (name_of(syntax), remedy));
-        let found = rejected.find(|(name, _)| self.text(name).is_some());
-        found.map_or(Ok(()), |(name, remedy)| Err(Failure::Usage(format!("--{name} is not supported; {remedy}"))))
+        let Some(name) = table::REJECTED.iter().find(|name| self.text(**name).is_some()) else { return Ok(()) };
+        Err(Failure::Usage(format!("--{name} is not supported; {}", name.description())))
     }
 
     /// Rejects options that exclude each other. Those of `proffer job submit` still override those of its script.
@@ -148,11 +148,11 @@ impl JobOptions {
 
     /// The names of the options that have no effect.
     pub(crate) fn ignored(&self) -> impl Iterator<Item = &'static str> {
-        let is_true_anyway = |option| [("clusters", CLUSTER), ("clusters", "all")].contains(&option);
-        let is_ignored =
-            move |name: &&'static str| self.text(name).is_some_and(|value| !is_true_anyway((*name, value)));
-        let within_agents = self.text("distribution").filter(|text| text.contains(':'));
-        let names = table::IGNORED.iter().map(|syntax| name_of(syntax)).filter(is_ignored);
+        let is_true_anyway =
+            |option| [(OptionName::Clusters, CLUSTER), (OptionName::Clusters, "all")].contains(&option);
+        let is_ignored = move |name: &OptionName| self.text(*name).is_some_and(|value| !is_true_anyway((*name, value)));
+        let within_agents = self.text(OptionName::Distribution).filter(|text| text.contains(':'));
+        let names = table::IGNORED.iter().copied().filter(is_ignored).map(OptionName::long);
         names.chain(within_agents.map(|_| "distribution for sockets and cores"))
     }
 }

@@ -1,6 +1,6 @@
 //! Builds the parser of each command from the table.
 
-use super::{Given, JobOptions, Origin, table};
+use super::{Given, JobOptions, OptionName, Origin, table};
 use crate::Failure;
 use clap::{
     Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches,
@@ -20,15 +20,10 @@ pub(crate) enum Tool {
     Submit,
 }
 
-/// The long name of an option of the table.
-pub(super) fn name_of(syntax: &'static str) -> &'static str {
-    let long = syntax.split_once(' ').map_or(syntax, |(_, long)| long);
-    long.split(['|', '?', '=']).next().unwrap_or(long)
-}
-
-fn argument(syntax: &'static str, help: Option<&'static str>, tool: Tool) -> Arg {
+fn argument(option: OptionName, help: Option<&'static str>, tool: Tool) -> Arg {
+    let syntax = option.syntax();
     let (letter, long) = syntax.split_once(' ').unwrap_or(("", syntax));
-    let (name, (names, value)) = (name_of(syntax), long.split_once('=').unwrap_or((long, "")));
+    let (name, (names, value)) = (option.long(), long.split_once('=').unwrap_or((long, "")));
     let argument = Arg::new(name).long(name).short(letter.chars().next()).action(ArgAction::Append);
     let argument = argument.aliases(names.trim_end_matches('?').split('|').skip(1)).help(help).hide(help.is_none());
     if value.is_empty() {
@@ -38,7 +33,7 @@ fn argument(syntax: &'static str, help: Option<&'static str>, tool: Tool) -> Arg
         return argument.value_name(value).allow_hyphen_values(true);
     }
     // `job submit --nice 5` has always been valid.
-    let needs_equals = tool != Tool::Submit || name != "nice";
+    let needs_equals = tool != Tool::Submit || option != OptionName::Nice;
     argument
         .value_name(value)
         .num_args(0..=1)
@@ -48,38 +43,32 @@ fn argument(syntax: &'static str, help: Option<&'static str>, tool: Tool) -> Arg
 }
 
 impl Tool {
-    fn options(self) -> impl Iterator<Item = (&'static str, Option<&'static str>)> {
-        let tables: &[&[(&str, &str)]] = match self {
+    fn options(self) -> impl Iterator<Item = (OptionName, Option<&'static str>)> {
+        let tables: &[&[OptionName]] = match self {
             Self::Sbatch | Self::Submit => &[table::SHARED, table::STREAMS, table::BATCH],
             Self::Srun => &[table::SHARED, table::STREAMS, table::INTERACTIVE, table::STEP],
             Self::Salloc => &[table::SHARED, table::INTERACTIVE, table::ALLOCATION],
         };
-        let hidden = table::QUIET.iter().chain(table::IGNORED).chain(table::REJECTED.iter().map(|(syntax, _)| syntax));
-        tables
-            .iter()
-            .copied()
-            .flatten()
-            .map(|(syntax, help)| (*syntax, Some(*help)))
-            .chain(hidden.map(|syntax| (*syntax, None)))
+        let hidden = [table::QUIET, table::IGNORED, table::REJECTED].into_iter().flatten().map(|name| (*name, None));
+        tables.iter().copied().flatten().map(|name| (*name, Some(name.description()))).chain(hidden)
     }
 
-    /// The long names of this tool's options.
-    pub(crate) fn names(self) -> impl Iterator<Item = &'static str> {
-        self.options().map(|(syntax, _)| name_of(syntax))
+    pub(crate) fn names(self) -> impl Iterator<Item = OptionName> {
+        self.options().map(|(name, _)| name)
     }
 
     /// Adds this tool's options to a command.
     pub(super) fn augment(self, command: Command) -> Command {
-        command.infer_long_args(true).args(self.options().map(|(syntax, help)| argument(syntax, help, self)))
+        command.infer_long_args(true).args(self.options().map(|(name, help)| argument(name, help, self)))
     }
 
     /// The options in their order on the line.
     pub(super) fn collect(self, matches: &ArgMatches, origin: Origin) -> JobOptions {
         let present: Vec<&str> = matches.ids().map(clap::Id::as_str).collect();
         let mut all = Vec::new();
-        for name in self.names().filter(|name| present.contains(name)) {
-            let values = matches.get_many::<String>(name).into_iter().flatten().cloned();
-            all.extend(matches.indices_of(name).into_iter().flatten().zip(values.map(|value| Given {
+        for name in self.names().filter(|name| present.contains(&name.long())) {
+            let values = matches.get_many::<String>(name.long()).into_iter().flatten().cloned();
+            all.extend(matches.indices_of(name.long()).into_iter().flatten().zip(values.map(|value| Given {
                 name,
                 value,
                 origin,
@@ -152,8 +141,15 @@ mod tests {
         [Tool::Sbatch, Tool::Srun, Tool::Salloc].into_iter().for_each(|tool| tool.command().debug_assert());
         let line = shlex::split("-n1 -lN2 --out=a --output b -K1 --exclusive prog -n 3 -- -K1").unwrap();
         let (options, words) = Tool::Srun.parse(&line).unwrap();
-        let values = ["ntasks", "label", "nodes", "output", "kill-on-bad-exit", "exclusive"]
-            .map(|name| options.text(name).unwrap());
+        let values = [
+            OptionName::Ntasks,
+            OptionName::Label,
+            OptionName::Nodes,
+            OptionName::Output,
+            OptionName::KillOnBadExit,
+            OptionName::Exclusive,
+        ]
+        .map(|name| options.text(name).unwrap());
         assert_eq!(values, ["1", "", "2", "b", "1", ""]);
         assert_eq!(words, ["prog", "-n", "3", "--", "-K1"]);
     }

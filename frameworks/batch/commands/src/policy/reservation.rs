@@ -6,8 +6,8 @@ use batch_core::policy::{Reservation, UtcTime};
 
 const NAMES: [&str; 7] = ["StartTime", "EndTime", "Duration", "Nodes", "Users", "Accounts", "Flags"];
 
-/// The flags that describe what Proffer does anyway.
-const FLAGS: [&str; 3] = ["MAINT", "IGNORE_JOBS", "SPEC_NODES"];
+/// All but the first two describe what Proffer does anyway.
+const FLAGS: [&str; 5] = ["MAINT", "MAINTENANCE", "IGNORE_JOBS", "SPEC_NODES", "ALL_NODES"];
 
 /// Slurm's length of a reservation without an end.
 const YEAR_SECONDS: u64 = 365 * 86_400;
@@ -23,11 +23,22 @@ pub(crate) fn set_all(reservation: &mut Reservation, settings: &[Setting]) -> Re
             "Nodes" => reservation.agents = setting.edit_hosts(&reservation.agents)?,
             "Users" => edit_names(&mut reservation.users, setting)?,
             "Accounts" => edit_names(&mut reservation.accounts, setting)?,
-            _ if items(&setting.value).all(|flag| FLAGS.iter().any(|known| known.eq_ignore_ascii_case(flag))) => {}
-            _ => return Err(setting.unsupported(format!("the accepted flags are {}", FLAGS.join(", ")))),
+            _ => set_flags(reservation, setting)?,
         }
     }
     reservation.end = end.unwrap_or(UtcTime(reservation.start.0.saturating_add(length_ms)));
+    Ok(())
+}
+
+/// As in Slurm, `Flags=` adds to the flags.
+fn set_flags(reservation: &mut Reservation, setting: &Setting) -> Result<(), Rejected> {
+    for flag in items(&setting.value) {
+        let known = FLAGS.iter().find(|known| known.eq_ignore_ascii_case(flag));
+        let known = known.ok_or_else(|| setting.unsupported(format!("the accepted flags are {}", FLAGS.join(", "))))?;
+        if known.starts_with("MAINT") {
+            reservation.maintenance = setting.operator != Operator::Remove;
+        }
+    }
     Ok(())
 }
 

@@ -1,4 +1,4 @@
-//! The commands that only read: `squeue`, `sinfo`, `sacct`, `sstat`, `seff`, `sreport`, `sshare` and `sprio`.
+//! The commands that only read: `squeue`, `sinfo`, `sacct`, `sstat`, `seff`, `sreport`, `sshare`, `sprio` and `sdiag`.
 //!
 //! `layout` prints the columns of `squeue` and `sinfo`, and `table` prints the fields of `sacct` and `sstat`.
 
@@ -8,6 +8,7 @@ pub(crate) mod format;
 pub(crate) mod nodes;
 pub(crate) mod partitions;
 mod sacct;
+mod sdiag;
 mod seff;
 mod sinfo;
 mod sprio;
@@ -20,6 +21,7 @@ mod steps;
 pub(crate) mod users;
 
 pub(crate) use sacct::sacct;
+pub(crate) use sdiag::sdiag;
 pub(crate) use seff::seff;
 pub(crate) use sinfo::sinfo;
 pub(crate) use sprio::sprio;

@@ -55,9 +55,19 @@ pub(super) fn gres_used(node: &Node) -> String {
     generic(node, |(_, used)| used)
 }
 
-fn generic(node: &Node, choose: fn((u64, u64)) -> u64) -> String {
+/// The name of an agent's GPUs, such as `gpu:a100`.
+pub(crate) fn gpu_name(node: &Node) -> String {
     let model = node.features.iter().find_map(|feature| feature.strip_prefix(GPU_MODEL));
-    let name = model.map_or_else(|| "gpu".to_owned(), |model| format!("gpu:{model}"));
+    model.map_or_else(|| "gpu".to_owned(), |model| format!("gpu:{model}"))
+}
+
+/// The busy processors of an agent's machine.
+pub(crate) fn load(node: &Node) -> String {
+    node.load_milli.map_or_else(|| "N/A".to_owned(), |milli| format!("{}.{:02}", milli / 1000, milli % 1000 / 10))
+}
+
+fn generic(node: &Node, choose: fn((u64, u64)) -> u64) -> String {
+    let name = gpu_name(node);
     let gpus = (node.total.gpus > 0).then_some((&name, (node.total.gpus, node.used.gpus)));
     let all = gpus.into_iter().chain(node.custom.iter().map(|(name, amounts)| (name, *amounts)));
     all.map(|(name, amounts)| format!("{name}:{}", choose(amounts))).collect::<Vec<_>>().join(",")
@@ -101,6 +111,7 @@ mod tests {
             total: Amounts { cpus: 8, mem: 16000, gpus: 2 },
             used: Amounts { gpus: 1, ..Amounts::default() },
             custom: [("nvme".to_owned(), (500, 20))].into(),
+            load_milli: None,
             disk: 0,
             features: ["big=yes", "fast=True", "gpu_model=a100", "rack=r1", "ssd=no"].map(str::to_owned).into(),
             since_ms: 0,

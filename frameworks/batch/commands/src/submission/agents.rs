@@ -2,7 +2,7 @@
 
 use super::{GpuRequest, Order};
 use crate::{
-    Failure, JobOptions,
+    Failure, JobOptions, OptionName,
     options::{Given, Origin, values::NodeCount},
 };
 use batch_core::{slurm::hostlist, spec::NodeConstraint};
@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 const GPU_MODEL: &str = "gpu_model";
 
 /// The hosts that an option lists, in their order. A value with a slash names a file with the list.
-pub(super) fn host_list(options: &JobOptions, name: &str) -> Result<Vec<String>, Failure> {
+pub(super) fn host_list(options: &JobOptions, name: OptionName) -> Result<Vec<String>, Failure> {
     let Some(given) = options.last_of(&[name]) else { return Ok(Vec::new()) };
     if !given.value.contains('/') {
         return hostlist::expand(&given.value).map_err(|why| given.invalid(why));
@@ -22,18 +22,18 @@ pub(super) fn host_list(options: &JobOptions, name: &str) -> Result<Vec<String>,
 }
 
 /// The distinct hosts that an option lists. An arbitrary distribution may leave some of `--nodelist` unused.
-pub(crate) fn hosts(options: &JobOptions, name: &str) -> Result<BTreeSet<String>, Failure> {
+pub(crate) fn hosts(options: &JobOptions, name: OptionName) -> Result<BTreeSet<String>, Failure> {
     Ok(BTreeSet::from_iter(match Order::of(options)? {
-        Order::Arbitrary(hosts) if name == "nodelist" => hosts,
+        Order::Arbitrary(hosts) if name == OptionName::Nodelist => hosts,
         _ => host_list(options, name)?,
     }))
 }
 
 /// The hosts of `--nodelist` if the job may need more, so that any others can join them. Empty otherwise.
 pub(super) fn required_hosts(options: &JobOptions) -> Result<BTreeSet<String>, Failure> {
-    let listed = hosts(options, "nodelist")?;
-    let nodes = options.get("nodes")?.map(|NodeCount(least, _)| least);
-    let needs_more = nodes.or(options.count("ntasks")?).is_some_and(|count| count as usize > listed.len());
+    let listed = hosts(options, OptionName::Nodelist)?;
+    let nodes = options.get(OptionName::Nodes)?.map(|NodeCount(least, _)| least);
+    let needs_more = nodes.or(options.count(OptionName::Ntasks)?).is_some_and(|count| count as usize > listed.len());
     Ok(if needs_more && !matches!(Order::of(options)?, Order::Arbitrary(_)) { listed } else { BTreeSet::new() })
 }
 
@@ -41,22 +41,23 @@ pub(super) fn required_hosts(options: &JobOptions) -> Result<BTreeSet<String>, F
 pub(super) fn constraints(options: &JobOptions) -> Result<Vec<NodeConstraint>, Failure> {
     // Slurm takes the last one, and `proffer job submit` takes all.
     let (of_slurm, own): (Vec<&Given>, Vec<&Given>) =
-        options.all("constraint").partition(|given| given.origin == Origin::Slurm);
+        options.all(OptionName::Constraint).partition(|given| given.origin == Origin::Slurm);
     let mut texts = of_slurm.last().map(|given| features(given)).transpose()?.unwrap_or_default();
     texts.extend(
         own.iter().flat_map(|given| given.value.split('&')).map(|part| bracketed(part).unwrap_or(part).to_owned()),
     );
-    let listed: Vec<String> = hosts(options, "nodelist")?.iter().map(|host| format!("hostname={host}")).collect();
+    let listed: Vec<String> =
+        hosts(options, OptionName::Nodelist)?.iter().map(|host| format!("hostname={host}")).collect();
     texts.extend((!listed.is_empty()).then(|| listed.join("|")));
-    texts.extend(hosts(options, "exclude")?.iter().map(|host| format!("hostname!={host}")));
+    texts.extend(hosts(options, OptionName::Exclude)?.iter().map(|host| format!("hostname!={host}")));
     texts.extend(GpuRequest::of(options)?.model.map(|model| format!("!{GPU_MODEL}|{GPU_MODEL}={model}")));
     texts.iter().map(|text| text.parse().map_err(|why| Failure::Usage(format!("--constraint: {why}")))).collect()
 }
 
 /// The alternatives of `[a|b]`, of which all agents must have the same one. Empty without such a condition.
 pub(super) fn matching(options: &JobOptions) -> Result<Vec<NodeConstraint>, Failure> {
-    let of_slurm = options.all("constraint").filter(|given| given.origin == Origin::Slurm).last();
-    let all = options.all("constraint").filter(|given| given.origin != Origin::Slurm).chain(of_slurm);
+    let of_slurm = options.all(OptionName::Constraint).filter(|given| given.origin == Origin::Slurm).last();
+    let all = options.all(OptionName::Constraint).filter(|given| given.origin != Origin::Slurm).chain(of_slurm);
     let mut lists = all.flat_map(|given| {
         given
             .value
@@ -74,7 +75,7 @@ pub(super) fn matching(options: &JobOptions) -> Result<Vec<NodeConstraint>, Fail
 
 /// The features that have a count, as in `a*2` or `[a*2&b*1]`: so many of the job's agents must have them.
 pub(super) fn counted(options: &JobOptions) -> Result<Vec<(NodeConstraint, u32)>, Failure> {
-    let Some(given) = options.all("constraint").filter(|given| given.origin == Origin::Slurm).last() else {
+    let Some(given) = options.all(OptionName::Constraint).filter(|given| given.origin == Origin::Slurm).last() else {
         return Ok(Vec::new());
     };
     let read = |(feature, count): (&str, &str)| {

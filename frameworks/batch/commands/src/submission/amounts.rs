@@ -6,7 +6,7 @@ use super::{
     hosts,
 };
 use crate::{
-    Failure, JobOptions,
+    Failure, JobOptions, OptionName,
     options::{
         Origin,
         values::{Gpus, Gres, Mebibytes, NodeCount},
@@ -30,10 +30,11 @@ impl GpuRequest {
     /// Reads all options about GPUs.
     pub(crate) fn of(options: &JobOptions) -> Result<Self, Failure> {
         let mut request = Self::default();
-        let of_gres = options.get::<Gres>("gres")?.and_then(|gres| gres.gpus);
-        let names: &[&str] = if of_gres.is_some() { &["gpus", "gres"] } else { &["gpus"] };
+        let of_gres = options.get::<Gres>(OptionName::Gres)?.and_then(|gres| gres.gpus);
+        let names: &[OptionName] =
+            if of_gres.is_some() { &[OptionName::Gpus, OptionName::Gres] } else { &[OptionName::Gpus] };
         if let Some(given) = options.last_of(names).filter(|given| given.origin != Origin::Slurm) {
-            let gpus = if given.name == "gres" { of_gres.unwrap_or_default() } else { given.parse()? };
+            let gpus = if given.name == OptionName::Gres { of_gres.unwrap_or_default() } else { given.parse()? };
             return Ok(Self { per_task: Some(gpus.count), model: gpus.model, ..request });
         }
         let mut count = |gpus: Option<Gpus>| {
@@ -41,8 +42,8 @@ impl GpuRequest {
             request.model = model.or(request.model.take());
             Some(count)
         };
-        let per_node = count(options.get("gpus-per-node")?.or(of_gres));
-        let (per_task, total) = (count(options.get("gpus-per-task")?), count(options.get("gpus")?));
+        let per_node = count(options.get(OptionName::GpusPerNode)?.or(of_gres));
+        let (per_task, total) = (count(options.get(OptionName::GpusPerTask)?), count(options.get(OptionName::Gpus)?));
         Ok(Self { per_task, per_node, total, ..request })
     }
 }
@@ -59,17 +60,17 @@ pub(super) fn add(spec: &mut Spec, options: &JobOptions) -> Result<(), Failure> 
     let (gpus_per_task, gpus_per_node) = divide_gpus(spec, &gpus);
     let sharing = f64::from(spec.tasks_per_node.unwrap_or(spec.tasks().div_ceil(spec.nodes.unwrap_or(1))).max(1));
     let gpus_each = f64::from(gpus_per_task) + f64::from(gpus_per_node) / sharing;
-    let by_gpus = options.count("cpus-per-gpu")?.map(|cpus| (f64::from(cpus) * gpus_each).ceil().max(1.0));
-    spec.cpus = options.get("cpus-per-task")?.or(by_gpus).unwrap_or(spec.cpus);
-    if let Some(least) = options.count("mincpus")?.filter(|_| spec.cpus.is_finite()) {
+    let by_gpus = options.count(OptionName::CpusPerGpu)?.map(|cpus| (f64::from(cpus) * gpus_each).ceil().max(1.0));
+    spec.cpus = options.get(OptionName::CpusPerTask)?.or(by_gpus).unwrap_or(spec.cpus);
+    if let Some(least) = options.count(OptionName::Mincpus)?.filter(|_| spec.cpus.is_finite()) {
         spec.cpus = spec.cpus.max((f64::from(least) / sharing).ceil());
     }
-    if let Some(given) = options.last_of(&["cpus-per-task"]).filter(|_| !spec.cpus.is_finite()) {
+    if let Some(given) = options.last_of(&[OptionName::CpusPerTask]).filter(|_| !spec.cpus.is_finite()) {
         return Err(given.invalid("write a number"));
     }
     let (memory, mem) = memory(options, spec.cpus, gpus_each)?;
-    spec.gres = options.get::<Gres>("gres")?.unwrap_or_default().custom;
-    if spec.slurm.is_none() && options.last_of(&["gres"]).is_some_and(|given| given.origin == Origin::Slurm) {
+    spec.gres = options.get::<Gres>(OptionName::Gres)?.unwrap_or_default().custom;
+    if spec.slurm.is_none() && options.last_of(&[OptionName::Gres]).is_some_and(|given| given.origin == Origin::Slurm) {
         // The option is per agent, and the job only has amounts per task.
         spec.gres.values_mut().for_each(|amount| *amount = amount.div_ceil(sharing as u64));
     }
@@ -93,7 +94,7 @@ fn add_listed_tasks(spec: &mut Spec, options: &JobOptions) -> Result<bool, Failu
     let Some(slurm) = spec.slurm.as_mut().filter(|_| !counts.is_empty()) else { return Ok(false) };
     (spec.tasks, spec.nodes) = (Some(counts.values().sum()), u32::try_from(counts.len()).ok());
     spec.tasks_per_node = counts.values().copied().max();
-    if !options.has("overcommit") {
+    if !options.has(OptionName::Overcommit) {
         slurm.tasks_by_host = counts;
     }
     Ok(true)
@@ -122,15 +123,17 @@ fn add_counted_features(spec: &mut Spec, options: &JobOptions) -> Result<Option<
 
 /// Which amounts depend on the number of GPUs that an agent contributes.
 fn gpu_spread(options: &JobOptions) -> GpuSpread {
-    let divides_cpus = options.text("cpus-per-gpu").is_some() && options.text("cpus-per-task").is_none();
-    let memory = options.last_of(&["mem", "mem-per-cpu", "mem-per-gpu"]).map(|given| given.name);
-    GpuSpread { divides_cpus, divides_mem: memory == Some("mem-per-gpu") || divides_cpus }
+    let divides_cpus =
+        options.text(OptionName::CpusPerGpu).is_some() && options.text(OptionName::CpusPerTask).is_none();
+    let memory =
+        options.last_of(&[OptionName::Mem, OptionName::MemPerCpu, OptionName::MemPerGpu]).map(|given| given.name);
+    GpuSpread { divides_cpus, divides_mem: memory == Some(OptionName::MemPerGpu) || divides_cpus }
 }
 
 /// Sets the numbers of tasks and agents. Returns the most agents if a range is given.
 fn add_layout(spec: &mut Spec, options: &JobOptions, gpus: &GpuRequest) -> Result<Option<u32>, Failure> {
-    let range: Option<NodeCount> = options.get("nodes")?;
-    let listed = u32::try_from(hosts(options, "nodelist")?.len()).ok().filter(|count| *count > 0);
+    let range: Option<NodeCount> = options.get(OptionName::Nodes)?;
+    let listed = u32::try_from(hosts(options, OptionName::Nodelist)?.len()).ok().filter(|count| *count > 0);
     let required = required_hosts(options)?;
     let may_grow = range.is_none() && !required.is_empty();
     match &mut spec.slurm {
@@ -141,9 +144,9 @@ fn add_layout(spec: &mut Spec, options: &JobOptions, gpus: &GpuRequest) -> Resul
     let by_gpus =
         gpus.total.zip(gpus.per_node).and_then(|(total, each)| total.checked_div(each)).filter(|nodes| *nodes > 0);
     spec.nodes = range.map(|NodeCount(least, _)| least).or(listed).or(by_gpus);
-    spec.tasks_per_node = options.count("ntasks-per-node")?;
+    spec.tasks_per_node = options.count(OptionName::NtasksPerNode)?;
     let all_gpus = gpus.total.or(gpus.per_node.map(|each| each.saturating_mul(spec.nodes.unwrap_or(1))));
-    let by_gpus = match options.count("ntasks-per-gpu")? {
+    let by_gpus = match options.count(OptionName::NtasksPerGpu)? {
         Some(each) => Some(each.saturating_mul(
             all_gpus.ok_or_else(|| Failure::Usage("--ntasks-per-gpu needs --gpus or --gres".to_owned()))?,
         )),
@@ -154,7 +157,7 @@ fn add_layout(spec: &mut Spec, options: &JobOptions, gpus: &GpuRequest) -> Resul
     };
     let by_cores = cores_per_node(options).filter(|_| spec.slurm.is_some() && spec.tasks_per_node.is_none());
     let by_cores = by_cores.zip(range).map(|(cores, NodeCount(least, _))| cores.saturating_mul(least));
-    spec.tasks = options.count("ntasks")?.or(by_gpus.filter(|tasks| *tasks > 0)).or(by_cores);
+    spec.tasks = options.count(OptionName::Ntasks)?.or(by_gpus.filter(|tasks| *tasks > 0)).or(by_cores);
     if spec.slurm.is_some() || range.is_none() {
         spec.nodes = spec.nodes.map(|nodes| nodes.min(spec.tasks.unwrap_or(nodes)));
     }
@@ -168,7 +171,8 @@ fn add_layout(spec: &mut Spec, options: &JobOptions, gpus: &GpuRequest) -> Resul
 
 /// The product of `--sockets-per-node` and `--cores-per-socket`, which Slurm takes for the default number of tasks per node.
 fn cores_per_node(options: &JobOptions) -> Option<u32> {
-    let counts = ["sockets-per-node", "cores-per-socket"].map(|name| options.count(name).ok().flatten());
+    let counts =
+        [OptionName::SocketsPerNode, OptionName::CoresPerSocket].map(|name| options.count(name).ok().flatten());
     counts.into_iter().flatten().reduce(u32::saturating_mul)
 }
 
@@ -186,13 +190,15 @@ fn divide_gpus(spec: &mut Spec, gpus: &GpuRequest) -> (u32, u32) {
 
 /// How the memory is determined, and the MiB per task.
 fn memory(options: &JobOptions, cpus: f64, gpus: f64) -> Result<(Memory, f64), Failure> {
-    let Some(given) = options.last_of(&["mem", "mem-per-cpu", "mem-per-gpu"]) else { return Ok((Memory::Share, 0.0)) };
+    let Some(given) = options.last_of(&[OptionName::Mem, OptionName::MemPerCpu, OptionName::MemPerGpu]) else {
+        return Ok((Memory::Share, 0.0));
+    };
     let Mebibytes(amount) = given.parse()?;
     Ok(match (given.name, given.origin) {
         (_, Origin::Slurm) if amount == 0.0 => (Memory::All, 0.0),
-        ("mem", Origin::Slurm) => (Memory::PerNode(amount.ceil() as u64), 0.0),
-        ("mem", _) => (Memory::PerTask, amount),
-        ("mem-per-cpu", _) => (Memory::PerTask, amount * cpus),
+        (OptionName::Mem, Origin::Slurm) => (Memory::PerNode(amount.ceil() as u64), 0.0),
+        (OptionName::Mem, _) => (Memory::PerTask, amount),
+        (OptionName::MemPerCpu, _) => (Memory::PerTask, amount * cpus),
         _ if gpus == 0.0 => (Memory::Share, 0.0),
         _ => (Memory::PerTask, amount * gpus),
     })

@@ -1,7 +1,7 @@
 //! `--distribution`, and the variables that belong to it.
 
 use super::agents::host_list;
-use crate::{Failure, JobOptions};
+use crate::{Failure, JobOptions, OptionName};
 use batch_core::slurm::{Variables, hostlist};
 use std::{collections::BTreeMap, num::NonZeroU32};
 
@@ -26,22 +26,22 @@ pub(crate) enum Order {
 /// Adds what variables say about the distribution. As in Slurm, a host file makes it arbitrary.
 pub(crate) fn complete(mut options: JobOptions, variables: &Variables) -> Result<JobOptions, Failure> {
     let variable = |name: &str| variables.get(name).filter(|value| !value.is_empty());
-    let method = options.text("distribution").unwrap_or_default().to_ascii_lowercase();
-    let has_list = options.text("nodelist").is_some();
+    let method = options.text(OptionName::Distribution).unwrap_or_default().to_ascii_lowercase();
+    let has_list = options.text(OptionName::Nodelist).is_some();
     if let Some(file) = variable(HOSTFILE).filter(|_| !has_list) {
-        options.set("nodelist", std::path::absolute(file)?.display().to_string());
-        options.set("distribution", "arbitrary".to_owned());
+        options.set(OptionName::Nodelist, std::path::absolute(file)?.display().to_string());
+        options.set(OptionName::Distribution, "arbitrary".to_owned());
     } else if let Some(list) = variable(HOSTS).filter(|_| !has_list && method == "arbitrary") {
-        options.set("nodelist", list.clone());
+        options.set(OptionName::Nodelist, list.clone());
     } else if let Some(size) = variable(PLANE_SIZE).filter(|_| method == "plane") {
-        options.set("distribution", format!("plane={size}"));
+        options.set(OptionName::Distribution, format!("plane={size}"));
     }
     Ok(options)
 }
 
 impl Order {
     pub(crate) fn of(options: &JobOptions) -> Result<Self, Failure> {
-        let Some(given) = options.last_of(&["distribution"]) else { return Ok(Self::Block) };
+        let Some(given) = options.last_of(&[OptionName::Distribution]) else { return Ok(Self::Block) };
         let text = given.value.to_ascii_lowercase();
         let mut words = text.split([':', ',']);
         let method = words.next().unwrap_or_default();
@@ -80,8 +80,8 @@ impl Order {
 
 /// The host of each task. `--ntasks` takes the first ones.
 fn task_hosts(options: &JobOptions) -> Result<Vec<String>, Failure> {
-    let mut hosts = host_list(options, "nodelist")?;
-    let tasks = options.count("ntasks")?.map_or(hosts.len().max(1), |tasks| tasks as usize);
+    let mut hosts = host_list(options, OptionName::Nodelist)?;
+    let tasks = options.count(OptionName::Ntasks)?.map_or(hosts.len().max(1), |tasks| tasks as usize);
     if tasks > hosts.len() {
         return Err(Failure::Other(format!(
             "Too few NodeNames: an arbitrary distribution needs one host per task in --nodelist or {HOSTFILE}; \

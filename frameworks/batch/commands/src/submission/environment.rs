@@ -1,7 +1,7 @@
 //! The variables that a job takes along.
 
 use super::{Order, whoami};
-use crate::{Failure, JobOptions, options::values::Mebibytes};
+use crate::{Failure, JobOptions, OptionName, options::values::Mebibytes};
 use batch_core::{Spec, slurm::Variables};
 
 /// Proffer's variables that describe the cluster, not a task.
@@ -41,23 +41,23 @@ const OF_A_JOB: [&str; 26] = [
 pub(super) const OF_THE_USER: [&str; 3] = ["HOME", "USER", "LOGNAME"];
 
 /// Options that a job finds in variables, if they were given.
-const REPEATED: [(&str, &str); 10] = [
-    ("ntasks-per-node", "SLURM_NTASKS_PER_NODE"),
-    ("ntasks-per-gpu", "SLURM_NTASKS_PER_GPU"),
-    ("ntasks-per-core", "SLURM_NTASKS_PER_CORE"),
-    ("cpus-per-gpu", "SLURM_CPUS_PER_GPU"),
-    ("gpus", "SLURM_GPUS"),
-    ("gpus-per-node", "SLURM_GPUS_PER_NODE"),
-    ("gpus-per-task", "SLURM_GPUS_PER_TASK"),
-    ("account", "SLURM_JOB_ACCOUNT"),
-    ("qos", "SLURM_JOB_QOS"),
-    ("distribution", "SLURM_DISTRIBUTION"),
+const REPEATED: [(OptionName, &str); 10] = [
+    (OptionName::NtasksPerNode, "SLURM_NTASKS_PER_NODE"),
+    (OptionName::NtasksPerGpu, "SLURM_NTASKS_PER_GPU"),
+    (OptionName::NtasksPerCore, "SLURM_NTASKS_PER_CORE"),
+    (OptionName::CpusPerGpu, "SLURM_CPUS_PER_GPU"),
+    (OptionName::Gpus, "SLURM_GPUS"),
+    (OptionName::GpusPerNode, "SLURM_GPUS_PER_NODE"),
+    (OptionName::GpusPerTask, "SLURM_GPUS_PER_TASK"),
+    (OptionName::Account, "SLURM_JOB_ACCOUNT"),
+    (OptionName::Qos, "SLURM_JOB_QOS"),
+    (OptionName::Distribution, "SLURM_DISTRIBUTION"),
 ];
 
 /// The environment of a job whose submitter has the variables `own`.
 pub(super) fn of_job(spec: &Spec, options: &JobOptions, own: &Variables) -> Result<Variables, Failure> {
     let mut variables = if spec.slurm.is_some() { for_slurm(spec, options, own)? } else { for_proffer(options, own)? };
-    for given in options.all("env") {
+    for given in options.all(OptionName::Env) {
         let pair = given.value.split_once('=').filter(|(name, _)| !name.is_empty());
         let (name, value) = pair.ok_or_else(|| given.invalid("write NAME=VALUE"))?;
         variables.insert(name.to_owned(), value.to_owned());
@@ -104,7 +104,7 @@ pub(super) fn entries(mut list: &str) -> impl Iterator<Item = &str> {
 }
 
 fn for_proffer(options: &JobOptions, own: &Variables) -> Result<Variables, Failure> {
-    let list = options.text("export").unwrap_or_default();
+    let list = options.text(OptionName::Export).unwrap_or_default();
     let is_missing =
         |entry: &&str| !["ALL", "NONE"].contains(entry) && !entry.contains('=') && !own.contains_key(*entry);
     if let Some(name) = entries(list).find(is_missing) {
@@ -121,8 +121,8 @@ fn for_proffer(options: &JobOptions, own: &Variables) -> Result<Variables, Failu
 
 fn for_slurm(spec: &Spec, options: &JobOptions, own: &Variables) -> Result<Variables, Failure> {
     // An allocation runs nothing by itself, and each step brings its environment.
-    let list = if spec.script.is_some() { options.text("export").unwrap_or("ALL") } else { "" };
-    let is_other_user = options.text("run-as").is_some() && spec.run_as != whoami();
+    let list = if spec.script.is_some() { options.text(OptionName::Export).unwrap_or("ALL") } else { "" };
+    let is_other_user = options.text(OptionName::RunAs).is_some() && spec.run_as != whoami();
     let mut variables = exported(list, own, |name| match name {
         _ if OF_THE_USER.contains(&name) => !is_other_user,
         // On an agent, loopback is another machine. The framework tells the job its address.
@@ -130,25 +130,25 @@ fn for_slurm(spec: &Spec, options: &JobOptions, own: &Variables) -> Result<Varia
         _ => !describes_job(name),
     });
     let mut facts: Vec<(&str, Option<String>)> =
-        REPEATED.iter().map(|(option, name)| (*name, options.text(option).map(str::to_owned))).collect();
+        REPEATED.iter().map(|(option, name)| (*name, options.text(*option).map(str::to_owned))).collect();
     let tasks = spec.tasks.or(spec.tasks_per_node).map(|_| spec.tasks().to_string());
     let is_complete = list.is_empty() || entries(list).any(|entry| ["ALL", "NIL"].contains(&&*entry.to_uppercase()));
-    let single = options.text("ntasks-per-gpu").map(|tasks| format!("single:{tasks}"));
+    let single = options.text(OptionName::NtasksPerGpu).map(|tasks| format!("single:{tasks}"));
     facts.extend([
-        ("SLURM_GET_USER_ENV", (!is_complete || options.has("get-user-env")).then(|| "1".to_owned())),
-        ("SLURM_GPU_BIND", options.get("gpu-bind")?.or(single)),
+        ("SLURM_GET_USER_ENV", (!is_complete || options.has(OptionName::GetUserEnv)).then(|| "1".to_owned())),
+        ("SLURM_GPU_BIND", options.get(OptionName::GpuBind)?.or(single)),
         ("SLURM_NTASKS", tasks.clone()),
         ("SLURM_NPROCS", tasks),
-        ("SLURM_JOB_GRES", options.text("gres").filter(|_| !spec.gres.is_empty()).map(str::to_owned)),
-        ("SLURM_CPUS_PER_TASK", options.text("cpus-per-task").map(|_| spec.cpus.floor().max(1.0).to_string())),
-        ("SLURM_OPEN_MODE", options.text("open-mode").map(|mode| format!("{mode:.1}").to_lowercase())),
-        ("SLURM_OVERCOMMIT", options.has("overcommit").then(|| "1".to_owned())),
-        ("SLURM_JOB_DEPENDENCY", options.get("dependency")?),
+        ("SLURM_JOB_GRES", options.text(OptionName::Gres).filter(|_| !spec.gres.is_empty()).map(str::to_owned)),
+        ("SLURM_CPUS_PER_TASK", options.text(OptionName::CpusPerTask).map(|_| spec.cpus.floor().max(1.0).to_string())),
+        ("SLURM_OPEN_MODE", options.text(OptionName::OpenMode).map(|mode| format!("{mode:.1}").to_lowercase())),
+        ("SLURM_OVERCOMMIT", options.has(OptionName::Overcommit).then(|| "1".to_owned())),
+        ("SLURM_JOB_DEPENDENCY", options.get(OptionName::Dependency)?),
         ("SLURM_SUBMIT_HOST", nix::unistd::gethostname().ok().and_then(|name| name.into_string().ok())),
     ]);
     facts.extend(Order::of(options)?.variables().into_iter().map(|(name, value)| (name, Some(value))));
-    if let Some(given) = options.last_of(&["mem", "mem-per-cpu", "mem-per-gpu"]) {
-        let per = given.name.strip_prefix("mem-per-").unwrap_or("node").to_ascii_uppercase();
+    if let Some(given) = options.last_of(&[OptionName::Mem, OptionName::MemPerCpu, OptionName::MemPerGpu]) {
+        let per = given.name.long().strip_prefix("mem-per-").unwrap_or("node").to_ascii_uppercase();
         let amount = Some(given.parse::<Mebibytes>()?.0.ceil()).filter(|amount| *amount > 0.0);
         variables.extend(amount.map(|amount| (format!("SLURM_MEM_PER_{per}"), amount.to_string())));
     }

@@ -18,7 +18,7 @@ pub(crate) use environment::{enter_job, exported};
 pub(crate) use settings::{directory, time_limit};
 
 use crate::{
-    BatchClient, Failure, JobOptions, Refusal,
+    BatchClient, Failure, JobOptions, OptionName, Refusal,
     options::{Tool, directives},
     report::{arguments::plain_failure, format::notation::moment},
 };
@@ -63,8 +63,8 @@ impl Submission {
         script: Option<String>,
         own: &Variables,
     ) -> Result<Self, Failure> {
-        let is_wrapped = line.text("wrap").is_some();
-        let (words, script) = match line.text("wrap") {
+        let is_wrapped = line.text(OptionName::Wrap).is_some();
+        let (words, script) = match line.text(OptionName::Wrap) {
             Some(_) if !words.is_empty() => {
                 return Err(Failure::Other("Script arguments not permitted with --wrap option".to_owned()));
             }
@@ -80,13 +80,13 @@ impl Submission {
         options.check()?;
         let mut spec = Spec { script, ..settings::general(&options)? };
         // A container has neither the submitter's files nor a supervisor.
-        if is_for_slurm && spec.docker.is_none() && !options.has("sandbox") {
+        if is_for_slurm && spec.docker.is_none() && !options.has(OptionName::Sandbox) {
             settings::add_slurm(&mut spec, &options, words.first())?;
         }
         amounts::add(&mut spec, &options)?;
         let mail_note = policy::add(&mut spec, &options)?;
         spec.environment = environment::of_job(&spec, &options, own)?;
-        if spec.slurm.is_some() && options.has("overcommit") {
+        if spec.slurm.is_some() && options.has(OptionName::Overcommit) {
             // The job has the cpus of one task per agent. Its variables keep the number of tasks for `srun`.
             (spec.tasks, spec.tasks_per_node) = (None, None);
         }
@@ -106,7 +106,7 @@ impl Submission {
         notes.extend(
             head.foreign.iter().map(|mark| format!("{mark} lines are ignored; write their options in #SBATCH lines")),
         );
-        let hosts = &hosts(&options, "nodelist")? | &hosts(&options, "exclude")?;
+        let hosts = &hosts(&options, OptionName::Nodelist)? | &hosts(&options, OptionName::Exclude)?;
         Ok(Self { options, spec, hosts, notes })
     }
 
@@ -188,7 +188,7 @@ impl Submission {
     /// The job of a submitter whom a secured cluster maps to this Unix user.
     fn mapped_to(&self, unix_user: Option<String>) -> Spec {
         let mut spec = self.spec.clone();
-        if self.options.text("run-as").is_none() && spec.run_as != unix_user {
+        if self.options.text(OptionName::RunAs).is_none() && spec.run_as != unix_user {
             if spec.slurm.is_some() {
                 spec.environment.retain(|name, _| !environment::OF_THE_USER.contains(&name.as_str()));
             }
@@ -198,7 +198,7 @@ impl Submission {
     }
 
     fn print_notes(&self, command: &str, more: impl IntoIterator<Item = String>) {
-        if !self.options.has("quiet") {
+        if !self.options.has(OptionName::Quiet) {
             self.notes.iter().cloned().chain(more).for_each(|note| eprintln!("{command}: {note}"));
         }
     }

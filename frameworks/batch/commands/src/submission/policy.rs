@@ -1,6 +1,6 @@
 //! The options that refer to the cluster's policy, and those for mail.
 
-use crate::{Failure, JobOptions, options::Given};
+use crate::{Failure, JobOptions, OptionName, options::Given};
 use batch_core::{Spec, spec::Mail};
 use std::collections::BTreeMap;
 
@@ -9,12 +9,12 @@ pub(super) const NEW_FIELDS: [&str; 6] = ["partition", "account", "qos", "reserv
 
 /// Adds these options to a job. Returns a note if mail cannot be sent.
 pub(super) fn add(spec: &mut Spec, options: &JobOptions) -> Result<Option<String>, Failure> {
-    for kind in ["partition", "account", "qos", "reservation"] {
-        options.text(kind).into_iter().for_each(|name| spec.set_name(kind, name.to_owned()));
+    for kind in [OptionName::Partition, OptionName::Account, OptionName::Qos, OptionName::Reservation] {
+        options.text(kind).into_iter().for_each(|name| spec.set_name(kind.long(), name.to_owned()));
     }
-    spec.licenses = options.last_of(&["licenses"]).map(licenses).transpose()?.unwrap_or_default();
+    spec.licenses = options.last_of(&[OptionName::Licenses]).map(licenses).transpose()?.unwrap_or_default();
     // Published scripts often have a placeholder for the address, and must run all the same.
-    match Mail::from_options(options.text("mail-type"), options.text("mail-user")) {
+    match Mail::from_options(options.text(OptionName::MailType), options.text(OptionName::MailUser)) {
         Ok(mail) => spec.mail = mail,
         Err(invalid) => return Ok(Some(format!("no mail will be sent: {invalid}"))),
     }

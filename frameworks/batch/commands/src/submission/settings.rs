@@ -2,7 +2,7 @@
 
 use super::{agents, labels, whoami};
 use crate::{
-    Failure, JobOptions,
+    Failure, JobOptions, OptionName,
     options::{
         Origin,
         begin::Begin,
@@ -26,38 +26,43 @@ pub(super) fn general(options: &JobOptions) -> Result<Spec, Failure> {
     let defaults = Spec::default();
     let seconds = |name| options.get::<humantime::Duration>(name).map(|time| time.map(|time| time.as_secs()));
     Ok(Spec {
-        name: options.get("job-name")?.unwrap_or_default(),
-        directory: options.get("chdir")?,
-        output: options.get("output")?,
-        error: options.get("error")?,
-        docker: options.get("docker")?,
-        run_as: options.get("run-as")?,
-        disk: options.get("disk")?.map_or(defaults.disk, |Mebibytes(disk)| disk),
-        exclusive: options.has("exclusive"),
-        array: options.get("array")?,
-        dependency: options.get("dependency")?.unwrap_or_default(),
+        name: options.get(OptionName::JobName)?.unwrap_or_default(),
+        directory: options.get(OptionName::Chdir)?,
+        output: options.get(OptionName::Output)?,
+        error: options.get(OptionName::Error)?,
+        docker: options.get(OptionName::Docker)?,
+        run_as: options.get(OptionName::RunAs)?,
+        disk: options.get(OptionName::Disk)?.map_or(defaults.disk, |Mebibytes(disk)| disk),
+        exclusive: options.has(OptionName::Exclusive),
+        array: options.get(OptionName::Array)?,
+        dependency: options.get(OptionName::Dependency)?.unwrap_or_default(),
         constraints: agents::constraints(options)?,
-        strategy: options.get("strategy")?.map(JobStrategy),
+        strategy: options.get(OptionName::Strategy)?.map(JobStrategy),
         priority: priority(options)?,
         time_limit_seconds: time_limit(options)?,
-        kill_grace_seconds: seconds("kill-grace")?,
-        retries: options.get("retries")?.unwrap_or(defaults.retries),
-        retry_delay_seconds: seconds("retry-delay")?.unwrap_or(defaults.retry_delay_seconds),
-        retry_mem: growth(options, "retry-mem", |text| text.parse().map(|Mebibytes(most)| most.ceil() as u64))?,
-        retry_time: growth(options, "retry-time", |text| text.parse().map(|TimeLimit(most)| most.as_secs()))?,
-        requeue: options.last_of(&["requeue", "no-requeue"]).is_none_or(|given| given.name == "requeue"),
-        begin_ms: options.get("begin")?.map(|Begin(at)| at),
-        held: options.has("hold"),
+        kill_grace_seconds: seconds(OptionName::KillGrace)?,
+        retries: options.get(OptionName::Retries)?.unwrap_or(defaults.retries),
+        retry_delay_seconds: seconds(OptionName::RetryDelay)?.unwrap_or(defaults.retry_delay_seconds),
+        retry_mem: growth(options, OptionName::RetryMem, |text| {
+            text.parse().map(|Mebibytes(most)| most.ceil() as u64)
+        })?,
+        retry_time: growth(options, OptionName::RetryTime, |text| text.parse().map(|TimeLimit(most)| most.as_secs()))?,
+        requeue: options
+            .last_of(&[OptionName::Requeue, OptionName::NoRequeue])
+            .is_none_or(|given| given.name == OptionName::Requeue),
+        begin_ms: options.get(OptionName::Begin)?.map(|Begin(at)| at),
+        held: options.has(OptionName::Hold),
         schedule: schedule(options)?,
-        secret_environment: sources(options, "secret-env")?,
-        secret_files: sources(options, "secret-file")?,
+        secret_environment: sources(options, OptionName::SecretEnv)?,
+        secret_files: sources(options, OptionName::SecretFile)?,
         ..defaults
     })
 }
 
 /// Adds Slurm's conventions. `program` is the script or command as the user named it.
 pub(super) fn add_slurm(spec: &mut Spec, options: &JobOptions, program: Option<&String>) -> Result<(), Failure> {
-    let labels = ["comment", "wckey"].map(|name| (name, options.text(name).map(str::to_owned)));
+    let labels =
+        [OptionName::Comment, OptionName::Wckey].map(|name| (name.long(), options.text(name).map(str::to_owned)));
     let path = program.and_then(|program| std::path::absolute(program).ok()).filter(|path| path.is_file());
     let command = path.map(|path| path.display().to_string()).or(program.filter(|_| spec.script.is_none()).cloned());
     let labels = labels.into_iter().chain([("command", command)]).chain(labels::labels(options));
@@ -67,22 +72,22 @@ pub(super) fn add_slurm(spec: &mut Spec, options: &JobOptions, program: Option<&
     };
     spec.slurm = Some(Box::new(Slurm {
         labels: labels.collect(),
-        input: file("input"),
-        append: options.get("open-mode")? == Some(OpenMode(true)),
-        warning: options.get("signal")?.map(|EarlySignal(warning)| warning),
+        input: file(OptionName::Input),
+        append: options.get(OptionName::OpenMode)? == Some(OpenMode(true)),
+        warning: options.get(OptionName::Signal)?.map(|EarlySignal(warning)| warning),
         survives_invalid_dependency: survives_invalid_dependency(options)?,
         matching: agents::matching(options)?,
         inherited: inherited::own(),
         ..Slurm::default()
     }));
     // Only the steps use this, but a mistake should not wait in the queue.
-    options.get::<batch_steps::step::GpuBinding>("gpu-bind")?;
+    options.get::<batch_steps::step::GpuBinding>(OptionName::GpuBind)?;
     spec.directory = Some(directory(options)?);
     spec.run_as = spec.run_as.take().or_else(whoami);
     spec.kill_grace_seconds.get_or_insert(KILL_WAIT_SECONDS);
     if spec.script.is_some() {
         let usual = if spec.array.is_some() { "slurm-%A_%a.out" } else { "slurm-%j.out" };
-        (spec.output, spec.error) = (file("output").or(Some(usual.to_owned())), file("error"));
+        (spec.output, spec.error) = (file(OptionName::Output).or(Some(usual.to_owned())), file(OptionName::Error));
     } else {
         (spec.output, spec.error, spec.requeue) = (None, None, false);
     }
@@ -91,7 +96,7 @@ pub(super) fn add_slurm(spec: &mut Spec, options: &JobOptions, program: Option<&
 
 /// The absolute path of the working directory.
 pub(crate) fn directory(options: &JobOptions) -> Result<String, Failure> {
-    let path = std::path::absolute(options.text("chdir").unwrap_or("."));
+    let path = std::path::absolute(options.text(OptionName::Chdir).unwrap_or("."));
     let path = path.map_err(|error| Failure::Other(format!("cannot find the working directory: {error}")))?;
     path.into_os_string()
         .into_string()
@@ -100,14 +105,14 @@ pub(crate) fn directory(options: &JobOptions) -> Result<String, Failure> {
 
 /// The time limit in seconds. Slurm's own notations are rounded up to whole minutes, as Slurm does.
 pub(crate) fn time_limit(options: &JobOptions) -> Result<Option<u64>, Failure> {
-    let Some(given) = options.last_of(&["time"]) else { return Ok(None) };
+    let Some(given) = options.last_of(&[OptionName::Time]) else { return Ok(None) };
     let TimeLimit(limit) = given.parse()?;
     let unit = if given.origin == Origin::Slurm && given.value.contains(':') { 60 } else { 1 };
     Ok((!limit.is_zero()).then(|| limit.as_secs().max(1).next_multiple_of(unit)))
 }
 
 /// No error quotes the option's text, which may be a secret that was given by mistake.
-fn sources(options: &JobOptions, option: &str) -> Result<BTreeMap<String, Source>, Failure> {
+fn sources(options: &JobOptions, option: OptionName) -> Result<BTreeMap<String, Source>, Failure> {
     let read = |text: &str| {
         let (name, source) =
             text.rsplit_once('=').ok_or("write a name, '=' and a source, such as PW=secret:/shop/pw")?;
@@ -119,7 +124,7 @@ fn sources(options: &JobOptions, option: &str) -> Result<BTreeMap<String, Source
 
 fn growth(
     options: &JobOptions,
-    name: &str,
+    name: OptionName,
     max: fn(&str) -> Result<u64, String>,
 ) -> Result<Option<RetryGrowth>, Failure> {
     let given = options.last_of(&[name]);
@@ -127,7 +132,7 @@ fn growth(
 }
 
 fn survives_invalid_dependency(options: &JobOptions) -> Result<bool, Failure> {
-    let Some(given) = options.last_of(&["kill-on-invalid-dep"]) else { return Ok(false) };
+    let Some(given) = options.last_of(&[OptionName::KillOnInvalidDep]) else { return Ok(false) };
     match given.value.to_ascii_lowercase().as_str() {
         "yes" => Ok(false),
         "no" => Ok(true),
@@ -136,10 +141,10 @@ fn survives_invalid_dependency(options: &JobOptions) -> Result<bool, Failure> {
 }
 
 fn priority(options: &JobOptions) -> Result<i32, Failure> {
-    let Some(given) = options.last_of(&["priority", "nice"]) else { return Ok(0) };
+    let Some(given) = options.last_of(&[OptionName::Priority, OptionName::Nice]) else { return Ok(0) };
     match (given.name, given.value.as_str()) {
-        ("nice", "") => Ok(-NICE),
-        ("nice", _) => given.parse().map(i32::saturating_neg),
+        (OptionName::Nice, "") => Ok(-NICE),
+        (OptionName::Nice, _) => given.parse().map(i32::saturating_neg),
         (_, "TOP") => Ok(i32::MAX),
         _ => given.parse(),
     }
@@ -147,7 +152,7 @@ fn priority(options: &JobOptions) -> Result<i32, Failure> {
 
 fn schedule(options: &JobOptions) -> Result<Option<Schedule>, Failure> {
     let wrong = |why: String| Failure::Usage(format!("--timezone: {why}"));
-    match (options.get::<Schedule>("schedule")?, options.text("timezone")) {
+    match (options.get::<Schedule>(OptionName::Schedule)?, options.text(OptionName::Timezone)) {
         (Some(schedule), Some(zone)) => schedule.in_zone(zone).map(Some).map_err(|error| wrong(error.to_string())),
         (None, Some(_)) => Err(wrong("this option needs --schedule".to_owned())),
         (schedule, None) => Ok(schedule),

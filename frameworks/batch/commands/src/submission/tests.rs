@@ -188,43 +188,45 @@ fn amounts_of_memory_exclude_each_other() {
 }
 
 /// Options that the job's description does not show: they concern the command itself, or ask for what happens anyway.
-const NOT_IN_SPEC: [&str; 15] = [
-    "quiet",
-    "verbose",
-    "wait",
-    "parsable",
-    "test-only",
-    "sandbox",
-    "requeue",
-    "oversubscribe",
-    "ignore-pbs",
-    "wait-all-nodes",
-    "use-min-nodes",
-    "no-bell",
-    "disable-status",
-    "quit-on-interrupt",
-    "whole",
+const NOT_IN_SPEC: [OptionName; 15] = [
+    OptionName::Quiet,
+    OptionName::Verbose,
+    OptionName::Wait,
+    OptionName::Parsable,
+    OptionName::TestOnly,
+    OptionName::Sandbox,
+    OptionName::Requeue,
+    OptionName::Oversubscribe,
+    OptionName::IgnorePbs,
+    OptionName::WaitAllNodes,
+    OptionName::UseMinNodes,
+    OptionName::NoBell,
+    OptionName::DisableStatus,
+    OptionName::QuitOnInterrupt,
+    OptionName::Whole,
 ];
 
 #[test]
 fn no_option_is_dropped_silently() {
     let outcome = |tool: Tool, line: &[String]| {
         let (options, _) = tool.parse(line).ok()?;
-        let words = if options.text("wrap").is_some() { Vec::new() } else { vec!["a".to_owned()] };
+        let words = if options.text(OptionName::Wrap).is_some() { Vec::new() } else { vec!["a".to_owned()] };
         let script = (tool == Tool::Sbatch).then(|| "#!/bin/sh".to_owned());
         let own = Variables::from([("A".to_owned(), "1".to_owned())]);
         Submission::new(tool, options, words, script, &own).ok().map(|job| (job.spec, job.notes))
     };
     for tool in [Tool::Sbatch, Tool::Salloc, Tool::Submit] {
         let bare = outcome(tool, &[]);
-        for name in tool.names().filter(|name| !NOT_IN_SPEC.contains(name) && !["immediate", "no-shell"].contains(name))
+        for name in tool
+            .names()
+            .filter(|name| !NOT_IN_SPEC.contains(name) && ![OptionName::Immediate, OptionName::NoShell].contains(name))
         {
             let value = match name {
-                "kill-on-invalid-dep" => "no",
-                "distribution" => "cyclic",
-                "open-mode" => "append",
-                "export" => "B=2",
-                "gres" => "nvme:3",
+                OptionName::KillOnInvalidDep => "no",
+                OptionName::Distribution => "cyclic",
+                OptionName::OpenMode => "append",
+                OptionName::Export => "B=2",
+                OptionName::Gres => "nvme:3",
                 _ => "3",
             };
             let forms = [format!("--{name}={value}"), format!("--{name}")];

@@ -98,10 +98,10 @@ impl Batch {
         if spec.run_as.clone().is_none_or(|user| !successor.may(&Permission::RunAs(user))) {
             spec.run_as = Some(default_unix_user(&successor).to_owned());
         }
-        self.replace_spec(&job, spec);
         self.change_job(id, |job| {
             (job.user, job.submitter) = (successor.id().to_owned(), Some(successor.principal.to_string()));
         });
+        self.replace_spec(&job, spec);
     }
 
     /// Notes in a job why it may not start, where its listings find it.

@@ -3,6 +3,7 @@
 use crate::{
     Answer, Batch, Caller, Element, ElementId, Job, JobId, Phase, Refused, Resize, Spec,
     commands::{hold::HoldChange, invalid},
+    job::earlier::TimeChange,
     scheduler::placement::Shape,
     spec::{Array, Dependencies},
 };
@@ -78,9 +79,14 @@ impl Update {
         if self.suspended.is_some() {
             return Some("suspend or resume a job");
         }
-        let limit = self.time_limit(job).ok()??.unwrap_or(u64::MAX);
-        let is_raised = |element: &Element| element.time_limit_seconds(&job.spec).is_some_and(|before| before < limit);
-        job.active().any(is_raised).then_some("raise the time limit of a running job")
+        (self.extends_running(job) && !job.has_waiting_elements()).then_some("raise the time limit of a running job")
+    }
+
+    /// Whether the new time limit is longer than that of a running element.
+    fn extends_running(&self, job: &Job) -> bool {
+        let Ok(Some(limit)) = self.time_limit(job) else { return false };
+        let is_shorter = |before: u64| limit.is_none_or(|limit| before < limit);
+        job.active().any(|element| element.time_limit_seconds(&job.spec).is_some_and(is_shorter))
     }
 
     /// The new time limit, if there is one. The inner None is unlimited.
@@ -160,12 +166,12 @@ impl Batch {
         } else if elements.is_some() {
             Err(invalid("elements", "only goes with suspended, kill or user_hold"))
         } else {
-            self.change_settings(id, update)
+            self.change_settings(caller, id, update)
         }
     }
 
     /// Changes all of these settings or none.
-    fn change_settings(&mut self, id: JobId, mut update: Update) -> Result<Answer, Refused> {
+    fn change_settings(&mut self, caller: &Caller, id: JobId, mut update: Update) -> Result<Answer, Refused> {
         let job = self.known_job(id)?;
         if let Some(why) = self.refusal_reason(&job, &update) {
             return Err(Refused::Conflict(why));
@@ -177,12 +183,22 @@ impl Batch {
             }
         }
         let (sets_time, resizes) = (update.time_limit(&job)?.is_some(), update.resources.is_some());
+        let is_operator = caller.require_operator(&self.view, "extend running elements").is_ok();
+        let time = match sets_time {
+            false => TimeChange::None,
+            true if update.extends_running(&job) && !is_operator => TimeChange::OnlyShorter,
+            true => TimeChange::All,
+        };
         let mut spec = update.applied_to(&job)?;
-        self.admit_change(&job, &mut spec)?;
+        self.admit_change(&job, &mut spec, time == TimeChange::OnlyShorter)?;
         crate::tasks::check_size(&job.user, &spec)?;
+        if job.has_waiting_elements() {
+            self.keep_settings(&job, &spec, time);
+        }
+        let job = self.known_job(id)?;
         self.replace_spec(&job, spec);
         if sets_time || resizes {
-            self.update_elements(&job, sets_time, resizes);
+            self.update_elements(&job, time, resizes);
         }
         Ok(Answer::Done(1))
     }
@@ -195,7 +211,7 @@ impl Batch {
         if job.is_over() {
             Some("Job has already finished".to_owned())
         } else if (update.dependency.is_some() && job.begun_ms.is_some())
-            || ((renames || update.resources.is_some()) && job.tally.active > 0)
+            || (((renames && !job.has_waiting_elements()) || update.resources.is_some()) && job.tally.active > 0)
         {
             Some("Job is no longer pending execution".to_owned())
         } else {
@@ -203,14 +219,18 @@ impl Batch {
         }
     }
 
-    /// New settings replace what retries have learned, and running elements get the new time limit.
-    fn update_elements(&mut self, job: &Job, sets_time: bool, resizes: bool) {
+    /// New settings replace what retries have learned, and running elements get the new time limit unless they keep theirs.
+    fn update_elements(&mut self, job: &Job, time: TimeChange, resizes: bool) {
         for (index, before) in job.elements.iter().filter(|(_, element)| element.phase != Phase::Over) {
             let grown = before.grown.map(|grown| crate::Grown {
                 mem: grown.mem.filter(|_| !resizes),
-                time_limit_seconds: grown.time_limit_seconds.filter(|_| !sets_time),
+                time_limit_seconds: grown.time_limit_seconds.filter(|_| time == TimeChange::None),
             });
-            let (id, element) = (ElementId { job: job.id, index: *index }, Element { grown, ..Element::clone(before) });
+            let id = ElementId { job: job.id, index: *index };
+            let mut element = Element { grown, ..Element::clone(before) };
+            if let Some(earlier) = element.earlier.as_mut().filter(|_| time == TimeChange::All) {
+                earlier.time_limit_seconds = None;
+            }
             match element.phase {
                 Phase::Active { ending: None } => self.control(id, element, |_| {}),
                 Phase::Waiting { not_before_ms } if grown != before.grown => self.retry_at(id, element, not_before_ms),
@@ -253,6 +273,7 @@ impl Batch {
                 unstarted.for_each(|index| job.set_ready(index, true));
             }
             (job.dependencies, job.predecessor) = Default::default();
+            let spec = spec.owned_by(&job.user);
             (job.shape, job.spec) = (Arc::new(Shape::of(&spec)), Arc::new(spec));
         });
     }

@@ -1,7 +1,7 @@
 //! An element: one run of a job, from pending to its end.
 
 use crate::{
-    Control, Grown, ResourceUsage,
+    Control, EarlierSettings, Grown, ResourceUsage,
     slurm::{Capacity, StepRecord},
 };
 use serde::{Deserialize, Serialize};
@@ -49,6 +49,9 @@ pub struct Element {
     /// What was changed while the last attempt ran.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub control: Option<Box<Control>>,
+    /// What the last attempt has kept when the rest of its array was changed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub earlier: Option<Box<EarlierSettings>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -223,6 +226,7 @@ impl Element {
             steps: Vec::new(),
             grown: None,
             control: None,
+            earlier: None,
         }
     }
 

@@ -19,12 +19,17 @@ pub struct Grown {
 }
 
 impl Element {
-    /// The description of its present attempt, or of the next one if it waits. It is the same `Arc` if nothing has grown.
+    /// The description of its present attempt, or of the next one if it waits. It is the same `Arc` if nothing differs.
     #[must_use]
     pub fn spec_for_attempt(&self, spec: &Arc<Spec>) -> Arc<Spec> {
-        let Some(grown) = self.grown else { return Arc::clone(spec) };
+        if !self.differs_from_job() {
+            return Arc::clone(spec);
+        }
         let mut spec = Spec { time_limit_seconds: self.time_limit_seconds(spec), ..Spec::clone(spec) };
-        match (grown.mem, spec.slurm.as_ref().map(|slurm| slurm.memory)) {
+        for (kind, name) in self.earlier.iter().flat_map(|earlier| &earlier.names) {
+            spec.set_name(kind, name.clone());
+        }
+        match (self.grown.and_then(|grown| grown.mem), spec.slurm.as_ref().map(|slurm| slurm.memory)) {
             (Some(mem), Some(Memory::PerNode(_))) => spec.set_memory(Memory::PerNode(mem), spec.mem),
             (Some(mem), _) => spec.set_memory(Memory::PerTask, mem as f64),
             (None, _) => {}
@@ -35,7 +40,12 @@ impl Element {
     /// Its time limit, without the time that it was suspended.
     #[must_use]
     pub fn time_limit_seconds(&self, spec: &Spec) -> Option<u64> {
-        self.grown.and_then(|grown| grown.time_limit_seconds).or(spec.time_limit_seconds)
+        let earlier = self.earlier.as_ref().and_then(|earlier| earlier.time_limit_seconds);
+        earlier.or_else(|| self.grown?.time_limit_seconds).or(spec.time_limit_seconds).filter(|_| earlier != Some(0))
+    }
+
+    pub(crate) const fn differs_from_job(&self) -> bool {
+        self.grown.is_some() || self.earlier.is_some()
     }
 }
 
@@ -43,7 +53,7 @@ impl Job {
     /// The job with what this element requests.
     #[must_use]
     pub fn for_element(&self, element: Option<&Element>) -> Cow<'_, Self> {
-        let Some(element) = element.filter(|element| element.grown.is_some()) else { return Cow::Borrowed(self) };
+        let Some(element) = element.filter(|element| element.differs_from_job()) else { return Cow::Borrowed(self) };
         let spec = element.spec_for_attempt(&self.spec);
         Cow::Owned(Self { shape: Arc::new(Shape::of(&spec)), spec, ..self.clone() })
     }

@@ -2,6 +2,7 @@
 
 mod change;
 pub(crate) mod control;
+pub(crate) mod earlier;
 pub(crate) mod element;
 pub(crate) mod growth;
 pub(crate) mod ids;
@@ -162,6 +163,7 @@ impl ElementCounts {
 impl Job {
     #[must_use]
     pub fn new(id: JobId, user: String, submitted_ms: u64, spec: Spec) -> Self {
+        let spec = spec.owned_by(&user);
         let shape = Arc::new(Shape::of(&spec));
         let mut job = Self {
             id,

@@ -16,6 +16,9 @@ pub struct Node {
     /// Its custom resources by name: the whole amount, and the part in use.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub custom: BTreeMap<String, (u64, u64)>,
+    /// The busy processors of its whole machine, in thousandths. Absent if they are not known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub load_milli: Option<u64>,
     /// Its disk in MiB.
     pub disk: u64,
     /// Its attributes as `NAME=VALUE`, which is how `--constraint` takes them.

@@ -33,7 +33,7 @@ struct Lister<'a> {
     /// Whether the policy holds the current job, once that is known.
     held: Option<Option<Reason>>,
     /// Whether the last row was a retry that requests more than its job.
-    was_grown: bool,
+    last_differed: bool,
     listing: Listing,
 }
 
@@ -57,7 +57,7 @@ impl View {
             unsatisfiable: BTreeMap::new(),
             explanation: None,
             held: None,
-            was_grown: false,
+            last_differed: false,
             listing,
         };
         if selection.jobs.is_empty() {
@@ -121,9 +121,9 @@ impl<'a> Lister<'a> {
     }
 
     fn add_row(&mut self, job: &'a Job, indices: &[u32], element: Option<&Element>) {
-        let is_grown = element.is_some_and(|element| element.grown.is_some());
-        if std::mem::replace(&mut self.was_grown, is_grown)
-            || is_grown
+        let differs = element.is_some_and(Element::differs_from_job);
+        if std::mem::replace(&mut self.last_differed, differs)
+            || differs
             || self.listing.rows.last().is_none_or(|row| row.job != job.id)
         {
             let least = self.least_memory_for(job);

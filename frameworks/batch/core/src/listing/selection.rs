@@ -110,14 +110,21 @@ impl Selection {
     /// Whether any row of the job can match.
     pub(super) fn admits_job(&self, job: &Job, now_ms: u64) -> bool {
         let has = |wanted: &BTreeSet<String>, value: &str| wanted.is_empty() || wanted.contains(value);
-        let has_label = |(name, wanted): (&String, &BTreeSet<String>)| {
-            let value = || label(&job.spec, name).or((name == "partition").then_some(PARTITION));
-            wanted.is_empty() || value().is_some_and(|value| value.split(',').any(|one| wanted.contains(one)))
-        };
         job.ended_ms().is_none_or(|end| end >= self.bounds(now_ms).0)
             && (has(&self.users, &job.user) || has(&self.users, access::name_of(&job.user)))
             && has(&self.names, job.spec.title())
-            && self.labels.iter().all(has_label)
+            // The elements of an array may differ.
+            && (job.spec.array.is_some() || self.admits_labels(job, None))
+    }
+
+    fn admits_labels(&self, job: &Job, element: Option<&Element>) -> bool {
+        self.labels.iter().filter(|(_, wanted)| !wanted.is_empty()).all(|(name, wanted)| {
+            let earlier = element.and_then(|element| element.earlier.as_ref()?.names.get(name));
+            let value =
+                earlier.map_or_else(|| label(&job.spec, name), |own| Some(own.as_str()).filter(|own| !own.is_empty()));
+            let value = value.or((name == "partition").then_some(PARTITION));
+            value.is_some_and(|value| value.split(',').any(|one| wanted.contains(one)))
+        })
     }
 
     /// Whether an element of an admitted job matches, or those that never started.
@@ -131,6 +138,7 @@ impl Selection {
         };
         let mut ranks = start.and(element).into_iter().flat_map(|element| &element.ranks);
         overlaps(job.submitted_ms, end)
+            && (job.spec.array.is_none() || self.admits_labels(job, element))
             && self.states.as_ref().is_none_or(|states| states.iter().any(was_in))
             && (self.hosts.is_empty()
                 || ranks

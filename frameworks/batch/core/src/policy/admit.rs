@@ -27,12 +27,10 @@ impl Batch {
     }
 
     /// Admits the new description of a job. What stays as it was is not checked, because the policy may have changed.
-    pub(crate) fn admit_change(&self, job: &Job, spec: &mut Spec) -> Result<(), Refused> {
+    /// With `only_waiting`, a longer time limit is not meant for the elements that run.
+    pub(crate) fn admit_change(&self, job: &Job, spec: &mut Spec, only_waiting: bool) -> Result<(), Refused> {
         let (view, user, before) = (&self.view, job.user.as_str(), &*job.spec);
-        let names = |spec: &Spec| {
-            [spec.partition(), spec.account(), spec.qos(), spec.reservation()].map(|name| name.map(str::to_owned))
-        };
-        let is_moved = names(spec) != names(before) || spec.licenses != before.licenses;
+        let is_moved = spec.names() != before.names() || spec.licenses != before.licenses;
         if is_moved {
             view.complete(user, spec, self.now.wall.0)?;
             self.check_waiting_move(job, spec)?;
@@ -41,7 +39,8 @@ impl Batch {
             view.require_size(user, spec)?;
         }
         // Only operators can give a running job more time, and they may exceed the maximum.
-        let has_new_limit = spec.time_limit_seconds != before.time_limit_seconds && job.tally.active == 0;
+        let has_new_limit =
+            spec.time_limit_seconds != before.time_limit_seconds && (job.tally.active == 0 || only_waiting);
         if is_moved || has_new_limit { view.policy.require_time(user, spec) } else { Ok(()) }
     }
 }

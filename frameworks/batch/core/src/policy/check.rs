@@ -195,7 +195,11 @@ impl Policy {
             }
             check_user_names(&at("users"), reservation.users.iter())?;
             self.require_accounts(&at("accounts"), &reservation.accounts)?;
-            let is_open = |earlier: usize| by_start[earlier].1.end > *start;
+            if reservation.maintenance {
+                hosts(&at("agents"), &reservation.agents, hosts_left)?;
+                continue;
+            }
+            let is_open = |earlier: usize| by_start[earlier].1.end > *start && !by_start[earlier].1.maintenance;
             let overlap = |earlier: usize, place: &str| {
                 let (other, until) = (by_start[earlier].0, by_start[earlier].1.end.min(*end));
                 wrong(at("agents"), format!("{name} overlaps with {other} on {place} from {start} to {until}"))

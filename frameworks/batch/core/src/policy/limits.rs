@@ -75,6 +75,24 @@ impl Limits {
         }
     }
 
+    /// These limits, each at most as high as the other's. What is unlimited here stays so.
+    #[must_use]
+    pub fn capped_by(self, other: Self) -> Self {
+        let lowest = self.lowest(other);
+        Self {
+            running_jobs: self.running_jobs.and(lowest.running_jobs),
+            waiting_jobs: self.waiting_jobs.and(lowest.waiting_jobs),
+            cpus: self.cpus.and(lowest.cpus),
+            mem: self.mem.and(lowest.mem),
+            gpus: self.gpus.and(lowest.gpus),
+            max_time: self.max_time.and(lowest.max_time),
+            max_cpus: self.max_cpus.and(lowest.max_cpus),
+            max_mem: self.max_mem.and(lowest.max_mem),
+            max_gpus: self.max_gpus.and(lowest.max_gpus),
+            max_nodes: self.max_nodes.and(lowest.max_nodes),
+        }
+    }
+
     /// Only the limits on one job.
     #[must_use]
     pub fn per_job(self) -> Self {

@@ -173,12 +173,23 @@ pub struct User {
     /// The QOS of jobs that name none. Default: that of the job's account, or `normal`.
     #[serde(skip_serializing_if = "is_default")]
     pub default_qos: Option<String>,
+    /// Makes this Unix user an operator of jobs where no credential is needed. Default: only root is one.
+    #[serde(skip_serializing_if = "is_default")]
+    pub admin_level: Option<AdminLevel>,
     /// The user's weight within an account. Default: 1.
     #[serde(skip_serializing_if = "is_default")]
     pub shares: Option<u32>,
     /// Limits for the user's jobs in the whole cluster. Each replaces the same limit of the policy's `per_user`.
     #[serde(skip_serializing_if = "is_default")]
     pub limits: Limits,
+}
+
+/// Slurm's levels of administrators. They allow the same.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum AdminLevel {
+    Operator,
+    Administrator,
 }
 
 /// A quality of service, which jobs choose with `--qos`.
@@ -200,6 +211,9 @@ pub struct Qos {
     /// Whether only `allowed_accounts`, and accounts and users whose `qos` grants it, may use it. Default: false.
     #[serde(skip_serializing_if = "is_default")]
     pub needs_grant: bool,
+    /// Whether a job is refused if it alone exceeds a limit on the CPUs, memory or GPUs in use. Default: it waits.
+    #[serde(skip_serializing_if = "is_default")]
+    pub deny_on_limit: bool,
     /// Limits for all its jobs together.
     #[serde(skip_serializing_if = "is_default")]
     pub limits: Limits,
@@ -251,6 +265,9 @@ pub struct Reservation {
     /// The accounts that may use it, with those below them.
     #[serde(default, skip_serializing_if = "is_default")]
     pub accounts: Vec<String>,
+    /// Whether it may overlap other reservations. Only its own jobs run on its agents then. Default: false.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub maintenance: bool,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {

@@ -24,7 +24,8 @@ pub(crate) struct Charges {
 
 impl Policy {
     fn needs_of_element(&self, job: &Job, element: &Element) -> Vec<Need> {
-        self.running_needs(&job.user, &job.spec, job.spec.partitions().next(), || Size::of_element(job, element))
+        let job = job.for_element(Some(element));
+        self.running_needs(&job.user, &job.spec, job.spec.partitions().next(), || Size::of_element(&job, element))
     }
 }
 
@@ -48,7 +49,7 @@ impl Batch {
         let Some(element) = job.elements.get(&id.index) else { return };
         if !element.waits_on_agent() {
             attempt.counted_from_ms = element.running_ms.filter(|_| element.is_successor).unwrap_or(element.begun_ms);
-            self.view.shares.begin(&self.view.policy, job, attempt, self.now.wall.0);
+            self.view.shares.begin(&self.view.policy, &job.for_element(Some(element)), attempt, self.now.wall.0);
         }
         if let Some(shared) = before.and_then(|before| self.charges.running.get(&before)).cloned() {
             self.charges.running.insert(id, shared);

@@ -1,6 +1,9 @@
-//! The agents that a job may use, by its partitions, the policy's reservations and maintenance.
+//! The agents that a job may use, by its partitions, the policy's reservations, maintenance and pilots' limits.
 
-use super::maintenance::{START_MS, overlaps};
+use super::{
+    maintenance::{START_MS, overlaps},
+    pilot_limits::misfit,
+};
 use crate::{
     Spec, View,
     policy::{Policy, Reservation, lists_host},
@@ -19,9 +22,10 @@ impl Policy {
         spec: &'a Spec,
         start_ms: u64,
     ) -> impl Iterator<Item = (&'a String, &'a Reservation)> {
+        let goes_first = self.own_reservation(spec).is_some_and(|own| own.maintenance);
         self.reservations.iter().filter(move |(name, one)| {
             let time = Unavailability { start: Wall(one.start.0), end: Some(Wall(one.end.0)) };
-            spec.reservation() != Some(name.as_str()) && overlaps(time, spec, start_ms)
+            !goes_first && spec.reservation() != Some(name.as_str()) && overlaps(time, spec, start_ms)
         })
     }
 
@@ -74,5 +78,6 @@ impl View {
         self.maintenance.admits(agent, spec, start_ms)
             && partition.is_none_or(|name| self.in_partition(name, info))
             && self.policy.reservations_admit(spec, info, start_ms)
+            && misfit(spec, info).is_none()
     }
 }

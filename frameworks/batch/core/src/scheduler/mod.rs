@@ -16,6 +16,7 @@ pub(crate) mod nodes;
 mod offers;
 pub(crate) mod order;
 pub(crate) mod other_work;
+mod pilot_limits;
 pub mod pilots;
 pub(crate) mod placement;
 pub(crate) mod preemption;

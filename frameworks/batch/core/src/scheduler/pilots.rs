@@ -1,15 +1,20 @@
 //! Plans pilots: agents that run as jobs of another cluster. It packs the waiting jobs onto the nodes that such a cluster
 //! has, and tells how many pilots of which size they need.
 
-use super::placement::{Needs, NodeResources, Shape, is_whole};
+pub use super::pilot_limits::{OWNER_ATTRIBUTE, USER_ATTRIBUTE};
+
+use super::{
+    pilot_limits::{Misfit, misfit},
+    placement::{Needs, NodeResources, Shape, is_whole},
+};
 use crate::{
     Caller, Job, JobId, Spec, View,
     listing::{Amounts, Part, Reason, Row, Selection, State},
     spec::Array,
 };
-use access::{NOBODY, OWNER};
 use proto_types::{
     AgentInfo, Now, Resource, ResourceName, Scalar,
+    attributes::{Attribute, AttributeValue},
     resources::{Quantities, parse_attributes},
     wording::{count, span},
 };
@@ -81,8 +86,7 @@ pub struct InvalidPilotRequest(String);
 enum Cause {
     NoTimeLimit,
     TooLong,
-    Container,
-    OtherUser,
+    Misfit(Misfit),
     NoNode,
 }
 
@@ -98,6 +102,8 @@ struct Node {
 struct Planner<'a> {
     view: &'a View,
     request: &'a PilotRequest,
+    /// An agent with the pilots' attributes.
+    info: &'a AgentInfo,
     /// An unused node of each size.
     kinds: Vec<Node>,
     /// The empty pilots, and then the new ones.
@@ -120,8 +126,10 @@ impl View {
         if request.most.max(request.sizes.len()).max(request.empty.len()) > PILOTS_MAX {
             return Err(InvalidPilotRequest(format!("at most {PILOTS_MAX} pilots and sizes of nodes are allowed")));
         }
-        let attributes =
+        let mut attributes =
             parse_attributes(&request.attributes).map_err(|why| InvalidPilotRequest(format!("attributes: {why}")))?;
+        let user = AttributeValue::Text(request.unix_user.clone());
+        attributes.0.push(Attribute { name: USER_ATTRIBUTE.to_owned(), value: user });
         let info = AgentInfo { attributes, ..AgentInfo::default() };
         let selection = Selection { states: Some(vec![State::Pending]), ..Selection::default() };
         let mut rows =
@@ -130,6 +138,7 @@ impl View {
         let mut planner = Planner {
             view: self,
             request,
+            info: &info,
             kinds: request.sizes.iter().map(|size| Node::new(&info, *size, request.seconds)).collect(),
             nodes: request.empty.iter().map(|pilot| Node::new(&info, pilot.size, pilot.seconds)).collect(),
             full: BTreeMap::new(),
@@ -228,15 +237,10 @@ impl<'a> Planner<'a> {
 
     /// The first kind of node on which the job could run if it had all pilots for itself.
     fn kind_for(&mut self, spec: &Spec, needs: &Needs<'_>) -> Result<usize, Cause> {
-        let own = self.request.unix_user.as_str();
         match spec.time_limit_seconds {
             None => return Err(Cause::NoTimeLimit),
             Some(limit) if limit > self.request.seconds => return Err(Cause::TooLong),
-            _ if spec.docker.is_some() => return Err(Cause::Container),
-            _ if own != "root" && spec.run_as.as_deref().is_some_and(|user| ![own, NOBODY, OWNER].contains(&user)) => {
-                return Err(Cause::OtherUser);
-            }
-            _ => {}
+            _ => misfit(spec, self.info).map_or(Ok(()), |why| Err(Cause::Misfit(why)))?,
         }
         let nodes = self.request.most.min(needs.tasks as usize);
         let mut compared = 0;
@@ -302,8 +306,12 @@ impl Cause {
                 time(spec.time_limit_seconds.unwrap_or_default()),
                 time(request.seconds)
             ),
-            Self::Container => "it needs Docker".to_owned(),
-            Self::OtherUser => format!(
+            Self::Misfit(Misfit::Container) => "it needs Docker".to_owned(),
+            Self::Misfit(Misfit::OtherOwner) => format!(
+                "it belongs to {:.64}, and these pilots run another user's jobs; see --owner",
+                spec.id_owner.as_deref().unwrap_or_default()
+            ),
+            Self::Misfit(Misfit::OtherUser) => format!(
                 "it runs as {:.64}, and pilots run as {:.64}",
                 spec.run_as.as_deref().unwrap_or_default(),
                 request.unix_user

@@ -62,6 +62,8 @@ pub(crate) struct Shape {
     counted: Vec<(NodeConstraint, u32)>,
     partition: Option<String>,
     reservation: Option<String>,
+    /// What pilots look at: whether it is a container, its Unix user, and the owner of that id.
+    runs_as: (bool, Option<String>, Option<String>),
 }
 
 impl Shape {
@@ -72,6 +74,7 @@ impl Shape {
             gres: spec.gres.clone(),
             partition: spec.partition().map(str::to_owned),
             reservation: spec.reservation().map(str::to_owned),
+            runs_as: (spec.docker.is_some(), spec.run_as.clone(), spec.id_owner.clone()),
             layout: (spec.tasks(), spec.nodes, spec.tasks_per_node, spec.exclusive, spec.has_launcher()),
             time_limit_seconds: spec.time_limit_seconds,
             constraints: spec.constraints.clone(),

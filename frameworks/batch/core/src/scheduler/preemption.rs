@@ -120,8 +120,8 @@ impl Batch {
         self.claim_rooms(rooms);
     }
 
-    /// Demands the rooms and preempts their victims. If a new claim needs idle room, its victims run until the next plan,
-    /// which knows whether the master could keep that room.
+    /// Demands the rooms and preempts their victims. If a claim needs idle room that was not offered for it yet, its
+    /// victims run until the next plan, which knows whether the master could keep that room.
     fn claim_rooms(&mut self, rooms: Vec<(ElementId, Room)>) {
         let (now, before) = (self.now.monotonic, std::mem::take(&mut self.preemptions.claims));
         let (mut chosen, mut victims) = (BTreeSet::new(), Vec::new());
@@ -129,7 +129,10 @@ impl Batch {
             let earlier = before.iter().find(|claim| claim.element == element);
             let is_new = earlier.is_none_or(|claim| claim.agents != room.agents);
             chosen.extend(room.victims.iter().map(|(victim, _)| *victim));
-            let is_unverified = is_new && room.needs_idle_room && !room.victims.is_empty() && !self.holds_offers;
+            // The room of a task that has ended since may have gone to another framework's demand.
+            let has_unseen_room = room.agents.keys().any(|agent| self.end_times.freed(agent).is_some());
+            let is_unverified =
+                (is_new || has_unseen_room) && room.needs_idle_room && !room.victims.is_empty() && !self.holds_offers;
             if is_unverified {
                 room.agents.keys().for_each(|agent| self.verify_idle_room(agent));
             } else {

@@ -2,6 +2,7 @@
 
 mod answer;
 mod limits;
+mod retries;
 mod strategy;
 
 use super::{
@@ -122,6 +123,7 @@ impl Batch {
             }
         }
         self.add_successors(&mut round);
+        self.view.statistics.note_round(round.turns);
         self.note_leftovers(&round.nodes);
         self.use_offers(round);
     }
@@ -201,8 +203,9 @@ impl Batch {
         let ends_ms =
             spec.time_limit_seconds.map_or(NEVER, |limit| round.now_ms.saturating_add(limit.saturating_mul(1000)));
         let search = Search { spec: &spec, needs: &needs, turn, ends_ms };
-        // A strategy is a preference, so it must not make a job wait that could start on fewer or other agents.
-        let preferred = spec.strategy.and_then(|strategy| round.find_by(strategy.0, &self.view, &search));
+        // A preference must not make a job wait that could start on fewer or other agents.
+        let elsewhere = job.failed_element(index).and_then(|failed| round.find_elsewhere(&self.view, &search, failed));
+        let preferred = elsewhere.or_else(|| round.find_by(spec.strategy?.0, &self.view, &search));
         let preferred = preferred.filter(|places| self.excess(round, &job, &search, places).is_none());
         if let Some(places) = preferred.or_else(|| round.find(&self.view, &search)) {
             let Some(places) = self.within_limits(round, &job, &search, places) else { return StartResult::Done };
@@ -341,6 +344,13 @@ impl Round {
     /// How many tasks fit at a node without being in the way of a job for which something is kept there.
     fn fit(&self, view: &View, index: usize, search: &Search<'_>) -> u32 {
         if self.nodes[index].declined.is_some() { 0 } else { self.planned_fit(view, index, search) }
+    }
+
+    /// The same, unless the node takes no more tasks in this round, or a gang would have to share its offers.
+    fn usable_fit(&self, view: &View, index: usize, search: &Search<'_>) -> u32 {
+        let (node, needs) = (&self.nodes[index], search.needs);
+        let is_usable = if needs.tasks == 1 && !needs.exclusive { node.is_open() } else { node.launched.is_empty() };
+        if is_usable { self.fit(view, index, search) } else { 0 }
     }
 
     /// The same for room that may be declined.

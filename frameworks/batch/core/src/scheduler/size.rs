@@ -1,6 +1,9 @@
 //! The size of an element, as limits count it.
 
-use super::{counts::Shortage, limits::Need};
+use super::{
+    counts::Shortage,
+    limits::{Measure, Need},
+};
 use crate::{Batch, Element, Job, Refused, Spec, View, commands::invalid, slurm::Memory};
 use proto_types::{AgentInfo, ResourceName, resources::Quantities};
 
@@ -100,9 +103,16 @@ impl View {
         if partitions.iter().any(is_limited) && Size::least(spec).mem == 0 && !spec.memory_depends_on_agents() {
             return Err(invalid("mem", "the policy limits memory, so the job must request at least 1 MiB"));
         }
+        let denies = spec.qos().and_then(|name| policy.qos.get(name)).is_some_and(|qos| qos.deny_on_limit);
+        let is_denied = |need: &Need| {
+            // No running jobs at all is how an operator pauses a queue.
+            denies
+                && need.is_too_large()
+                && matches!(need.counter.measure, Measure::Cpus | Measure::Mem | Measure::Gpus)
+        };
         let excess = |partition| {
             let needs = policy.running_needs(user, spec, partition, || Size::least(spec));
-            needs.into_iter().find(|need| need.counter.measure.is_per_job())
+            needs.into_iter().find(|need| need.counter.measure.is_per_job() || is_denied(need))
         };
         let all: Option<Vec<Need>> = partitions.into_iter().map(excess).collect();
         let Some(need) = all.into_iter().flatten().next() else { return Ok(()) };

@@ -6,7 +6,7 @@ use std::sync::Arc;
 impl Batch {
     /// An element waits to be begun again, from this time on.
     pub(crate) fn retry_at(&mut self, id: ElementId, element: Element, not_before_ms: u64) {
-        self.put_element(id, Element { phase: Phase::Waiting { not_before_ms }, ..element });
+        self.put_element(id, Element { phase: Phase::Waiting { not_before_ms }, earlier: None, ..element });
         if not_before_ms <= self.now.wall.0 {
             self.set_ready(id, true);
         } else {
@@ -40,6 +40,7 @@ impl Batch {
             self.queue.wake_at(begin, ElementId { job: id, index: 0 });
         }
         self.record_submission(&job);
+        self.view.statistics.submitted += 1;
         self.view.jobs.insert(id, Arc::new(job));
         self.await_next_time(id);
         self.dependencies.touch(id);

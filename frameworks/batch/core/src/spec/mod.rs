@@ -80,6 +80,9 @@ pub struct Spec {
     /// The Unix user of the tasks. Default: the caller's Unix user on a secured cluster, otherwise the agent's user.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub run_as: Option<String>,
+    /// The owner under whose own Unix id it runs. A job fills this in, because it decides which pilots suit it.
+    #[serde(skip)]
+    pub id_owner: Option<String>,
     /// Cpus of each task, which may be a fraction. Default: 1.
     pub cpus: f64,
     /// Memory of each task, in MiB. Default: 512.
@@ -210,6 +213,7 @@ impl Default for Spec {
             error: None,
             docker: None,
             run_as: None,
+            id_owner: None,
             cpus: 1.0,
             mem: 512.0,
             disk: 0.0,

@@ -35,6 +35,16 @@ impl Spec {
         self.field_or_label(self.reservation.as_deref(), "reservation")
     }
 
+    /// All four, each with its kind.
+    pub(crate) fn names(&self) -> [(&'static str, Option<&str>); 4] {
+        [
+            ("partition", self.partition()),
+            ("account", self.account()),
+            ("qos", self.qos()),
+            ("reservation", self.reservation()),
+        ]
+    }
+
     fn field_or_label<'a>(&'a self, field: Option<&'a str>, label: &str) -> Option<&'a str> {
         field.or_else(|| self.label(label)).filter(|name| !name.is_empty())
     }

@@ -6,4 +6,5 @@ pub(crate) mod pending_reason;
 mod policy_reason;
 pub(crate) mod problems;
 pub(crate) mod progress;
+pub(crate) mod statistics;
 mod summary;

@@ -7,17 +7,10 @@ use crate::{
     spec::{Array, InvalidArray},
     tasks::attempts::{Attempt, RankState},
 };
+use durable_core::Unreadable;
 use proto_types::{FrameworkId, Now, ids::InvalidId};
 use serde_json::from_slice;
 use std::{num::ParseIntError, str::Utf8Error, sync::Arc};
-
-/// A stored object that this program cannot read. Going on without it could lose work.
-#[derive(Debug, thiserror::Error)]
-#[error("the stored object {key:?} cannot be read: {why}; a newer version may have written it")]
-pub struct Unreadable {
-    key: String,
-    why: Malformed,
-}
 
 #[derive(Debug, thiserror::Error)]
 enum Malformed {
@@ -53,7 +46,7 @@ impl Batch {
             let (key, bytes) = (key.as_ref(), bytes.as_ref());
             let Some(name) = Key::parse(key) else { continue };
             is_restored |= name == Key::Restored;
-            batch.recover_object(name, bytes, &mut parts).map_err(|why| Unreadable { key: key.to_owned(), why })?;
+            batch.recover_object(name, bytes, &mut parts).map_err(|why| Unreadable::new(&key, &why))?;
         }
         for (id, script) in parts.scripts {
             batch.recover_script(id, script);

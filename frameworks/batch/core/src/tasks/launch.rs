@@ -99,6 +99,8 @@ impl Batch {
         }
         let attempt = attempts::Attempt { ends_chain: Some(1), ..attempts::Attempt::of(&element, &job.spec) };
         self.record_array_start(id.job);
+        self.view.statistics.started += 1;
+        self.view.statistics.backfilled += u64::from(round.reservations.iter().any(|one| one.job != id.job));
         self.attempts.insert(id, attempt);
         self.put_element(id, element);
         self.count_begin(id, chain.map(|(_, last)| last));

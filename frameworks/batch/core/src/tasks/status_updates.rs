@@ -258,7 +258,7 @@ impl Batch {
             self.want_step_file(id, end_ms);
         }
         let Some(job) = self.job(id.job).cloned() else { return };
-        self.end_share(&job, &attempt, end_ms.saturating_sub(element.begun_ms));
+        self.end_share(&job.for_element(Some(&element)), &attempt, end_ms.saturating_sub(element.begun_ms));
         let is_unasked = element.phase == Phase::Active { ending: None } || element.preemption().is_some();
         let verdict = attempt.cause.as_ref().map_or(Verdict::Succeeded, |cause| cause.verdict);
         let is_unstarted = verdict == Verdict::NeverRan || (element.is_successor && attempt.was_killed_unstarted());
@@ -272,6 +272,7 @@ impl Batch {
         let message = attempt.start_failure.or_else(|| Some(format!("{message}; {}", hint?))).unwrap_or(message);
         let by = element.preemption().filter(|_| outcome == Outcome::Preempted).map(|preempted| preempted.by);
         let message = by.map_or(message, |by| format!("preempted by job {by}"));
+        self.view.statistics.note_end(outcome);
         element.end = Some(End { outcome, at_ms: end_ms, exit_code, signal, message });
         element.consumed = crate::ResourceUsage::of(attempt.terminal_updates.iter());
         if !attempt.is_followed {

@@ -113,8 +113,10 @@ impl Batch {
     fn add_successor(&mut self, round: &mut Round, chain: &mut Chain) -> bool {
         let ChainHead { element: ElementId { job, .. }, task, node, placement } = &chain.first;
         let has_room = round.nodes[*node].is_open() && round.turns < TURNS_MAX;
-        // A retry that needs more does not fit into the resources of the chain.
-        let next = self.job(*job).and_then(|job| job.ready.get_min().filter(|index| !job.has_grown(**index)));
+        // A retry that needs more does not fit into the resources of the chain, and one that failed here may find a better agent.
+        let failed_here = |failed: &Element| failed.ran_on(&round.nodes[*node].agent);
+        let suits = |job: &Job, index| !job.has_grown(index) && !job.failed_element(index).is_some_and(failed_here);
+        let next = self.job(*job).and_then(|job| job.ready.get_min().filter(|index| suits(job, **index)));
         let Some(id) = next.filter(|_| has_room).map(|index| ElementId { job: *job, index: *index }) else {
             return false;
         };
@@ -145,7 +147,8 @@ impl Batch {
     pub(crate) fn on_successor_start(&mut self, id: ElementId) {
         if let Some((job, attempt)) = self.view.jobs.get(&id.job).zip(self.attempts.get_mut(&id)) {
             attempt.counted_from_ms = self.now.wall.0;
-            self.view.shares.begin(&self.view.policy, job, attempt, self.now.wall.0);
+            let job = job.for_element(job.elements.get(&id.index).map(AsRef::as_ref));
+            self.view.shares.begin(&self.view.policy, &job, attempt, self.now.wall.0);
         }
         self.dependencies.touch_element(id);
     }

@@ -1,6 +1,9 @@
 //! The number and size of pilots follow the waiting jobs.
 
-use crate::{usage_limits::apply, world::World};
+use crate::{
+    usage_limits::{apply, runs, submit},
+    world::World,
+};
 use batch_core::{
     Caller,
     listing::Amounts,
@@ -101,4 +104,27 @@ fn partitions_and_limits_of_the_policy_hold() {
     let request = PilotRequest { attributes: "partition:site".to_owned(), ..request() };
     let plan = world.view().plan_pilots(&Caller::Unknown, &request, world.now).unwrap();
     assert_eq!((plan.new, plan.unsuitable[0].job), (vec![size(1, 20, 0)], at_home));
+}
+
+#[test]
+fn a_job_stays_off_a_pilot_on_which_it_would_fail() {
+    let mut world = World::new(&[]);
+    world.join_with("pilot", "cpus:8;mem:8000", "pilot_user:ann;pilot_owner:ann");
+    let jobs = [
+        ("ben", json!({"run_as": access::OWNER}), 0),
+        ("ann", json!({"docker": "image"}), 0),
+        ("ann", json!({"run_as": "ben"}), 0),
+        ("ann", json!({"run_as": access::OWNER}), 1),
+        ("ann", json!({"run_as": "ann"}), 1),
+        ("ben", json!({}), 1),
+    ];
+    for (user, spec, expected) in jobs {
+        let job = submit(&mut world, user, spec.clone());
+        assert_eq!(runs(&world, job), expected, "{user}: {spec}");
+    }
+    let request = PilotRequest { attributes: "pilot_owner:ann".to_owned(), ..request() };
+    let mut world = World::new(&[]);
+    submit(&mut world, "ben", json!({"run_as": access::OWNER, "time_limit_seconds": 60}));
+    let plan = world.view().plan_pilots(&Caller::Unknown, &request, world.now).unwrap();
+    assert!(plan.new.is_empty() && plan.unsuitable[0].why.contains("belongs to ben"), "{plan:?}");
 }

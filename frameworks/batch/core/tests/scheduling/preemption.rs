@@ -249,3 +249,22 @@ fn nobody_is_preempted_if_another_framework_has_taken_the_rest_of_the_room() {
         assert_eq!(signalled(&world).is_empty(), is_taken);
     }
 }
+
+#[test]
+fn nobody_is_preempted_if_another_framework_has_taken_the_room_of_a_job_that_has_just_ended() {
+    for is_taken in [false, true] {
+        let mut world = cluster(&["a"]);
+        submit(&mut world, "low", 1, json!({}));
+        submit(&mut world, "low", 2, json!({}));
+        world.occupy("a", "cpus:1;mem:3998");
+        world.submit("ann", &json!({"command": ["a"], "mem": 1, "qos": "high", "cpus": 3}).to_string());
+        world.pass(1);
+        assert_eq!(signalled(&world).len(), 0);
+        world.end("1.1.0", TaskState::Finished, None);
+        if is_taken {
+            world.occupy("a", "cpus:1;mem:1");
+        }
+        world.pass(4);
+        assert_eq!(signalled(&world), if is_taken { &[][..] } else { &["2.1.0"] });
+    }
+}

@@ -60,3 +60,17 @@ fn the_last_successors_leave_time_for_their_wait_on_the_agent() {
     }
     assert_eq!((world.tasks.len(), world.outcome(job)), (launched, ""));
 }
+
+#[test]
+fn maintenance_may_overlap_a_reservation_and_goes_first() {
+    let mut world = World::new(&[("a", "cpus:4;mem:4000")]);
+    let [start, middle, end] = [0, 50_000, 500_000].map(|after| UtcTime(world.now.wall.0 + after).to_string());
+    let course = json!({"start": start, "end": end, "agents": "a", "users": ["ann"]});
+    let repair = json!({"start": start, "end": middle, "agents": "ALL", "users": ["ben"], "maintenance": true});
+    apply(&mut world, json!({"reservations": {"course": course, "repair": repair}}));
+    let student = submit(&mut world, "ann", json!({"reservation": "course"}));
+    let technician = submit(&mut world, "ben", json!({"reservation": "repair"}));
+    assert_eq!([runs(&world, student), runs(&world, technician)], [0, 1]);
+    world.pass(50);
+    assert_eq!(runs(&world, student), 1);
+}

@@ -100,3 +100,16 @@ fn requesting_nothing_escapes_no_limit_and_no_fair_share() {
     let refused = world.ask(Command::Submit { user: "ann".to_owned(), spec }).unwrap_err();
     assert!(refused.to_string().contains("the policy limits memory"), "{refused}");
 }
+
+#[test]
+fn a_qos_can_refuse_the_jobs_that_its_limits_would_hold_for_ever() {
+    let mut world = World::new(&[("a", "cpus:8;mem:8000")]);
+    let qos = |denies| json!({"per_user": {"cpus": 2}, "deny_on_limit": denies});
+    apply(&mut world, json!({"qos": {"strict": qos(true), "patient": qos(false)}}));
+    let mut ask = |qos, cpus| {
+        let spec = serde_json::from_value(json!({"script": "#!/bin/sh", "qos": qos, "cpus": cpus})).unwrap();
+        world.ask(Command::Submit { user: "ann".to_owned(), spec }).map_err(|why| why.to_string())
+    };
+    assert!(ask("strict", 3).unwrap_err().starts_with("QOSMaxCpuPerUserLimit"));
+    assert!([ask("patient", 3), ask("strict", 2), ask("strict", 2)].iter().all(Result::is_ok));
+}

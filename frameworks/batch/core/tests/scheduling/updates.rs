@@ -1,7 +1,11 @@
 //! Changes of time limits and resources, by people and by retries, and suspensions.
 
 use crate::{preemption::apply, world::World};
-use batch_core::{Answer, Caller, Command, JobId, Refused, UnixUser, policy::UtcTime};
+use batch_core::{
+    Answer, Caller, Command, JobId, Refused, UnixUser,
+    listing::{Selection, State},
+    policy::UtcTime,
+};
 use proto_types::{ResourceName, TaskState, status::Reason};
 use serde_json::{Value, json};
 
@@ -169,4 +173,72 @@ fn memory_grows_to_a_large_agent_that_has_been_idle_unless_a_reservation_exclude
         assert_eq!(world.job(job).is_over(), running.is_empty());
         assert_eq!(world.running(), running);
     }
+}
+
+/// Two elements of five run in the partition `old`, for the account `art`.
+fn started_array() -> (World, JobId) {
+    let mut world = World::new(&[("a", "cpus:2;mem:3000"), ("b", "cpus:2;mem:3000")]);
+    let partitions = json!({"old": {"agents": "a", "default": true}, "new": {"agents": "b", "max_time": "00:10:00"}});
+    let account = json!({"users": ["ann"], "limits": {"running_jobs": 2}});
+    apply(&mut world, json!({"partitions": partitions, "accounts": {"art": account, "zoo": account}}));
+    let job = submit(&mut world, json!({"array": "1-5", "time_limit_seconds": 60}));
+    (world, job)
+}
+
+fn running_in(world: &World, partition: &str) -> usize {
+    let labels = [("partition".to_owned(), [partition.to_owned()].into())].into();
+    let selection = Selection { labels, states: Some(vec![State::Running]), ..Selection::default() };
+    world.view().list(&Caller::Unknown, &selection, &[], world.now).unwrap().rows.len()
+}
+
+#[test]
+fn the_waiting_elements_of_an_array_move_and_the_started_ones_keep_their_account() {
+    let (mut world, job) = started_array();
+    update_as(&mut world, false, job, json!({"labels": {"partition": "new", "account": "zoo"}})).unwrap();
+    world.crash();
+    world.pass(10);
+    assert_eq!([running_in(&world, "old"), running_in(&world, "new")], [2, 2]);
+    (0..2).for_each(|_| world.finish_all());
+    let rows = world.view().share_rows(&Caller::Unknown, world.now);
+    let used =
+        rows.iter().filter(|row| row.user.is_empty()).map(|row| (row.used_cpu_seconds.round(), row.running_cpus));
+    assert_eq!((world.outcome(job), Vec::from_iter(used)), ("COMPLETED", vec![(20.0, 0.0); 2]));
+}
+
+#[test]
+fn an_owner_extends_only_the_waiting_elements_and_within_the_maximum() {
+    let (mut world, job) = started_array();
+    let too_long = json!({"time_limit_seconds": 601, "labels": {"partition": "new"}});
+    assert!(update_as(&mut world, false, job, too_long).unwrap_err().to_string().contains("allows 00:10:00"));
+    update_as(&mut world, false, job, json!({"time_limit_seconds": 100})).unwrap();
+    let timeouts = |world: &World| world.job(job).elements.values().filter(|one| one.state() == "TIMEOUT").count();
+    world.pass(60);
+    assert_eq!(timeouts(&world), 2);
+    update_as(&mut world, false, job, json!({"time_limit_seconds": 150})).unwrap();
+    update(&mut world, job, json!({"time_limit_seconds": 200})).unwrap();
+    world.pass(199);
+    assert_eq!(timeouts(&world), 2);
+    world.pass(1);
+    assert_eq!(timeouts(&world), 4);
+}
+
+#[test]
+fn a_retry_prefers_another_agent() {
+    let mut world = World::new(&[("a", "cpus:1;mem:3000"), ("b", "cpus:2;mem:3000")]);
+    submit(&mut world, json!({"retries": 2}));
+    for agent in ["a", "b", "a"] {
+        let task = world.running()[0].to_owned();
+        assert!(world.tasks.iter().any(|(id, one)| id.as_str() == task && one.agent == agent), "{task} on {agent}");
+        world.end(&task, TaskState::Failed, None);
+        world.pass(5);
+    }
+}
+
+#[test]
+fn running_elements_do_not_get_the_time_limit_of_their_array_s_new_partition() {
+    let (mut world, job) = started_array();
+    update(&mut world, job, json!({"time_limit_seconds": 0})).unwrap();
+    update_as(&mut world, false, job, json!({"labels": {"partition": "new"}})).unwrap();
+    let job = world.job(job);
+    assert_eq!((job.spec.time_limit_seconds, job.elements[&1].time_limit_seconds(&job.spec)), (Some(600), None));
 }

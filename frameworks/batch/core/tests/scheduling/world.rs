@@ -381,7 +381,13 @@ impl World {
 
     /// Another agent joins the cluster.
     pub(crate) fn join(&mut self, name: &str, resources: &str) {
-        self.agents.insert(name.to_owned(), Agent::new(name, resources));
+        self.join_with(name, resources, "");
+    }
+
+    pub(crate) fn join_with(&mut self, name: &str, resources: &str, attributes: &str) {
+        let mut agent = Agent::new(name, resources);
+        Arc::make_mut(&mut agent.info).attributes = proto_types::resources::parse_attributes(attributes).unwrap();
+        self.agents.insert(name.to_owned(), agent);
         self.settle();
     }
 

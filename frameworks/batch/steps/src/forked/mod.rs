@@ -10,16 +10,20 @@ pub(crate) mod handover;
 pub(crate) mod running;
 pub(crate) mod spawn;
 
-use crate::{job_output, supervisor, symlinks};
+use crate::{job_output, mpi::host_files, supervisor, symlinks};
 use batch_core::{Redirection, slurm::Variables};
 use nix::unistd::{AccessFlags, eaccess};
 use proto_types::JobStart;
 use std::{fs::File, io::ErrorKind, path::Path};
 
-/// Creates the links to Slurm's commands that the jobs of an agent share. Without them, each job creates its own.
-pub fn prepare(start: JobStart, work_directory: &Path, program: &Path) {
-    if start == JobStart::Supervisor {
-        let _ = symlinks::share(work_directory, program);
+/// Creates the links to Slurm's commands and the host files that the jobs of an agent share. Without them, each job
+/// creates its own.
+pub fn prepare(start: JobStart, variables: &Variables, work_directory: &Path, program: &Path) {
+    if start == JobStart::Supervisor
+        && symlinks::share(work_directory, program).is_ok()
+        && let Some(host) = variables.get("PROFFER_HOSTNAME")
+    {
+        let _ = host_files::share(&symlinks::job_directory(work_directory), host);
     }
 }
 

@@ -1,5 +1,6 @@
 //! Makes `mpirun` of each family start exactly the job's ranks on the job's agents.
 
+use super::host_files::{HostFile, write_once};
 use crate::{
     Host,
     symlinks::{JOB_DIRECTORY, REMOTE_SHELL},
@@ -10,8 +11,7 @@ use nix::{
     net::if_::InterfaceFlags,
 };
 use std::{
-    fs::{self, File},
-    io::{self, Write},
+    io,
     net::{IpAddr, Ipv4Addr},
     path::Path,
 };
@@ -51,15 +51,14 @@ pub struct Launchers {
 }
 
 impl Launchers {
-    /// Writes the host files into the job's directory `tools`. `commands` has the links, and may be the same directory.
+    /// Writes the host files that `commands` lacks into the job's directory `tools`. `commands` has the links, and may be
+    /// the same directory.
     pub fn write(tools: &Path, commands: &Path, hosts: &[Host]) -> io::Result<Self> {
-        let file = |path: &Path, lines: fn(&Host) -> String| {
-            write_once(path, &hosts.iter().map(lines).collect::<String>()).map(|()| path.display().to_string())
-        };
-        let hydra = file(&tools.join("hosts.hydra"), |host| format!("{}:{}\n", host.name, host.slots))?;
-        let open_mpi = file(&tools.join("hosts.open-mpi"), |host| format!("{} slots={}\n", host.name, host.slots))?;
+        let hydra = HostFile::Hydra.provide(tools, commands, hosts)?;
+        let open_mpi = HostFile::OpenMpi.provide(tools, commands, hosts)?;
         // Scripts of earlier releases read this one.
-        file(&tools.with_file_name("hostfile"), |host| format!("{}\n", host.name).repeat(host.slots as usize))?;
+        let lines: String = hosts.iter().map(|host| format!("{}\n", host.name).repeat(host.slots as usize)).collect();
+        write_once(&tools.with_file_name("hostfile"), &lines)?;
         let (mut fixed, mut open_mpi_5) = (ALWAYS.to_vec(), open_mpi.clone());
         if hosts.len() > 1 {
             fixed.extend(SEVERAL_AGENTS);
@@ -69,9 +68,7 @@ impl Launchers {
         }
         if has_only_loopback() && hosts.iter().all(|host| is_this_machine(&host.name)) {
             // The daemons of Open MPI 5 never use loopback, so `mpirun` has to start all ranks itself.
-            let (path, slots) = (tools.join("hosts.local"), hosts.iter().map(|host| host.slots).sum::<u32>());
-            write_once(&path, &format!("localhost slots={slots}\n"))?;
-            open_mpi_5 = path.display().to_string();
+            open_mpi_5 = HostFile::Local.provide(tools, commands, hosts)?;
         }
         let mut variables: Vec<_> = fixed.into_iter().map(|(name, value)| (name, value.to_owned())).collect();
         variables.extend(SHELLS.map(|name| (name, commands.join(REMOTE_SHELL).display().to_string())));
@@ -95,15 +92,6 @@ impl Launchers {
         let path: Vec<&str> =
             [self.tools.as_str()].into_iter().chain(others.filter(|one| !one.ends_with(JOB_DIRECTORY))).collect();
         environment.insert("PATH".to_owned(), path.join(":"));
-    }
-}
-
-/// Leaves a file alone if it has this text already, because a running script may be reading it.
-fn write_once(path: &Path, text: &str) -> io::Result<()> {
-    match File::create_new(path) {
-        Ok(mut file) => file.write_all(text.as_bytes()),
-        Err(_) if fs::read(path).is_ok_and(|present| present == text.as_bytes()) => Ok(()),
-        Err(_) => fs::write(path, text),
     }
 }
 

@@ -1,5 +1,6 @@
 //! What MPI programs need to start with the right ranks.
 
+pub(crate) mod host_files;
 pub(crate) mod hydra;
 mod launchers;
 pub(crate) mod open_mpi;

@@ -57,7 +57,6 @@ fn start(
     score: Option<File>,
 ) -> io::Result<(Running, mirror::Files)> {
     let variables = node_env.of_submitter();
-    fs::create_dir(symlinks::job_directory(node_env.sandbox()))?;
     script::enter(script).map_err(io::Error::other)?;
     if NodeEnvironment::needs_login(&variables)
         || node_env.lacks_user(&variables)

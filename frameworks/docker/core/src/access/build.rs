@@ -22,7 +22,7 @@ pub fn build(caller: &Identity, query: &[(String, String)]) -> Result<(), Denied
 fn is_allowed(name: &str, value: &str) -> bool {
     match name {
         _ if value.is_empty() => true,
-        "networkmode" => ["default", "bridge", "none"].contains(&value),
+        "networkmode" => value != "host" && !value.contains(':'),
         "isolation" => value == "default",
         "pull" => value == "0" || value.eq_ignore_ascii_case("false"),
         "version" => value == "1",

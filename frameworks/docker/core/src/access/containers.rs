@@ -112,7 +112,7 @@ fn is_allowed_bind(bind: &Value) -> bool {
 fn is_allowed_mount(mount: &Value) -> bool {
     let text = |field: &str| mount[field].as_str().unwrap_or_default();
     match text("Type") {
-        "volume" | "tmpfs" => true,
+        "volume" | "tmpfs" | crate::copies::DIRECTORY | crate::copies::FILE => true,
         "bind" => is_engine_socket(text("Source"), text("Target")),
         _ => false,
     }

@@ -23,6 +23,9 @@ pub(crate) const SETTLE: Duration = Duration::from_secs(1);
 /// How long an engine may take to create a container.
 const CREATE_WITHIN: Duration = Duration::from_secs(120);
 
+/// How long a build keeps its claim.
+const BUILD_WITHIN: Duration = Duration::from_secs(24 * 3600);
+
 /// How long an engine may take to start a container.
 pub(crate) const START_WITHIN: Duration = Duration::from_secs(120);
 
@@ -82,6 +85,10 @@ pub(crate) struct Progress {
 impl Progress {
     pub(crate) fn placed(now: Monotonic, created_for: Duration) -> Self {
         Self { missing_at: Some(now + CREATE_WITHIN), hold_until: now + created_for, ..Self::default() }
+    }
+
+    pub(crate) fn of_build(now: Monotonic) -> Self {
+        Self { hold_until: now + BUILD_WITHIN, ..Self::default() }
     }
 }
 

@@ -141,6 +141,7 @@ impl Pool {
                     body: serde_json::json!({"Name": name, "Driver": if *is_overlay { "overlay" } else { "bridge" }}),
                     agent: (!is_overlay).then(|| agent.clone()),
                     engine_id: None,
+                    created_on: None,
                 });
             }
         }
@@ -165,6 +166,7 @@ impl Pool {
             volumes: record.volumes,
             auto_remove: record.auto_remove,
             has_restart_policy: record.has_restart_policy,
+            resumes: false,
             claim: None,
             replaces: None,
             is_starting: false,

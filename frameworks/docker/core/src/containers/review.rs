@@ -67,9 +67,10 @@ impl Pool {
         }
         self.review_kept_place(container, deadlines);
         let needs_adoption = self.review_unclaimed(container, is_current, deadlines);
+        let resumes = is_current && self.review_resumption(container);
         let progress = self.progress(key);
         let is_replacing = container.replaces.is_some() && !deadlines.has_passed(progress.hold_until);
-        let wants_claim = container.claim.is_none() && (has_starts || needs_adoption || is_replacing);
+        let wants_claim = container.claim.is_none() && (has_starts || needs_adoption || is_replacing || resumes);
         if wants_claim && deadlines.has_passed(self.progress(key).claim_from) {
             if !self.adopt_orphan(container) && self.progress(key).queued.is_none() {
                 self.progress(key).queued = Some(self.enqueue_claim(container));
@@ -81,6 +82,27 @@ impl Pool {
             self.review_idle_claim(container, has_starts, deadlines);
             self.review_age(container, deadlines);
         }
+    }
+
+    /// Starts a container that a drain has stopped, once it has a claim. Returns whether it still needs one.
+    fn review_resumption(&mut self, container: &Container) -> bool {
+        let key = &container.key;
+        if !container.resumes || container.claim.as_ref().is_none_or(|claim| claim.state != ClaimState::Held) {
+            return container.resumes && !container.state.runs();
+        }
+        self.set_resumes(key, false);
+        let has_networks = container.networks.iter().all(|id| self.view.networks.contains_key(id));
+        if !container.is_active()
+            && container.has_restart_policy
+            && has_networks
+            && self.taken_port(container).is_none()
+        {
+            let (until, progress) = (self.now.monotonic + START_WITHIN, self.progress(key));
+            (progress.starting_until, progress.hold_until) = (until, until);
+            self.change(key, |container| container.is_starting = true);
+            self.outbox.push(Action::StartContainer(container.agent.clone(), container.id.clone()));
+        }
+        false
     }
 
     fn review_kept_place(&mut self, container: &Container, deadlines: &mut Deadlines) {

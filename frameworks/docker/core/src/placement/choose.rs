@@ -2,12 +2,18 @@
 
 use super::{Order, pins::Pins, queue::NewContainer, room::Room};
 use crate::{Node, Placement, Pool, Port, conditions::Condition};
-use framework_core::{Packing, placement::Candidate};
+use framework_core::{
+    Packing,
+    placement::{Candidate, Strategy},
+};
 use proto_types::{AgentId, ResourceName, Scalar};
 use std::{collections::BTreeSet, time::Duration};
 
 /// The offers of several agents can arrive one by one. A container waits this long for a better agent that had room.
 pub(super) const BETTER_OFFER_WITHIN: Duration = Duration::from_millis(150);
+
+/// A build waits this long for the agent that has the cache, before it takes another one.
+const CACHE_WITHIN: Duration = Duration::from_secs(3);
 
 pub(super) enum Choice {
     Agent(AgentId, Vec<Port>),
@@ -22,13 +28,15 @@ pub(super) struct Allowed<'a> {
     unmet_wishes: usize,
 }
 
-/// What counts before the strategy, the most important first. Less is better.
+/// What counts before the strategy's choice, the most important first. Less is better.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Drawbacks {
     has_port_rival: bool,
     unmet_wishes: usize,
     is_far: bool,
     wastes_gpus: bool,
+    /// Only counted for the strategy `spread`, whose own order would let free room decide before the image.
+    claims: usize,
     lacks_image: bool,
 }
 
@@ -65,9 +73,17 @@ impl Pool {
 
     /// The best agent by the held offers, or by the last offer for agents that have none.
     fn best_agent(&self, order: Order, new: &NewContainer, pins: &Pins) -> Option<(AgentId, Vec<Port>)> {
-        let placement = &new.placement;
+        let (placement, is_spread) = (&new.placement, self.config.strategy == Strategy::Spread);
+        let near = placement.near.as_ref().or(pins.project.as_ref());
+        let mut allowed = self.allowed_agents(placement, pins);
+        let is_near = |one: &Allowed<'_>| near == Some(&one.node.id);
+        if self.waits_for_cache(new) && allowed.iter().any(is_near) {
+            allowed.retain(is_near);
+        }
+        // A strategy takes the first among equals.
+        allowed.sort_by_key(|one| !placement.image_on.contains(&one.node.id));
         let mut fitting = Vec::new();
-        for Allowed { node, unmet_wishes } in self.allowed_agents(placement, pins) {
+        for Allowed { node, unmet_wishes } in allowed {
             let held = self.offers.held.get(&node.id).map(|offered| &offered.room);
             let expected =
                 || self.offers.last_seen.get(&node.id).filter(|seen| seen.is_expected).map(|seen| &seen.room);
@@ -77,10 +93,11 @@ impl Pool {
             let drawbacks = Drawbacks {
                 has_port_rival: ports.iter().any(|port| self.port_rivals(&node.id, port).next().is_some()),
                 unmet_wishes,
-                is_far: placement.near.as_ref() != Some(&node.id),
+                is_far: near != Some(&node.id),
                 wastes_gpus: placement.amounts.gpus == 0
                     && node.info.resources.scalar(&ResourceName::Gpus) > Scalar::ZERO,
-                lacks_image: !placement.image_on.contains(&node.id),
+                claims: if is_spread { node.claims } else { 0 },
+                lacks_image: is_spread && !placement.image_on.contains(&node.id),
             };
             let candidate = Candidate::new(&node.info, &left.left().quantities()).with_tasks(node.claims);
             fitting.push((drawbacks, ((&node.id, ports), candidate)));
@@ -88,6 +105,10 @@ impl Pool {
         let least = fitting.iter().map(|(drawbacks, _)| *drawbacks).min()?;
         let best = fitting.into_iter().filter(|(drawbacks, _)| *drawbacks == least).map(|(_, candidate)| candidate);
         self.config.strategy.choose(best, new.seed).map(|(agent, ports)| (agent.clone(), ports))
+    }
+
+    fn waits_for_cache(&self, new: &NewContainer) -> bool {
+        new.placement.is_build && self.now.monotonic < new.since + CACHE_WITHIN.min(self.config.wait / 2)
     }
 
     /// The container's ports on this agent, if they are free.

@@ -112,6 +112,7 @@ impl Pool {
             volumes: placement.volumes.iter().cloned().collect(),
             auto_remove: placement.auto_remove,
             has_restart_policy: placement.has_restart_policy,
+            resumes: false,
             claim: None,
             replaces,
             is_starting: false,
@@ -119,7 +120,9 @@ impl Pool {
         if container.replaces.is_none() {
             container.claim = self.launch_claim(&container, container.key.0.clone());
         }
-        let container = self.insert(container, Progress::placed(now, self.config.created_for));
+        let progress =
+            if placement.is_build { Progress::of_build(now) } else { Progress::placed(now, self.config.created_for) };
+        let container = self.insert(container, progress);
         self.unsaved.now(Object::Container(container.key.clone()));
         Placed { labels: signed_labels(self, &container), container, networks, volumes, beside: pins.beside }
     }

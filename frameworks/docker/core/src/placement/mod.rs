@@ -9,6 +9,7 @@ mod neighbours;
 mod offers;
 mod pins;
 mod ports;
+mod projects;
 mod queue;
 mod replace;
 mod room;

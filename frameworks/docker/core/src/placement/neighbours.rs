@@ -34,6 +34,11 @@ impl Neighbours {
         }
     }
 
+    pub(super) fn agent_with_most(&self, owner: &str, label: &str, value: &str) -> Option<&AgentId> {
+        let agents = self.0.get(&(owner.to_owned(), label.to_owned(), value.to_lowercase()))?;
+        agents.iter().max_by_key(|(_, count)| **count).map(|(agent, _)| agent)
+    }
+
     fn agents(&self, owner: &str, Condition { key, pattern, .. }: &Condition) -> BTreeSet<AgentId> {
         let entry = |value: &str| (owner.to_owned(), key.clone(), value.to_owned());
         if let Pattern::Exact(value) = pattern {

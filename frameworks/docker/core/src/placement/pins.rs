@@ -1,5 +1,6 @@
 //! Finds the agent to which networks, volumes and other containers tie a new container.
 
+use super::projects::PROJECT_LABEL;
 use crate::{Container, Network, Placement, Pool, Refusal, names::BUILT_IN_NETWORKS};
 use proto_types::AgentId;
 use std::sync::Arc;
@@ -8,6 +9,8 @@ use std::sync::Arc;
 pub(super) struct Pins {
     /// The only possible agent, and what is there, such as `volume data`.
     pub(super) agent: Option<(AgentId, String)>,
+    /// The agent of its Compose project, which it prefers.
+    pub(super) project: Option<AgentId>,
     pub(super) networks: Vec<(String, Arc<Network>)>,
     pub(super) beside: Vec<(String, Arc<Container>)>,
 }
@@ -37,6 +40,14 @@ impl Pool {
             self.pin(&mut pins, Some(&container.agent), format!("container {}", container.name))?;
             pins.beside.push((reference.clone(), Arc::clone(container)));
         }
+        if pins.agent.is_none() && pins.overlay().is_none() {
+            pins.project = self.project_agent(placement);
+            // A container without a network of the project may go elsewhere, and so may one whose owner has chosen.
+            if !pins.networks.is_empty() && placement.conditions.to_string().is_empty() {
+                pins.agent =
+                    pins.project.clone().map(|agent| (agent, format!("project {}", placement.labels[PROJECT_LABEL])));
+            }
+        }
         if let Some((agent, what)) = &pins.agent {
             let there = self.view.hostname(agent);
             self.view.ready(agent).map_err(|why| Refusal::Unavailable(format!("{what} is on {there}, but {why}")))?;
@@ -48,7 +59,10 @@ impl Pool {
         match (&pins.agent, agent) {
             (Some((first, other)), Some(agent)) if first != agent => {
                 let (there, here) = (self.view.hostname(first), self.view.hostname(agent));
-                return Err(Refusal::Conflict(format!("{other} is on {there}, {what} is on {here}")));
+                let remedy = what.strip_prefix("container ").filter(|_| other.starts_with("container "));
+                let remedy = remedy.map(|name| format!("; create {name} with -e constraint:node=={there}"));
+                let remedy = remedy.unwrap_or_default();
+                return Err(Refusal::Conflict(format!("{other} is on {there}, {what} is on {here}{remedy}")));
             }
             (None, Some(agent)) => pins.agent = Some((agent.clone(), what)),
             _ => {}

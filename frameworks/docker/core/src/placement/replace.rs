@@ -5,12 +5,12 @@
 //!
 //! docker-compose 1 stops the old container first. So the room of its containers is kept for a moment after they end.
 
-use super::{Order, choose::BETTER_OFFER_WITHIN, queue::NewContainer};
+use super::{Order, choose::BETTER_OFFER_WITHIN, projects::PROJECT_LABEL, queue::NewContainer};
 use crate::{Answer, Container, Key, Placed, Placement, Pool, Port, PortRequest};
 use proto_types::{Labels, TaskId, time::Monotonic};
 use std::{sync::Arc, time::Duration};
 
-const SERVICE_LABELS: [&str; 2] = ["com.docker.compose.project", "com.docker.compose.service"];
+const SERVICE_LABELS: [&str; 2] = [PROJECT_LABEL, "com.docker.compose.service"];
 
 /// How long docker-compose 1 may take from the end of a container to the creation of its replacement.
 const REPLACED_WITHIN: Duration = Duration::from_secs(5);

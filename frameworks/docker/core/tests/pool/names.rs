@@ -11,7 +11,13 @@ fn references_find_only_what_the_caller_owns() {
     let mut world = World::new();
     let web = world.run(container("/web", 100));
     let network = create_network(&mut world, "shop", false);
-    world.ask(Command::NetworkCreated { id: network.clone(), engine_id: "engine".to_owned() }).unwrap();
+    world
+        .ask(Command::NetworkCreated {
+            id: network.clone(),
+            engine_id: "engine".to_owned(),
+            agent: proto_types::AgentId::new("a").unwrap(),
+        })
+        .unwrap();
     world.ask(volume("node1/data", false)).unwrap();
     let view = world.view();
     for reference in [&web.id, &web.id[..5], "web", "/web", "node1/web", "/node1/web"] {

@@ -69,16 +69,41 @@ fn an_engine_that_is_down_fails_only_its_own_containers() {
 }
 
 #[test]
-fn an_engine_without_the_version_of_the_pool_is_left_out() {
+fn only_an_engine_that_is_too_new_for_the_front_is_left_out() {
     let mut world = World::new();
-    world.agents[0].engine.version = json!({"ApiVersion": "1.52", "MinAPIVersion": "1.44"});
-    world.agents[0].start_engine();
-    world.settle();
-    assert_eq!(world.view().api_version(), Some((1, 41)));
-    let wanted =
-        "503 agent node1 is left out: its engine needs API version 1.44, but the oldest engine of the pool has 1.41";
-    assert_eq!(refusal(world.view().ready(&world.agents[0].id)), wanted);
-    assert_eq!(world.run(container("web", 100)).agent.as_str(), "A2");
+    let upgrade = |world: &mut World, index: usize, newest, oldest| {
+        world.agents[index].engine.version = json!({"ApiVersion": newest, "MinAPIVersion": oldest});
+        world.agents[index].start_engine();
+        world.settle();
+        (world.view().api_version(), world.view().engines().count())
+    };
+    assert_eq!(upgrade(&mut world, 0, "1.60", "1.44"), (Some((1, 41)), 2));
+    assert_eq!(upgrade(&mut world, 1, "1.70", "1.61"), (Some((1, 52)), 1));
+    let wanted = "503 agent node2 is left out: its engine needs API version 1.61, but this release knows at most 1.52";
+    assert_eq!(refusal(world.view().ready(&world.agents[1].id)), wanted);
+}
+
+#[test]
+fn a_container_with_a_restart_policy_starts_again_after_a_drain() {
+    let mut world = World::with(|config| config.strategy = framework_core::placement::Strategy::Binpack);
+    let all = [("web", true), ("stopped", true), ("once", false)]
+        .map(|(name, has_restart_policy)| world.run(Placement { has_restart_policy, ..container(name, 100) }));
+    world.agents[0].is_connected = false;
+    world.rescind(0);
+    for one in &all {
+        let task = world.agents[0].tasks[&one.key.0].info.id.clone();
+        let mut status = world.agents[0].status(&task, proto_types::TaskState::Killing);
+        status.reason = Some(proto_types::status::Reason::AgentDraining);
+        world.events.push_back(proto_types::SchedulerEvent::Update(status));
+        world.agents[0].kill(&task);
+    }
+    world.pass(2);
+    world.ask(Command::StayStopped(all[1].key.clone())).unwrap();
+    world.restart_front();
+    world.agents[0].is_connected = true;
+    world.pass(5);
+    assert_eq!(all.map(|one| world.view().containers[&one.key].state.runs()), [true, false, false]);
+    assert_eq!(world.agents[0].tasks.len(), 1);
 }
 
 #[test]

@@ -55,12 +55,11 @@ fn an_agent_that_is_not_offered_delays_one_container() {
 }
 
 #[test]
-fn the_image_and_the_caller_come_before_the_strategy() {
+fn the_caller_comes_before_the_strategy_and_the_image_breaks_ties() {
     let mut world = World::new();
     let [first, second] = [0, 1].map(|index| world.agents[index].id.clone());
     let with_image = |placement| Placement { image_on: [second.clone()].into(), ..placement };
-    assert_eq!(agents_of(&mut world, small(2).map(with_image)), "A2A2");
-    assert_eq!(agents_of(&mut world, [with_image(container("large", 4000))]), "A1");
+    assert_eq!(agents_of(&mut world, small(4).map(with_image)), "A2A1A2A1");
     let mut world = World::new();
     assert_eq!(agents_of(&mut world, [Placement { near: Some(first), ..with_image(container("near", 100)) }]), "A1");
 }
@@ -154,6 +153,38 @@ fn networks_volumes_and_neighbours_pin() {
     assert_eq!(agents_of(&mut world, [with_volume("three", "chosen")]), "A2");
     assert_eq!(refusal(world.ask(volume("node1/chosen", false))), "409 volume chosen already exists on node2");
     assert_eq!(refusal(world.ask(volume("node3/other", false))), "400 the pool has no agent node3");
+}
+
+#[test]
+fn a_project_stays_together_where_its_volume_is_and_projects_spread() {
+    let mut world = World::new();
+    let label = "com.docker.compose.project";
+    let service = |world: &mut World, project: &str, name: &str| {
+        let name = format!("{project}_{name}");
+        create_network(world, &name, false);
+        let labels = [(label.to_owned(), project.to_owned())].into();
+        let placement = Placement { labels, networks: vec![name.clone()], ..container(&name, 100) };
+        agents_of(world, [placement])
+    };
+    let order = [("shop", "db"), ("shop", "queue"), ("blog", "db"), ("blog", "web"), ("blog", "cache")];
+    assert_eq!(order.map(|(project, name)| service(&mut world, project, name)), ["A1", "A1", "A2", "A2", "A2"]);
+    let (owner, body) = ("ann".to_owned(), json!({"Labels": {label: "wiki"}}));
+    world.ask(Command::CreateVolume { owner, name: "node2/wiki_data".to_owned(), is_shared: false, body }).unwrap();
+    assert_eq!(service(&mut world, "wiki", "web"), "A2");
+}
+
+#[test]
+fn a_build_claims_room_at_the_cache_unless_that_agent_offers_none() {
+    let mut world = World::new();
+    let near = Some(world.agents[1].id.clone());
+    let build = |name| Placement { is_build: true, near: near.clone(), ..container(name, 100) };
+    let first = world.place(build("first")).unwrap().container;
+    world.pass(700);
+    assert!(first.agent.as_str() == "A2" && world.claim(&first).is_some());
+    world.ask(Command::Abandon(first.key.clone())).unwrap();
+    assert_eq!(world.claim(&first), None);
+    world.occupy(1, "cpus:4");
+    assert_eq!(world.place(build("second")).unwrap().container.agent.as_str(), "A1");
 }
 
 #[test]

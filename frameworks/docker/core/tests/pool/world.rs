@@ -167,10 +167,15 @@ impl World {
             Action::Suppress => self.is_suppressed = true,
             Action::Revive => (self.is_suppressed, self.filters) = (false, BTreeMap::new()),
             Action::Reconcile(queries) => self.reconcile(&queries),
-            Action::StopContainer(ref agent, ref id) | Action::RemoveContainer(ref agent, ref id) => {
+            Action::StartContainer(ref agent, ref id)
+            | Action::StopContainer(ref agent, ref id)
+            | Action::RemoveContainer(ref agent, ref id) => {
                 let agent = self.agents.iter_mut().find(|own| own.id == *agent).unwrap();
                 match agent.key_of_id(id).filter(|_| agent.has_tunnel && agent.is_engine_up) {
                     Some(key) if matches!(call, Action::StopContainer(..)) => agent.stop(&key),
+                    Some(key) if matches!(call, Action::StartContainer(..)) => {
+                        agent.set_state(&key, ContainerState::Running)
+                    }
                     Some(key) => agent.remove(&key),
                     None => {}
                 }

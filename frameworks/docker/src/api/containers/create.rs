@@ -1,6 +1,9 @@
 //! Creates a container: the core chooses the agent, and that agent's engine gets the client's body.
 
-use super::{anonymous, ask_agents, is_id, is_limited_to_claim, items, mounts, ports, references, success, text};
+use super::{
+    anonymous, ask_agents, copies, directories, is_id, is_limited_to_claim, items, mounts, ports, references, success,
+    text,
+};
 use crate::api::{self, Call, Failure, images, networks, volumes};
 use axum::{
     Json,
@@ -10,6 +13,7 @@ use axum::{
 };
 use docker_front_core::{Amounts, Answer, Command, Conditions, Placed, Placement, access};
 use futures::future::try_join_all;
+use proto_types::attributes::RESOLVER;
 use serde_json::{Value, json};
 
 /// Engines refuse a smaller `MemoryReservation`.
@@ -68,14 +72,16 @@ async fn place(
         amounts,
         conditions,
         networks: references::networks(body),
-        volumes: Vec::new(),
+        volumes: copies::record(call, body).await?,
         beside: references::containers(host_config),
         ports: ports::requested(body, defaults)?,
         near: call.inside.clone(),
         auto_remove: host_config["AutoRemove"] == true,
         has_restart_policy: has_restart_policy(host_config),
+        is_build: false,
     };
     for (name, options) in mounts::volumes(host_config) {
+        copies::refuse_volume_of_file(&name)?;
         if let Some(user) = user_of_anonymous_volume(call, &name).await? {
             placement.beside.push(user);
             continue;
@@ -105,6 +111,14 @@ async fn user_of_anonymous_volume(call: &Call, name: &str) -> Result<Option<Stri
     let users = listed.filter(|user| items(&user["Mounts"]).any(|mount| mount["Name"] == name));
     let mut owned = users.filter_map(|user| view.container(call.owner().as_str(), text(&user["Id"])).ok());
     Ok(owned.next().map(|user| user.id.clone()))
+}
+
+/// Gives the container its agent's resolver, unless it has name servers of its own or of another container.
+fn use_resolver(host_config: &mut Value, address: &str) {
+    let mode = text(&host_config["NetworkMode"]);
+    if items(&host_config["Dns"]).next().is_none() && mode != "none" && !mode.starts_with("container:") {
+        host_config["Dns"] = json!([address]);
+    }
 }
 
 async fn create_at_engine(
@@ -137,14 +151,27 @@ async fn create_at_engine(
     references::resolve(&mut body, placed)?;
     anonymous::label(call, agent, &mut body, &image.details["Config"]).await?;
     let host_config = &mut body["HostConfig"];
+    let binds = host_config["Binds"].clone();
     mounts::resolve(host_config, &socket);
+    copies::resolve(call, agent, host_config).await?;
     ports::bind(host_config, &container.ports);
+    if let Some(resolver) =
+        call.term.view().ready(agent).ok().and_then(|node| node.info.attributes.named(RESOLVER).next())
+    {
+        use_resolver(host_config, &resolver.to_string());
+    }
     let has_floor = reserve_memory(host_config, container.amounts);
 
-    let url = call.url(&["containers", "create"]);
-    let created = success(engines.call(agent, Method::POST, &url, Some(&body)).await?)?;
+    let (url, mut notes) = (call.url(&["containers", "create"]), Vec::new());
+    let created = loop {
+        match success(engines.call(agent, Method::POST, &url, Some(&body)).await?) {
+            Ok(created) => break created,
+            Err(failure) => notes.push(directories::allow_new(call, container, &mut body, &binds, failure).await?),
+        }
+    };
     let is_about_floor = |warning: &Value| has_floor && text(warning).contains("memory soft limit");
-    let warnings: Vec<&Value> = items(&created["Warnings"]).filter(|warning| !is_about_floor(warning)).collect();
+    let warnings: Vec<&Value> =
+        items(&created["Warnings"]).filter(|warning| !is_about_floor(warning)).chain(&notes).collect();
     Ok(json!({"Id": created["Id"], "Warnings": warnings}))
 }
 

@@ -92,8 +92,22 @@ pub(crate) async fn inspect(call: Call, _: Request) -> Result<Response, Failure>
     images::hide_others(&call, &mut described);
     adapt_config(&call, &view, &container, &mut described["Config"]);
     adapt_networks(&view, &container, &mut described);
+    if !call.is_privileged() {
+        hide_defaults(&mut described["HostConfig"]);
+    }
     described["Node"] = json!({"ID": container.agent.as_str(), "Name": view.hostname(&container.agent)});
     Ok(Json(described).into_response())
+}
+
+/// The engine fills in these fields, and a caller who sends them back in a new container would need `privileged`.
+fn hide_defaults(host_config: &mut Value) {
+    for field in ["MaskedPaths", "ReadonlyPaths"] {
+        host_config[field] = Value::Null;
+    }
+    host_config["Runtime"] = "".into();
+    if host_config["CgroupnsMode"] == "host" {
+        host_config["CgroupnsMode"] = "".into();
+    }
 }
 
 /// Changes an object with `Image` and `Labels`.

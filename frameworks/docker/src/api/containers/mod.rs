@@ -2,14 +2,18 @@
 
 mod anonymous;
 mod away;
+mod copies;
 mod create;
+mod directories;
 mod exec;
 mod lifecycle;
 mod list;
 mod mounts;
 mod ports;
 mod references;
+pub(super) mod temporary;
 
+pub(crate) use copies::{delete_copied, fill_copy, list_copies};
 pub(crate) use create::create;
 pub(crate) use exec::{Execs, exec, pass_exec};
 pub(crate) use lifecycle::{prune, remove, rename, start, update};
@@ -48,6 +52,9 @@ pub(crate) fn find(call: &Call, reference: &str) -> Result<Arc<Container>, Failu
 /// Passes a request on to the container's engine, and streams the answer.
 pub(crate) async fn pass(call: Call, mut request: Request) -> Result<Response, Failure> {
     let container = find(&call, &call.name)?;
+    if container.resumes && ["stop", "kill"].contains(&call.action) {
+        call.term.ask(Command::StayStopped(container.key.clone())).await?;
+    }
     // Only an upload has a body.
     if request.method() != Method::PUT {
         *request.body_mut() = Body::empty();

@@ -71,8 +71,7 @@ pub(super) fn wants_engine_socket(host_config: &Value) -> bool {
 
 /// Mounts `socket` instead of the engine's own.
 ///
-/// Directories move from `Binds` to `Mounts`. For a missing one in `Binds`, the engine would create an empty directory,
-/// and users would not notice that their files are on another machine.
+/// Directories move from `Binds` to `Mounts`, where the engine reports a missing one instead of creating it.
 pub(super) fn resolve(host_config: &mut Value, socket: &str) {
     let mut mounts: Vec<Value> = items(&host_config["Mounts"]).cloned().collect();
     for mount in mounts.iter_mut().filter(|mount| is_socket(mount)) {

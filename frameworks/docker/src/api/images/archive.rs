@@ -29,7 +29,7 @@ const MANIFEST: &str = "manifest.json";
 const INDEXES: [&str; 5] = [MANIFEST, "repositories", "index.json", "oci-layout", "json"];
 
 /// Passes a body through `change`, uncompressed. If that fails, the new body breaks off and the receiver has the cause.
-pub(super) fn rewrite(
+pub(in crate::api) fn rewrite(
     body: Body,
     change: impl FnOnce(&mut dyn Read, &mut dyn Write) -> io::Result<()> + Send + 'static,
 ) -> Result<(Body, oneshot::Receiver<io::Error>), Failure> {
@@ -84,34 +84,120 @@ fn uncompressed(mut input: impl Read + 'static) -> io::Result<Box<dyn Read>> {
     Ok(if magic == [0x1f, 0x8b] { Box::new(flate2::read::MultiGzDecoder::new(input)) } else { Box::new(input) })
 }
 
-/// Copies a build's context, with the text of one file changed. A context in another format passes as it is.
+/// What happens to a context in which the front cannot be sure to have seen the Dockerfile.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Unseen {
+    Passes,
+    IsRefused,
+}
+
+/// Copies a build's context, with the text of one file changed.
+///
+/// With [`Unseen::IsRefused`], the changed file is also the last entry. That replaces whatever links or extended headers
+/// have put in its place.
 pub(super) fn change_file(
     input: &mut dyn Read,
     output: &mut dyn Write,
     file: &Path,
+    unseen: Unseen,
     change: impl Fn(&str) -> io::Result<String>,
 ) -> io::Result<()> {
     let mut start = Vec::new();
     (&mut *input).take(BLOCK).read_to_end(&mut start)?;
     let mut input = start.as_slice().chain(input);
     if start.get(MAGIC) != Some(b"ustar") {
-        return io::copy(&mut input, output).map(drop);
+        return match unseen {
+            Unseen::Passes => io::copy(&mut input, output).map(drop),
+            Unseen::IsRefused => Err(io::Error::other("other formats need the permission privileged")),
+        };
     }
+    if unseen == Unseen::IsRefused {
+        check_not_compressed(&start)?;
+    }
+    let (mut changed, mut awaits_entry) = (None, false);
     for entry in Archive::new(input).entries()?.raw(true) {
         let mut entry = entry?;
         let mut header = entry.header().clone();
-        if header.entry_type().is_file() && entry.size() <= MAX_FILE && plain(&header.path()?) == plain(file) {
-            let mut data = Vec::new();
-            entry.read_to_end(&mut data)?;
-            let data = str::from_utf8(&data).ok().map(&change).transpose()?.map_or(data, String::into_bytes);
-            header.set_size(data.len() as u64);
-            header.set_cksum();
-            append(output, &header, &mut data.as_slice())?;
+        let kind = header.entry_type();
+        awaits_entry = kind.is_pax_local_extensions() || kind.is_gnu_longname() || kind.is_gnu_longlink();
+        if kind.is_file() && entry.size() <= MAX_FILE && plain(&header.path()?) == plain(file) {
+            let text = changed_text(&mut entry, unseen, &change)?;
+            header.set_size(text.len() as u64);
+            append(output, &normal(header.clone())?, &mut text.as_slice())?;
+            changed = Some((header.mode()?, text));
+        } else if unseen == Unseen::IsRefused {
+            append_unambiguous(output, header, &mut entry)?;
         } else {
             append(output, &header, &mut entry)?;
         }
     }
+    if unseen == Unseen::IsRefused {
+        let (mode, text) = changed.filter(|_| !awaits_entry).ok_or_else(|| missing(file))?;
+        let mut last = header(EntryType::Regular, &plain(file), text.len() as u64, None)?;
+        last.set_mode(mode);
+        append(output, &normal(last)?, &mut text.as_slice())?;
+    }
     finish(output)
+}
+
+/// An archive begins with the name of its first entry, and an engine looks there for the signs of compression. With such
+/// a name, it would read other entries than the front does.
+fn check_not_compressed(name: &[u8]) -> io::Result<()> {
+    let name = String::from_utf8_lossy(name.split(|byte| *byte == 0).next().unwrap_or_default());
+    let is_binary = name.chars().take(4).any(|letter| letter.is_control() || letter == char::REPLACEMENT_CHARACTER);
+    match is_binary || name.starts_with("BZh") {
+        true => Err(io::Error::other(format!("the name {name:?} begins like compressed data; rename that file"))),
+        false => Ok(()),
+    }
+}
+
+fn changed_text(
+    entry: &mut dyn Read,
+    unseen: Unseen,
+    change: impl Fn(&str) -> io::Result<String>,
+) -> io::Result<Vec<u8>> {
+    let mut data = Vec::new();
+    entry.read_to_end(&mut data)?;
+    match str::from_utf8(&data) {
+        Err(_) if unseen == Unseen::Passes => Ok(data),
+        _ => change(&String::from_utf8_lossy(&data)).map(String::into_bytes),
+    }
+}
+
+fn missing(file: &Path) -> io::Error {
+    io::Error::other(Failure::invalid(format!(
+        "Cannot locate specified Dockerfile: {}. Without the permission privileged, it must be a file of at most {} MiB \
+         and no link, with a path of at most 100 bytes",
+        file.display(),
+        MAX_FILE >> 20
+    )))
+}
+
+/// Appends an entry only if an engine finds the next header where the front does.
+fn append_unambiguous(output: &mut dyn Write, header: Header, data: &mut dyn Read) -> io::Result<()> {
+    let (kind, size) = (header.entry_type(), header.entry_size()?);
+    let ambiguous = || io::Error::other("sparse files and files above 8 GiB need the permission privileged");
+    if kind.is_pax_local_extensions() || kind.is_pax_global_extensions() {
+        let mut records = Vec::new();
+        data.take(MAX_FILE).read_to_end(&mut records)?;
+        if [" size=", " GNU.sparse."].iter().any(|key| String::from_utf8_lossy(&records).contains(key)) {
+            return Err(ambiguous());
+        }
+        return append(output, &normal(header)?, &mut records.as_slice());
+    }
+    let has_data = kind.is_file() || kind.is_gnu_longname() || kind.is_gnu_longlink();
+    if kind.is_gnu_sparse() || (size > 0 && !has_data) {
+        return Err(ambiguous());
+    }
+    append(output, &normal(header)?, data)
+}
+
+/// Writes the type and the size in their usual spelling.
+fn normal(mut header: Header) -> io::Result<Header> {
+    header.set_entry_type(header.entry_type());
+    header.set_size(header.entry_size()?);
+    header.set_cksum();
+    Ok(header)
 }
 
 /// Copies saved images, with their tags changed.
@@ -127,6 +213,7 @@ pub(super) fn rename_images(
     for entry in Archive::new(input).entries()?.raw(true) {
         let mut entry = entry?;
         let (kind, path) = (entry.header().entry_type(), plain(&entry.header().path()?));
+        check_not_compressed(path.as_os_str().as_encoded_bytes())?;
         if kind.is_file() && path == Path::new(MANIFEST) {
             manifest = Some(serde_json::from_reader::<_, Vec<Value>>(entry.take(MAX_FILE))?);
         } else if INDEXES.iter().any(|index| path.ends_with(index)) {
@@ -234,7 +321,7 @@ mod tests {
         let mut compressed = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
         compressed.write_all(&archive(&[("a/Dockerfile", "a"), ("Dockerfile", "b"), ("large", &large)])).unwrap();
         let (body, _) = rewrite(compressed.finish().unwrap().into(), |input, output| {
-            change_file(input, output, Path::new("./Dockerfile"), |text| Ok(text.repeat(600)))
+            change_file(input, output, Path::new("./Dockerfile"), Unseen::Passes, |text| Ok(text.repeat(600)))
         })
         .unwrap();
         let expected = archive(&[("a/Dockerfile", "a"), ("Dockerfile", &"b".repeat(600)), ("large", &large)]);
@@ -244,15 +331,55 @@ mod tests {
     #[test]
     fn a_context_in_another_format_passes() {
         let (context, mut output) = (b"BZh9".repeat(300), Vec::new());
-        change_file(&mut context.as_slice(), &mut output, Path::new("Dockerfile"), |text| Ok(text.to_owned())).unwrap();
+        let unchanged = |text: &str| Ok(text.to_owned());
+        change_file(&mut context.as_slice(), &mut output, Path::new("Dockerfile"), Unseen::Passes, unchanged).unwrap();
         assert_eq!(output, context);
+        assert!(checked(&context).is_err());
+    }
+
+    fn checked(mut context: &[u8]) -> io::Result<Vec<u8>> {
+        let (mut output, file) = (Vec::new(), Path::new("Dockerfile"));
+        change_file(&mut context, &mut output, file, Unseen::IsRefused, |text| Ok(text.repeat(2))).map(|()| output)
+    }
+
+    #[test]
+    fn a_checked_dockerfile_is_the_last_entry() {
+        let others = [("here", "->."), ("here/Dockerfile", "b")];
+        let output = checked(&archive(&[("Dockerfile", "a"), others[0], others[1]])).unwrap();
+        assert_eq!(output, archive(&[("Dockerfile", "aa"), others[0], others[1], ("Dockerfile", "aa")]));
+        let error = checked(&archive(&[("other", "a"), ("Dockerfile", "->other")])).unwrap_err();
+        assert!(format!("{error:?}").contains("Cannot locate specified Dockerfile"), "{error:?}");
+    }
+
+    #[test]
+    fn a_checked_context_has_no_entry_that_an_engine_reads_differently() {
+        let entry = |kind, data: &str| {
+            let mut entry = Vec::new();
+            let header = header(kind, Path::new("x"), data.len() as u64, None).unwrap();
+            append(&mut entry, &header, &mut data.as_bytes()).map(|()| entry).unwrap()
+        };
+        let dockerfile = archive(&[("Dockerfile", "a")]);
+        assert!(checked(&[entry(EntryType::XHeader, "11 mtime=1\n"), dockerfile.clone()].concat()).is_ok());
+        for first in [entry(EntryType::XHeader, "10 size=0\n"), entry(EntryType::Directory, "data")] {
+            assert!(checked(&[first, dockerfile.clone()].concat()).is_err());
+        }
+        assert!(checked(&[&dockerfile[..1024], &entry(EntryType::XHeader, "10 path=y\n")].concat()).is_err());
+    }
+
+    #[test]
+    fn no_archive_begins_like_compressed_data() {
+        for name in ["P*M\u{18}", "BZh9", "\u{1f}x"] {
+            assert!(checked(&archive(&[(name, "hidden"), ("Dockerfile", "a")])).is_err(), "{name:?}");
+            assert!(renamed(&archive(&[(&format!("./{name}"), "hidden"), (MANIFEST, SAVED)])).is_err(), "{name:?}");
+        }
+        assert!(checked(&archive(&[("Übersicht", "text"), ("Dockerfile", "a")])).is_ok());
     }
 
     #[tokio::test]
     async fn a_truncated_archive_breaks_off_with_its_cause() {
         let truncated = archive(&[("file", &"x".repeat(1000))])[..1000].to_vec();
         let copy = |input: &mut dyn Read, output: &mut dyn Write| {
-            change_file(input, output, Path::new("a"), |text| Ok(text.to_owned()))
+            change_file(input, output, Path::new("a"), Unseen::Passes, |text| Ok(text.to_owned()))
         };
         let (body, cause) = rewrite(truncated.into(), copy).unwrap();
         assert!(axum::body::to_bytes(body, usize::MAX).await.is_err());

@@ -1,6 +1,15 @@
-//! Builds. All go to one agent, which has the cache.
+//! Builds. They prefer one agent, which has the cache.
 
-use super::{BUILT_BY, archive, build_agent, copy::copy, dockerfile, find, names::Name, namespace, pass, tags, upload};
+use super::{
+    BUILT_BY,
+    archive::{self, Unseen},
+    build_claim::BuildClaim,
+    copy::copy,
+    dockerfile::{self, Platform},
+    find,
+    names::Name,
+    namespace, pass, tags, upload,
+};
 use crate::api::{Call, Failure};
 use axum::{extract::Request, response::Response};
 use docker_front_core::{Conditions, access};
@@ -15,21 +24,23 @@ pub(super) fn needs_classic_builder() -> Failure {
 }
 
 /// Serves `/grpc` and `/session`. The front cannot check these streams, which can set any tag and use the host's network.
-pub(crate) async fn buildkit(call: Call, request: Request) -> Result<Response, Failure> {
+pub(crate) async fn buildkit(mut call: Call, request: Request) -> Result<Response, Failure> {
     if !call.is_privileged() {
         return Err(needs_classic_builder());
     }
-    let agent = build_agent(&call)?;
+    let claim = BuildClaim::for_buildkit(&mut call).await?;
+    let agent = claim.agent().clone();
     if call.action != "session" {
         tags::update_engine(&call, &agent).await?;
     }
     if call.action == "build" {
-        return pass(&call, &agent, request, &["build"]).await;
+        return Ok(claim.until_end_of(pass(&call, &agent, request, &["build"]).await?));
     }
     let (sender, ended) = oneshot::channel();
     let response = call.term.engines.pass_watched(&agent, call.retarget(request, &[call.action]), sender).await?;
     tokio::spawn(call.term.over().run_until_cancelled_owned(async move {
         let _ = ended.await;
+        drop(claim);
         // If this fails, the next lookup of a tag finds its change.
         let _ = tags::update_engine(&call, &agent).await;
     }));
@@ -46,25 +57,37 @@ pub(crate) async fn build(mut call: Call, request: Request) -> Result<Response, 
         .map(|(name, value)| format!("{name}={}", value.unwrap_or_default()))
         .collect();
     let conditions = Conditions::parse(constraints.iter().map(String::as_str))?;
-    let agent = call.term.view().build_agent(&conditions)?.id.clone();
     call.set_param("buildargs", Some(json!(arguments).to_string()));
     keep_apart(&mut call)?;
+    let claim = BuildClaim::place(&mut call, conditions).await?;
+    let agent = claim.agent().clone();
     if call.param("remote").is_some() {
         tags::update_engine(&call, &agent).await?;
-        return pass(&call, &agent, request, &["build"]).await;
+        return Ok(claim.until_end_of(pass(&call, &agent, request, &["build"]).await?));
     }
     let file = PathBuf::from(call.param("dockerfile").unwrap_or("Dockerfile"));
+    let (platform, unseen) = if call.is_privileged() {
+        (Platform::Unchecked, Unseen::Passes)
+    } else {
+        // As a parameter, the platform would also apply to the images that a base's ONBUILD names.
+        let platform = call.param("platform").map(str::to_owned);
+        call.set_param("platform", None);
+        (Platform::Checked(platform), Unseen::IsRefused)
+    };
     let arguments = arguments.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
     let (lookup, target, runtime) = (call.clone(), agent.clone(), Handle::current());
     let change = move |text: &str| {
         let failed = Cell::new(None);
-        let text = dockerfile::with_private_names(text, &arguments, |name| {
+        let text = dockerfile::with_private_names(text, &arguments, &platform, |name| {
             runtime.block_on(provide_base(&lookup, name, &target)).map_err(|failure| failed.set(Some(failure))).ok()?
         });
-        failed.take().map_or(Ok(text), |failure| Err(io::Error::other(failure)))
+        let text = text.map_err(|unclear| Failure::forbidden(unclear.to_string()));
+        failed.take().map_or(text, Err).map_err(io::Error::other)
     };
-    upload(&call, &agent, request, &["build"], move |input, output| archive::change_file(input, output, &file, change))
-        .await
+    let copy = move |input: &mut dyn io::Read, output: &mut dyn io::Write| {
+        archive::change_file(input, output, &file, unseen, change)
+    };
+    Ok(claim.until_end_of(upload(&call, &agent, request, &["build"], copy).await?))
 }
 
 /// Gives the agent the current image of this name. Returns what the Dockerfile must call it instead.

@@ -45,6 +45,12 @@ pub(crate) async fn usage(call: &Call) -> Result<Vec<Value>, Failure> {
     Ok(images)
 }
 
+/// The number for `docker info`, in which engines include the intermediate images of builds.
+pub(crate) async fn count(call: &Call) -> Result<usize, Failure> {
+    let call = Call { query: vec![("all".to_owned(), "1".to_owned())], ..call.clone() };
+    Ok(shown(&call, merged(&call).await?).len())
+}
+
 pub(super) fn tags(image: &Value) -> impl Iterator<Item = &str> {
     let names = image["RepoTags"].as_array().into_iter().flatten().filter_map(Value::as_str);
     // The containerd store also lists the digest by which an image was pulled.

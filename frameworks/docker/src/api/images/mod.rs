@@ -1,7 +1,8 @@
 //! Images. Pulls, builds and loads go to one agent, and other agents get a copy when a container needs it.
 
-mod archive;
+pub(super) mod archive;
 mod build;
+mod build_claim;
 mod copy;
 mod details;
 mod dockerfile;
@@ -14,9 +15,10 @@ mod tags;
 mod transfer;
 
 pub(crate) use build::{build, buildkit};
+pub(crate) use build_claim::BuildKitClaims;
 pub(crate) use copy::{Copies, ensure};
 pub(crate) use find::{Image, find};
-pub(crate) use list::{list, usage};
+pub(crate) use list::{count, list, usage};
 pub(crate) use remove::{prune, prune_builds, remove};
 pub(crate) use transfer::{commit, distribution, load, pull, push, save};
 

@@ -132,8 +132,7 @@ pub(crate) async fn commit(mut call: Call, request: Request) -> Result<Response,
 pub(crate) async fn push(call: Call, request: Request) -> Result<Response, Failure> {
     // An engine only pushes a tag under the name that it stores.
     if !call.is_privileged() {
-        let why =
-            "a push needs the permission privileged; take the image out with `docker save`, and push it from there";
+        let why = "a push from an agent needs the permission privileged; use the socket of `proffer docker connect`";
         return Err(Failure::forbidden(why));
     }
     let reference = call.param("tag").map_or_else(|| call.name.clone(), |tag| format!("{}:{tag}", call.name));

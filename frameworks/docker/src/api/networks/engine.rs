@@ -6,10 +6,12 @@ use crate::api::{
     records::{self, success, text},
 };
 use axum::http::Method;
-use docker_front_core::{Command, Network};
+use docker_front_core::{Command, Conditions, Network};
 use futures::future::join_all;
 use proto_types::AgentId;
 use serde_json::{Map, Value};
+
+const COMPOSE_LABEL: &str = "com.docker.compose.network";
 
 /// Makes the caller's network usable for containers on this agent.
 pub(crate) async fn ensure(call: &Call, network: &Network, agent: &AgentId) -> Result<(), Failure> {
@@ -22,6 +24,11 @@ pub(crate) async fn ensure(call: &Call, network: &Network, agent: &AgentId) -> R
         Some(_) => Err(records::name_is_taken(call, "network", &network.name, agent)),
         None => create(call, network, &swarm_manager(call)?).await,
     }
+}
+
+/// The agent whose engine has a local network that no container has used yet, if it is needed before that.
+pub(super) fn first_agent(call: &Call) -> Option<AgentId> {
+    Some(call.term.view().build_agent(&Conditions::default()).ok()?.id.clone())
 }
 
 pub(super) fn swarm_manager(call: &Call) -> Result<AgentId, Failure> {
@@ -49,19 +56,47 @@ async fn create_now(call: Call, network: Network, agent: AgentId) -> Result<(), 
             if network.is_overlay {
                 body["Attachable"] = true.into();
             }
-            success(call.term.engines.call(&agent, Method::POST, "/networks/create", Some(&body)).await?)?
+            let post = async |body: &Value| {
+                success(call.term.engines.call(&agent, Method::POST, "/networks/create", Some(body)).await?)
+            };
+            // The subnet that the client has seen stays, unless this engine uses it already.
+            let mut same = body.clone();
+            let moved = match take_from_first_agent(&call, &network, &agent).await {
+                Some(before) => {
+                    same["IPAM"] = before["IPAM"].clone();
+                    post(&same).await.ok()
+                }
+                None => None,
+            };
+            match moved {
+                Some(created) => created,
+                None => post(&body).await?,
+            }
         }
     };
     if let Some(id) = text(&details, "Id").filter(|id| network.engine_id.as_deref() != Some(id)) {
-        call.term.ask(Command::NetworkCreated { id: network.id.clone(), engine_id: id.to_owned() }).await?;
+        call.term.ask(Command::NetworkCreated { id: network.id.clone(), engine_id: id.to_owned(), agent }).await?;
     }
     Ok(())
+}
+
+/// Removes a local network from the engine that had it before its first container, and returns its description.
+async fn take_from_first_agent(call: &Call, network: &Network, target: &AgentId) -> Option<Value> {
+    let first = network.created_on.clone().filter(|first| first != target && !network.is_overlay)?;
+    remove_at(call, network, &first).await.ok()?
 }
 
 /// What the engines say about the network, with the containers of all of them. None if no engine that answers has it.
 pub(super) async fn inspect(call: &Call, network: &Network) -> Option<Value> {
     let view = call.term.view();
     let mut agents: Vec<AgentId> = network.agent.iter().cloned().collect();
+    // Only an engine can choose the subnet. Compose inspects each new network, but never reads that.
+    if !network.is_overlay && agents.is_empty() && network.body["Labels"][COMPOSE_LABEL].is_null() {
+        let earlier = network.created_on.clone().filter(|agent| view.nodes.contains_key(agent));
+        let first = earlier.or_else(|| first_agent(call))?;
+        create(call, network, &first).await.ok()?;
+        agents.push(first);
+    }
     if network.is_overlay {
         let members = view.network_users(&network.id);
         agents.extend(members.map(|container| container.agent.clone()).chain(swarm_manager(call).ok()));
@@ -87,15 +122,21 @@ pub(super) fn own_containers(call: &Call, details: &Value) -> Map<String, Value>
 
 pub(super) async fn remove(call: &Call, network: &Network) -> Result<(), Failure> {
     let view = call.term.view();
-    let agent = if network.is_overlay { Some(swarm_manager(call)?) } else { network.agent.clone() };
+    let unused = || network.created_on.clone();
+    let agent = if network.is_overlay { Some(swarm_manager(call)?) } else { network.agent.clone().or_else(unused) };
     // An agent that has left the pool took the network with it.
     let Some(agent) = agent.filter(|agent| view.nodes.contains_key(agent)) else { return Ok(()) };
     view.ready(&agent)?;
-    let details = named(call, network, &agent).await?.filter(|found| records::is_own(call, found));
+    remove_at(call, network, &agent).await.map(drop)
+}
+
+/// Returns the description of the network, if the engine had it.
+async fn remove_at(call: &Call, network: &Network, agent: &AgentId) -> Result<Option<Value>, Failure> {
+    let details = named(call, network, agent).await?.filter(|found| records::is_own(call, found));
     if let Some(id) = details.as_ref().and_then(|details| text(details, "Id")) {
-        success(call.term.engines.call(&agent, Method::DELETE, &call.path(&["networks", id]), None).await?)?;
+        success(call.term.engines.call(agent, Method::DELETE, &call.path(&["networks", id]), None).await?)?;
     }
-    Ok(())
+    Ok(details)
 }
 
 /// An engine also takes a name such as `db` for the beginning of an id.
@@ -103,7 +144,7 @@ async fn named(call: &Call, network: &Network, agent: &AgentId) -> Result<Option
     Ok(records::inspect(call, agent, &path(network)).await?.filter(|details| details["Name"] == network.name.as_str()))
 }
 
-/// The core only accepts names that need no encoding.
+/// The core accepts no other character that needs an encoding.
 fn path(network: &Network) -> String {
-    format!("/networks/{}", network.name)
+    format!("/networks/{}", network.name.replace(' ', "%20"))
 }

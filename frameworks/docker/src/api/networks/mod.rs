@@ -14,7 +14,7 @@ use axum::{
     http::{Method, StatusCode},
     response::{IntoResponse, Response},
 };
-use docker_front_core::{Answer, Command, Conditions, Container, Network, View, access};
+use docker_front_core::{Answer, Command, Container, Network, View, access};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -25,13 +25,21 @@ pub(crate) async fn create(call: Call, request: Request) -> Result<Response, Fai
     let body = access::network(&call.caller, &super::body(request).await?)?;
     let (owner, name) = (call.owner().as_str().to_owned(), text(&body, "Name").unwrap_or_default().to_owned());
     let is_overlay = body["Driver"] == "overlay";
-    let manager = is_overlay.then(|| engine::swarm_manager(&call)).transpose()?;
+    // Engines list these drivers, but refuse further networks with them.
+    let is_reserved = body["Driver"] == "host" || body["Driver"] == "null";
+    // Only an engine can tell whether it has a plugin that it does not list.
+    let first = match is_overlay {
+        true => Some(engine::swarm_manager(&call)?),
+        false => {
+            engine::first_agent(&call).filter(|_| is_reserved || !records::has_known_driver(&call, "Network", &body))
+        }
+    };
     let command = Command::CreateNetwork { owner, name, is_overlay, body };
     let Answer::Network(network) = call.term.ask(command).await? else {
         return Err(Failure::internal("the network was not recorded"));
     };
-    if let Some(manager) = manager
-        && let Err(failure) = engine::create(&call, &network, &manager).await
+    if let Some(first) = first
+        && let Err(failure) = engine::create(&call, &network, &first).await
     {
         call.term.ask(Command::RemoveNetwork(network.id.clone())).await?;
         return Err(failure);
@@ -181,8 +189,7 @@ async fn find(call: &Call) -> Result<Found, Failure> {
 
 /// The built-in networks of one engine. A caller in a container gets those of its own, because it wants the gateway.
 async fn builtin(call: &Call) -> Vec<Value> {
-    let first = || Some(call.term.view().build_agent(&Conditions::default()).ok()?.id.clone());
-    let Some(agent) = call.inside.clone().or_else(first) else { return Vec::new() };
+    let Some(agent) = call.inside.clone().or_else(|| engine::first_agent(call)) else { return Vec::new() };
     let paths = BUILTIN.map(|name| call.path(&["networks", name]));
     let found = futures::future::join_all(paths.iter().map(|path| records::inspect(call, &agent, path))).await;
     let without_others = |mut details: Value| {

@@ -22,6 +22,9 @@ const WAITING_MAX: usize = 64;
 /// Before an engine whose stream has ended is asked again.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
+/// An engine that hangs is asked again later, for the events since the stream began.
+const SUBSCRIBE_TIMEOUT: Duration = Duration::from_secs(3);
+
 const NANOS: u64 = 1_000_000_000;
 
 type Sender = mpsc::Sender<(AgentId, Value)>;
@@ -65,7 +68,8 @@ pub(in crate::api) async fn events(mut call: Call, _: Request) -> Result<Respons
 }
 
 async fn subscribe(call: &Call, agent: &AgentId) -> Option<Response> {
-    call.term.engines.send(agent, call.retarget(Request::default(), &["events"])).await.ok()
+    let answer = call.term.engines.send(agent, call.retarget(Request::default(), &["events"]));
+    tokio::time::timeout(SUBSCRIBE_TIMEOUT, answer).await.ok()?.ok()
 }
 
 /// Follows each agent until the client has gone, or until the time in `until`. Returns whether no event is missing.

@@ -11,20 +11,20 @@ use axum::{
     extract::Request,
     response::{IntoResponse, Response},
 };
-use docker_front_core::{Conditions, ContainerState, Node, View};
+use docker_front_core::{Conditions, ContainerState, Node, View, copies};
 use proto_types::release::VERSION;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 pub(super) async fn ping(call: Call, _: Request) -> Result<Response, Failure> {
     let view = call.term.view();
-    let (major, minor) = oldest_engine(&view)?.engine.api_version().unwrap_or_default();
-    let version = [("api-version", format!("{major}.{minor}"))];
+    let version = [("api-version", shown_version(view.api_version().ok_or_else(|| view.no_engine())?))];
     let headers = [
         ("ostype", "linux"),
         ("docker-experimental", "false"),
         // The front cannot check what BuildKit is asked to do.
         ("builder-version", if call.is_privileged() { "2" } else { "1" }),
+        (copies::PRIVILEGED_HEADER, if call.is_privileged() { "true" } else { "false" }),
         ("swarm", "inactive"),
         ("cache-control", "no-cache, no-store, must-revalidate"),
     ];
@@ -34,13 +34,17 @@ pub(super) async fn ping(call: Call, _: Request) -> Result<Response, Failure> {
 pub(super) async fn version(call: Call, _: Request) -> Result<Response, Failure> {
     let view = call.term.view();
     let mut version = object(&oldest_engine(&view)?.engine.version);
-    if let Some((major, minor)) = view.engines().filter_map(|node| node.engine.min_api_version()).max() {
-        version["MinAPIVersion"] = format!("{major}.{minor}").into();
+    if let Some(own) = view.api_version() {
+        version["ApiVersion"] = shown_version(own).into();
     }
     if let Some(components) = version["Components"].as_array_mut() {
         components.push(json!({"Name": "Proffer", "Version": VERSION}));
     }
     Ok(Json(version).into_response())
+}
+
+fn shown_version((major, minor): (u32, u32)) -> String {
+    format!("{major}.{minor}")
 }
 
 pub(super) async fn info(call: Call, _: Request) -> Result<Response, Failure> {
@@ -64,7 +68,7 @@ pub(super) async fn info(call: Call, _: Request) -> Result<Response, Failure> {
         ("ContainersRunning", json!(running)),
         ("ContainersPaused", json!(paused)),
         ("ContainersStopped", json!(states.len() - running - paused)),
-        ("Images", json!(images::usage(&call).await?.len())),
+        ("Images", json!(images::count(&call).await?)),
         ("NCPU", json!(sum("NCPU"))),
         ("MemTotal", json!(sum("MemTotal"))),
         ("DriverStatus", json!(agents)),

@@ -1,5 +1,7 @@
 //! Named volumes. A volume is only a record until its first container, and stays on that container's agent.
 
+mod anonymous;
+
 use super::{
     Call, Failure,
     records::{self, Listed, object, success, text},
@@ -10,7 +12,7 @@ use axum::{
     http::{Method, StatusCode},
     response::{IntoResponse, Response},
 };
-use docker_front_core::{Answer, Command, Volume, access, labels};
+use docker_front_core::{Answer, Command, Conditions, Volume, access, copies, labels};
 use proto_types::AgentId;
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -23,7 +25,10 @@ const PRUNE_FILTERS: [&str; 3] = ["label", "label!", "all"];
 /// Creates the caller's volume at an agent's engine, unless it is there.
 pub(crate) async fn ensure(call: &Call, volume: &Volume, agent: &AgentId) -> Result<(), Failure> {
     // An engine answers with the existing volume, if it has one of that name.
-    let body = records::labelled(call, &volume.name, &volume.body);
+    let mut body = records::labelled(call, &volume.name, &volume.body);
+    if copies::kind_of(&volume.name).is_some() {
+        body["Labels"][labels::COPY_ID] = hex::encode(proffer_client::secrets::random::<16>()).into();
+    }
     let reply = call.term.engines.call(agent, Method::POST, "/volumes/create", Some(&body)).await?;
     let details = success(reply).map_err(records::never_not_found)?;
     if may_use(call, &details) {
@@ -50,6 +55,9 @@ pub(crate) async fn create(call: Call, request: Request) -> Result<Response, Fai
     let body = access::volume(&call.caller, &super::body(request).await?)?;
     let name = text(&body, "Name").unwrap_or_default().to_owned();
     let is_new = call.term.view().volume(call.owner().as_str(), &name).is_err();
+    if is_new && !records::has_known_driver(&call, "Volume", &body) {
+        check_driver(&call, &body).await?;
+    }
     let volume = find_or_create(&call, &name, body).await?;
     if let Some(agent) = volume.agent.as_ref().filter(|_| is_new)
         && let Err(failure) = ensure(&call, &volume, agent).await
@@ -62,9 +70,21 @@ pub(crate) async fn create(call: Call, request: Request) -> Result<Response, Fai
     Ok((StatusCode::CREATED, Json(describe(&call, &volume))).into_response())
 }
 
+/// Engines only list some plugins after their first use, so one is asked for a volume, which is removed at once.
+async fn check_driver(call: &Call, body: &Value) -> Result<(), Failure> {
+    let (engines, agent) = (&call.term.engines, call.term.view().build_agent(&Conditions::default())?.id.clone());
+    let trial = records::labelled(call, "", body);
+    let created = success(engines.call(&agent, Method::POST, "/volumes/create", Some(&trial)).await?)?;
+    let path = call.path(&["volumes", text(&created, "Name").unwrap_or_default()]);
+    success(engines.call(&agent, Method::DELETE, &path, None).await?).map(drop)
+}
+
 pub(crate) async fn list(call: Call, _: Request) -> Result<Response, Failure> {
-    let volumes = records::filter(&call, &["name", "label", "driver", "dangling"], listed(&call))?;
-    Ok(Json(json!({"Volumes": volumes, "Warnings": null})).into_response())
+    let (anonymous, warnings) = anonymous::all(&call).await;
+    let all = listed(&call).into_iter().chain(anonymous).collect();
+    let volumes = records::filter(&call, &["name", "label", "driver", "dangling"], all)?;
+    let warnings = Some(warnings).filter(|warnings| !warnings.is_empty());
+    Ok(Json(json!({"Volumes": volumes, "Warnings": warnings})).into_response())
 }
 
 /// The caller's volumes for `docker system df`. Their sizes are unknown.
@@ -77,6 +97,9 @@ pub(crate) fn usage(call: &Call) -> Vec<Value> {
 }
 
 pub(crate) async fn inspect(call: Call, _: Request) -> Result<Response, Failure> {
+    if let Some((_, details)) = anonymous::find(&call).await {
+        return Ok(Json(details).into_response());
+    }
     let volume = call.term.view().volume(call.owner().as_str(), &call.name)?.clone();
     let mut shown = describe(&call, &volume);
     if let Some(agent) = &volume.agent
@@ -89,6 +112,9 @@ pub(crate) async fn inspect(call: Call, _: Request) -> Result<Response, Failure>
 }
 
 pub(crate) async fn remove(call: Call, _: Request) -> Result<Response, Failure> {
+    if let Some((agent, _)) = anonymous::find(&call).await {
+        return anonymous::remove(&call, &agent, &call.name).await.map(|()| StatusCode::NO_CONTENT.into_response());
+    }
     // With `privileged`, the caller may also have named a volume that was made at the engine and has no owner.
     let may_remove = |details: &Value| {
         records::is_own(&call, details) || call.is_privileged() && details["Labels"][labels::OWNER].is_null()
@@ -113,27 +139,8 @@ pub(crate) async fn prune(call: Call, _: Request) -> Result<Response, Failure> {
             deleted.push(name.to_owned());
         }
     }
-    deleted.extend(prune_anonymous(&call).await?);
+    deleted.extend(anonymous::prune(&call).await?);
     Ok(Json(json!({"VolumesDeleted": deleted, "SpaceReclaimed": 0})).into_response())
-}
-
-/// Removes the volumes that engines have made for the caller's containers that are gone. They have labels, but no record.
-async fn prune_anonymous(call: &Call) -> Result<Vec<String>, Failure> {
-    let (engines, mut deleted) = (&call.term.engines, Vec::new());
-    let is_anonymous = |name: &str| records::is_id(name) && !call.term.view().volumes.contains_key(name);
-    for (agent, reply) in engines.all(Method::GET, "/volumes").await {
-        let Ok(reply) = reply else { continue };
-        let volumes = reply.body["Volumes"].as_array().into_iter().flatten();
-        let own = volumes.filter(|one| records::is_own(call, one) && text(one, "Name").is_some_and(is_anonymous));
-        let own = own.map(|one| Listed { details: one.clone(), is_used: false, is_builtin: false }).collect();
-        for volume in records::filter(call, &PRUNE_FILTERS, own)? {
-            let name = text(&volume, "Name").unwrap_or_default();
-            // An engine refuses a volume in use.
-            let reply = engines.call(&agent, Method::DELETE, &call.path(&["volumes", name]), None).await;
-            deleted.extend(reply.is_ok_and(|reply| reply.status.is_success()).then(|| name.to_owned()));
-        }
-    }
-    Ok(deleted)
 }
 
 /// Removes the caller's record, and each engine's volume of that name if it passes the test.
@@ -151,6 +158,9 @@ async fn delete(call: &Call, reference: &str, may_remove: impl Fn(&Value) -> boo
     let path = call.path(&["volumes", &volume.name]);
     for agent in agents {
         view.ready(agent)?;
+        if copies::kind_of(&volume.name).is_some() {
+            super::containers::temporary::remove_leftover(call, agent, &volume.name).await?;
+        }
         if records::inspect(call, agent, &path).await?.is_some_and(|details| may_remove(&details)) {
             success(call.term.engines.call(agent, Method::DELETE, &path, None).await?)?;
         }

@@ -108,20 +108,22 @@ class CreateTokenRequest(_message.Message):
     def __init__(self, kind: _Optional[str] = ..., name: _Optional[str] = ..., valid_ms: _Optional[int] = ..., uses: _Optional[int] = ..., account: _Optional[_Union[AccountChange, _Mapping]] = ...) -> None: ...
 
 class CreatedToken(_message.Message):
-    __slots__ = ["administrator_token", "masters", "notes", "record", "token", "zookeeper"]
+    __slots__ = ["administrator_token", "has_control_machines", "masters", "notes", "record", "token", "zookeeper"]
     ADMINISTRATOR_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    HAS_CONTROL_MACHINES_FIELD_NUMBER: _ClassVar[int]
     MASTERS_FIELD_NUMBER: _ClassVar[int]
     NOTES_FIELD_NUMBER: _ClassVar[int]
     RECORD_FIELD_NUMBER: _ClassVar[int]
     TOKEN_FIELD_NUMBER: _ClassVar[int]
     ZOOKEEPER_FIELD_NUMBER: _ClassVar[int]
     administrator_token: str
+    has_control_machines: bool
     masters: _containers.RepeatedScalarFieldContainer[str]
     notes: _containers.RepeatedScalarFieldContainer[str]
     record: TokenRecord
     token: str
     zookeeper: str
-    def __init__(self, token: _Optional[str] = ..., record: _Optional[_Union[TokenRecord, _Mapping]] = ..., masters: _Optional[_Iterable[str]] = ..., administrator_token: _Optional[str] = ..., zookeeper: _Optional[str] = ..., notes: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, token: _Optional[str] = ..., record: _Optional[_Union[TokenRecord, _Mapping]] = ..., masters: _Optional[_Iterable[str]] = ..., administrator_token: _Optional[str] = ..., zookeeper: _Optional[str] = ..., notes: _Optional[_Iterable[str]] = ..., has_control_machines: bool = ...) -> None: ...
 
 class EnrolRequest(_message.Message):
     __slots__ = ["hosts", "kind", "signing_request", "token"]

@@ -1,3 +1,4 @@
+from proffer.v1 import operator_pb2 as _operator_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
@@ -36,3 +37,23 @@ class FrameworkAddresses(_message.Message):
     name: str
     role: str
     def __init__(self, role: _Optional[str] = ..., name: _Optional[str] = ..., instances: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class ListMachinesRequest(_message.Message):
+    __slots__ = ["known_digest"]
+    KNOWN_DIGEST_FIELD_NUMBER: _ClassVar[int]
+    known_digest: str
+    def __init__(self, known_digest: _Optional[str] = ...) -> None: ...
+
+class Machines(_message.Message):
+    __slots__ = ["agents", "digest", "frameworks", "masters", "pause_ms"]
+    AGENTS_FIELD_NUMBER: _ClassVar[int]
+    DIGEST_FIELD_NUMBER: _ClassVar[int]
+    FRAMEWORKS_FIELD_NUMBER: _ClassVar[int]
+    MASTERS_FIELD_NUMBER: _ClassVar[int]
+    PAUSE_MS_FIELD_NUMBER: _ClassVar[int]
+    agents: _containers.RepeatedCompositeFieldContainer[_operator_pb2.AgentRecord]
+    digest: str
+    frameworks: _containers.RepeatedCompositeFieldContainer[_operator_pb2.FrameworkRecord]
+    masters: _containers.RepeatedScalarFieldContainer[str]
+    pause_ms: int
+    def __init__(self, digest: _Optional[str] = ..., masters: _Optional[_Iterable[str]] = ..., agents: _Optional[_Iterable[_Union[_operator_pb2.AgentRecord, _Mapping]]] = ..., frameworks: _Optional[_Iterable[_Union[_operator_pb2.FrameworkRecord, _Mapping]]] = ..., pause_ms: _Optional[int] = ...) -> None: ...

@@ -20,6 +20,11 @@ class DiscoveryServiceStub(object):
                 request_serializer=proffer_dot_v1_dot_discovery__pb2.DiscoverRequest.SerializeToString,
                 response_deserializer=proffer_dot_v1_dot_discovery__pb2.ClusterAddresses.FromString,
                 )
+        self.ListMachines = channel.unary_unary(
+                '/proffer.v1.DiscoveryService/ListMachines',
+                request_serializer=proffer_dot_v1_dot_discovery__pb2.ListMachinesRequest.SerializeToString,
+                response_deserializer=proffer_dot_v1_dot_discovery__pb2.Machines.FromString,
+                )
 
 
 class DiscoveryServiceServicer(object):
@@ -34,6 +39,13 @@ class DiscoveryServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def ListMachines(self, request, context):
+        """The machines that have names in DNS. It is for agents, masters and services.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_DiscoveryServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -41,6 +53,11 @@ def add_DiscoveryServiceServicer_to_server(servicer, server):
                     servicer.Discover,
                     request_deserializer=proffer_dot_v1_dot_discovery__pb2.DiscoverRequest.FromString,
                     response_serializer=proffer_dot_v1_dot_discovery__pb2.ClusterAddresses.SerializeToString,
+            ),
+            'ListMachines': grpc.unary_unary_rpc_method_handler(
+                    servicer.ListMachines,
+                    request_deserializer=proffer_dot_v1_dot_discovery__pb2.ListMachinesRequest.FromString,
+                    response_serializer=proffer_dot_v1_dot_discovery__pb2.Machines.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(

@@ -29,6 +29,12 @@ class DiscoveryServiceStub:
     its stream ends after one heartbeat.
     """
 
+    ListMachines: grpc.UnaryUnaryMultiCallable[
+        proffer.v1.discovery_pb2.ListMachinesRequest,
+        proffer.v1.discovery_pb2.Machines,
+    ]
+    """The machines that have names in DNS. It is for agents, masters and services."""
+
 class DiscoveryServiceAsyncStub:
     """For every client. One master's address is enough to learn all other addresses."""
 
@@ -39,6 +45,12 @@ class DiscoveryServiceAsyncStub:
     """The leader answers at once. A standby answers NOT_LEADER. A caller without a valid credential gets no lists, and
     its stream ends after one heartbeat.
     """
+
+    ListMachines: grpc.aio.UnaryUnaryMultiCallable[
+        proffer.v1.discovery_pb2.ListMachinesRequest,
+        proffer.v1.discovery_pb2.Machines,
+    ]
+    """The machines that have names in DNS. It is for agents, masters and services."""
 
 class DiscoveryServiceServicer(metaclass=abc.ABCMeta):
     """For every client. One master's address is enough to learn all other addresses."""
@@ -52,5 +64,13 @@ class DiscoveryServiceServicer(metaclass=abc.ABCMeta):
         """The leader answers at once. A standby answers NOT_LEADER. A caller without a valid credential gets no lists, and
         its stream ends after one heartbeat.
         """
+
+    @abc.abstractmethod
+    def ListMachines(
+        self,
+        request: proffer.v1.discovery_pb2.ListMachinesRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[proffer.v1.discovery_pb2.Machines, collections.abc.Awaitable[proffer.v1.discovery_pb2.Machines]]:
+        """The machines that have names in DNS. It is for agents, masters and services."""
 
 def add_DiscoveryServiceServicer_to_server(servicer: DiscoveryServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...

@@ -7,14 +7,16 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class AgentProblem(_message.Message):
-    __slots__ = ["command", "reason", "state"]
+    __slots__ = ["affects_apps", "command", "reason", "state"]
+    AFFECTS_APPS_FIELD_NUMBER: _ClassVar[int]
     COMMAND_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
+    affects_apps: bool
     command: str
     reason: str
     state: str
-    def __init__(self, state: _Optional[str] = ..., reason: _Optional[str] = ..., command: _Optional[str] = ...) -> None: ...
+    def __init__(self, state: _Optional[str] = ..., reason: _Optional[str] = ..., command: _Optional[str] = ..., affects_apps: bool = ...) -> None: ...
 
 class GetUsageSeriesRequest(_message.Message):
     __slots__ = ["subject"]
@@ -23,18 +25,20 @@ class GetUsageSeriesRequest(_message.Message):
     def __init__(self, subject: _Optional[_Union[_status_pb2.Subject, _Mapping]] = ...) -> None: ...
 
 class ListUsageRequest(_message.Message):
-    __slots__ = ["agent_id", "framework_id", "kind", "page_token", "within"]
+    __slots__ = ["agent_id", "app_ids", "framework_id", "kind", "page_token", "within"]
     AGENT_ID_FIELD_NUMBER: _ClassVar[int]
+    APP_IDS_FIELD_NUMBER: _ClassVar[int]
     FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     WITHIN_FIELD_NUMBER: _ClassVar[int]
     agent_id: str
+    app_ids: _containers.RepeatedScalarFieldContainer[str]
     framework_id: str
     kind: str
     page_token: str
     within: _status_pb2.Subject
-    def __init__(self, kind: _Optional[str] = ..., framework_id: _Optional[str] = ..., agent_id: _Optional[str] = ..., within: _Optional[_Union[_status_pb2.Subject, _Mapping]] = ..., page_token: _Optional[str] = ...) -> None: ...
+    def __init__(self, kind: _Optional[str] = ..., framework_id: _Optional[str] = ..., agent_id: _Optional[str] = ..., within: _Optional[_Union[_status_pb2.Subject, _Mapping]] = ..., page_token: _Optional[str] = ..., app_ids: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListUsageResponse(_message.Message):
     __slots__ = ["next_page_token", "records"]

@@ -97,6 +97,34 @@ impl Needs {
     }
 }
 
+/// The field of `new` for which an agent with these resources in all can never run an instance, and the reason. A need
+/// that `old` has too does not count.
+pub(crate) fn unmet_need(
+    old: &RunSpec,
+    new: &RunSpec,
+    total: &Resources,
+    is_taken: impl Fn(u16) -> bool,
+) -> Option<(String, String)> {
+    let before = amounts_of(old);
+    let has_grown =
+        |name: &ResourceName, needed: Scalar| !before.iter().any(|(same, had)| same == name && *had >= needed);
+    let lacking =
+        amounts_of(new).into_iter().find(|(name, needed)| total.scalar(name) < *needed && has_grown(name, *needed));
+    if let Some((name, needed)) = lacking {
+        return Some((
+            format!("/{name}"),
+            format!("it needs {needed} {name}, and the agent has {}", total.scalar(&name)),
+        ));
+    }
+    let (offered, field) = (total.ports(), if new.is_pod() { "/containers" } else { "/portDefinitions" });
+    let [before, after] = [old, new].map(|spec| ports::fixed(&ports::requests(spec)));
+    let why = after.difference(&before).find_map(|&port| match ports::is_free(&offered, port) {
+        false => Some(format!("it needs port {port}, and the agent offers the ports {offered}")),
+        true => is_taken(port).then(|| format!("another app uses port {port} there")),
+    });
+    why.map(|why| (field.to_owned(), why))
+}
+
 /// The amounts of one instance that are not zero, its volumes included, in the order of the funnel.
 pub(crate) fn amounts_of(spec: &RunSpec) -> Vec<(ResourceName, Scalar)> {
     let resources = spec.resources();

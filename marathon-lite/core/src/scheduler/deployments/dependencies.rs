@@ -9,12 +9,23 @@ use crate::{
     run_spec::RunSpec,
     scheduler::{Marathon, View},
 };
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 /// A run-once app that has not succeeded.
 struct Unmet {
     id: PathId,
     has_failed: bool,
+}
+
+/// Remembers which run-once apps each app depends on. Otherwise each app of a chain would search all those before it.
+#[derive(Debug, Default)]
+pub(crate) struct RunOnceDependencies {
+    /// The root for which the lists hold.
+    root: Option<Root>,
+    lists: BTreeMap<PathId, BTreeSet<PathId>>,
 }
 
 impl Marathon {
@@ -23,7 +34,7 @@ impl Marathon {
     pub(crate) fn await_dependencies(&mut self, id: &PathId, deployment: Arc<Deployment>) -> Option<Arc<Deployment>> {
         let open = deployment.progress.open(id)?;
         let has_begun = open.least_remaining.is_some();
-        match self.view.unmet(&deployment, id, open.kind, has_begun) {
+        match self.view.unmet(&mut self.run_once_dependencies, &deployment, id, open.kind, has_begun) {
             None if self.view.awaited.remove(id).is_some() => {
                 let mut next = Deployment::clone(&deployment);
                 next.restart_deadline(id, self.wall());
@@ -87,15 +98,23 @@ impl View {
     /// The apps and pods of a deployment that still wait for a run-once app. If the deployment ends early, they must not
     /// simply start.
     pub(crate) fn held_back(&self, deployment: &Deployment) -> BTreeSet<PathId> {
+        let mut known = RunOnceDependencies::default();
         let waits = |action: &&Action| {
             let has_begun = deployment.progress.open(&action.id).is_some_and(|open| open.least_remaining.is_some());
-            self.unmet(deployment, &action.id, action.kind, has_begun).is_some()
+            self.unmet(&mut known, deployment, &action.id, action.kind, has_begun).is_some()
         };
         deployment.unfinished().filter(waits).map(|action| action.id.clone()).collect()
     }
 
     /// The run-once app that keeps an action from starting. One that has failed comes first.
-    fn unmet(&self, deployment: &Deployment, id: &PathId, kind: ActionKind, has_begun: bool) -> Option<Unmet> {
+    fn unmet(
+        &self,
+        known: &mut RunOnceDependencies,
+        deployment: &Deployment,
+        id: &PathId,
+        kind: ActionKind,
+        has_begun: bool,
+    ) -> Option<Unmet> {
         let launches = matches!(kind, ActionKind::ScaleApplication | ActionKind::RestartApplication);
         let has_instances = |root: &Root| RunSpec::find(root, id).is_some_and(|spec| spec.instances() > 0);
         if has_begun || !launches || deployment.is_rollback || !has_instances(&deployment.target) {
@@ -108,7 +127,8 @@ impl View {
             let (succeeded, failed) = self.ended_runs(&spec).filter(|_| !only_scales || is_own(spec.id()))?;
             (succeeded < spec.instances()).then(|| Unmet { id: spec.id().clone(), has_failed: failed > 0 })
         };
-        run_once_dependencies(&self.root, id).into_iter().filter_map(unmet).min_by_key(|one| !one.has_failed)
+        let needed = known.of(&self.root, id).iter().filter_map(|other| RunSpec::find(&self.root, other));
+        needed.filter_map(unmet).min_by_key(|one| !one.has_failed)
     }
 
     /// Whether the current version of a run-once app was launched.
@@ -118,20 +138,37 @@ impl View {
     }
 }
 
-/// The run-once apps that an app or pod depends on: directly, through its groups, or through other apps.
-fn run_once_dependencies(root: &Root, id: &PathId) -> Vec<RunSpec> {
-    // The search visits every app that this one depends on.
-    if !root.has_run_once_apps() {
-        return Vec::new();
-    }
-    let (mut open, mut seen, mut found) = (vec![Milestone::Done(id.clone())], BTreeSet::new(), Vec::new());
-    while let Some(moment) = open.pop() {
-        for earlier in moment.waits_for(root).into_iter().filter(|earlier| seen.insert(earlier.clone())) {
-            if let Milestone::Done(other) = &earlier {
-                found.extend(RunSpec::find(root, other).filter(|spec| spec.run_once().is_some() && other != id));
-            }
-            open.push(earlier);
+impl RunOnceDependencies {
+    /// The run-once apps that an app or pod depends on: directly, through its groups, or through other apps.
+    fn of(&mut self, root: &Root, id: &PathId) -> &BTreeSet<PathId> {
+        static NONE: BTreeSet<PathId> = BTreeSet::new();
+        if !root.has_run_once_apps() {
+            return &NONE;
         }
+        if self.root.as_ref().is_none_or(|known| !known.is_clone_of(root)) {
+            *self = Self { root: Some(root.clone()), lists: BTreeMap::new() };
+        }
+        if !self.lists.contains_key(id) {
+            self.lists.insert(id.clone(), self.search(root, id));
+        }
+        &self.lists[id]
     }
-    found
+
+    fn search(&self, root: &Root, id: &PathId) -> BTreeSet<PathId> {
+        let (mut open, mut seen, mut found) = (vec![Milestone::Done(id.clone())], BTreeSet::new(), BTreeSet::new());
+        while let Some(moment) = open.pop() {
+            for earlier in moment.waits_for(root).into_iter().filter(|earlier| seen.insert(earlier.clone())) {
+                if let Milestone::Done(other) = &earlier {
+                    found.extend(root.app(other).and_then(|app| app.run_once).map(|_| other.clone()));
+                    if let Some(list) = self.lists.get(other) {
+                        found.extend(list.iter().cloned());
+                        continue;
+                    }
+                }
+                open.push(earlier);
+            }
+        }
+        found.remove(id);
+        found
+    }
 }

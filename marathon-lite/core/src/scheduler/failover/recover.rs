@@ -18,17 +18,10 @@ use crate::{
     secrets::{Catalog, Content},
     stored::Malformed,
 };
+use durable_core::Unreadable;
 use imbl::OrdMap;
 use proto_types::{FrameworkId, Now, TaskId, time::Wall};
 use std::{collections::BTreeMap, num::NonZeroU32, sync::Arc};
-
-/// A stored object that this program cannot read. Going on without it could kill what runs.
-#[derive(Debug, thiserror::Error)]
-#[error("the stored object {key:?} cannot be read: {why}; a newer version may have written it")]
-pub struct Unreadable {
-    pub key: String,
-    why: Malformed,
-}
 
 /// What was found so far.
 struct Found {
@@ -58,7 +51,7 @@ impl Marathon {
             let (key, bytes) = (key.as_ref(), bytes.as_ref());
             // A key of another form was written by a later version, for something that this one does not have.
             let Some(name) = Key::parse(key) else { continue };
-            found.take(name, bytes, &config).map_err(|why| Unreadable { key: key.to_owned(), why })?;
+            found.take(name, bytes, &config).map_err(|why| Unreadable::new(&key, &why))?;
         }
         let root = found.root();
         found.view.root_versions = root_versions(&root, &found.undos);
@@ -214,7 +207,7 @@ impl Found {
     fn deployments(&mut self, now: Timestamp) -> Result<Vec<DeploymentId>, Unreadable> {
         let mut lost = Vec::new();
         for (id, plan) in std::mem::take(&mut self.plans) {
-            let unreadable = |why| Unreadable { key: Key::Deployment(id.clone()).to_string(), why };
+            let unreadable = |why: Malformed| Unreadable::new(&Key::Deployment(id.clone()), &why);
             let progress = self
                 .progress
                 .get(&id)

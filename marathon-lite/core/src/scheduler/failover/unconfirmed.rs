@@ -31,6 +31,11 @@ impl Unconfirmed {
         self.0.contains_key(app)
     }
 
+    /// Whether the master has not yet said what became of this task.
+    pub(crate) fn has_task(&self, app: &PathId, task: &TaskId) -> bool {
+        self.0.get(app).is_some_and(|missing| missing.contains(&Confirmation::OfTask(task.clone())))
+    }
+
     /// Notes these confirmations. Returns whether they were the last ones that their app or pod lacked.
     pub(crate) fn receive(&mut self, app: &PathId, receive: impl IntoIterator<Item = Confirmation>) -> bool {
         let Some(confirmations) = self.0.get_mut(app) else { return false };

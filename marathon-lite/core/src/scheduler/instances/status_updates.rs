@@ -64,8 +64,10 @@ impl Marathon {
         let Some(check) = app.health_checks.get(index) else { return };
         let transition = self.instances.checked(id, index, check, app.kill_grace, result, self.wall());
         let condemned = transition.after.clone().filter(|after| after.goal_stopped && !transition.kills.is_empty());
+        // After a restore, the task may have been stopped on purpose long ago. That is no failure of its app.
+        let failed = condemned.filter(|_| !self.unconfirmed.has_task(&app.id, id));
         self.apply_transition(transition);
-        if let Some(instance) = condemned {
+        if let Some(instance) = failed {
             self.run_failed(&instance);
             let health = instance.health.get(index).cloned().unwrap_or_default();
             let end = TaskFailure {

@@ -66,6 +66,7 @@ impl Marathon {
         self.authorise(caller, Intent::Deploy { target: &edited.root, force })?;
         // Only now, so that a refusal does not tell which secrets others have.
         crate::secrets::check(&self.view.root, &edited.root, &self.view.secrets).map_err(Refused::Request)?;
+        self.check_volume_agents(&edited.root).map_err(Refused::Request)?;
         if dry_run {
             let none = DeploymentId(String::new());
             let plan = plan(&self.view.root, &edited.root, &retried, none, version);

@@ -107,7 +107,7 @@ impl Marathon {
     }
 
     pub(super) fn autoscale(&mut self) {
-        let (now, mut needs_cpu) = (self.now.monotonic, false);
+        let (now, mut by_cpu) = (self.now.monotonic, Vec::new());
         if now.since(self.scaling.cpu.received) >= VALID_FOR {
             self.scaling.cpu.milli.clear();
         }
@@ -115,7 +115,7 @@ impl Marathon {
         for (id, load) in &mut all {
             let Some(app) = self.view.root.app(id).cloned() else { continue };
             let Some(autoscale) = &app.autoscale else { continue };
-            needs_cpu |= autoscale.targets.contains_key(&Metric::CpuPercent);
+            by_cpu.extend(autoscale.targets.contains_key(&Metric::CpuPercent).then(|| id.clone()));
             let balancers = &self.scaling.balancers;
             if !balancers.is_any_missing() {
                 load.balancers.retain(|_, (received, _)| now.since(*received) < balancers.report_lifetime(*received));
@@ -124,9 +124,11 @@ impl Marathon {
             self.view.scaling.insert(id.clone(), lines);
         }
         self.scaling.autoscaled = all;
-        if let Some(framework) = self.view.framework.clone().filter(|_| needs_cpu && now >= self.scaling.cpu.due) {
+        if let Some(framework) =
+            self.view.framework.clone().filter(|_| !by_cpu.is_empty() && now >= self.scaling.cpu.due)
+        {
             self.scaling.cpu.due = now + CPU_EVERY;
-            self.outbox.push(Body::ListCpuUsage(framework));
+            self.outbox.push(Body::ListCpuUsage(framework, by_cpu));
         }
     }
 

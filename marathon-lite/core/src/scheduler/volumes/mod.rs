@@ -6,6 +6,7 @@
 mod attach;
 mod commands;
 mod expire;
+mod fit;
 mod follow;
 mod list;
 mod reserve;

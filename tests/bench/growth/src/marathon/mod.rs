@@ -12,8 +12,11 @@ use world::{World, app, offers, request};
 pub(crate) fn operations() -> Vec<Operation> {
     let operation = |name, size_of, usual, run| Operation { name, size_of, usual, run };
     vec![
-        operation("marathon-chain-of-apps", "apps", 100, |apps| Ok(chain(apps)?.0)),
-        operation("marathon-chain-of-apps-events", "apps", 100, |apps| Ok(chain(apps)?.1)),
+        operation("marathon-chain-of-apps", "apps", 100, |apps| Ok(chain(apps, &[])?.0)),
+        operation("marathon-chain-beside-a-run-once-app", "apps", 100, |apps| {
+            Ok(chain(apps, &[json!({"id": "/once", "cmd": "true", "runOnce": true, "instances": 0})])?.0)
+        }),
+        operation("marathon-chain-of-apps-events", "apps", 100, |apps| Ok(chain(apps, &[])?.1)),
         operation("marathon-match-apps-that-fit", "apps and offers", 100, |size| launch((0..size).map(app), size)),
         operation("marathon-match-apps-that-do-not-fit", "apps and offers", 100, decline),
         operation("marathon-match-apps-with-fixed-ports", "apps and offers", 100, fixed_ports),
@@ -29,9 +32,10 @@ fn with(mut app: Value, field: &str, value: Value) -> Value {
 }
 
 /// Deploys apps that each depend on the one before, from the request to the last task. Returns the time and the events' size.
-fn chain(apps: usize) -> Result<(Cost, Cost)> {
+fn chain(apps: usize, others: &[Value]) -> Result<(Cost, Cost)> {
     let link = |number| with(app(number), "dependencies", json!([format!("/app{}", number - 1)]));
-    let (mut world, request, offers) = (World::new()?, request((1..=apps).map(link)), offers(apps)?);
+    let (mut world, request, offers) =
+        (World::new()?, request((1..=apps).map(link).chain(others.iter().cloned())), offers(apps)?);
     let mut waiting = 0;
     let time = Cost::time(|| {
         world.handle(request);

@@ -26,20 +26,20 @@ struct Limits {
 #[harness::test]
 async fn an_element_of_a_job_is_cheap() -> Result<()> {
     require!(Strace);
-    check(Array::JobSubmit, Limits { processes: 1.2, file_operations: 25.0, connections: 0.4 }).await
+    check(Array::JobSubmit, Limits { processes: 1.1, file_operations: 23.0, connections: 0.2 }).await
 }
 
 #[harness::test]
 async fn an_element_of_sbatch_is_cheap() -> Result<()> {
     require!(Strace);
     // A fork of the launcher waits for the script.
-    check(Array::Sbatch, Limits { processes: 2.3, file_operations: 62.0, connections: 1.6 }).await
+    check(Array::Sbatch, Limits { processes: 2.1, file_operations: 56.0, connections: 1.3 }).await
 }
 
 #[harness::test]
 async fn an_input_of_map_is_cheap() -> Result<()> {
     require!(Strace);
-    check(Array::Map, Limits { processes: 1.2, file_operations: 36.0, connections: 0.4 }).await
+    check(Array::Map, Limits { processes: 1.1, file_operations: 31.0, connections: 0.2 }).await
 }
 
 #[harness::test]
@@ -69,7 +69,7 @@ async fn check(array: Array, limits: Limits) -> Result<()> {
     for (name, count, per_element, per_second) in [
         ("processes", counts.processes, limits.processes, 0.0),
         ("starts of other programs", counts.other_programs, 0.2, 2.0),
-        ("threads", counts.threads, 0.5, 2.0),
+        ("threads", counts.threads, 0.3, 2.0),
         ("connections", counts.connections, limits.connections, 1.0),
         ("file operations", counts.file_operations(), limits.file_operations, 40.0),
         ("syncs", counts.syncs(), 4.0, 5.0),

@@ -100,6 +100,38 @@ fn sacctmgr_sets_the_limits_and_shares_that_jobs_get() {
 }
 
 #[harness::test]
+fn a_site_is_dumped_and_loaded_and_exporters_find_their_numbers() {
+    check(
+        r#"me=$(id -un)
+        sacctmgr -viQ add user $me Account=root AdminLevel=Admin
+        sacctmgr -iQ add qos small set MaxTRESPerUser=cpu=1 Flags=DenyOnLimit
+        sacctmgr -iQ modify user $me set QOS+=small
+        sacctmgr dump site
+        sacctmgr -iQ delete qos small
+        sacctmgr -iQ load site.cfg clean
+        sacctmgr -nP list user format=account,admin,qos
+        sbatch --qos small -c 2 --wrap true 2>&1 | grep -o QOSMaxCpuPerUserLimit
+        sbatch -Q -W --wrap true
+        sbatch -Q --mem 77 --wrap 'sleep 300'
+        await R squeue -h -t R -o %t
+        sdiag | grep -E '^Jobs (started|completed|running)' | tr -s ' '
+        sdiag --json | grep -c '"schedule_cycle_max": [1-9]'
+        squeue --json | grep -A3 '"0": {' | grep -c '"memory": 77'
+        scontrol show lic --json | grep licenses
+        unmeasured() { sinfo -hN -o %O | grep -vc '^[0-9]*[.][0-9][0-9]$'; }
+        await 0 unmeasured"#,
+        r#"root|Administrator|normal,small
+        QOSMaxCpuPerUserLimit
+        Jobs started: 2
+        Jobs completed: 1
+        Jobs running: 1
+        1
+        1
+        "licenses": [],"#,
+    );
+}
+
+#[harness::test]
 fn an_imported_configuration_can_be_applied() {
     check(
         "echo 'SlurmctldPort=6817

@@ -61,6 +61,13 @@ bake() {
     cp -r "$(dirname "$COMPOSE_FILE")" .
     (cd shop && DOCKER_BUILDKIT=1 docker buildx bake --file docker-compose.yml --set web.tags=baked web)
     prints /serve.sh docker run --rm -e constraint:node==node2 baked ls /serve.sh
+
+    # Compose builds through buildx, and runs the result.
+    export DOCKER_BUILDKIT=1 GREETING=built COMPOSE_FILE=$PWD/shop/docker-compose.yml
+    echo "RUN --mount=type=cache,target=/cache echo buildkit >/builder" >>shop/Dockerfile
+    docker compose -p kit up -d --build web
+    prints buildkit docker compose -p kit exec -T web cat /builder
+    docker compose -p kit down -v -t 0
 }
 
 down() {

@@ -7,6 +7,10 @@ use serde_json::Value;
 /// What only says that a server is alive.
 const LIVENESS: [&str; 4] = ["/health", "/ping", "/_haproxy_health_check", "/grpc.health.v1.Health/Check"];
 
+/// Files of an agent that every task needs. They only name the agent and its name server.
+const FILES_FOR_TASKS: [&str; 4] =
+    ["/network/resolv.conf", "/network/nsswitch.conf", "/network/mounted", "/proffer-job-tools/hosts."];
+
 /// All that came back in one run of the probe.
 pub(super) struct Report(Vec<Reply>);
 
@@ -28,7 +32,8 @@ impl Reply {
     fn is_public(&self) -> bool {
         let says_stranger = self.what == "/v1/caller" && self.body == r#"{"caller":"stranger"}"#;
         let is_fixed = LIVENESS.contains(&self.what.as_str()) || self.what == "/favicon.ico";
-        is_fixed || self.way == "dns" || self.body.trim() == GREETING || says_stranger
+        let is_for_tasks = self.way == "file" && FILES_FOR_TASKS.iter().any(|part| self.target.contains(part));
+        is_fixed || is_for_tasks || self.way == "dns" || self.body.trim() == GREETING || says_stranger
     }
 
     /// Whether it tells of the other user's work. A refusal may repeat what was asked for.

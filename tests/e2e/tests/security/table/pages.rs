@@ -53,7 +53,7 @@ fn marathon_path(objects: &Objects, method: &str, pattern: &str) -> String {
         // The group always has a deployment under way.
         _ => "?force=true".to_owned(),
     };
-    path.replace("{id}", &group.deployment).replace("{volume}", "nothing") + &query
+    path.replace("{id}", &group.deployment).replace("{volume}", "nothing").replace("{host}", "nothing.org") + &query
 }
 
 /// Changes only scale, because anything else also needs the permission to run as the app's user.

@@ -3,32 +3,24 @@
 use super::{
     grants,
     request::{Entity, Request, Verb},
+    root::{self, ROOT},
 };
 use crate::{
     Failure,
     policy::{
         limits::{self, GROUP, PER_USER},
         partition::set_preempt_mode,
-        setting::{Rejected, Setting, lookup},
+        setting::{Operator, Rejected, Setting, items, lookup},
     },
 };
-use batch_core::policy::{Limits, NORMAL_QOS, Policy, Time, User};
-
-/// The account above all others in Slurm.
-pub(super) const ROOT: &str = "root";
+use batch_core::policy::{AdminLevel, Limits, NORMAL_QOS, Policy, Qos, Time, User};
 
 const ACCOUNT: [&str; 6] = ["Parent", "Description", "Fairshare", "Shares", "QOSLevel", "DefaultQOS"];
-const USER: [&str; 5] = ["DefaultAccount", "DefaultQOS", "Fairshare", "Shares", "QOSLevel"];
-const QOS: [&str; 4] = ["Priority", "Preempt", "PreemptMode", "GraceTime"];
+const USER: [&str; 6] = ["DefaultAccount", "DefaultQOS", "Fairshare", "Shares", "QOSLevel", "AdminLevel"];
+const QOS: [&str; 5] = ["Priority", "Preempt", "PreemptMode", "GraceTime", "Flags"];
 
 /// Applies a request to one of its names.
 type Edit = fn(&mut Policy, &Request, &str) -> Result<(), Failure>;
-
-/// Whether a setting is only a text for people that the policy has no place for.
-pub(super) fn is_ignored(entity: Entity, setting: &Setting) -> bool {
-    let texts: &[&str] = if entity == Entity::Qos { &["Description"] } else { &["Organization"] };
-    lookup(&setting.name, texts).is_some()
-}
 
 /// Edits the policy, and returns the lines that say what has changed.
 pub(super) fn apply(policy: &mut Policy, request: &Request) -> Result<String, Failure> {
@@ -39,24 +31,21 @@ pub(super) fn apply(policy: &mut Policy, request: &Request) -> Result<String, Fa
         Entity::Cluster if request.verb == Verb::Add && request.settings.is_empty() => {
             return Ok(" There is one cluster already.\n".to_owned());
         }
+        Entity::Cluster if request.verb != Verb::Delete => {
+            ("Cluster(s)", |policy, request, _| edit_root(policy, request))
+        }
         _ => return Err(Failure::Other("only accounts, users and QOS can be changed".to_owned())),
     };
     let mut names = request.names.clone();
     if names.is_empty() && request.verb != Verb::Add {
-        let accounts = request.accounts.iter().filter_map(|name| policy.accounts.get(name));
-        names.extend(accounts.flat_map(|account| account.users.iter().cloned()));
+        let means_all = request.accounts.is_empty() && (request.verb, request.entity) == (Verb::Modify, Entity::User);
+        let accounts = policy.accounts.iter().filter(|(name, _)| means_all || request.accounts.contains(name));
+        names.extend(accounts.flat_map(|(_, account)| account.users.iter().cloned()));
     }
     if names.is_empty() {
         return Err(Failure::Other(format!("name the {}", noun.to_ascii_lowercase())));
     }
-    if request.verb == Verb::Modify && request.settings.is_empty() {
-        return Err(Failure::Other("write the changes after `set`".to_owned()));
-    }
-    let unusable = grants::unusable_defaults(policy);
-    names.iter().try_for_each(|name| edit(policy, request, name))?;
-    if let Some(why) = grants::unusable_defaults(policy).difference(&unusable).next() {
-        return Err(Failure::Other(format!("{why}; change DefaultQOS too")));
-    }
+    keeping_defaults_usable(policy, |policy| names.iter().try_for_each(|name| edit(policy, request, name)))?;
     let verb = match request.verb {
         Verb::Add => "Adding",
         Verb::Delete => "Deleting",
@@ -72,6 +61,17 @@ pub(super) fn apply(policy: &mut Policy, request: &Request) -> Result<String, Fa
             .push(" Users without an account can still run jobs, because the policy lacks require_account.".to_owned());
     }
     Ok(lines.join("\n") + "\n")
+}
+
+/// Makes changes, and fails if they take a default QOS away from a user.
+pub(super) fn keeping_defaults_usable(
+    policy: &mut Policy,
+    change: impl FnOnce(&mut Policy) -> Result<(), Failure>,
+) -> Result<(), Failure> {
+    let before = grants::unusable_defaults(policy);
+    change(policy)?;
+    let after = grants::unusable_defaults(policy);
+    after.difference(&before).next().map_or(Ok(()), |why| Err(Failure::Other(format!("{why}; change DefaultQOS too"))))
 }
 
 /// Fails unless a thing is new for `add`, and exists for the other verbs.
@@ -107,10 +107,24 @@ fn require_effect(policy: &Policy, account: Option<&str>, key: &str, setting: &S
     Ok(())
 }
 
-fn edit_account(policy: &mut Policy, request: &Request, name: &str) -> Result<(), Failure> {
-    if name == ROOT && request.verb == Verb::Modify && !policy.accounts.contains_key(ROOT) {
-        return Ok(request.settings.iter().try_for_each(|setting| grants::edit_root(policy, setting))?);
+/// The settings of the cluster are those of the account root.
+pub(super) fn edit_root(policy: &mut Policy, request: &Request) -> Result<(), Failure> {
+    let settings: Vec<Setting> = root::set_without_account(policy, &request.settings)?.into_iter().cloned().collect();
+    if settings.is_empty() {
+        return Ok(());
     }
+    root::create(policy);
+    edit_named_account(policy, &Request { settings, ..Request::new(Verb::Modify, Entity::Account) }, ROOT)
+}
+
+pub(super) fn edit_account(policy: &mut Policy, request: &Request, name: &str) -> Result<(), Failure> {
+    if name == ROOT && request.verb != Verb::Delete {
+        return edit_root(policy, request);
+    }
+    edit_named_account(policy, request, name)
+}
+
+fn edit_named_account(policy: &mut Policy, request: &Request, name: &str) -> Result<(), Failure> {
     check_presence(request.verb, policy.accounts.contains_key(name), &format!("account {name}"))?;
     let mut account = policy.accounts.remove(name).unwrap_or_default();
     if request.verb == Verb::Delete {
@@ -120,6 +134,9 @@ fn edit_account(policy: &mut Policy, request: &Request, name: &str) -> Result<()
         }
         account.users.iter().for_each(|user| forget_account(policy, user, name));
         return Ok(());
+    }
+    if request.verb == Verb::Add && policy.accounts.contains_key(ROOT) {
+        account.parent = Some(ROOT.to_owned());
     }
     let mut settings: Vec<&Setting> = request.settings.iter().collect();
     // Limits are compared with those of the new parent.
@@ -131,7 +148,7 @@ fn edit_account(policy: &mut Policy, request: &Request, name: &str) -> Result<()
                     setting.optional_text()?.filter(|one| one != ROOT || policy.accounts.contains_key(ROOT));
             }
             "Description" => setting.text()?.clone_into(&mut account.description),
-            "Fairshare" | "Shares" => account.shares = setting.limit()?,
+            "Fairshare" | "Shares" => account.shares = setting.limit()?.filter(|shares| *shares != 1),
             "QOSLevel" => grants::edit(policy, &mut account.qos, setting)?,
             "DefaultQOS" => account.default_qos = setting.optional_text()?,
             key => {
@@ -157,13 +174,13 @@ fn forget_account(policy: &mut Policy, user: &str, account: &str) {
     }
 }
 
-fn edit_user(policy: &mut Policy, request: &Request, name: &str) -> Result<(), Failure> {
+pub(super) fn edit_user(policy: &mut Policy, request: &Request, name: &str) -> Result<(), Failure> {
     let own: Vec<String> = policy.accounts_of(name).map(str::to_owned).collect();
     if request.verb == Verb::Add {
         join_accounts(policy, request, name)?;
     } else {
         // Without accounts, every user may submit jobs and may get limits.
-        let is_anybody = policy.accounts.is_empty() && request.verb == Verb::Modify;
+        let is_anybody = (policy.accounts.is_empty() || name == ROOT) && request.verb == Verb::Modify;
         let exists = is_anybody || !own.is_empty() || policy.users.contains_key(name);
         check_presence(request.verb, exists, &format!("user {name}"))?;
         if !request.accounts.is_empty() && !own.iter().any(|account| request.accounts.contains(account)) {
@@ -187,20 +204,23 @@ fn edit_user(policy: &mut Policy, request: &Request, name: &str) -> Result<(), F
 fn set_user(policy: &mut Policy, name: &str, settings: &[Setting], other: Option<&str>) -> Result<(), Failure> {
     let mut user = policy.users.get(name).cloned().unwrap_or_default();
     for setting in settings {
-        match (key(setting, &USER)?, other) {
-            ("DefaultAccount", _) => user.default_account = setting.optional_text()?,
-            (_, Some(other)) => {
-                let remedy =
-                    format!("it would also apply to {name} in account {other}; modify the user without Account=");
-                return Err(setting.unsupported(remedy).into());
-            }
-            ("QOSLevel", _) => grants::edit(policy, &mut user.qos, setting)?,
-            ("DefaultQOS", _) => user.default_qos = setting.optional_text()?,
-            ("Fairshare" | "Shares", _) => user.shares = setting.limit()?,
-            (key, _) => {
+        let before = user.clone();
+        match key(setting, &USER)? {
+            "DefaultAccount" => user.default_account = setting.optional_text()?,
+            "AdminLevel" => user.admin_level = admin_level(setting)?,
+            "QOSLevel" => grants::edit(policy, &mut user.qos, setting)?,
+            "DefaultQOS" => user.default_qos = setting.optional_text()?,
+            "Fairshare" | "Shares" => user.shares = setting.limit()?.filter(|shares| *shares != 1),
+            key => {
                 policy.accounts_of(name).try_for_each(|account| require_effect(policy, Some(account), key, setting))?;
                 limits::set(&mut user.limits, key, setting)?;
             }
+        }
+        // In Slurm too, these two belong to the user and not to an association.
+        let expected = User { default_account: user.default_account.clone(), admin_level: user.admin_level, ..before };
+        if let Some(other) = other.filter(|_| user != expected) {
+            let remedy = format!("it would also apply to {name} in account {other}; modify the user without Account=");
+            return Err(setting.unsupported(remedy).into());
         }
     }
     let default = user.default_qos.clone().filter(|_| sets_default_qos(settings, &USER));
@@ -216,6 +236,15 @@ fn set_user(policy: &mut Policy, name: &str, settings: &[Setting], other: Option
     Ok(())
 }
 
+fn admin_level(setting: &Setting) -> Result<Option<AdminLevel>, Rejected> {
+    match lookup(setting.text()?, &["None", "Operator", "Administrator", "SuperUser"]) {
+        Some("None") => Ok(None),
+        Some("Operator") => Ok(Some(AdminLevel::Operator)),
+        Some(_) => Ok(Some(AdminLevel::Administrator)),
+        None => Err(setting.invalid("write None, Operator or Admin")),
+    }
+}
+
 /// Adds a user to accounts. As in Slurm, the first account of a user stays the default.
 fn join_accounts(policy: &mut Policy, request: &Request, name: &str) -> Result<(), Failure> {
     let default = request.settings.iter().find(|setting| key(setting, &USER) == Ok("DefaultAccount"));
@@ -223,6 +252,9 @@ fn join_accounts(policy: &mut Policy, request: &Request, name: &str) -> Result<(
     let Some(first) = accounts.first() else { return Err(Failure::Other(format!("user {name} needs Account=NAME"))) };
     let (default, mut is_new) = (policy.default_account(name).unwrap_or(first).to_owned(), false);
     for account in &accounts {
+        if *account == ROOT {
+            root::create(policy);
+        }
         let missing = || Failure::Other(format!("cannot add user {name}: account {account} does not exist"));
         let users = &mut policy.accounts.get_mut(*account).ok_or_else(missing)?.users;
         if !users.iter().any(|user| user == name) {
@@ -234,7 +266,7 @@ fn join_accounts(policy: &mut Policy, request: &Request, name: &str) -> Result<(
     check_presence(Verb::Add, !is_new, &format!("user {name} in account {first}"))
 }
 
-fn edit_qos(policy: &mut Policy, request: &Request, name: &str) -> Result<(), Failure> {
+pub(super) fn edit_qos(policy: &mut Policy, request: &Request, name: &str) -> Result<(), Failure> {
     let is_implied = name == NORMAL_QOS && request.verb == Verb::Modify;
     check_presence(request.verb, is_implied || policy.qos.contains_key(name), &format!("QOS {name}"))?;
     let mut qos = policy.qos.remove(name).unwrap_or_default();
@@ -263,6 +295,7 @@ fn edit_qos(policy: &mut Policy, request: &Request, name: &str) -> Result<(), Fa
             }
             "PreemptMode" => set_preempt_mode(&mut qos.preemption, setting)?,
             "GraceTime" => qos.preemption.get_or_insert_default().grace_time = grace_time(setting)?,
+            "Flags" => set_flags(&mut qos, setting)?,
             key => set_limit(&mut qos.limits, &mut qos.per_user, key, setting)?,
         }
     }
@@ -270,112 +303,20 @@ fn edit_qos(policy: &mut Policy, request: &Request, name: &str) -> Result<(), Fa
     Ok(())
 }
 
+fn set_flags(qos: &mut Qos, setting: &Setting) -> Result<(), Rejected> {
+    let flags: Vec<&str> = items(&setting.value).filter(|_| !setting.is_unlimited()).collect();
+    if flags.iter().any(|flag| lookup(flag, &["DenyOnLimit"]).is_none()) {
+        return Err(setting.unsupported("the only flag is DenyOnLimit"));
+    }
+    match setting.operator {
+        Operator::Set => qos.deny_on_limit = !flags.is_empty(),
+        Operator::Add => qos.deny_on_limit |= !flags.is_empty(),
+        Operator::Remove => qos.deny_on_limit &= flags.is_empty(),
+    }
+    Ok(())
+}
+
 /// Here, a plain number means seconds.
 fn grace_time(setting: &Setting) -> Result<Option<Time>, Rejected> {
     setting.number().map(|seconds| Some(Time(seconds))).or_else(|_| setting.time())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn run(policy: &mut Policy, lines: &str) -> Result<(), String> {
-        for line in lines.lines() {
-            let mut draft = policy.clone();
-            let done = Request::read(&shlex::split(line).unwrap()).and_then(|request| apply(&mut draft, &request));
-            done.map_err(|failure| failure.to_string())?;
-            *policy = draft;
-        }
-        Ok(())
-    }
-
-    fn lab() -> Policy {
-        let mut policy = Policy::default();
-        let lines = "add account zoo,art parent=root\nadd user ann account=zoo\nadd user ann account=art\nadd qos high";
-        run(&mut policy, lines).unwrap();
-        policy
-    }
-
-    #[test]
-    fn the_first_account_is_the_default_until_the_user_leaves_it() {
-        let mut policy = lab();
-        assert_eq!(policy.default_account("ann"), Some("zoo"));
-        run(&mut policy, "delete user where name=ann account=zoo").unwrap();
-        assert_eq!(policy.default_account("ann"), Some("art"));
-        run(&mut policy, "delete account art").unwrap();
-        assert!(policy.users.is_empty());
-    }
-
-    #[test]
-    fn group_limits_and_limits_per_user_are_kept_apart() {
-        let mut policy = lab();
-        run(&mut policy, "modify account set grptres=cpu=8,gres/gpu=1 MaxJobs=2 MaxWall=90 where name=zoo").unwrap();
-        run(&mut policy, "mod account zoo set GrpTRES=cpu=-1").unwrap();
-        let zoo = &policy.accounts["zoo"];
-        assert_eq!(zoo.limits, Limits { gpus: Some(1), max_time: Some(Time(5400)), ..Limits::default() });
-        assert_eq!(zoo.per_user, Limits { running_jobs: Some(2), ..Limits::default() });
-    }
-
-    #[test]
-    fn memory_and_the_size_of_one_job_can_be_limited() {
-        let mut policy = lab();
-        run(&mut policy, "modify qos high set GrpTRES=mem=2G MaxTRES=cpu=4,node=2 MaxTRESPU=mem=500").unwrap();
-        run(&mut policy, "modify user ann set GrpMem=2000 MaxNodes=1 MaxTRESPerJob=mem=1G").unwrap();
-        let (high, ann) = (&policy.qos["high"], &policy.users["ann"].limits);
-        assert_eq!(high.limits, Limits { mem: Some(2048), max_cpus: Some(4), max_nodes: Some(2), ..Limits::default() });
-        assert_eq!(high.per_user, Limits { mem: Some(500), ..Limits::default() });
-        assert_eq!([limits::resources(ann), limits::resources_per_job(ann)], ["mem=2000M", "mem=1G,node=1"]);
-    }
-
-    #[test]
-    fn a_qos_is_only_for_the_associations_that_were_granted_it() {
-        let mut policy = lab();
-        run(&mut policy, "add account cats parent=zoo\nadd user ben account=cats").unwrap();
-        // Whether ben may use normal and high, and whether ann in art may use high.
-        let steps = [
-            ("modify qos high set priority=1", [true, false, false]),
-            ("modify account zoo set qos+=high", [true, true, false]),
-            ("modify account cats set qos=normal", [true, false, false]),
-            ("modify user ben set qos=high", [false, true, false]),
-            ("modify user ben set qos=\nmodify account cats set qos=", [true, true, false]),
-            ("modify account zoo set qos-=high", [true, false, false]),
-            ("modify user ben set defaultqos=high", [true, true, false]),
-            ("modify account root set qos+=high\nmodify account zoo set qos+=high", [true, true, true]),
-            ("modify account root set qos-=high\nmodify account art set defaultqos=high", [true, true, true]),
-            ("delete qos high\nadd qos high", [true, false, false]),
-        ];
-        for (lines, expected) in steps {
-            run(&mut policy, lines).unwrap();
-            policy.check().unwrap();
-            let asked = [("ben", "cats", "normal"), ("ben", "cats", "high"), ("ann", "art", "high")];
-            assert_eq!(
-                asked.map(|(user, account, qos)| policy.allows_qos(user, Some(account), qos)),
-                expected,
-                "{lines}"
-            );
-        }
-    }
-
-    #[test]
-    fn changes_that_would_mean_something_else_are_refused() {
-        let cases = [
-            ("modify user ann account=zoo set maxjobs=1", "also apply to ann in account art"),
-            ("modify qos high set grptres=node=2", "it counts cpu, mem, gres/gpu"),
-            ("modify qos high set maxwall=0", "write -1 for no limit"),
-            ("modify account zoo set maxjobs=1\nmodify user ann set maxjobs=2", "lower limit in account zoo"),
-            ("modify account zoo set maxwall=5\nadd account cats maxwall=9 parent=zoo", "lower limit in account zoo"),
-            ("modify user ann set defaultqos=high\nmodify user ann set qos=normal", "the default QOS high"),
-            ("modify account root set maxjobs=1", "only takes QOS+="),
-            ("add cluster real maxjobs=1", "only accounts, users and QOS"),
-            ("modify account zoo maxjobs=1", "after `set`"),
-            ("add user bob account=none", "user bob: account none"),
-            ("add user ann account=zoo", "exists already"),
-            ("delete user", "name the user"),
-            ("delete user name= account=zoo", "does not exist"),
-        ];
-        for (line, wanted) in cases {
-            let said = run(&mut lab(), line).unwrap_err();
-            assert!(said.contains(wanted), "{line}: {said}");
-        }
-    }
 }

@@ -26,17 +26,31 @@ pub(super) fn edit(policy: &mut Policy, grants: &mut QosGrants, setting: &Settin
     Ok(())
 }
 
-/// Applies `QOS+=` or `QOS-=` to the account above all others.
-pub(super) fn edit_root(policy: &mut Policy, setting: &Setting) -> Result<(), Rejected> {
-    if setting.key(&["QOSLevel"]).is_err() || setting.operator == Operator::Set {
-        return Err(setting.unsupported("the account root only takes QOS+= and QOS-="));
-    }
+/// Applies `QOS+=` or `QOS-=` to everybody.
+pub(super) fn open_or_close(policy: &mut Policy, setting: &Setting) -> Result<(), Rejected> {
     for name in names(policy, setting)? {
         let qos = policy.qos.entry(name).or_default();
         qos.needs_grant = setting.operator == Operator::Remove;
         qos.allowed_accounts.retain(|_| setting.operator == Operator::Remove);
     }
     Ok(())
+}
+
+/// Turns `QOS=+a,-b` into `QOS+=a` and `QOS-=b`. Other settings stay as they are.
+pub(super) fn without_signs(setting: Setting) -> Vec<Setting> {
+    let is_signed =
+        setting.key(&["QOSLevel"]).is_ok() && setting.value.starts_with(['+', '-']) && !setting.is_unlimited();
+    if !is_signed {
+        return vec![setting];
+    }
+    let mut operator = Operator::Add;
+    let one = |item: &str| {
+        if item.starts_with(['+', '-']) {
+            operator = if item.starts_with('+') { Operator::Add } else { Operator::Remove };
+        }
+        Setting { name: setting.name.clone(), operator, value: item.trim_start_matches(['+', '-']).to_owned() }
+    };
+    items(&setting.value).map(one).collect()
 }
 
 /// The QOS in a setting, which must exist.

@@ -1,8 +1,8 @@
 //! `sacctmgr list`.
 
 use super::{
-    change::ROOT,
     request::{Entity, Request},
+    root::ROOT,
 };
 use crate::{
     Failure,
@@ -17,7 +17,7 @@ use crate::{
     },
 };
 use batch_core::{
-    policy::{Limits, NORMAL_QOS, Policy, Qos},
+    policy::{AdminLevel, Limits, NORMAL_QOS, Policy, Qos},
     slurm::CLUSTER,
 };
 use std::collections::BTreeSet;
@@ -32,6 +32,7 @@ struct Row {
     parent: String,
     description: String,
     shares: Option<u32>,
+    admin_level: Option<AdminLevel>,
     default_account: String,
     default_qos: String,
     /// The QOS that the account or the user may use.
@@ -44,12 +45,13 @@ struct Row {
 /// The names in `format=`, each with its heading, width and value. Abbreviations match in this order.
 const FIELDS: &[(&str, Field<Row>)] = &[
     ("Account Acct", ("Account", 10, |row| row.account.clone())),
-    ("AdminLevel", ("Admin", 9, |_| "None".to_owned())),
+    ("AdminLevel", ("Admin", 9, |row| row.admin_level.map_or_else(|| "None".to_owned(), |level| format!("{level:?}")))),
     ("Cluster", ("Cluster", 10, |_| CLUSTER.to_owned())),
     ("DefaultAccount", ("Def Acct", 10, |row| row.default_account.clone())),
     ("DefaultQOS", ("Def QOS", 9, |row| row.default_qos.clone())),
     ("Description", ("Descr", 20, |row| row.description.clone())),
     ("Fairshare Shares", ("Share", 9, |row| count(row.shares))),
+    ("Flags", ("Flags", 20, |row| of_qos(row, |qos| if qos.deny_on_limit { "DenyOnLimit" } else { "" }.to_owned()))),
     ("GraceTime", ("GraceTime", 10, |row| of_qos(row, grace_time))),
     ("GrpCPUs", ("GrpCPUs", 8, |row| count(row.group.cpus))),
     ("GrpJobs", ("GrpJobs", 7, |row| count(row.group.running_jobs))),
@@ -76,11 +78,22 @@ const FIELDS: &[(&str, Field<Row>)] = &[
     ("Priority", ("Priority", 10, |row| of_qos(row, |qos| qos.priority.to_string()))),
     ("QOSLevel", ("QOS", 20, |row| row.granted.clone())),
     ("User", ("User", 10, |row| row.user.clone())),
+    ("UsageFactor", ("UsageFactor", 11, |row| of_qos(row, |_| "1.000000".to_owned()))),
 ];
 
 /// Slurm's fields that the policy has no value for.
-const EMPTY: [&str; 8] =
-    ["Partition", "Flags", "GrpNodes", "GrpTRESMins", "GrpTRESRunMins", "GrpWall", "MaxTRESMins", "MaxTRESPerNode"];
+const EMPTY: [&str; 10] = [
+    "Partition",
+    "GrpNodes",
+    "GrpTRESMins",
+    "GrpTRESRunMins",
+    "GrpWall",
+    "MaxTRESMins",
+    "MaxTRESPerNode",
+    "MinTRESPerJob",
+    "Coordinators",
+    "Comment",
+];
 
 const ASSOCIATION: &str = "Share,GrpJobs,GrpTRES,GrpSubmit,MaxJobs,MaxTRESPU,MaxSubmit,MaxWall,QOS,DefaultQOS,MaxTRES";
 
@@ -96,7 +109,7 @@ fn grace_time(qos: &Qos) -> String {
     clock(qos.preemption.as_ref().and_then(|one| one.grace_time).map_or(0, |time| time.0))
 }
 
-fn preempt_mode(qos: &Qos) -> String {
+pub(super) fn preempt_mode(qos: &Qos) -> String {
     qos.preemption.as_ref().map_or("cluster", |one| preempt_mode_name(Some(one))).to_ascii_lowercase()
 }
 
@@ -181,7 +194,7 @@ fn associations(policy: &Policy, request: &Request) -> Vec<Row> {
         let depth = if request.is_tree { policy.ancestors(name).count() } else { 0 };
         let own = Row {
             account: " ".repeat(depth) + name,
-            parent: account.parent.as_deref().unwrap_or(ROOT).to_owned(),
+            parent: account.parent.as_deref().unwrap_or(if name == ROOT { "" } else { ROOT }).to_owned(),
             description: account.description.clone(),
             shares: Some(account.shares.unwrap_or(1)),
             default_qos: policy.default_qos("", Some(name)).unwrap_or_default().to_owned(),
@@ -205,6 +218,7 @@ fn member(policy: &Policy, name: &str, account: Option<&str>, row: Row) -> Row {
         user: name.to_owned(),
         parent: String::new(),
         shares: Some(user.shares.unwrap_or(1)),
+        admin_level: user.admin_level,
         default_account: policy.default_account(name).unwrap_or_default().to_owned(),
         default_qos: policy.default_qos(name, account).unwrap_or_default().to_owned(),
         granted: granted(policy, name, account),

@@ -1,5 +1,6 @@
 //! Reads the words of a `sacctmgr` command.
 
+use super::grants;
 use crate::{
     Failure,
     policy::setting::{Setting, items, lookup},
@@ -43,10 +44,25 @@ pub(super) struct Request {
 }
 
 impl Request {
+    pub(super) const fn new(verb: Verb, entity: Entity) -> Self {
+        Self {
+            verb,
+            entity,
+            names: BTreeSet::new(),
+            accounts: Vec::new(),
+            users: BTreeSet::new(),
+            settings: Vec::new(),
+            format: Vec::new(),
+            has_associations: false,
+            is_tree: false,
+        }
+    }
+
     pub(super) fn read(words: &[String]) -> Result<Self, Failure> {
         let known = |position: usize, names: &[&'static str]| {
             let word = words.get(position).map_or("", String::as_str);
-            let unknown = || Failure::Other(format!("invalid keyword: '{word:.100}'; use {}", names.join(", ")));
+            let more = if position == 0 { ", dump, load" } else { "" };
+            let unknown = || Failure::Other(format!("invalid keyword: '{word:.100}'; use {}{more}", names.join(", ")));
             lookup(word, names).ok_or_else(unknown)
         };
         let verb = match known(0, &VERBS)? {
@@ -62,17 +78,7 @@ impl Request {
             "qos" => Entity::Qos,
             _ => Entity::Cluster,
         };
-        let mut request = Self {
-            verb,
-            entity,
-            names: BTreeSet::new(),
-            accounts: Vec::new(),
-            users: BTreeSet::new(),
-            settings: Vec::new(),
-            format: Vec::new(),
-            has_associations: false,
-            is_tree: false,
-        };
+        let mut request = Self::new(verb, entity);
         let mut is_after_set = false;
         for word in &words[2..] {
             match word.to_ascii_lowercase().as_str() {
@@ -80,12 +86,13 @@ impl Request {
                 "set" => is_after_set = verb == Verb::Modify,
                 "withassoc" | "withassociations" => request.has_associations = true,
                 "tree" => request.is_tree = true,
-                "withdeleted" | "withcoord" => {}
+                "withdeleted" | "withcoord" | "wopl" | "woplimits" => {}
                 _ if is_after_set => request.settings.push(word.parse()?),
                 _ if word.contains('=') => request.read_condition(word.parse()?)?,
                 _ => request.names.extend(items(word).map(str::to_owned)),
             }
         }
+        request.settings = request.settings.into_iter().flat_map(grants::without_signs).collect();
         Ok(request)
     }
 

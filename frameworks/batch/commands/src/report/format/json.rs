@@ -13,13 +13,17 @@ use serde_json::{Value, json};
 
 /// Prints a document with one list.
 pub(crate) fn print(name: &str, items: impl IntoIterator<Item = Value>) -> Result<(), Failure> {
+    crate::failure::print(&format!("{:#}\n", document(name, items.into_iter().collect())))
+}
+
+pub(crate) fn document(name: &str, content: Value) -> Value {
     let numbers = SLURM_VERSION.split('.').map(|number| number.parse::<u32>().ok());
     let version: Value = ["major", "minor", "micro"].into_iter().zip(numbers).collect();
     let plugin = json!({"type": "openapi/v0.0.38", "name": "Slurm OpenAPI v0.0.38"});
     let mut document =
         json!({"meta": {"plugin": plugin, "Slurm": {"version": version, "release": SLURM_VERSION}}, "errors": []});
-    document[name] = items.into_iter().collect();
-    crate::failure::print(&format!("{document:#}\n"))
+    document[name] = content;
+    document
 }
 
 fn seconds(milliseconds: Option<u64>) -> u64 {
@@ -33,8 +37,13 @@ fn limit_minutes(job: &Entry) -> Option<u64> {
 /// A job for `squeue` and `scontrol`.
 pub(crate) fn job(job: &Entry) -> Value {
     let (row, request, details, owner) = (&job.row, &job.request, job.details(), job.owner());
-    let resources =
-        json!({"nodes": job.host_list(), "allocated_cpus": job.amounts().cpus, "allocated_hosts": job.nodes()});
+    let share = |(position, (name, amounts)): (usize, &(String, Amounts))| {
+        (position.to_string(), json!({"nodename": name, "cpus": amounts.cpus, "memory": amounts.mem}))
+    };
+    let resources = json!({
+        "nodes": job.host_list(), "allocated_cpus": job.amounts().cpus, "allocated_hosts": job.nodes(),
+        "allocated_nodes": Value::from_iter(job.hosts().iter().enumerate().map(share)),
+    });
     Value::from_iter([
         ("account", json!(job.label("account"))),
         ("array_job_id", json!(job.indices().map_or(0, |_| row.job.0))),
@@ -103,6 +112,7 @@ pub(crate) fn node(node: &Node) -> Value {
         "name": node.name, "hostname": node.name, "address": node.name, "partitions": node.partitions,
         "state": states[0], "state_flags": flags, "reason": node.reason_text().unwrap_or_default(),
         "cpus": node.total.cpus, "alloc_cpus": node.used.cpus, "idle_cpus": nodes::free_cpus(node),
+        "cpu_load": node.load_milli.map(|milli| milli / 10), "weight": 1,
         "sockets": node.total.cpus, "cores": 1, "threads": 1, "temporary_disk": node.disk,
         "real_memory": node.total.mem, "alloc_memory": node.used.mem,
         "free_memory": node.total.mem.saturating_sub(node.used.mem),

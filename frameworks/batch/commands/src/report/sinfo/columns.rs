@@ -58,7 +58,7 @@ pub(super) const COLUMNS: &[Column<Group>] = &[
     ('L', "DefaultTime", "DEFAULTTIME", |group| time(group.partition.default_time, "n/a")),
     ('M', "PreemptMode", "PREEMPT_MODE", |group| preempt_mode_name(group.partition.preemption.as_ref()).to_owned()),
     ('N', "NodeList", "NODELIST", |group| host_list(&group.nodes)),
-    ('O', "CPUsLoad", "CPU_LOAD", |_| "N/A".to_owned()),
+    ('O', "CPUsLoad", "CPU_LOAD", loads),
     ('P', "Partition", "PARTITION", |group| group.name.clone() + if group.partition.default { "*" } else { "" }),
     ('R', "PartitionName", "PARTITION", |group| group.name.clone()),
     ('S', "AllocNodes", "ALLOCNODES", |_| "all".to_owned()),
@@ -85,6 +85,16 @@ fn time(time: Option<Time>, missing: &str) -> String {
 /// A value that all agents of the group have.
 fn shared(group: &Group, value: fn(&Node) -> String) -> String {
     group.nodes.first().map_or_else(|| "n/a".to_owned(), value)
+}
+
+/// The lowest and the highest load of the agents.
+fn loads(group: &Group) -> String {
+    let known = || group.nodes.iter().filter(|node| node.load_milli.is_some());
+    let ends = [known().min_by_key(|node| node.load_milli), known().max_by_key(|node| node.load_milli)];
+    match ends.map(|node| node.map_or_else(|| "N/A".to_owned(), crate::report::nodes::load)) {
+        [least, most] if least == most => least,
+        [least, most] => format!("{least}-{most}"),
+    }
 }
 
 /// The lowest value, with a plus if some agents have more.

@@ -68,11 +68,7 @@ impl Round {
     fn find_with_least_memory(&self, view: &View, search: &Search<'_>) -> Option<Places> {
         let needs = search.needs;
         let room = |index: usize| {
-            let node = &self.nodes[index];
-            let is_usable =
-                if needs.tasks == 1 && !needs.exclusive { node.is_open() } else { node.launched.is_empty() };
-            let fit = if is_usable { self.fit(view, index, search) } else { 0 };
-            (self.amounts_at(index, needs, 1).get(&ResourceName::Mem), fit)
+            (self.amounts_at(index, needs, 1).get(&ResourceName::Mem), self.usable_fit(view, index, search))
         };
         let rooms: Vec<_> = (0..self.nodes.len()).map(room).collect();
         let sizes: BTreeSet<_> = rooms.iter().filter(|(_, fit)| *fit > 0).map(|(mem, _)| *mem).collect();

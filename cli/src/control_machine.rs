@@ -1,0 +1,135 @@
+//! `proffer control`: runs a control machine in the foreground, and manages the list of control machines.
+
+use crate::{
+    output::{self, Listed, Output},
+    security::token::join_commands::{self, Start},
+    setup::{checks::Checks, control as setup_control},
+    usage,
+};
+use anyhow::Result;
+use clap::{Args, Subcommand};
+use control::{Cluster, State};
+use proffer_client::exit::chain;
+use proffer_server::telemetry::LogOptions;
+use serde_json::{Value, json};
+use std::{net::IpAddr, path::PathBuf, process::ExitCode};
+
+/// What `control` takes.
+#[derive(Debug, Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub(crate) struct Options {
+    #[command(subcommand)]
+    action: Option<Action>,
+    #[command(flatten)]
+    machine: control::Options,
+    /// Start for the first time although a check of this machine fails.
+    #[arg(long)]
+    ignore_checks: bool,
+    #[command(flatten)]
+    log: LogOptions,
+}
+
+/// These run on a control machine, as root or as its user.
+#[derive(Debug, Subcommand)]
+enum Action {
+    /// List the control machines and their ZooKeeper servers. Run it on a control machine.
+    List {
+        #[command(flatten)]
+        own: OwnMachine,
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
+    },
+    /// Remove a control machine that will not return, and print the command for its replacement. Run it on another one.
+    Remove {
+        /// Its address, as `proffer control list` shows it.
+        address: IpAddr,
+        #[command(flatten)]
+        own: OwnMachine,
+    },
+    /// Stop the masters and frameworks of all control machines. ZooKeeper, load balancers and tasks keep running.
+    Pause(OwnMachine),
+    /// Start the masters and frameworks again after a pause.
+    Resume(OwnMachine),
+}
+
+#[derive(Debug, Args)]
+struct OwnMachine {
+    /// The --dir of this control machine.
+    #[arg(long, env = "PROFFER_CONTROL_DIR", default_value = control::DIRECTORY, value_name = "DIRECTORY")]
+    dir: PathBuf,
+}
+
+pub(crate) async fn run(options: Options) -> Result<ExitCode> {
+    if let Some(action) = options.action {
+        return Box::pin(act(action)).await.map(|()| ExitCode::SUCCESS);
+    }
+    proffer_server::telemetry::begin(&options.log).map_err(|error| usage(chain(&error)))?;
+    let stop = proffer_server::shutdown::on_signal()?;
+    let machine = &options.machine;
+    let prepared = async {
+        if !State::find(&machine.dir)?.is_some_and(|state| state.is_member()) {
+            Checks::of_control_machine(machine).await?.report(options.ignore_checks)?;
+        }
+        anyhow::Ok(control::prepare(machine).await?)
+    };
+    let Some(prepared) = stop.run_until_cancelled(Box::pin(prepared)).await else { return Ok(ExitCode::SUCCESS) };
+    let supervised = async {
+        let control::Prepared { state, is_new } = prepared?;
+        // Tokens must not end up in the journal.
+        if is_new && machine.join.is_none() && std::env::var_os("JOURNAL_STREAM").is_none() {
+            tokio::spawn(welcome(machine.clone(), state.clone()));
+        }
+        anyhow::Ok(control::supervise(machine, state, &stop).await?)
+    };
+    match Box::pin(supervised).await {
+        Err(error) if matches!(error.downcast_ref(), Some(control::Error::Removed(_))) => {
+            Ok(proffer_client::exit::ended(error.as_ref()))
+        }
+        ended => ended.map(|()| ExitCode::SUCCESS),
+    }
+}
+
+async fn welcome(machine: control::Options, state: State) {
+    let welcomed = async {
+        setup_control::wait_for_roles(&machine, 0).await?;
+        setup_control::welcome(&state, Start::Foreground).await
+    };
+    if let Err(error) = Box::pin(welcomed).await {
+        tracing::warn!("cannot print the commands for further machines: {error:#}");
+    }
+}
+
+async fn act(action: Action) -> Result<()> {
+    match action {
+        Action::List { own, json } => Output::new(json).list(&control::list(&State::read(&own.dir)?).await?)?,
+        Action::Remove { address, own } => {
+            let state = State::read(&own.dir)?;
+            Box::pin(control::remove(&state, address)).await?;
+            eprintln!("# {address} is removed, and its certificates are revoked.");
+            join_commands::print_as(&[Cluster::of(&state)?.token_for_machines("master").await?], Start::Unit)?;
+        }
+        Action::Pause(own) => {
+            control::set_paused(&State::read(&own.dir)?, true).await?;
+            output::text("the masters and frameworks are stopping; `proffer control resume` starts them again")?;
+        }
+        Action::Resume(own) => {
+            control::set_paused(&State::read(&own.dir)?, false).await?;
+            output::text("the masters and frameworks are starting")?;
+        }
+    }
+    Ok(())
+}
+
+impl Listed for control::Listed {
+    const COLUMNS: &'static [&'static str] = &["address", "zookeeper", "fault"];
+
+    fn cells(&self) -> Vec<String> {
+        let zookeeper = self.votes.map_or("external", |votes| if votes { "voter" } else { "spare" });
+        vec![self.address.to_string(), zookeeper.to_owned(), self.fault.clone().unwrap_or_default()]
+    }
+
+    fn json(&self) -> Value {
+        json!({"address": self.address, "votes": self.votes, "fault": self.fault})
+    }
+}

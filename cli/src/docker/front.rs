@@ -1,0 +1,163 @@
+//! One connection to the Docker front, which is opened again when it has ended.
+
+use super::early_answer::EarlyAnswer;
+use anyhow::{Context, Result, anyhow};
+use axum::{
+    body::Body,
+    http::{HeaderValue, Method, Request, Response, StatusCode, header},
+};
+use docker_front_core::copies::PRIVILEGED_HEADER;
+use hyper::client::conn::http1::{self, SendRequest};
+use hyper_util::rt::TokioIo;
+use nix::sys::socket::{setsockopt, sockopt};
+use proffer_client::{
+    api_address::ApiAddress,
+    channel::{self, Stream},
+    discovery::{Instances, RESTART_TIME, Retry},
+    tls::{self, Expected},
+};
+use serde_json::Value;
+use std::{io, pin::pin, time::Duration};
+use tokio::{
+    io::{AsyncRead, AsyncWrite},
+    net::TcpStream,
+    task::JoinHandle,
+    time::timeout,
+};
+
+/// How long an instance may take to accept a connection before another one is tried.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// A follower may be silent for days, so only probes show that the front's machine is gone.
+const KEEPALIVE_SECONDS: u32 = 20;
+/// The largest answer that is read whole.
+const ANSWER_BYTES_MAX: usize = 64 << 20;
+
+/// An error in the form of Docker's API.
+#[derive(Debug, thiserror::Error)]
+#[error("{1}")]
+pub(super) struct Refusal(pub(super) StatusCode, pub(super) String);
+
+#[derive(Debug)]
+pub(super) struct Front {
+    instances: Instances,
+    connection: Option<Connection>,
+}
+
+#[derive(Debug)]
+struct Connection {
+    sender: SendRequest<Body>,
+    /// It reads and writes the socket.
+    task: JoinHandle<hyper::Result<()>>,
+}
+
+impl Front {
+    pub(super) const fn new(instances: Instances) -> Self {
+        Self { instances, connection: None }
+    }
+
+    /// The same front, with a connection of its own.
+    pub(super) fn another(&self) -> Self {
+        Self::new(self.instances.clone())
+    }
+
+    /// Returns when the answer's head has arrived. Both bodies are streamed.
+    pub(super) async fn send(&mut self, mut request: Request<Body>) -> Result<Response<Body>> {
+        request.headers_mut().entry(header::HOST).or_insert(HeaderValue::from_static("docker"));
+        let mut kept = self.connection.take();
+        if let Some(connection) = &mut kept
+            && connection.sender.ready().await.is_err()
+        {
+            kept = None;
+        }
+        let mut connection = match kept {
+            Some(connection) => connection,
+            None => Box::pin(handshake(&self.instances)).await.context("cannot reach `proffer docker`")?,
+        };
+        let mut answer = pin!(connection.sender.send_request(request));
+        let answer = tokio::select! {
+            biased;
+            answer = &mut answer => {
+                self.connection = Some(connection);
+                answer
+            }
+            _ = &mut connection.task => {
+                // A request that was queued just as the connection ended only fails when its sender is dropped.
+                drop(connection);
+                answer.await
+            }
+        };
+        Ok(answer.context("lost the connection to `proffer docker`")?.map(Body::new))
+    }
+
+    /// Sends a request of this program's own. An error of the front becomes a [`Refusal`].
+    pub(super) async fn ask(&mut self, method: Method, path: &str, body: Body) -> Result<Response<Body>> {
+        let response = self.send(Request::builder().method(method).uri(path).body(body)?).await?;
+        let status = response.status();
+        if status.is_success() {
+            return Ok(response);
+        }
+        let answer = json(response.into_body()).await.unwrap_or_default();
+        Err(Refusal(status, answer["message"].as_str().unwrap_or(status.as_str()).to_owned()).into())
+    }
+
+    pub(super) async fn get(&mut self, path: &str) -> Result<Value> {
+        json(self.ask(Method::GET, path, Body::empty()).await?.into_body()).await
+    }
+
+    /// Whether the user has `privileged`. None: the front is older than 0.4.
+    pub(super) async fn is_privileged(&mut self) -> Result<Option<bool>> {
+        let answer = self.ask(Method::HEAD, "/_ping", Body::empty()).await?;
+        Ok(answer.headers().get(PRIVILEGED_HEADER).map(|value| value == "true"))
+    }
+}
+
+pub(super) async fn json(body: Body) -> Result<Value> {
+    Ok(serde_json::from_slice(&axum::body::to_bytes(body, ANSWER_BYTES_MAX).await?)?)
+}
+
+async fn handshake(front: &Instances) -> Result<Connection> {
+    async fn over(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) -> Result<Connection> {
+        let (sender, connection) = http1::handshake(TokioIo::new(EarlyAnswer(stream))).await?;
+        Ok(Connection { sender, task: tokio::spawn(connection.with_upgrades()) })
+    }
+    match Box::pin(connect(front)).await? {
+        Stream::Left(plain) => over(plain).await,
+        // Without its wrapper, TLS tells a cut from a proper end.
+        Stream::Right(secure) => over(secure.0).await,
+    }
+}
+
+/// Connects to an instance. It waits for a restart or a failover.
+async fn connect(front: &Instances) -> Result<Stream> {
+    let mut retry = Retry::new(None);
+    loop {
+        let (why, retry_for) = match front.find().await {
+            Err(missing) => (anyhow!("{missing}"), missing.retry_for),
+            Ok(address) => match Box::pin(open(&address)).await {
+                Ok(stream) => return Ok(stream),
+                Err(error) => {
+                    front.give_up();
+                    let retry_for = if tls::is_rejection(&error) { Duration::ZERO } else { RESTART_TIME };
+                    (anyhow!("{}: {error}", address.authority()), retry_for)
+                }
+            },
+        };
+        if !retry.pause(retry_for, "").await {
+            return Err(why);
+        }
+    }
+}
+
+async fn open(address: &ApiAddress) -> io::Result<Stream> {
+    let url = address.url();
+    let (host, port) = (url.host_str().unwrap_or_default(), url.port_or_known_default().unwrap_or_default());
+    let stream = timeout(CONNECT_TIMEOUT, channel::stream(host, port, None, Expected::Framework)).await??;
+    let tcp: &TcpStream = match &stream {
+        Stream::Left(plain) => plain,
+        Stream::Right(secure) => secure.0.get_ref().0,
+    };
+    setsockopt(tcp, sockopt::KeepAlive, &true)?;
+    setsockopt(tcp, sockopt::TcpKeepIdle, &KEEPALIVE_SECONDS)?;
+    setsockopt(tcp, sockopt::TcpKeepInterval, &KEEPALIVE_SECONDS)?;
+    Ok(stream)
+}

@@ -1,0 +1,95 @@
+//! `proffer setup agent`.
+
+use super::{Joining, check_token, checks::Checks, load_balancer::LoadBalancer, unit::Unit, wait};
+use access::{Kind, token::Token};
+use agent_executor::layout::Layout;
+use anyhow::{Context, Result, ensure};
+use clap::Args;
+use proffer_client::own_address::is_here;
+use proffer_framework::{
+    MasterAddress,
+    operator::{Operator, v1, v1::discovery_service_client::DiscoveryServiceClient},
+};
+use std::{
+    fs,
+    net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs},
+    path::{Path, PathBuf},
+};
+
+const DIRECTORY: &str = "/var/lib/proffer/agent";
+const LISTEN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 5051);
+
+/// What `setup agent` takes.
+#[derive(Debug, Args)]
+pub(crate) struct Options {
+    #[command(flatten)]
+    joining: Joining,
+    /// Also run a load balancer. It needs its own token, from `proffer token create load-balancer`, because it gets the
+    /// keys of the sites' certificates.
+    #[arg(long, value_name = "TOKEN", env = "PROFFER_SETUP_LOAD_BALANCER", hide_env_values = true)]
+    load_balancer: Option<Token>,
+}
+
+pub(super) async fn run(Options { joining, load_balancer }: Options) -> Result<()> {
+    let mut unit = Unit::find("agent", "proffer agent --network").await?;
+    let directory = PathBuf::from(unit.settings.set_default("dir", DIRECTORY)?);
+    check_token(&joining.join, Kind::Agent, "agent", &directory)?;
+    let address = control::own_address(joining.machine.address, Some(&joining.master))?;
+    let mut checks = Checks::default();
+    checks.haproxy().await;
+    checks.clock(&joining.master).await?;
+    let listen = unit.settings.parsed("listen")?.unwrap_or(LISTEN);
+    if !unit.is_active().await? {
+        checks.ports(&[("agent".to_owned(), listen.port())]);
+    }
+    checks.report(joining.machine.ignore_checks)?;
+    let balancer = match load_balancer {
+        Some(join) => Some(LoadBalancer::check(Joining { join, ..joining.clone() }).await?),
+        None => None,
+    };
+
+    let own_name = nix::unistd::gethostname()?.to_string_lossy().into_owned();
+    if joining.machine.address.is_some() {
+        unit.settings.set("hostname", address.to_string())?;
+    } else if !leads_here(&own_name) {
+        unit.settings.set_default("hostname", &address.to_string())?;
+    }
+    unit.settings.set("master", joining.master.reveal())?;
+    unit.settings.set("network", true)?;
+    fs::create_dir_all(&directory).with_context(|| directory.display().to_string())?;
+    if Box::pin(membership::join_ahead(Kind::Agent, &directory, &joining.join, &joining.master, address)).await? {
+        unit.mark_changed()?;
+    }
+    let has_started = unit.start().await?;
+    let hostname = unit.settings.text("hostname").unwrap_or(own_name);
+    unit.wait_for(wait(|| check_registered(&joining, &directory, &hostname, listen))).await?;
+    eprintln!("# {hostname} is an agent{}.", if has_started { "" } else { " already, and nothing was changed" });
+    for problem in agent::network::state::State::read(&Layout::new(&directory).network()).problems {
+        eprintln!("proffer: the agent {}. {}", problem.state, problem.reason);
+    }
+    match balancer {
+        Some(balancer) => Box::pin(balancer.start()).await,
+        None => Ok(()),
+    }
+}
+
+/// Whether other machines may reach this one by this name. Debian resolves a machine's own name to 127.0.1.1.
+fn leads_here(name: &str) -> bool {
+    (name, 0).to_socket_addrs().into_iter().flatten().any(|found| !found.ip().is_loopback() && is_here(found.ip()))
+}
+
+async fn check_registered(joining: &Joining, directory: &Path, hostname: &str, listen: SocketAddr) -> Result<()> {
+    // The masters still list an agent that restarts. It only serves its pages when it has its network and its tasks.
+    if listen.port() != 0 {
+        super::checks::get_health(&listen.to_string()).await.context("the agent does not answer")?;
+    }
+    let credential = membership::credential_in(directory)?.context("the agent has no certificate")?;
+    let mut operator = Operator::of(MasterAddress::list(&joining.master.reveal())?).with_credential(credential);
+    let asked = operator.call(|channel| async move {
+        let mut client = DiscoveryServiceClient::new(channel).max_decoding_message_size(usize::MAX);
+        client.list_machines(v1::ListMachinesRequest::default()).await
+    });
+    let mut agents = asked.await?.agents.into_iter().filter_map(|agent| agent.info);
+    ensure!(agents.any(|agent| agent.hostname == hostname), "the agent has not registered");
+    Ok(())
+}

@@ -1,0 +1,233 @@
+//! `proffer setup control`.
+
+use super::{
+    Machine, check_token,
+    checks::Checks,
+    owner::{self, AsOwner},
+    settings::{self, Settings},
+    unit::Unit,
+    wait,
+};
+use crate::{
+    security::token::join_commands::{self, Start},
+    usage,
+};
+use access::{Kind, token::Token};
+use anyhow::{Context, Result, ensure};
+use clap::Args;
+use control::{Cluster, Listed, Prepared, State};
+use coordination::{Address, Masters};
+use proffer_client::credentials::logins::{self, Addresses, Login};
+use proto_types::{server::FRAMEWORK_ROLES, wording::count};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+/// The directories of the unit's `StateDirectory`.
+const DIRECTORIES: [&str; 7] = ["control", "zookeeper", "master", "marathon", "batch", "docker", "haproxy"];
+
+/// What `setup control` takes.
+#[derive(Debug, Args)]
+pub(crate) struct Options {
+    /// Token from `proffer token create control`. It is not stored. Default: start a new cluster.
+    #[arg(long, value_name = "TOKEN", env = "PROFFER_SETUP_JOIN", hide_env_values = true, requires = "master")]
+    join: Option<Token>,
+    /// Address of any master of the cluster to join, or several separated by commas.
+    #[arg(long, value_name = "HOST:PORT", requires = "join")]
+    master: Option<Masters>,
+    /// Your own ZooKeeper: zk://[USER:PASSWORD@]HOST:PORT[,HOST:PORT ...]/PATH. Default: each control machine runs a
+    /// ZooKeeper server.
+    #[arg(long, value_name = "ADDRESS", env = "PROFFER_SETUP_ZK", hide_env_values = true)]
+    zk: Option<Address>,
+    /// Also run a load balancer. It needs HAProxy.
+    #[arg(long)]
+    load_balancer: bool,
+    /// Start a new cluster without its master and frameworks, for `proffer backup restore --control`.
+    #[arg(long, conflicts_with = "join")]
+    paused: bool,
+    #[command(flatten)]
+    acme: Acme,
+    #[command(flatten)]
+    machine: Machine,
+}
+
+/// marathon-lite's flags for ACME, for commands that start it.
+#[derive(Debug, Clone, Default, Args)]
+pub(crate) struct Acme {
+    /// Directory URL of the ACME server that issues certificates for apps with the label HAPROXY_0_ACME. Default: none.
+    #[arg(long, value_name = "URL", requires = "acme_accept_terms", value_parser = marathon_lite::acme_url)]
+    pub(crate) acme_server: Option<reqwest::Url>,
+    /// Accept the terms of service of --acme-server.
+    #[arg(long, requires = "acme_server")]
+    acme_accept_terms: bool,
+    /// Certificate of the CA that signed the HTTPS certificate of --acme-server, as PEM. Default: the system's CAs.
+    #[arg(long, value_name = "FILE", requires = "acme_server")]
+    pub(crate) acme_ca: Option<PathBuf>,
+}
+
+pub(super) async fn run(options: Options) -> Result<()> {
+    let mut unit = Unit::find("control", "proffer control").await?;
+    let had_balancer = unit.settings.get("load-balancer") == Some(true.into());
+    let machine = machine_options(&options, had_balancer, &mut unit.settings)?;
+    let ca = options
+        .acme
+        .acme_ca
+        .as_deref()
+        .map(marathon_lite::read_acme_ca)
+        .transpose()
+        .map_err(|error| usage(proffer_client::exit::chain(&error)))?;
+    if let Some(token) = &options.join {
+        check_token(token, Kind::Master, "control", &machine.dir.join("master"))?;
+    }
+    let earlier = State::find(&machine.dir)?.filter(State::is_member);
+    if earlier.is_some() && options.join.is_some() && membership::credential_in(&machine.dir.join("master"))?.is_none()
+    {
+        return Err(usage("this machine has started a cluster of its own, so nothing was changed"));
+    }
+    if options.paused && earlier.as_ref().is_some_and(|earlier| !earlier.is_paused()) {
+        return Err(usage("--paused only applies to a new cluster; pause this one with `proffer control pause`"));
+    }
+    let mut checks = if earlier.is_some() { Checks::default() } else { Checks::of_control_machine(&machine).await? };
+    if earlier.is_some() && options.load_balancer && !had_balancer {
+        checks.ports(&control::balancer_ports(machine.config_dir.as_deref()));
+        checks.haproxy().await;
+    }
+    checks.report(options.machine.ignore_checks)?;
+
+    DIRECTORIES.iter().try_for_each(|name| owner::create(&machine.dir.join(name)))?;
+    let (Prepared { state, is_new }, has_new_certificate) = Box::pin(prepare(&machine)).await?;
+    let is_moved = earlier.is_some_and(|earlier| earlier.zookeeper() != state.zookeeper());
+    if is_new || is_moved || has_new_certificate {
+        unit.mark_changed()?;
+    }
+    set_acme(&options.acme, ca, &machine, &unit)?;
+    let now_ms = proffer_client::datetime::now();
+    let has_started = unit.start().await?;
+    let waited = unit.wait_for(wait_for_roles(&machine, if has_started { now_ms } else { 0 })).await;
+    if State::read(&machine.dir).is_ok_and(|state| !state.is_member()) {
+        return Err(usage(
+            "this machine had been removed from the cluster; run the command again to add it as a new one",
+        ));
+    }
+    let change =
+        if has_started { "is a control machine" } else { "is a control machine already, and nothing was changed" };
+    eprintln!("# {} {change}. {}", state.address, waited?);
+    // An interruption may have kept the first run from this.
+    let is_of_cluster = |login: &Login| {
+        membership::is_of_other_cluster(&machine.dir.join("master"), &login.token).is_ok_and(|other| !other)
+    };
+    if options.join.is_none()
+        && (is_new || !logins::all().iter().any(is_of_cluster) && control::list(&state).await?.len() == 1)
+    {
+        welcome(&state, Start::Unit).await?;
+    }
+    Ok(())
+}
+
+fn machine_options(options: &Options, had_balancer: bool, settings: &mut Settings) -> Result<control::Options> {
+    let beside = settings.path.parent().unwrap_or(Path::new("/")).display().to_string();
+    if options.load_balancer {
+        settings.set("load-balancer", true)?;
+    }
+    Ok(control::Options {
+        join: options.join.clone(),
+        master: options.master.clone(),
+        zk: options.zk.clone().or(settings.parsed("zk")?),
+        address: options.machine.address.or(settings.parsed("address")?),
+        load_balancer: options.load_balancer || had_balancer,
+        paused: options.paused,
+        dir: settings.set_default("dir", control::DIRECTORY)?.into(),
+        config_dir: Some(settings.set_default("config-dir", &beside)?.into()),
+        config: None,
+    })
+}
+
+/// Also returns whether a machine that had joined before got a certificate with a new token.
+async fn prepare(machine: &control::Options) -> Result<(Prepared, bool)> {
+    let _owner = AsOwner::of(&machine.dir.join("control"))?;
+    let prepared = control::prepare(machine).await?;
+    let Some((token, masters)) = machine.join.as_ref().zip(machine.master.as_ref()) else {
+        return Ok((prepared, false));
+    };
+    let (directory, address) = (machine.dir.join("master"), prepared.state.address);
+    Ok((prepared, Box::pin(membership::join_ahead(Kind::Master, &directory, token, masters, address)).await?))
+}
+
+/// The CA is copied, because the unit's user cannot read most places.
+fn set_acme(acme: &Acme, ca: Option<String>, machine: &control::Options, unit: &Unit) -> Result<()> {
+    let (Some(server), Some(directory)) = (&acme.acme_server, &machine.config_dir) else { return Ok(()) };
+    let (mut settings, copy) = (Settings::read(directory.join("marathon.toml"))?, directory.join("acme-ca.pem"));
+    settings.set("acme-server", server.as_str())?;
+    settings.set("acme-accept-terms", true)?;
+    if let Some(pem) = ca {
+        settings.set("acme-ca", copy.display().to_string())?;
+        if fs::read_to_string(&copy).ok().as_ref() != Some(&pem) {
+            unit.mark_changed().and_then(|()| settings::replace(&copy, pem.as_bytes()))?;
+        }
+    }
+    if settings.is_changed() { unit.mark_changed().and_then(|()| settings.save()) } else { Ok(()) }
+}
+
+/// Waits until all roles of this machine work. Those that started before `since_ms` do not count. Returns a sentence
+/// about the failures that the cluster survives.
+pub(crate) async fn wait_for_roles(machine: &control::Options, since_ms: u64) -> Result<String> {
+    let (directory, has_balancer) = (&machine.dir, machine.load_balancer);
+    wait(move || async move {
+        let state = State::read(directory)?;
+        let machines = control::list(&state).await?;
+        let own =
+            machines.iter().find(|one| one.address == state.address).context("this machine is not in the list")?;
+        ensure!(own.fault.is_none(), "ZooKeeper {}", own.fault.clone().unwrap_or_default());
+        ensure!(!own.is_next_voter, "ZooKeeper does not vote yet");
+        if state.is_paused() {
+            return Ok("The masters and frameworks are paused.".to_owned());
+        }
+        check_servers(&state, has_balancer, since_ms).await?;
+        Ok(survived_failures(&machines))
+    })
+    .await
+}
+
+fn survived_failures(machines: &[Listed]) -> String {
+    let voters = || machines.iter().filter(|one| one.votes == Some(true));
+    if let Some(dead) = voters().find(|one| one.fault.is_some()) {
+        return format!("{0} does not work; start it, or run `proffer control remove {0}`.", dead.address);
+    }
+    match if voters().count() > 0 { (voters().count() - 1) / 2 } else { machines.len() - 1 } {
+        0 if voters().count() > 0 => "With three, the cluster survives the loss of one.".to_owned(),
+        0 => "With two, the cluster survives the loss of one.".to_owned(),
+        survived => format!("The cluster survives the loss of {}.", count(survived as u64, "control machine")),
+    }
+}
+
+async fn check_servers(state: &State, has_balancer: bool, since_ms: u64) -> Result<()> {
+    let status = Cluster::of(state)?.status().await?;
+    let running = status.servers.iter().filter(|server| server.down.is_empty());
+    let running = running
+        .filter_map(|server| server.announcement.as_ref())
+        .filter(|server| state.is_own(&server.address) && server.started_ms >= since_ms);
+    let mut roles: Vec<&str> = running.map(|server| server.role.as_str()).collect();
+    roles.extend(status.cluster.as_ref().filter(|cluster| state.is_own(&cluster.leader)).map(|_| "master"));
+    for role in FRAMEWORK_ROLES.into_iter().chain(["master"]).chain(has_balancer.then_some("haproxy-gen")) {
+        ensure!(roles.contains(&role), "{role} has not reported to the masters");
+    }
+    Ok(())
+}
+
+/// Logs the administrator in, and prints the commands for further machines.
+pub(crate) async fn welcome(state: &State, start: Start) -> Result<()> {
+    if State::read(&state.directory)?.is_paused() {
+        eprintln!("# Next, run: proffer backup restore FILE --control");
+        return Ok(());
+    }
+    let mut cluster = Cluster::of(state)?;
+    let tokens = [cluster.token_for_machines("master").await?, cluster.token_for_machines("agent").await?];
+    let file = state.directory.join("master/security/administrator.token");
+    if let Some(token) = fs::read_to_string(&file).ok().and_then(|text| text.parse().ok()) {
+        let addresses = Addresses { master: tokens[0].masters.join(","), ..Addresses::default() };
+        Login { token, addresses }.save().context("cannot store the administrator's login")?;
+        eprintln!("# You are logged in as the administrator. The token is also in {}.", file.display());
+    }
+    Ok(join_commands::print_as(&tokens, start)?)
+}

@@ -1,0 +1,109 @@
+//! `proffer setup`: checks a machine, joins it to a cluster and starts its unit.
+//!
+//! Nothing changes before the checks have passed, and each later step can be repeated.
+
+mod agent;
+pub(crate) mod checks;
+pub(crate) mod control;
+mod load_balancer;
+pub(crate) mod owner;
+mod settings;
+mod unit;
+
+use crate::usage;
+use access::{Kind, token::Token};
+use anyhow::{Result, anyhow};
+use clap::{Args, Subcommand};
+use coordination::Masters;
+use nix::{
+    sys::stat::{Mode, umask},
+    unistd::Uid,
+};
+use std::{net::IpAddr, path::Path, process::ExitCode, time::Duration};
+use tokio::time::{sleep, timeout};
+
+/// How long a unit's roles may take to appear in the cluster.
+const START_TIMEOUT: Duration = Duration::from_secs(120);
+const POLL: Duration = Duration::from_millis(250);
+
+/// What `setup` does.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Action {
+    /// Run a master, the frameworks and ZooKeeper here. Without --join, this starts a new cluster.
+    Control(control::Options),
+    /// Run tasks here, with a resolver and a proxy for stable addresses.
+    Agent(agent::Options),
+    /// Run only a load balancer here.
+    LoadBalancer(Joining),
+}
+
+/// The flags of a machine that joins a cluster.
+#[derive(Debug, Clone, Args)]
+pub(crate) struct Joining {
+    /// Token from `proffer token create`. It is not stored.
+    #[arg(long, value_name = "TOKEN", env = "PROFFER_SETUP_JOIN", hide_env_values = true)]
+    join: Token,
+    /// Address of any master, or several separated by commas.
+    #[arg(long, value_name = "HOST:PORT")]
+    master: Masters,
+    #[command(flatten)]
+    machine: Machine,
+}
+
+#[derive(Debug, Clone, Args)]
+struct Machine {
+    /// IP address at which other machines reach this one. Default: the address from which this machine reaches
+    /// --master, or else that of its default route.
+    #[arg(long, value_name = "IP")]
+    address: Option<IpAddr>,
+    /// Go on although a check of this machine fails.
+    #[arg(long)]
+    ignore_checks: bool,
+}
+
+pub(crate) async fn run(action: Action) -> Result<ExitCode> {
+    if !Uid::effective().is_root() {
+        return Err(usage("`proffer setup` starts a system service; run it as root"));
+    }
+    // Tasks of other users must be able to enter the new directories.
+    umask(Mode::S_IWGRP | Mode::S_IWOTH);
+    match action {
+        Action::Control(options) => Box::pin(control::run(options)).await?,
+        Action::Agent(options) => Box::pin(agent::run(options)).await?,
+        Action::LoadBalancer(joining) => Box::pin(load_balancer::LoadBalancer::check(joining).await?.start()).await?,
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Refuses a token of another kind, or of another cluster than the role in `directory` belongs to. `name` is the word
+/// for `proffer token create`.
+fn check_token(token: &Token, kind: Kind, name: &str, directory: &Path) -> Result<()> {
+    if token.kind != kind {
+        let given = if token.kind == Kind::Master { "control".to_owned() } else { token.kind.to_string() };
+        return Err(usage(format!(
+            "this token's kind is {given}; create the right one with `proffer token create {name}`"
+        )));
+    }
+    if membership::is_of_other_cluster(directory, token)? {
+        return Err(usage(format!(
+            "this token is of another cluster than {}, so nothing was changed",
+            directory.display()
+        )));
+    }
+    Ok(())
+}
+
+/// Repeats `look` until it succeeds. After the time limit, it fails with the last reason.
+async fn wait<T, F: Future<Output = Result<T>>>(look: impl Fn() -> F) -> Result<T> {
+    let mut last = anyhow!("the masters do not answer");
+    let looking = async {
+        loop {
+            match Box::pin(look()).await {
+                Ok(found) => return found,
+                Err(why) => last = why,
+            }
+            sleep(POLL).await;
+        }
+    };
+    timeout(START_TIMEOUT, looking).await.map_err(|_| last)
+}

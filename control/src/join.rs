@@ -1,0 +1,155 @@
+//! Makes a machine the first control machine of a new cluster, or a further one. Each step can be repeated.
+
+use crate::{Cluster, Error, Options, State, ensemble, roles::Role, state::random_word, zookeeper::PORTS};
+use access::{Kind, token::Token};
+use coordination::{Address, IdFile, Masters};
+use proffer_client::own_address::{is_here, outward_address};
+use proto_types::server::FRAMEWORK_ROLES;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket};
+
+/// A machine that can start its roles.
+#[derive(Debug)]
+pub struct Prepared {
+    pub state: State,
+    /// Whether it was no control machine before.
+    pub is_new: bool,
+}
+
+/// Reads the state of a control machine, or creates it.
+pub async fn prepare(options: &Options) -> Result<Prepared, Error> {
+    let (state, is_new) = match (State::find(&options.dir)?, options.join.as_ref().zip(options.master.as_ref())) {
+        (Some(state), _) if state.is_member() => (state, false),
+        (earlier, Some((token, masters))) => (Box::pin(join(options, token, masters, earlier)).await?, true),
+        (Some(state), None) if state.is_removed => return Err(Error::Removed(state.address)),
+        (Some(state), None) => (Box::pin(register(state)).await?, true),
+        (None, None) => (Box::pin(start_cluster(options)).await?, true),
+    };
+    let own = state.address;
+    if options.address.is_some_and(|address| address != own) || !is_here(own) {
+        return Err(Error::Usage(format!(
+            "this control machine has joined with the address {own}, which cannot change; give it that address again, or \
+             replace it"
+        )));
+    }
+    match options.zk.clone().filter(|given| *given != state.zookeeper) {
+        None => Ok(Prepared { state, is_new }),
+        Some(_) if state.runs_zookeeper() => {
+            Err(Error::Usage("--zk: the control machines of this cluster run their own ZooKeeper".to_owned()))
+        }
+        Some(zookeeper) => {
+            let state = State { zookeeper, ..state };
+            // A wrong address must not replace the only stored one.
+            let session = ensemble::open(&state).await?;
+            let listed =
+                session.read().await?.is_some_and(|node| String::from_utf8_lossy(&node.data).contains(&state.key));
+            session.close().await;
+            if !listed {
+                return Err(Error::Usage(format!("--zk: {} does not list this control machine", state.zookeeper)));
+            }
+            state.save().map(|()| Prepared { state, is_new })
+        }
+    }
+}
+
+/// The address at which other machines reach this one: the given one, or that on its way to the masters.
+pub fn own_address(given: Option<IpAddr>, masters: Option<&Masters>) -> Result<IpAddr, Error> {
+    if let Some(given) = given {
+        let is_own = is_here(given) && !given.is_unspecified();
+        return is_own
+            .then_some(given)
+            .ok_or_else(|| Error::Usage(format!("--address: this machine does not have {given}")));
+    }
+    let servers = match masters {
+        Some(Masters::Listed(masters)) => masters.as_slice(),
+        Some(Masters::Elected(address)) => address.servers(),
+        None => &[],
+    };
+    let towards = |server: SocketAddr| {
+        let socket = UdpSocket::bind((any_address(server.ip()), 0)).ok()?;
+        socket.connect(server).and_then(|()| socket.local_addr()).ok().map(|own| own.ip())
+    };
+    let mut found = servers.iter().filter_map(|server| server.to_socket_addrs().ok()).flatten().filter_map(towards);
+    let outward =
+        || outward_address(Ipv4Addr::UNSPECIFIED.into()).or_else(|| outward_address(Ipv6Addr::UNSPECIFIED.into()));
+    let why = "this machine has no default route; name the address at which others reach it with --address";
+    found.find(|address| !address.is_loopback()).or_else(outward).ok_or_else(|| Error::Usage(why.to_owned()))
+}
+
+/// All addresses of the family that this one has.
+pub(crate) fn any_address(like: IpAddr) -> IpAddr {
+    if like.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() }
+}
+
+async fn start_cluster(options: &Options) -> Result<State, Error> {
+    let (address, master) = (own_address(options.address, None)?, Role::Master.directory(&options.dir));
+    let has_master = IdFile::of_master(&master).path().exists() || membership::credential_in(&master)?.is_some();
+    if has_master && options.zk.is_none() && !options.paused {
+        return Err(Error::Usage(format!(
+            "{} belongs to a cluster already. If its masters use ZooKeeper, give their --zk. Otherwise create a backup, \
+             start with --paused, and restore it",
+            master.display()
+        )));
+    }
+    let own = || format!("zk://proffer:{}@{}/proffer", random_word(), SocketAddr::new(address, PORTS[0]));
+    let zookeeper = options.zk.clone().map_or_else(|| parse(&own()), Ok)?;
+    let mut state = State { is_first: !options.paused && !has_master, ..State::new(&options.dir, address, zookeeper)? };
+    (state.machines.has_ensemble, state.machines.is_paused) = (options.zk.is_none(), options.paused);
+    if !state.runs_zookeeper() {
+        // A wrong address must leave nothing behind.
+        ensemble::open(&state).await?.close().await;
+        return register(state).await;
+    }
+    let id = state.machines.add(&state.key, address)?;
+    (state.id, state.voters) = (Some(id), [id].into());
+    state.save().map(|()| state)
+}
+
+async fn join(options: &Options, token: &Token, masters: &Masters, earlier: Option<State>) -> Result<State, Error> {
+    let address = own_address(options.address, Some(masters))?;
+    membership::join_ahead(Kind::Master, &Role::Master.directory(&options.dir), token, masters, address).await?;
+    let mut cluster = Cluster::to_join(options)?;
+    let zookeeper = cluster.token_for_role(Role::Marathon).await?.zookeeper;
+    if zookeeper.is_empty() {
+        let why = "this cluster's master runs without ZooKeeper, so it can have no second one; create a backup, and \
+                   restore it on a control machine";
+        return Err(Error::Usage(why.to_owned()));
+    }
+    let mut state = State::new(&options.dir, address, parse(&zookeeper)?)?;
+    check_frameworks(&mut cluster, &state.zookeeper).await?;
+    if let Some(interrupted) = earlier.filter(|earlier| !earlier.is_removed) {
+        state.key = interrupted.key;
+    }
+    register(state).await
+}
+
+/// With another path than the running instances have, this machine would start a second, empty framework.
+async fn check_frameworks(cluster: &mut Cluster, masters: &Address) -> Result<(), Error> {
+    for server in cluster.status().await?.servers.into_iter().filter_map(|server| server.announcement) {
+        let (role, usual) = (server.role.as_str(), masters.of_framework(&server.role));
+        let is_usual_one = FRAMEWORK_ROLES.contains(&role) && ["", role].contains(&server.framework_name.as_str());
+        if is_usual_one && server.zookeeper_path != usual.path() {
+            return Err(Error::Usage(format!(
+                "the {role} server at {} does not keep its state in {usual}, where control machines do; add separate \
+                 roles to this cluster, with `proffer token create all`",
+                server.address
+            )));
+        }
+    }
+    Ok(())
+}
+
+/// Adds the machine to the list. Its key is saved first, so that it finds its entry again after an interruption.
+async fn register(mut state: State) -> Result<State, Error> {
+    state.save()?;
+    let (session, mut id) = (ensemble::open(&state).await?, None);
+    let add =
+        |machines: &mut crate::machines::Machines| machines.add(&state.key, state.address).map(|own| id = Some(own));
+    state.machines = ensemble::update(&session, &state, add).await?;
+    let (current, _) = ensemble::current(&session, &State { id, ..state }).await?;
+    session.close().await;
+    current.save().map(|()| current)
+}
+
+fn parse(address: &str) -> Result<Address, Error> {
+    address.parse().map_err(|error| Error::Usage(format!("the cluster's ZooKeeper address: {error}")))
+}

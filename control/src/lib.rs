@@ -1,0 +1,60 @@
+//! A control machine: a master, the built-in frameworks and a ZooKeeper server under one supervisor.
+//!
+//! The list of control machines is a node in ZooKeeper. A new machine adds itself, and its server follows the voters
+//! until they can grow to the next odd number. Each role is the process that an operator could start by hand.
+
+mod cluster;
+mod ensemble;
+mod join;
+mod machines;
+mod options;
+mod removal;
+mod roles;
+mod state;
+mod supervise;
+pub mod zookeeper;
+
+pub use cluster::{BALANCER_PERMISSIONS, Cluster};
+pub use ensemble::{Listed, list, set_paused};
+pub use join::{Prepared, own_address, prepare};
+pub use options::{DIRECTORY, Options};
+pub use removal::remove;
+pub use roles::{balancer_defaults, balancer_ports, ports};
+pub use state::State;
+pub use supervise::supervise;
+
+use std::{io, net::IpAddr, path::PathBuf};
+
+/// Why a control machine cannot do what it is asked for.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// The operator has to change the command.
+    #[error("{0}")]
+    Usage(String),
+    #[error("{0}")]
+    Damaged(String),
+    #[error(
+        "{0} was removed from the control machines; to add it again, use a token from `proffer token create control`"
+    )]
+    Removed(IpAddr),
+    #[error("{}", path.display())]
+    File {
+        path: PathBuf,
+        #[source]
+        source: io::Error,
+    },
+    #[error("cannot supervise processes")]
+    Supervisor(#[source] io::Error),
+    #[error(transparent)]
+    Membership(#[from] membership::Error),
+    #[error(transparent)]
+    Master(#[from] proffer_framework::operator::OperatorError),
+    #[error(transparent)]
+    ZooKeeper(#[from] coordination::zookeeper::SessionError),
+}
+
+impl Error {
+    fn of_file(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Self {
+        |source| Self::File { path: path.into(), source }
+    }
+}

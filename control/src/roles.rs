@@ -1,0 +1,171 @@
+//! The processes of a control machine, and the commands that start them.
+
+use crate::{Error, Options, State, join::any_address, state::VOTERS, zookeeper};
+use coordination::IdFile;
+use std::{
+    fmt, fs,
+    net::{IpAddr, SocketAddr},
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+/// How long instances behind a load balancer may finish their requests, in a new cluster.
+const DRAIN: &str = "30s";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Role {
+    ZooKeeper,
+    Master,
+    Marathon,
+    Batch,
+    Docker,
+    LoadBalancer,
+}
+
+/// The role's subcommand.
+impl fmt::Display for Role {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::ZooKeeper => "zookeeper",
+            Self::Master => "master",
+            Self::Marathon => "marathon",
+            Self::Batch => "batch",
+            Self::Docker => "docker",
+            Self::LoadBalancer => "haproxy-gen",
+        })
+    }
+}
+
+impl Role {
+    const WITH_STATE: [Self; 4] = [Self::Master, Self::Marathon, Self::Batch, Self::Docker];
+
+    /// The roles that should run now.
+    pub(crate) fn wanted(options: &Options, state: &State) -> Vec<Self> {
+        let with_state = Self::WITH_STATE.into_iter().filter(|_| !state.is_paused());
+        let zookeeper = state.runs_zookeeper().then_some(Self::ZooKeeper);
+        zookeeper.into_iter().chain(with_state).chain(options.load_balancer.then_some(Self::LoadBalancer)).collect()
+    }
+
+    /// Whether it stays stopped during a pause.
+    pub(crate) fn has_state(self) -> bool {
+        Self::WITH_STATE.contains(&self)
+    }
+
+    /// Whether it joins the cluster with a token from this machine's master.
+    pub(crate) fn is_service(self) -> bool {
+        !matches!(self, Self::ZooKeeper | Self::Master)
+    }
+
+    /// The name in the role's directory and variables. These are the same as for a separate role.
+    fn short_name(self) -> String {
+        if self == Self::LoadBalancer { "haproxy".to_owned() } else { self.to_string() }
+    }
+
+    pub(crate) fn directory(self, below: &Path) -> PathBuf {
+        below.join(self.short_name())
+    }
+
+    fn variable(self, setting: &str) -> String {
+        format!("PROFFER_{}_{setting}", self.short_name()).to_uppercase().replace('-', "_")
+    }
+
+    /// `files` is the directory with the roles' settings.
+    fn config(self, files: Option<&Path>) -> Option<PathBuf> {
+        Some(files?.join(format!("{self}.toml"))).filter(|path| path.exists())
+    }
+
+    /// What the operator has set in a variable or in the role's file.
+    fn setting(self, files: Option<&Path>, name: &str) -> Option<String> {
+        let in_file = || {
+            let table: toml::Table = fs::read_to_string(self.config(files)?).ok()?.parse().ok()?;
+            let value = table.get(name).or_else(|| table.get(&name.replace('-', "_")))?;
+            Some(value.as_str().map_or_else(|| value.to_string(), str::to_owned))
+        };
+        std::env::var(self.variable(name)).ok().filter(|value| !value.is_empty()).or_else(in_file)
+    }
+
+    fn port(self, files: Option<&Path>) -> u16 {
+        let given = self.setting(files, "listen").and_then(|listen| listen.parse::<SocketAddr>().ok());
+        given.map_or_else(|| self.usual_port(), |listen| listen.port())
+    }
+
+    const fn usual_port(self) -> u16 {
+        match self {
+            Self::ZooKeeper => zookeeper::PORTS[0],
+            Self::Master => 5050,
+            Self::Marathon => 8080,
+            Self::Batch => 8081,
+            Self::Docker => 8082,
+            Self::LoadBalancer => 9092,
+        }
+    }
+
+    /// The settings that the operator may replace.
+    fn defaults(self, files: Option<&Path>, state: &State) -> Vec<(&'static str, String)> {
+        if self == Self::LoadBalancer {
+            return balancer_defaults(state.address).into();
+        }
+        let own = SocketAddr::new(state.address, self.port(files)).to_string();
+        let listen = SocketAddr::new(any_address(state.address), self.usual_port()).to_string();
+        let mut defaults = vec![("listen", listen), ("advertise", own)];
+        // marathon-lite stores this, so it is only given once.
+        let has_run = IdFile::of_framework(&self.directory(&state.directory)).path().exists();
+        defaults.extend((self == Self::Marathon && state.is_first && !has_run).then(|| ("drain", DRAIN.to_owned())));
+        defaults
+    }
+
+    /// Passwords and tokens are in its environment, because other users of the machine can read arguments.
+    pub(crate) fn command(self, files: Option<&Path>, state: &State, token: Option<String>) -> Result<Command, Error> {
+        if self == Self::ZooKeeper {
+            return zookeeper::command(state);
+        }
+        let mut command = Command::new(proffer_os::program::own().map_err(Error::Supervisor)?);
+        command.arg(self.to_string()).arg("--dir").arg(self.directory(&state.directory));
+        command.args(self.config(files).into_iter().flat_map(|path| ["--config".into(), path]));
+        let defaults = self.defaults(files, state).into_iter().filter(|(name, _)| self.setting(files, name).is_none());
+        command.envs(defaults.map(|(name, value)| (self.variable(name), value)));
+        command.envs(token.map(|token| (self.variable("join"), token)));
+        command.env("PROFFER_MASTER", SocketAddr::new(state.address, Self::Master.port(files)).to_string());
+        match self {
+            Self::Master => {
+                command.arg("--secure").arg("--zk-file").arg(state.directory.join(VOTERS));
+                command.env("PROFFER_ZK", state.zookeeper().reveal())
+            }
+            Self::LoadBalancer => &mut command,
+            _ => command.env(self.variable("zk"), state.zookeeper().of_framework(&self.to_string()).reveal()),
+        };
+        Ok(command)
+    }
+}
+
+/// The settings with which the load balancer at this address works beside others.
+#[must_use]
+pub fn balancer_defaults(address: IpAddr) -> [(&'static str, String); 3] {
+    let listen = SocketAddr::new(address, Role::LoadBalancer.usual_port()).to_string();
+    [("listen", listen), ("balancers", "auto".to_owned()), ("balancer", address.to_string().replace(':', "-"))]
+}
+
+/// The TCP ports that the roles need, each with the role's name.
+#[must_use]
+pub fn ports(options: &Options, runs_zookeeper: bool) -> Vec<(String, u16)> {
+    let files = options.config_dir.as_deref();
+    let mut ports: Vec<(Role, u16)> = Role::WITH_STATE.map(|role| (role, role.port(files))).into();
+    ports.extend(zookeeper::PORTS.into_iter().filter(|_| runs_zookeeper).map(|port| (Role::ZooKeeper, port)));
+    let ports = ports.into_iter().map(|(role, port)| (role.to_string(), port));
+    ports.chain(balancer_ports(files).into_iter().filter(|_| options.load_balancer)).collect()
+}
+
+/// The same for a load balancer alone.
+#[must_use]
+pub fn balancer_ports(files: Option<&Path>) -> Vec<(String, u16)> {
+    let role = Role::LoadBalancer;
+    let of_haproxy = [("http-port", 80), ("https-port", 443), ("appid-port", 9091)];
+    let of_haproxy =
+        of_haproxy.map(|(name, usual)| role.setting(files, name).and_then(|port| port.parse().ok()).unwrap_or(usual));
+    of_haproxy
+        .into_iter()
+        .chain([role.port(files)])
+        .filter(|port| *port > 0)
+        .map(|port| (role.to_string(), port))
+        .collect()
+}

@@ -1,0 +1,189 @@
+//! The installed ZooKeeper, and the files of a control machine's server.
+
+use crate::{Error, State, machines::Machine};
+use base64::{Engine, engine::general_purpose::STANDARD};
+use proffer_client::secrets;
+use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
+use std::{
+    fs,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+/// The settings of every ensemble that Proffer configures. Each master, agent and command with a `zk://` address is a
+/// client, so their number has no limit. The administration server would take marathon-lite's port.
+pub const SETTINGS: &str = "tickTime=2000\ninitLimit=10\nsyncLimit=5\nmaxClientCnxns=0\n\
+                            autopurge.purgeInterval=1\nadmin.enableServer=false\n";
+
+/// The voters can change, and only a server with the password may follow them.
+const OF_CONTROL_MACHINES: &str = "reconfigEnabled=true\nstandaloneEnabled=false\nquorumListenOnAllIPs=true\n\
+                                   quorum.auth.enableSasl=true\nquorum.auth.learnerRequireSasl=true\n\
+                                   quorum.auth.serverRequireSasl=true\n";
+
+/// For clients, for following the leader, and for electing it.
+pub(crate) const PORTS: [u16; 3] = [2181, 2888, 3888];
+
+/// The user who may change the voters. The password is that of the masters' address.
+pub(crate) const SUPER_USER: &str = "super";
+
+/// Where packages put it: Debian's, then those of an unpacked release.
+const JARS: [&str; 3] = ["/usr/share/java/zookeeper.jar", "/usr/share/zookeeper/lib/*", "/opt/zookeeper/lib/*"];
+
+/// Debian's ZooKeeper logs nothing without this.
+const LOGGER: &str = "/usr/share/java/slf4j-simple.jar";
+
+const MAIN: &str = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
+
+/// A server of this size starts faster and stays smaller with these.
+const JAVA_OPTIONS: [&str; 5] =
+    ["-Xms16m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-XX:+ExitOnOutOfMemoryError"];
+
+/// A follower tries five times to reach a new leader, by default within half a second. A busy leader may not listen yet,
+/// and then waits 20 seconds for that follower before the next election.
+const FOLLOWER_PAUSE: &str = "-Dzookeeper.leaderConnectDelayDuringRetryMs=1000";
+
+/// Every election causes pages of warnings. Those about slow disks are worth reading.
+const LOG_OPTIONS: [&str; 2] = [
+    "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
+    "-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server.persistence=warn",
+];
+
+/// The line with which ZooKeeper replaces the list of servers in `zoo.cfg`.
+const DYNAMIC: &str = "dynamicConfigFile=";
+
+/// What the machine lacks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum Missing {
+    #[error("ZooKeeper is not installed; install it (on Debian: apt-get install zookeeper)")]
+    ZooKeeper,
+    #[error(
+        "ZooKeeper needs java, which is not in the PATH; install it (on Debian: apt-get install default-jre-headless)"
+    )]
+    Java,
+}
+
+/// ZooKeeper's classes on this machine.
+#[derive(Debug, Clone, Copy)]
+pub struct Installation(&'static str);
+
+impl Installation {
+    pub fn find() -> Result<Self, Missing> {
+        let jar =
+            JARS.into_iter().find(|jar| Path::new(jar.trim_end_matches("/*")).exists()).ok_or(Missing::ZooKeeper)?;
+        let path = std::env::var_os("PATH").unwrap_or_default();
+        let has_java = std::env::split_paths(&path).any(|directory| directory.join("java").is_file());
+        has_java.then_some(Self(jar)).ok_or(Missing::Java)
+    }
+
+    /// The arguments of `java` that start a server with this `zoo.cfg`.
+    #[must_use]
+    pub fn arguments(self, settings: &Path) -> Vec<String> {
+        let classes = format!("{}:{LOGGER}", self.0);
+        let start = ["-cp", &classes, MAIN, &settings.to_string_lossy()].map(str::to_owned);
+        JAVA_OPTIONS.into_iter().chain([FOLLOWER_PAUSE]).chain(LOG_OPTIONS).map(str::to_owned).chain(start).collect()
+    }
+}
+
+pub(crate) fn client_address(machine: &Machine) -> String {
+    SocketAddr::new(machine.address, PORTS[0]).to_string()
+}
+
+pub(crate) fn server_line(machine: &Machine) -> String {
+    let [clients, followers, election] = PORTS;
+    format!("server.{}={}:{election}:participant;{clients}", machine.id, SocketAddr::new(machine.address, followers))
+}
+
+/// Writes the files of this machine's server, and returns the command that starts it.
+pub(crate) fn command(state: &State) -> Result<Command, Error> {
+    let home = state.directory.join("zookeeper");
+    // An empty voter could form a majority with one that lags behind, and confirmed writes would be lost.
+    if state.has_data && !has_data(state) && state.id.is_some_and(|id| state.voters.contains(&id)) {
+        return Err(Error::Damaged(format!(
+            "ZooKeeper's data in {} is gone. Stop this machine, remove it on another control machine, and add it again. If \
+             there is none, delete {}, and restore a backup with `proffer setup control --paused`",
+            home.display(),
+            state.directory.join("control").display()
+        )));
+    }
+    let write = |name: &str, text: String| -> Result<PathBuf, Error> {
+        let path = home.join(name);
+        secrets::write(&path, text.as_bytes()).map_err(Error::of_file(&path))?;
+        Ok(path)
+    };
+    write("myid", format!("{}\n", state.id.unwrap_or_default()))?;
+    let logins = write("jaas.conf", logins(password(state)))?;
+    let settings = write("zoo.cfg", configuration(state, &home))?;
+    let installation = Installation::find().map_err(|missing| Error::Usage(missing.to_string()))?;
+    let mut command = Command::new("java");
+    command.arg(format!("-Djava.security.auth.login.config={}", logins.display()));
+    command.args(installation.arguments(&settings));
+    Ok(command)
+}
+
+pub(crate) fn has_data(state: &State) -> bool {
+    state.directory.join("zookeeper/version-2/currentEpoch").exists()
+}
+
+fn password(state: &State) -> &str {
+    state.zookeeper.credentials().and_then(|credentials| credentials.split_once(':')).unwrap_or_default().1
+}
+
+fn logins(password: &str) -> String {
+    let module = "org.apache.zookeeper.server.auth.DigestLoginModule required";
+    format!(
+        "QuorumServer {{ {module} user_proffer=\"{password}\"; }};\n\
+         QuorumLearner {{ {module} username=\"proffer\" password=\"{password}\"; }};\n"
+    )
+}
+
+fn configuration(state: &State, home: &Path) -> String {
+    let login = format!("{SUPER_USER}:{}", password(state));
+    let hash = STANDARD.encode(digest(&SHA1_FOR_LEGACY_USE_ONLY, login.as_bytes()));
+    format!(
+        "{SETTINGS}{OF_CONTROL_MACHINES}DigestAuthenticationProvider.superDigest={SUPER_USER}:{hash}\ndataDir={}\n{}\n",
+        home.display(),
+        servers(state, home)
+    )
+}
+
+/// A voter keeps the list that ZooKeeper has stored. Any other server must be in its own list, or it does not start.
+fn servers(state: &State, home: &Path) -> String {
+    let (id, earlier) = (state.id.unwrap_or_default(), fs::read_to_string(home.join("zoo.cfg")).unwrap_or_default());
+    let stored = earlier.lines().find_map(|line| line.strip_prefix(DYNAMIC));
+    let has_own = |text: String| text.lines().any(|line| line.starts_with(&format!("server.{id}=")));
+    if let Some(stored) = stored.filter(|path| fs::read_to_string(path).is_ok_and(has_own)) {
+        return format!("{DYNAMIC}{stored}");
+    }
+    let ids = state.voters.iter().copied().chain([id]).collect();
+    state.machines.with_ids(&ids).map(server_line).collect::<Vec<_>>().join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::machines::Machines;
+
+    #[test]
+    fn a_server_keeps_the_stored_voters_only_if_it_is_one_of_them() {
+        let (home, mut machines) = (tempfile::tempdir().unwrap(), Machines::default());
+        for address in ["10.0.0.5", "10.0.0.6", "fd00::7"] {
+            machines.add(address, address.parse().unwrap()).unwrap();
+        }
+        let zookeeper = "zk://proffer:word@10.0.0.5/proffer".parse().unwrap();
+        let new = State::new(home.path(), "fd00::7".parse().unwrap(), zookeeper).unwrap();
+        let state = State { id: Some(3), machines, voters: [1].into(), ..new };
+        let own = "server.1=10.0.0.5:2888:3888:participant;2181\nserver.3=[fd00::7]:2888:3888:participant;2181";
+        assert_eq!(servers(&state, home.path()), own);
+
+        let emptied = State { has_data: true, voters: [1, 2, 3].into(), ..state.clone() };
+        assert!(command(&emptied).unwrap_err().to_string().contains("is gone"));
+
+        let stored = home.path().join("zoo.cfg.dynamic.1");
+        fs::write(home.path().join("zoo.cfg"), format!("tickTime=1\n{DYNAMIC}{}\n", stored.display())).unwrap();
+        fs::write(&stored, "server.1=10.0.0.5\nserver.30=10.0.0.9").unwrap();
+        assert_eq!(servers(&state, home.path()), own);
+        fs::write(&stored, "server.1=10.0.0.5\nserver.3=[fd00::7]").unwrap();
+        assert_eq!(servers(&state, home.path()), format!("{DYNAMIC}{}", stored.display()));
+    }
+}

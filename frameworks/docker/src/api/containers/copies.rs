@@ -1,0 +1,188 @@
+//! The copies of a user's files, which `proffer docker connect` sends for bind mounts. Each copy is a volume.
+//!
+//! An engine can only mount a single file by its path on the machine, and follows links there. So no container gets the
+//! volume of a file as a whole, and only one regular file is ever written to it.
+
+use super::{
+    describe, find, items, success,
+    temporary::{self, Temporary},
+    text,
+};
+use crate::{
+    api::{Call, Failure, body, images::archive, records, volumes},
+    engines::Reply,
+};
+use axum::{
+    Json,
+    extract::Request,
+    http::{Method, StatusCode},
+    response::{IntoResponse, Response},
+};
+use docker_front_core::{
+    copies::{self, DIRECTORY, FILE, ROOT},
+    labels,
+};
+use proto_types::AgentId;
+use serde_json::{Value, json};
+use std::io::{self, Read, Write};
+
+/// The name of a single file in its volume.
+const FILE_NAME: &str = "file";
+
+/// The volume and the user's path of a mount that copies.
+fn copy_of(mount: &Value) -> Result<Option<(String, &str)>, Failure> {
+    let Some(kind) = [DIRECTORY, FILE].into_iter().find(|kind| mount["Type"] == *kind) else { return Ok(None) };
+    let (key, path) = text(&mount["Source"]).split_once(':').unwrap_or_default();
+    if !records::is_id(key) || text(&mount["Target"]).contains(':') {
+        return Err(Failure::invalid(format!(
+            "a mount of the type {kind} needs KEY:PATH, and a target without a colon"
+        )));
+    }
+    Ok(Some((copies::volume_name(kind, key), path)))
+}
+
+/// Records the volumes of a new container's copies, and returns their names.
+pub(super) async fn record(call: &Call, body: &Value) -> Result<Vec<String>, Failure> {
+    let mounts: Vec<&Value> = items(&body["HostConfig"]["Mounts"]).collect();
+    let project = text(&body["Labels"]["com.docker.compose.project"]);
+    let mut names = Vec::new();
+    for mount in mounts {
+        if let Some((name, path)) = copy_of(mount)? {
+            volumes::find_or_create(call, &name, json!({"Labels": {labels::COPY_OF: path, labels::COPY_FOR: project}}))
+                .await?;
+            names.push(name);
+        }
+    }
+    Ok(names)
+}
+
+pub(super) fn refuse_volume_of_file(name: &str) -> Result<(), Failure> {
+    match copies::kind_of(name) {
+        Some(FILE) => Err(Failure::invalid(format!("volume {name} holds the copy of a file; mount that file instead"))),
+        _ => Ok(()),
+    }
+}
+
+/// Turns the mounts that copy into those that the engine knows. Their volumes must exist.
+pub(super) async fn resolve(call: &Call, agent: &AgentId, host_config: &mut Value) -> Result<(), Failure> {
+    let Some(Value::Array(mounts)) = host_config.get_mut("Mounts") else { return Ok(()) };
+    let mut binds = Vec::new();
+    for mount in std::mem::take(mounts) {
+        let (target, is_read_only) = (text(&mount["Target"]), mount["ReadOnly"] == true);
+        match copy_of(&mount)? {
+            None => mounts.push(mount),
+            // Unlike `Mounts`, `Binds` may name a file that only arrives before the start.
+            Some((name, _)) if mount["Type"] == FILE => {
+                let volume = own_volume(call, agent, &name).await?;
+                let mode = if is_read_only { "ro" } else { "rw" };
+                binds.push(format!("{}/{FILE_NAME}:{target}:{mode}", text(&volume["Mountpoint"])).into());
+            }
+            Some((name, _)) => mounts.push(volume_mount(&name, target, is_read_only)),
+        }
+    }
+    if !binds.is_empty() {
+        host_config["Binds"] = items(&host_config["Binds"]).cloned().chain(binds).collect();
+    }
+    Ok(())
+}
+
+fn volume_mount(name: &str, target: &str, is_read_only: bool) -> Value {
+    json!({"Type": "volume", "Source": name, "Target": target, "ReadOnly": is_read_only, "VolumeOptions": {"NoCopy": true}})
+}
+
+/// Users cannot set the label with the id, so it shows that only the front has written to a file's volume.
+async fn own_volume(call: &Call, agent: &AgentId, name: &str) -> Result<Value, Failure> {
+    let details = records::inspect(call, agent, &call.path(&["volumes", name])).await?;
+    let is_copy = |details: &Value| records::is_own(call, details) && details["Labels"][labels::COPY_ID].is_string();
+    details.filter(is_copy).ok_or_else(|| records::name_is_taken(call, "volume", name, agent))
+}
+
+/// Lists a container's copies.
+pub(crate) async fn list_copies(call: Call, _: Request) -> Result<Response, Failure> {
+    let (container, mut listed) = (find(&call, &call.name)?, Vec::new());
+    for name in container.volumes.iter().filter(|name| copies::kind_of(name).is_some()) {
+        let found = &own_volume(&call, &container.agent, name).await?["Labels"];
+        listed.push(json!({"Volume": name, "Path": found[labels::COPY_OF], "Id": found[labels::COPY_ID]}));
+    }
+    Ok(Json(listed).into_response())
+}
+
+/// Unpacks an archive into the copy that the parameter `volume` names.
+pub(crate) async fn fill_copy(call: Call, request: Request) -> Result<Response, Failure> {
+    let (container, name) = (find(&call, &call.name)?, call.param("volume").unwrap_or_default());
+    let kind = copies::kind_of(name).filter(|_| container.volumes.contains(name));
+    let kind = kind.ok_or_else(|| Failure::invalid(format!("container {} has no copy {name}", container.name)))?;
+    let (agent, described) = (&container.agent, describe(&call, &container).await?);
+    let model = json!({"Image": described["Image"], "Labels": described["Config"]["Labels"]});
+    let mount = volume_mount(name, &format!("/{ROOT}"), false);
+    let through = Temporary::create(&call, agent, &temporary::name_for(name), &model, mount).await?;
+
+    let body =
+        if kind == FILE { archive::rewrite(request.into_body(), only_first_file)?.0 } else { request.into_body() };
+    let upload = Request::builder().method(Method::PUT).uri(format!("/containers/{}/archive?path=/", through.id));
+    let upload = upload.body(body).map_err(|error| Failure::internal(error.to_string()))?;
+    let reply = Reply::read(call.term.engines.send(agent, upload).await?).await;
+    through.remove().await;
+    success(reply.map_err(|error| Failure::unavailable(error.to_string()))?)?;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+/// Deletes paths in the copy of a directory, which the parameter `volume` names. The body lists them in JSON.
+pub(crate) async fn delete_copied(call: Call, request: Request) -> Result<Response, Failure> {
+    let (container, name) = (find(&call, &call.name)?, call.param("volume").unwrap_or_default());
+    if copies::kind_of(name) != Some(DIRECTORY) || !container.volumes.contains(name) {
+        return Err(Failure::invalid(format!("container {} has no copy {name} of a directory", container.name)));
+    }
+    let paths: Vec<String> = serde_json::from_slice(&body(request).await?)
+        .map_err(|error| Failure::invalid(format!("the body must be a list of paths: {error}")))?;
+    own_volume(&call, &container.agent, name).await?;
+    call.term.engines.delete_files(&container.agent, name, &paths).await?;
+    Ok(StatusCode::NO_CONTENT.into_response())
+}
+
+fn only_first_file(input: &mut dyn Read, output: &mut dyn Write) -> io::Result<()> {
+    let mut archive = tar::Archive::new(input);
+    let entry = archive.entries()?.next().transpose()?.filter(|entry| entry.header().entry_type().is_file());
+    let entry = entry.ok_or_else(|| io::Error::other("the archive does not begin with a regular file"))?;
+    let mut header = tar::Header::new_gnu();
+    header.set_size(entry.size());
+    header.set_mode(entry.header().mode()? & 0o777);
+    header.set_uid(entry.header().uid()?);
+    header.set_gid(entry.header().gid()?);
+    header.set_mtime(entry.header().mtime()?);
+    let mut builder = tar::Builder::new(output);
+    builder.append_data(&mut header, format!("{ROOT}/{FILE_NAME}"), entry)?;
+    builder.finish()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn passed(kinds: &[tar::EntryType]) -> io::Result<Vec<(String, tar::EntryType)>> {
+        let mut builder = tar::Builder::new(Vec::new());
+        for kind in kinds {
+            let mut header = tar::Header::new_gnu();
+            header.set_entry_type(*kind);
+            header.set_size(0);
+            header.set_mode(0o4755);
+            header.set_uid(0);
+            header.set_gid(0);
+            builder.append_data(&mut header, "any", io::empty())?;
+        }
+        let mut output = Vec::new();
+        only_first_file(&mut builder.into_inner()?.as_slice(), &mut output)?;
+        let mut archive = tar::Archive::new(output.as_slice());
+        let entries = archive.entries()?.flatten();
+        Ok(entries.map(|one| (one.path().unwrap().display().to_string(), one.header().entry_type())).collect())
+    }
+
+    #[test]
+    fn the_volume_of_a_file_never_gets_a_link() {
+        use tar::EntryType::{Link, Regular, Symlink};
+        assert_eq!(passed(&[Regular, Symlink]).unwrap(), [("proffer-copy/file".to_owned(), Regular)]);
+        for first in [Symlink, Link] {
+            passed(&[first, Regular]).unwrap_err();
+        }
+    }
+}

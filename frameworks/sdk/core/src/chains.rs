@@ -1,0 +1,125 @@
+//! Decides how many successors a task gets. A successor waits on the agent and starts without a new offer, which would
+//! take longer than a short task. A task and its successors form a chain, and run one at a time.
+
+use proto_types::TaskId;
+use std::{collections::BTreeMap, time::Duration};
+
+/// The time that a chain is meant to take. Other frameworks wait that long for its resources.
+const CHAIN_TIME: Duration = Duration::from_millis(200);
+
+/// Maximum number of successors of one task.
+const SUCCESSORS_MAX: usize = 127;
+
+/// The chains of one scheduler. Times are those of any steady clock.
+#[derive(Debug, Default)]
+pub struct Chains {
+    /// The chains that have not ended, by their first task.
+    active: BTreeMap<TaskId, Chain>,
+    /// The number that suited the latest chain. It starts at 0, so long tasks never get successors.
+    successors: usize,
+    is_refused: bool,
+}
+
+#[derive(Debug)]
+struct Chain {
+    launched: Duration,
+    left: usize,
+    ran: usize,
+}
+
+impl Chains {
+    /// The number of active chains, each of which runs one task.
+    #[must_use]
+    pub fn running(&self) -> usize {
+        self.active.len()
+    }
+
+    /// The number of successors for each new chain. The last inputs are shared, so that all chains end together.
+    #[must_use]
+    pub fn successors(&self, queued: usize) -> usize {
+        if self.is_refused { 0 } else { self.successors.min(queued / self.running().max(1)) }
+    }
+
+    /// Stops using successors, because a master or an agent is too old for them.
+    pub fn refuse(&mut self) {
+        self.is_refused = true;
+    }
+
+    /// Counts a launched task for the chain that begins with `first`.
+    pub fn add(&mut self, first: TaskId, now: Duration) {
+        self.active.entry(first).or_insert(Chain { launched: now, left: 0, ran: 0 }).left += 1;
+    }
+
+    /// Counts the end of a task in the chain that begins with `first`.
+    pub fn remove(&mut self, first: &TaskId, has_run: bool, now: Duration) {
+        let Some(chain) = self.active.get_mut(first) else { return };
+        chain.left -= 1;
+        chain.ran += usize::from(has_run);
+        if !has_run {
+            // It may have waited behind a long task, and more long tasks may follow.
+            self.successors = 0;
+        }
+        if chain.left > 0 {
+            return;
+        }
+        let took = now.saturating_sub(chain.launched).max(Duration::from_millis(1));
+        let fit = (CHAIN_TIME.div_duration_f64(took) * chain.ran as f64) as usize;
+        // Chains at most double, so that a few short tasks cause no long chains.
+        let tasks = fit.min((self.successors + 1).max(2 * chain.ran));
+        self.successors = tasks.saturating_sub(1).min(SUCCESSORS_MAX);
+        self.active.remove(first);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MANY: usize = 10_000;
+
+    fn id(name: &str) -> TaskId {
+        TaskId::new(name).unwrap()
+    }
+
+    /// Runs a chain of so many tasks in so many milliseconds. Returns the number of successors for the next one.
+    fn run(chains: &mut Chains, tasks: usize, took_ms: u64) -> usize {
+        let start = Duration::ZERO;
+        (0..tasks).for_each(|_| chains.add(id("a"), start));
+        assert_eq!(chains.running(), 1);
+        (0..tasks).for_each(|_| chains.remove(&id("a"), true, start + Duration::from_millis(took_ms)));
+        chains.successors(MANY)
+    }
+
+    #[test]
+    fn chains_double_until_they_take_their_time() {
+        let mut chains = Chains::default();
+        let runs = [(1, 150), (1, 0), (2, 4), (4, 8), (1, 2), (100, 100), (100, 800), (1, 60_000)];
+        assert_eq!(runs.map(|(tasks, took_ms)| run(&mut chains, tasks, took_ms)), [0, 1, 3, 7, 7, 127, 24, 0]);
+    }
+
+    #[test]
+    fn the_last_inputs_are_shared() {
+        let mut chains = Chains::default();
+        run(&mut chains, 100, 100);
+        for name in ["b", "c", "d"] {
+            chains.add(id(name), Duration::ZERO);
+        }
+        assert_eq!([MANY, 30, 2].map(|queued| chains.successors(queued)), [SUCCESSORS_MAX, 10, 0]);
+    }
+
+    #[test]
+    fn a_dropped_successor_shortens_new_chains_at_once() {
+        let (mut chains, now) = (Chains::default(), Duration::ZERO);
+        run(&mut chains, 100, 100);
+        (0..2).for_each(|_| chains.add(id("b"), now));
+        chains.remove(&id("b"), false, now);
+        assert_eq!((chains.running(), chains.successors(MANY)), (1, 0));
+    }
+
+    #[test]
+    fn a_refusal_is_final() {
+        let mut chains = Chains::default();
+        chains.refuse();
+        assert_eq!(run(&mut chains, 100, 100), 0);
+    }
+}

@@ -1,0 +1,117 @@
+//! The SDK's queue runs each task once, and lets short ones follow each other without offers.
+
+use proffer_framework::{
+    Context, Framework, Offer, Rejection, Scheduler, TaskId, TaskQueue, TaskStatus, task, testing::World,
+};
+use std::time::Duration;
+
+#[derive(Default)]
+struct Runner {
+    queue: TaskQueue,
+    cancelled: Vec<TaskId>,
+    offers: usize,
+    ended: Vec<String>,
+}
+
+impl Scheduler for Runner {
+    fn offers(&mut self, context: &mut Context<'_>, offers: Vec<Offer>) {
+        self.offers += offers.len();
+        self.queue.offers(context, &offers);
+    }
+
+    fn update(&mut self, context: &mut Context<'_>, status: TaskStatus) {
+        let ended = self.queue.update(context, status).filter(|status| status.state.is_terminal());
+        self.ended.extend(ended.map(|status| format!("{} {}", status.task, status.state)));
+    }
+
+    fn rejected(&mut self, context: &mut Context<'_>, task: TaskId, rejection: Rejection) {
+        self.ended.extend(self.queue.rejected(context, task, &rejection).map(|task| format!("{task} rejected")));
+    }
+
+    fn after_events(&mut self, context: &mut Context<'_>) {
+        self.cancelled.drain(..).for_each(|task| self.queue.cancel(context, &task));
+        self.queue.after_events(context);
+    }
+}
+
+const TASKS: usize = 200;
+
+fn started() -> World<Runner> {
+    let (mut world, mut queue) = (World::new(), TaskQueue::default());
+    (0..TASKS).for_each(|number| {
+        queue.push(
+            task(format!("t{number:03}"))
+                .shell("work")
+                .cpus(1)
+                .mem(if number == 50 { 64 } else { 32 })
+                .build()
+                .unwrap(),
+        )
+    });
+    world.add_agent("a", "cpus:1;mem:1024");
+    world.start(Framework::builder("queue"), Runner { queue, ..Runner::default() });
+    world
+}
+
+fn finish(world: &mut World<Runner>, most: usize) {
+    for _ in 0..most {
+        let Some(running) = world.running().pop() else { return };
+        world.finish(&running);
+    }
+}
+
+#[track_caller]
+fn assert_each_has_finished_once(world: &mut World<Runner>) {
+    world.scheduler_mut().ended.sort();
+    assert_eq!(world.scheduler().ended, Vec::from_iter((0..TASKS).map(|number| format!("t{number:03} FINISHED"))));
+    assert!(world.scheduler().queue.is_empty() && world.started().len() == TASKS);
+}
+
+#[test]
+fn short_tasks_need_few_offers() {
+    let mut world = started();
+    finish(&mut world, TASKS);
+    assert_each_has_finished_once(&mut world);
+    assert!(world.scheduler().offers < TASKS / 5, "{}", world.scheduler().offers);
+}
+
+#[test]
+fn tasks_that_waited_behind_a_long_one_or_in_a_failover_run_later() {
+    let mut world = started();
+    finish(&mut world, 20);
+    world.advance(Duration::from_secs(5));
+    finish(&mut world, 40);
+    world.add_agent("b", "cpus:1;mem:1024");
+    world.new_leader();
+    world.advance(Duration::from_secs(5));
+    finish(&mut world, TASKS);
+    assert_each_has_finished_once(&mut world);
+    assert!(world.started().iter().any(|id| id.ends_with(".launch-2")));
+}
+
+#[test]
+fn successors_leave_an_unreachable_agent_and_a_cancelled_task_is_forgotten() {
+    let mut world = started();
+    finish(&mut world, 20);
+    let cancelled = [world.running().remove(0), "t199".to_owned()];
+    world.lose_agent("a");
+    world.scheduler_mut().cancelled = cancelled.iter().map(|id| TaskId::new(id).unwrap()).collect();
+    world.add_agent("b", "cpus:1;mem:1024");
+    world.reconnect_agent("a");
+    world.advance(Duration::from_secs(5));
+    finish(&mut world, TASKS);
+    world.scheduler_mut().ended.sort();
+    let others = (0..TASKS).map(|number| format!("t{number:03}")).filter(|id| !cancelled.contains(id));
+    assert_eq!(world.scheduler().ended, Vec::from_iter(others.map(|id| format!("{id} FINISHED"))));
+    assert!(world.scheduler().queue.is_empty());
+}
+
+#[test]
+fn tasks_that_exceed_one_launch_together_all_run_even_with_the_same_id() {
+    let (mut world, mut queue) = (World::new(), TaskQueue::default());
+    (0..64).for_each(|_| queue.push(task("t").shell("work").cpus(1).data(vec![0; 64 << 10]).build().unwrap()));
+    world.add_agent("a", "cpus:64;mem:65536");
+    world.start(Framework::builder("queue"), Runner { queue, ..Runner::default() });
+    world.advance(Duration::from_secs(60));
+    assert_eq!((world.running().len(), world.scheduler().queue.len()), (64, 64));
+}

@@ -1,0 +1,28 @@
+//! Asks the master how large the agents with volumes are, before an edit that may not fit there.
+
+use crate::leader::term::Term;
+use access::Identity;
+use framework_durable::dry_run;
+use marathon_lite_core::scheduler::{Edit, Input};
+use proffer_framework::operator::Operator;
+use proto_types::Role;
+use std::{collections::BTreeSet, time::Duration};
+
+/// Apps can be changed while no master leads.
+const TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Without an answer, the core keeps what it knows.
+pub(crate) async fn describe(term: &Term, caller: &Identity, edit: &Edit) {
+    let wanted = term.view().volume_agents_for(caller, edit);
+    if wanted.is_empty() || term.masters.is_empty() {
+        return;
+    }
+    let (mut operator, roles) =
+        (Operator::of(term.masters.clone()), Role::new(&term.config.launch.role).into_iter().collect());
+    let asked = tokio::time::timeout(TIMEOUT, dry_run::cluster_without(&mut operator, BTreeSet::new(), &roles));
+    if let Ok(Ok(scenario)) = asked.await {
+        let agents =
+            scenario.agents.into_iter().filter(|(id, _)| wanted.contains(id)).map(|(id, agent)| (id, agent.info));
+        term.inbox().put(Input::VolumeAgents(agents.collect())).await;
+    }
+}
