@@ -15,7 +15,9 @@ pytest_plugins = ["failures"]
 
 # These files start first, so that none of them runs alone at the end.
 LONGEST = [
+    "dask_cluster",
     "samples",
+    "pool_project",
     "package",
     "pool_failures",
     "pool_sharing",

@@ -2,7 +2,9 @@
 
 import asyncio
 import contextlib
+import os
 import queue
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -17,6 +19,7 @@ from proffer import Reason, TaskState
 from proffer.errors import ConfigurationError
 from proffer.executor.updates import Updates
 from proffer.v1 import executor_pb2, types_pb2
+from wheels import only_from
 
 PROGRAM = Path(__file__).with_name("scripted_executor.py")
 both_kinds = pytest.mark.parametrize("kind", ["plain", "async"])
@@ -183,14 +186,15 @@ def test_stop_waits_for_running_tasks(open_cluster):
         assert "launch a group=True" in client.evidence()
 
 
-def test_the_example_of_the_manual(open_cluster):
+def test_the_example_of_the_manual(secured_cluster, tmp_path, evidence):
     page = (Path(__file__).parents[3] / "docs/frameworks/python.md").read_text("utf-8")
     source = page.split("## Custom executors")[1].split("```python")[1].split("```")[0]
-    with subscribed(open_cluster, "async") as client:
-        program = client.directory / "timer.py"
-        program.write_text(source)
-        command = [sys.executable, "timer.py"]
-        client.executor = proffer.ExecutorInfo("timer", command, uris=[str(program)], cpus=0.1, mem=128)
+    with subscribed(secured_cluster, "async") as client:
+        (tmp_path / "timer.py").write_text(source)
+        # The tests' own wheels stand in for the index.
+        wheels = shutil.copytree(os.environ["PIP_FIND_LINKS"], evidence / "wheels")
+        settings = {"project": tmp_path, "requirements": only_from(wheels), "cpus": 0.1, "mem": 256}
+        client.executor = proffer.ExecutorInfo("timer", ["python", "timer.py"], **settings)
         client.begin(task("short", b"0.01"), task("long", b"3600"))
         client.reaches("short", TaskState.FINISHED)
         client.kill("long")

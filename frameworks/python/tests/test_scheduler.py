@@ -63,7 +63,7 @@ def framework(cluster, framework_id):
     ("section", "outputs"),
     [
         ("Frameworks in Python", ["hello FINISHED"]),
-        ("Packing tasks", [r"(square-\d+ FINISHED .*\n){20}"]),
+        ("Many tasks", [r"(square-\d+ FINISHED .*\n){20}"]),
         ("Threads and asyncio", ["1000", "FINISHED .*on agent"]),
     ],
 )

@@ -15,10 +15,12 @@ _EXPORTS = {
     "Jobs": "jobs",
     "Operator": "operator",
     "CallTimeout": "pool",
+    "PackageMismatch": "pool",
     "Pool": "pool",
     "PoolError": "pool",
     "PoolStats": "pool",
     "RemoteTraceback": "pool",
+    "RequirementsError": "pool",
     "SerializationError": "pool",
     "Shared": "pool",
     "Unschedulable": "pool",
@@ -38,6 +40,7 @@ _EXPORTS = {
     "Scheduler": "scheduler",
     "SchedulerStopped": "scheduler",
     "Strategy": "scheduler",
+    "TaskQueue": "scheduler",
     "Timer": "scheduler",
     "pack": "scheduler",
     "ExecutorInfo": "task",
@@ -68,6 +71,7 @@ _EXPORTS = {
 }
 
 if TYPE_CHECKING:
+    from proffer import dask as dask
     from proffer import errors as errors
     from proffer import testing as testing
     from proffer.connection import Cluster as Cluster
@@ -78,10 +82,12 @@ if TYPE_CHECKING:
     from proffer.jobs import Jobs as Jobs
     from proffer.operator import Operator as Operator
     from proffer.pool import CallTimeout as CallTimeout
+    from proffer.pool import PackageMismatch as PackageMismatch
     from proffer.pool import Pool as Pool
     from proffer.pool import PoolError as PoolError
     from proffer.pool import PoolStats as PoolStats
     from proffer.pool import RemoteTraceback as RemoteTraceback
+    from proffer.pool import RequirementsError as RequirementsError
     from proffer.pool import SerializationError as SerializationError
     from proffer.pool import Shared as Shared
     from proffer.pool import Unschedulable as Unschedulable
@@ -101,6 +107,7 @@ if TYPE_CHECKING:
     from proffer.scheduler import Scheduler as Scheduler
     from proffer.scheduler import SchedulerStopped as SchedulerStopped
     from proffer.scheduler import Strategy as Strategy
+    from proffer.scheduler import TaskQueue as TaskQueue
     from proffer.scheduler import Timer as Timer
     from proffer.scheduler import pack as pack
     from proffer.task import ExecutorInfo as ExecutorInfo
@@ -132,7 +139,7 @@ else:
     __all__ = sorted(_EXPORTS)
 
     def __getattr__(name: str) -> object:
-        if name in ("errors", "testing"):
+        if name in ("dask", "errors", "testing"):
             return import_module(f"proffer.{name}")
         if name not in _EXPORTS:
             raise AttributeError(f"module 'proffer' has no attribute {name!r}")

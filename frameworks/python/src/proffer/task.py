@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import os
 from collections.abc import Iterable, Mapping
 
 from proffer.arguments import one_or_many, optional_milliseconds, text_map, valid_id
@@ -154,6 +155,12 @@ class Task:
         task._info.resources.extend(resources.to_proto())
         return task
 
+    def _for_launch(self, task_id: str, resources: Resources, successor_of: str | None) -> Task:
+        task = self.with_resources(resources)
+        task._info.id, task._info.successor_of = task_id, successor_of or ""
+        _add_old_forms(task._info)
+        return task
+
     @property
     def id(self) -> str:
         return self._info.id
@@ -205,7 +212,12 @@ class Task:
 
 
 class ExecutorInfo:
-    """The description of a custom executor. It needs its resources in addition to those of its tasks."""
+    """The description of a custom executor. It needs its resources in addition to those of its tasks.
+
+    Args:
+        project: A folder. The command runs in a copy of it, and can import the package `proffer`.
+        requirements: A list or a file of packages. The command's `python` has them, and what `proffer` needs.
+    """
 
     __slots__ = ("_info", "_resources")
 
@@ -222,7 +234,14 @@ class ExecutorInfo:
         user: str | None = None,
         uris: Iterable[Uri | str] = (),
         data: bytes = b"",
+        project: str | os.PathLike[str] | None = None,
+        requirements: str | os.PathLike[str] | Iterable[str] | None = None,
     ) -> None:
+        if project is not None or requirements is not None:
+            from proffer.project.executor import with_project
+
+            command, variables = with_project(command, project, requirements)
+            env = text_map("env", env) | variables
         self._resources = _total(Resources(cpus=cpus, mem=mem), resources)
         self._info = types_pb2.ExecutorInfo(
             id=valid_id("executor id", id),

@@ -22,6 +22,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 PACKAGE = HERE.parents[3] / "frameworks/python/src"
 SYSTEMS = ["pool", "processes", "dask", "ray"]
+OTHERS = ["projects", "scheduler"]
 
 # The port is free, because the network is this script's own.
 MASTER = "127.0.0.1:5050"
@@ -34,20 +35,26 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("binary", type=Path, help="the program proffer")
     parser.add_argument("--runs", type=int, default=5, help="number of runs, of which the medians are taken")
-    parser.add_argument("--only", action="append", choices=SYSTEMS, help="measure only this one; can be repeated")
+    parser.add_argument(
+        "--only", action="append", choices=[*SYSTEMS, *OTHERS], help="measure only this; can be repeated"
+    )
     parser.add_argument("--in-namespace", action="store_true", help=argparse.SUPPRESS)
     options = parser.parse_args()
     if options.runs < 1:
         parser.error("--runs must be at least 1")
     if not options.in_namespace:
         restart_in_namespace()
-    systems = options.only or SYSTEMS
+    systems = [name for name in options.only or SYSTEMS if name in SYSTEMS]
     with tempfile.TemporaryDirectory(prefix="py-") as directory:
         # The master and Ray store tokens in the home directory.
         os.environ.update(HOME=directory, TMPDIR=directory, XDG_CONFIG_HOME=directory, PYTHONPATH=str(PACKAGE))
         with secured_cluster(options.binary.resolve(), Path(directory)):
-            runs = [{system: measure(system) for system in systems} for _ in range(options.runs)]
-            print_medians(runs)
+            if systems:
+                print_medians([{system: measure(system) for system in systems} for _ in range(options.runs)])
+            if "projects" in (options.only or OTHERS):
+                print_projects(options.runs)
+            if "scheduler" in (options.only or OTHERS):
+                print_scheduler([measure("scheduler", "scheduler.py") for _ in range(options.runs)])
             if "pool" in systems:
                 print_memory(measure("memory"))
 
@@ -87,14 +94,14 @@ def secured_cluster(binary, directory):
         del os.environ[name]
     with server("master", "--secure", f"--listen={MASTER}", ready=lambda: any(directory.glob("proffer/logins/*"))):
         token = command("token", "create", "agent", "--quiet")
-        flags = [f"--master={MASTER}", f"--join={token}", "--resources=cpus:2;mem:4096", "--stop-tasks"]
+        flags = [f"--master={MASTER}", f"--join={token}", "--resources=cpus:2;mem:8192", "--stop-tasks"]
         with server("agent", *flags, ready=lambda: socket.gethostname() in command("agents")):
             yield
 
 
-def measure(name):
+def measure(name, script="workloads.py"):
     """Runs the workloads once, in a new process."""
-    output = subprocess.run([sys.executable, HERE / "workloads.py", name], check=True, stdout=subprocess.PIPE).stdout
+    output = subprocess.run([sys.executable, HERE / script, name], check=True, stdout=subprocess.PIPE).stdout
     figures = json.loads(output.splitlines()[-1])
     print(f"bench: {name}:", *(f"{row}={value:.4g}" for row, value in figures.items()), file=sys.stderr)
     return figures
@@ -110,6 +117,24 @@ def print_medians(runs):
             pool = medians.pop("pool")
             for peer, seconds in medians.items():
                 print_figure(f"{row}_ratio_to_{peer}", pool / seconds, "1")
+
+
+def print_projects(runs):
+    figures = {}
+    for name in ["pools", "proffer", "local"] * runs:
+        for row, value in measure(name, "projects.py").items():
+            figures.setdefault(row, []).append(value)
+    medians = {row: statistics.median(values) for row, values in figures.items()}
+    for row, value in medians.items():
+        print_figure(row, value, "MiB" if "growth" in row else "s")
+    print_figure("second_pool_ratio", medians["second_pool"] / medians["plain_pool"], "1")
+    print_figure("join_ratio_to_local_cluster", medians["join_proffer"] / medians["join_local"], "1")
+
+
+def print_scheduler(runs):
+    queue, floor = (statistics.median(run[row] for run in runs) for row in ("queue", "floor"))
+    print_figure("queue_tasks_per_second", queue, "1/s")
+    print_figure("queue_ratio_to_floor", queue / floor, "1")
 
 
 def print_memory(peaks):

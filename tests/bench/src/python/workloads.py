@@ -55,6 +55,9 @@ class Processes:
     def map(self, function, values):
         return list(self.executor.map(function, values))
 
+    def submit_each(self, function, values):
+        return [future.result() for future in [self.executor.submit(function, value) for value in values]]
+
     def map_in_chunks(self, function, values):
         return list(self.executor.map(function, values, chunksize=CHUNK))
 
@@ -91,6 +94,8 @@ class Dask:
     def map(self, function, values):
         return self.client.gather(self.client.map(function, values, pure=False))
 
+    submit_each = map
+
     def map_in_chunks(self, function, values):
         return flatten(self.map(functools.partial(apply_to_chunk, function), chunks(values)))
 
@@ -117,6 +122,8 @@ class Ray:
     def map(self, function, values):
         remote = self.remote(function)
         return self.ray.get([remote.remote(value) for value in values])
+
+    submit_each = map
 
     def map_in_chunks(self, function, values):
         remote = self.remote(apply_to_chunk)
@@ -160,6 +167,8 @@ def times(system):
         "map_empty": seconds(many, system.map, echo, many),
         "map_chunks": seconds(many, system.map_in_chunks, echo, many),
         "map_10_ms": seconds(some, system.map, compute, some),
+        "submit_empty": seconds(many, system.submit_each, echo, many),
+        "submit_10_ms": seconds(some, system.submit_each, compute, some),
         "result_100_mb": seconds(zeros(10**8), system.call, zeros, 10**8),
     }
     system.stop()

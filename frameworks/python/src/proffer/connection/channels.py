@@ -10,6 +10,7 @@ import grpc
 import grpc.aio
 
 from proffer.connection.credentials import Token
+from proffer.fork import note_channel
 
 _Channel = TypeVar("_Channel", grpc.Channel, grpc.aio.Channel)
 
@@ -51,6 +52,7 @@ class Target:
         return self._open(grpc.aio.insecure_channel, grpc.aio.secure_channel)
 
     def _open(self, plain: Callable[..., _Channel], secure: Callable[..., _Channel]) -> _Channel:
+        note_channel()
         _keep_grpc_running()
         target, options = f"dns:///{self.address}", list[tuple[str, object]](_OPTIONS.items())
         if self.roots is None:

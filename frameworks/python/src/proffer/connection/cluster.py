@@ -18,6 +18,7 @@ from proffer.connection.credentials import Credentials
 from proffer.connection.search import FAILOVER_TIME, STAGGER_DELAY, Search, discover, without_lists
 from proffer.connection.tls import CONNECT_TIMEOUT, Verifier
 from proffer.errors import ConfigurationError, NotLeader, ProfferError, Unavailable, UntrustedServer, from_rpc
+from proffer.fork import check_grpc_is_usable
 from proffer.v1.discovery_pb2 import ClusterAddresses, DiscoverRequest
 from proffer.v1.discovery_pb2_grpc import DiscoveryServiceStub
 
@@ -47,6 +48,7 @@ class Cluster:
         token: str | None = None,
         ca: str | os.PathLike[str] | None = None,
     ) -> None:
+        check_grpc_is_usable()
         credentials = Credentials(token)
         self._given, self._known = _find_masters(master, credentials)
         self.verifier = Verifier(credentials, ca, self._given or self.masters)
@@ -71,7 +73,7 @@ class Cluster:
     def connect(self, timeout: float | None = None) -> Connection:
         """Opens a new connection to the leader, which the caller closes.
 
-        It searches again for `timeout` seconds. Default: 30 while a standby answers, 5 for a cluster that was used
+        It searches again for `timeout` seconds. Default: 45 while a standby answers, 5 for a cluster that was used
         before, otherwise 0. Then it raises `NoLeader`. It raises `UntrustedServer` at once.
         """
         return self._connect(timeout, threading.Event())
@@ -100,6 +102,7 @@ class Cluster:
 
     def leader(self, timeout: float | None = None) -> Connection:
         """The connection that this object's users share. Don't close it."""
+        check_grpc_is_usable()
         if shared := self._shared:
             return shared
         own = self.connect(timeout)
@@ -122,7 +125,7 @@ class Cluster:
             self.forget(shared)
 
     def call(self, call: Callable[[grpc.Channel], _T], idempotent: bool = True) -> _T:
-        """Makes a call on the leader's channel, follows a failover for 30 seconds, and raises `proffer.errors`.
+        """Makes a call on the leader's channel, follows a failover for 45 seconds, and raises `proffer.errors`.
 
         A call that is not idempotent is only repeated if it has certainly had no effect.
         """

@@ -15,7 +15,7 @@ from proffer.v1.discovery_pb2 import ClusterAddresses, DiscoverRequest
 from proffer.v1.discovery_pb2_grpc import DiscoveryServiceStub
 
 # How long it is worth trying again while a standby answers, and while a cluster that was used before is silent.
-FAILOVER_TIME = 30.0
+FAILOVER_TIME = 45.0
 RESTART_TIME = 5.0
 
 # How long an address has to answer before the next one is asked as well.

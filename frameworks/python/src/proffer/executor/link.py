@@ -14,6 +14,7 @@ import grpc
 from proffer import errors
 from proffer.executor.environment import Environment
 from proffer.executor.updates import Updates, batches, updates_call
+from proffer.fork import note_channel
 from proffer.v1 import executor_pb2, executor_pb2_grpc, types_pb2
 
 _RETRY_MIN, _RETRY_MAX = 0.05, 1.0
@@ -142,6 +143,7 @@ class Link:
     def _attach(self) -> bool:
         """Runs one stream until it ends. Returns whether the agent accepted the subscription."""
         stream = _Stream()
+        note_channel()
         with grpc.insecure_channel("unix:" + quote(bytes(self.environment.socket)), _CHANNEL_OPTIONS) as channel:
             with self._changed:
                 if self._is_closed:

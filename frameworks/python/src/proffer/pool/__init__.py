@@ -2,8 +2,10 @@
 
 from proffer.pool.errors import (
     CallTimeout,
+    PackageMismatch,
     PoolError,
     RemoteTraceback,
+    RequirementsError,
     SerializationError,
     Unschedulable,
     VersionMismatch,
@@ -16,11 +18,13 @@ from proffer.pool.stats import PoolStats
 
 __all__ = [
     "CallTimeout",
+    "PackageMismatch",
     "Pool",
     "PoolError",
     "PoolOptions",
     "PoolStats",
     "RemoteTraceback",
+    "RequirementsError",
     "SerializationError",
     "Shared",
     "Unschedulable",

@@ -32,6 +32,10 @@ class Job:
         self.is_queued = False
         self.is_cancelled = False
 
+    @property
+    def is_single_call(self) -> bool:
+        return self.allowed == 1
+
 
 J = TypeVar("J", bound=Job)
 
@@ -74,10 +78,10 @@ class _Worker(Generic[J]):
     is_paused: bool = False
     is_retiring: bool = False
 
-    def has_room(self) -> bool:
+    def has_room(self, batch_seconds: float) -> bool:
         if self.is_paused or self.is_retiring or self.calls_left == 0:
             return False
-        return self.cost < (SLOW if len(self.batches) == 1 else 2 * BATCH_SECONDS)
+        return self.cost < (SLOW if len(self.batches) == 1 else 2 * batch_seconds)
 
 
 class Assignments(Generic[J]):
@@ -133,8 +137,11 @@ class Assignments(Generic[J]):
     def assign(self) -> Iterator[Batch[J]]:
         """Gives waiting calls to the workers with the least work. The caller may finish a batch before the next."""
         while self.waiting:
-            worker = min(filter(_Worker.has_room, self._workers.values()), key=lambda one: one.cost, default=None)
-            if worker is None or (worker.batches and self._next_calls().runs_alone):
+            following = self._next_calls()
+            seconds = following.job.estimate.batch_seconds() if following.job.is_single_call else BATCH_SECONDS
+            with_room = [one for one in self._workers.values() if one.has_room(seconds)]
+            worker = min(with_room, key=lambda one: one.cost, default=None)
+            if worker is None or (worker.batches and following.runs_alone):
                 return
             calls = self._take_returned(worker) if self._returned else self._take_new(worker)
             count, estimate = calls.stop - calls.start, calls.job.estimate

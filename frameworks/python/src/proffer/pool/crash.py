@@ -9,7 +9,9 @@ import grpc
 
 from proffer.connection import Cluster
 from proffer.errors import ProfferError
+from proffer.pool.errors import PackageMismatch, PoolError, RequirementsError, VersionMismatch, WorkerStartError
 from proffer.pool.remote.protocol import DIRECTORY, POSITION
+from proffer.project.prepare import INSTALLATION_FAILED, WRONG_VERSION
 from proffer.types import Reason, TaskStatus
 from proffer.v1.agent_pb2 import FILE_ACTION_READ, FileRequest
 from proffer.v1.operator_pb2_grpc import OperatorServiceStub
@@ -17,6 +19,11 @@ from proffer.v1.operator_pb2_grpc import OperatorServiceStub
 READ_TIMEOUT = 15
 STDERR_BYTES = 2000
 REPORT_BYTES = 256 << 10
+
+ADVICE: dict[type[PoolError], str] = {
+    VersionMismatch: "\nSet `python` or `image`, or change the client's version",
+    PackageMismatch: "\nPass `requirements` to install packages on the agents, or set `compare_packages=False`",
+}
 
 
 @dataclass
@@ -35,6 +42,12 @@ class Crash:
 def describe(status: TaskStatus) -> str:
     cause = "ran out of memory" if status.reason is Reason.CONTAINER_LIMITATION_MEMORY else f"is {status.state}"
     return cause + (f" ({status.reason})" if status.reason else "") + (f": {status.message}" if status.message else "")
+
+
+def start_error_of(status: TaskStatus) -> type[PoolError]:
+    """The error for a task that has ended before it could work."""
+    kinds = {WRONG_VERSION: VersionMismatch, INSTALLATION_FAILED: RequirementsError}
+    return kinds.get(status.exit_code or 0, WorkerStartError)
 
 
 def read_crash(cluster: Cluster, framework_id: str, agent_id: str, status: TaskStatus) -> Crash:

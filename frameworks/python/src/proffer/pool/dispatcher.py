@@ -22,6 +22,7 @@ from proffer.pool.large_result import LargeResult
 from proffer.pool.launch import bridge_command, worker_code
 from proffer.pool.map import Map
 from proffer.pool.modules import Modules
+from proffer.pool.packages import Packages
 from proffer.pool.progress import Progress
 from proffer.pool.remote.chunks import Chunks
 from proffer.pool.remote.protocol import Header
@@ -34,9 +35,6 @@ from proffer.pool.workers import Workers
 from proffer.types import DrainPolicy
 
 TICK = 0.1
-
-FAILOVER_TIMEOUT = 60
-"""The workers of a client that has died stop after so many seconds."""
 
 TEARDOWN_TIMEOUT = 10
 
@@ -53,6 +51,8 @@ class Dispatcher:
         self._modules = Modules(settings.named_modules, settings.ships_imported_modules)
         self.sender = Sender(self.transport, self.events, self._modules, settings.initializer)
         self.shuffles = Shuffles()
+        # Users who name an interpreter or an image have chosen its versions.
+        self.packages = Packages(self._modules, compares_versions=not (settings.python or settings.image))
         self._workers = Workers(self)
         self.error: PoolError | None = None
         """Why the pool can no longer work."""
@@ -74,7 +74,7 @@ class Dispatcher:
             self.cluster,
             roles=[settings.role] if settings.role else own_roles(self.cluster),
             user=settings.user,
-            failover_timeout=FAILOVER_TIMEOUT,
+            failover_timeout=settings.failover_timeout,
             drain_policy=DrainPolicy.FINISH_JOBS,
             suppressed=settings.min_workers == 0,
         )
@@ -150,8 +150,12 @@ class Dispatcher:
         if call := self._calls.get(future):
             self.cancel(call, kills)
 
-    def fail_all(self, error: PoolError) -> None:
-        for job in [*self._calls.values(), *self._maps]:
+    @property
+    def jobs(self) -> list[PoolJob]:
+        return [*self._calls.values(), *self._maps]
+
+    def fail(self, jobs: list[PoolJob], error: PoolError) -> None:
+        for job in jobs:
             own = copy.copy(error)
             own.__cause__ = error.__cause__
             self.cancel(job, False, own)
@@ -223,6 +227,8 @@ class Dispatcher:
                 self.assignments.recall(worker, batch, started)
             case ("leaking",):
                 self._workers.stop(worker)
+            case ("inventory", versions, modules) if self.settings.compares_packages:
+                self._workers.on_inventory(worker, (versions, modules))
             case ("ready",):
                 self._workers.on_ready(worker)
                 for unfinished in list(self._maps):
@@ -271,6 +277,8 @@ class Dispatcher:
             if arguments := job.arguments(start, start + count):
                 if is_too_large(count, sum(map(len, arguments.pieces))):
                     return self.assignments.split(batch.worker, batch.number)
+                if not self._workers.has_packages_for(batch.worker, job):
+                    return self.assignments.split(batch.worker, batch.number)
                 return self.sender.send(batch, arguments)
         except SerializationError as failure:
             if count > 1:
@@ -286,16 +294,18 @@ class Dispatcher:
     def _break(self, cause: BaseException) -> None:
         self.error = PoolError(f"the pool has stopped working: {type(cause).__name__}: {cause}")
         self.error.__cause__ = cause
-        self.fail_all(self.error)
+        self.fail(self.jobs, self.error)
 
     def _release(self) -> None:
         self.transport.close()
+        self._workers.uploads.close()
         self.shuffles.close()
         with contextlib.suppress(ProfferError):
             self._workers.scheduler.teardown()
         if not wait([self._subscription], TEARDOWN_TIMEOUT).done:
             self._workers.scheduler.stop()
-            self.say(f"no master answers, so the workers stop {FAILOVER_TIMEOUT} s after a master leads again")
+            delay = self.settings.failover_timeout
+            self.say(f"no master answers, so the workers stop {delay:g} s after a master leads again")
         self.cluster.close()
         self._progress.update(self.stats())
         self._progress.close()

@@ -23,6 +23,14 @@ class VersionMismatch(WorkerStartError):
     """The workers' Python has another minor version than the client's."""
 
 
+class PackageMismatch(WorkerStartError):
+    """The workers lack a package that the call uses, or have another version of it than the client."""
+
+
+class RequirementsError(WorkerStartError):
+    """An agent could not install the requirements. The message has the installer's."""
+
+
 class Unschedulable(PoolError):
     """No agent is large enough for a worker."""
 

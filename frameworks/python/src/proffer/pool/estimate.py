@@ -19,6 +19,9 @@ READ_AHEAD_BATCHES = 4
 READ_AHEAD_CALLS = 64
 READ_AHEAD_BYTES = 32 << 20
 
+KEPT_BYTES = 128 << 20
+KEPT_BYTES_PER_CALL = 256
+
 
 class Estimate:
     __slots__ = ("argument_bytes", "calls", "result_bytes", "seconds")
@@ -37,9 +40,11 @@ class Estimate:
         self.seconds = _follow(self.seconds, seconds / count)
         self.result_bytes = _follow(self.result_bytes, size / count)
 
+    def batch_seconds(self) -> float:
+        return min(max(self.calls * self.seconds / 100, BATCH_SECONDS), BATCH_SECONDS_MAX)
+
     def batch_size(self) -> int:
-        target = min(max(self.calls * self.seconds / 100, BATCH_SECONDS), BATCH_SECONDS_MAX)
-        by_time = target / max(self.seconds, 1e-9)
+        by_time = self.batch_seconds() / max(self.seconds, 1e-9)
         return max(1, round(min(by_time, BATCH_BYTES / self._bytes(), GROWTH * self.calls, BATCH_CALLS_MAX)))
 
     def read_ahead(self, workers: int, chunksize: int | None = None) -> int:
@@ -47,6 +52,10 @@ class Estimate:
         workers = max(workers, 1)
         small = min(READ_AHEAD_CALLS * workers, READ_AHEAD_BYTES / self._bytes()) if self.calls else 0
         return max(READ_AHEAD_BATCHES * workers * (chunksize or self.batch_size()), int(small))
+
+    def calls_kept(self) -> int:
+        """How many finished calls a map keeps while an earlier one is still running."""
+        return int(KEPT_BYTES / (self._bytes() + KEPT_BYTES_PER_CALL))
 
     def _bytes(self) -> float:
         return max(self.argument_bytes + self.result_bytes, 1)

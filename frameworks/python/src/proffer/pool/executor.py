@@ -14,6 +14,7 @@ from types import ModuleType, TracebackType
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 
 from proffer.arguments import seconds, text_map
+from proffer.fork import start_grpc_without_fork_handlers
 from proffer.pool import settings as check
 from proffer.pool.dask import DaskBatch, is_dask_batch
 from proffer.pool.errors import PoolError, SerializationError
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
 P = ParamSpec("P")
 T = TypeVar("T")
 
+_DEFAULT_WORKERS = (0, 64)
 _UNCHANGED: Any = object()
 _READ_LATER = (
     "this input is too large or too slow to copy, so map reads the rest later. "
@@ -66,6 +68,7 @@ class Pool(Executor):
 
     Args:
         workers: A number, or (minimum, maximum) to follow the number of unfinished calls.
+        max_workers: The same as ``workers=(0, max_workers)``.
         cpus, mem, gpus: The resources of one worker. `mem` is in MiB, or like ``"2GiB"``.
         master, token, ca: The cluster, as for `Cluster`. Default: the same as for the `proffer` command.
         role: The role whose resources the pool uses. Default: `*`, or else the first role that you may use.
@@ -74,6 +77,10 @@ class Pool(Executor):
         python: The workers' interpreter. Default: this one if the worker can run it, else python3.X or python3.
         image: A Docker image for the workers. It needs the same minor version of Python.
         env: Further environment variables of the workers.
+        project: A folder, such as ".". Each worker runs in its own copy, and can import its modules.
+        requirements: A list of packages, a requirements file or a pyproject.toml. Each agent installs them once.
+        compare_packages: Without `requirements`, a worker takes no calls that need a package that it lacks, or has
+            in another version.
         modules: Workers get the source of the imported modules that are not installed. Name further modules or
             packages here, or pass False to send none.
         initializer, initargs: Each worker makes this call first.
@@ -84,13 +91,15 @@ class Pool(Executor):
         wait_for_resources: Waits even if no agent is large enough for a worker, instead of raising `Unschedulable`.
         idle_timeout: Workers above the minimum stop when they have been idle for so long.
         unreachable_timeout: The calls of an unreachable agent run elsewhere after this time.
+        failover_timeout: If this program is killed or cut off, the workers and their calls stop after this time.
         progress: Whether to show progress. Default: only in terminals and notebooks.
     """
 
     def __init__(
         self,
-        workers: int | tuple[int, int] = (0, 64),
+        workers: int | tuple[int, int] = _DEFAULT_WORKERS,
         *,
+        max_workers: int | None = None,
         cpus: float = 1,
         mem: float | str = "1GiB",
         gpus: int = 0,
@@ -103,6 +112,9 @@ class Pool(Executor):
         python: str | os.PathLike[str] | None = None,
         image: str | None = None,
         env: Mapping[str, str] | None = None,
+        project: str | os.PathLike[str] | None = None,
+        requirements: str | os.PathLike[str] | Iterable[str] | None = None,
+        compare_packages: bool = True,
         modules: Iterable[str | ModuleType] | bool | None = None,
         initializer: Callable[..., object] | None = None,
         initargs: Iterable[Any] = (),
@@ -112,12 +124,19 @@ class Pool(Executor):
         wait_for_resources: bool = False,
         idle_timeout: float = 10.0,
         unreachable_timeout: float = 10.0,
+        failover_timeout: float = 60.0,
         progress: bool | None = None,
     ) -> None:
+        start_grpc_without_fork_handlers()
         # Workers import this module with their users' modules, and must not import grpcio.
         from proffer.connection import Cluster
         from proffer.pool.dispatcher import Dispatcher
+        from proffer.project import Project
 
+        if max_workers is not None:
+            if workers is not _DEFAULT_WORKERS:
+                raise TypeError("max_workers: cannot be combined with workers")
+            workers = 0, check.whole_number("max_workers", max_workers, 1)
         if initializer is not None:
             _check_callable("initializer", initializer)
         self._options = CallOptions(check.call_timeout(timeout), check.whole_number("retries", retries, 0))
@@ -136,11 +155,14 @@ class Pool(Executor):
             env=text_map("env", env),
             named_modules=check.named_modules(modules),
             ships_imported_modules=modules is not False,
+            project=None if project is None and requirements is None else Project(project, requirements),
+            compares_packages=compare_packages and requirements is None,
             initializer=pickle_value((initializer, tuple(initargs)), lambda: "the initializer or its arguments"),
             max_calls_per_worker=check.optional_count("max_calls_per_worker", max_calls_per_worker),
             wait_for_resources=wait_for_resources,
             idle_timeout=seconds("idle_timeout", idle_timeout),
             unreachable_timeout=seconds("unreachable_timeout", unreachable_timeout),
+            failover_timeout=seconds("failover_timeout", failover_timeout),
             progress=progress,
         )
         self._dispatcher = Dispatcher(settings, Cluster(master, token, ca))

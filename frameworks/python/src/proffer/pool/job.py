@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import abc
 import contextlib
+import os
 from collections.abc import Iterator
 from concurrent.futures import Future, InvalidStateError
 from typing import Any, NamedTuple
@@ -14,6 +15,7 @@ from proffer.pool.estimate import Estimate
 from proffer.pool.large_result import LargeResult
 from proffer.pool.pickling import Function, Pickled, Shared
 from proffer.pool.remote.chunks import Chunks, load, load_each
+from proffer.pool.remote.protocol import DIRECTORY
 
 Outcome = Chunks | LargeResult | BaseException
 """Pickled lists of return values, or the error of all calls in a range."""
@@ -37,6 +39,10 @@ class PoolJob(Job, abc.ABC):
 
     @abc.abstractmethod
     def function(self) -> Shared[Any]: ...
+
+    @abc.abstractmethod
+    def modules(self) -> frozenset[str]:
+        """The modules that its function and its arguments need, as far as they are pickled."""
 
     @abc.abstractmethod
     def arguments(self, start: int, stop: int) -> Pickled | None:
@@ -63,6 +69,9 @@ class Call(PoolJob):
     def function(self) -> Shared[Any]:
         assert self._pickles is not None
         return self._pickles[0]
+
+    def modules(self) -> frozenset[str]:
+        return self._pickles[0].pickled.modules | self._pickles[1].modules if self._pickles else frozenset()
 
     def arguments(self, start: int, stop: int) -> Pickled | None:
         return self._pickles[1] if self._pickles and self._start() else None
@@ -111,10 +120,18 @@ def load_exception(name: str, pickled: Chunks, summary: str, traceback: str) -> 
             loaded.args = args
             vars(loaded).update(attributes)
         error = loaded
+        _explain_missing_file(error)
         return with_traceback(error, traceback)
     except Exception as cause:
         error = SerializationError(f"{name} raised {summary}, which the client cannot unpickle: {cause}")
         return with_traceback(error, traceback)
+
+
+def _explain_missing_file(error: BaseException) -> None:
+    path = error.filename if isinstance(error, FileNotFoundError) else None
+    if isinstance(path, str) and (f"/{DIRECTORY}/modules/" in path or (path[:1] != "/" and os.path.exists(path))):
+        note = 'Workers have none of your data files, unless you pass a folder such as Pool(project=".")'
+        vars(error).setdefault("__notes__", []).append(note)
 
 
 def with_traceback(error: BaseException, traceback: str) -> BaseException:

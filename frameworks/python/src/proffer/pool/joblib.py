@@ -6,7 +6,9 @@ from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any
 
-from joblib.parallel import AutoBatchingMixin, FallbackToBackend, ParallelBackendBase
+from joblib.parallel import AutoBatchingMixin, BatchedCalls, FallbackToBackend, ParallelBackendBase
+
+from proffer.pool.large_arguments import LargeArguments
 
 if TYPE_CHECKING:
     from proffer.pool import Pool
@@ -42,6 +44,7 @@ class _ParallelCalls(AutoBatchingMixin, PoolBackend):  # type: ignore[misc]
 
     def __init__(self, pool: Pool, **settings: Any) -> None:
         super().__init__(pool=pool, **settings)
+        self._large = LargeArguments()
         self._unfinished: set[Future[Any]] = set()
         # Callbacks read the user's input, which may be slow or use the pool. So they cannot run in the pool's thread.
         self._callbacks = ThreadPoolExecutor(1, thread_name_prefix="proffer-joblib")
@@ -52,7 +55,7 @@ class _ParallelCalls(AutoBatchingMixin, PoolBackend):  # type: ignore[misc]
 
     def submit(self, func: Callable[[], Any], callback: Callback) -> Future[Any]:
         try:
-            future = self._pool.submit(func)
+            future = self._pool.submit(self._with_handles(func))
         except Exception as error:
             # joblib also submits from callbacks. An exception there would make it wait forever.
             future = Future()
@@ -64,6 +67,12 @@ class _ParallelCalls(AutoBatchingMixin, PoolBackend):  # type: ignore[misc]
 
     # The name before joblib 1.5.
     apply_async = submit
+
+    def _with_handles(self, batch: Any) -> Any:
+        """Replaces large arguments. Otherwise, each waiting batch would have its own copy of the data."""
+        if type(batch) is BatchedCalls:
+            batch.items = self._large.replace(batch.items)
+        return batch
 
     def retrieve_result_callback(self, future: Future[Any]) -> Any:
         return future.result()

@@ -5,23 +5,15 @@ from __future__ import annotations
 import functools
 import os
 import secrets
-import sys
 from pathlib import Path
 
 from proffer.pool.modules import archive, source_of
 from proffer.pool.settings import Settings
+from proffer.project.interpreter import VERSION, python_command
+from proffer.project.project import CACHE, prepare_arguments
 from proffer.resources import Resources
 from proffer.task import Task
 from proffer.task_settings import Directory
-
-# Arguments: three interpreters, of which the first usable one runs the rest.
-_FIND_PYTHON = """
-for python in "$1" "$2" "$3"; do
-    if path=$(command -v "$python") && [ -x "$path" ]; then shift 3; exec "$path" "$@"; fi
-done
-echo "the user $(id -un) cannot run" $1 ${2:+"or $2"} ${3:+"or $3"} >&2
-exit 127
-"""
 
 # As after a fork, all workers hash a text alike. Programs partition their data by such hashes.
 _OWN_SEED = os.environ.get("PYTHONHASHSEED", "")
@@ -37,20 +29,26 @@ def worker_task(settings: Settings, worker: int) -> Task:
     for name in ("cpus", "mem"):
         if not resources.amount(name):
             raise ValueError(f"{name}: must be more than 0")
-    version = f"{sys.implementation.name} {sys.version_info.major}.{sys.version_info.minor}"
+    arguments = ["-c", _remote_files()["boot.py"].decode(), VERSION, str(worker), str(resources.mem)]
+    env = {"OMP_NUM_THREADS": str(max(int(settings.cpus), 1)), "PYTHONHASHSEED": _HASH_SEED, **settings.env}
+    directories = [Directory(".pool-sockets", source="sockets")]
+    if settings.project:
+        arguments = prepare_arguments("python", *arguments)
+        env |= settings.project.variables(version=VERSION, image=settings.image)
+        directories.append(CACHE)
     return Task(
         task_id(worker),
-        [*_python(settings), "-c", _remote_files()["boot.py"].decode(), version, str(worker), str(resources.mem)],
+        [*python_command(settings.python, settings.image), *arguments],
         resources=resources,
-        env={"OMP_NUM_THREADS": str(max(int(settings.cpus), 1)), "PYTHONHASHSEED": _HASH_SEED, **settings.env},
-        directories=[Directory(".pool-sockets", source="sockets")],
+        env=env,
+        directories=directories,
         container=settings.image,
         kill_grace=1,
     )
 
 
 def bridge_command(settings: Settings) -> list[str]:
-    return [*_python(settings), "-S", "-c", _remote_files()["bridge.py"].decode()]
+    return [*python_command(settings.python, settings.image), "-S", "-c", _remote_files()["bridge.py"].decode()]
 
 
 @functools.cache
@@ -58,17 +56,6 @@ def worker_code() -> bytes:
     """Both ends need the same version of cloudpickle."""
     own = {f"_proffer_worker/{name}": source for name, source in _remote_files().items() if name != "bridge.py"}
     return archive(own | source_of("cloudpickle"))
-
-
-def _python(settings: Settings) -> list[str]:
-    if settings.python and settings.image:
-        # The image may have no shell.
-        return [settings.python]
-    common = [f"python{sys.version_info.major}.{sys.version_info.minor}", "python3"]
-    choices = (
-        [settings.python, "", ""] if settings.python else [*common, ""] if settings.image else [sys.executable, *common]
-    )
-    return ["/bin/sh", "-c", _FIND_PYTHON, "sh", *choices]
 
 
 @functools.cache

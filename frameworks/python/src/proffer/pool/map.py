@@ -37,9 +37,11 @@ class Map(PoolJob):
         self.outcomes: queue.SimpleQueue[tuple[int, Outcome] | None] = queue.SimpleQueue()
         """Counts of calls with their outcome, in order. None is the end."""
         self._function = function
+        self._modules = function.pickled.modules
         self._input = source
         self._buffersize = buffersize
         self._early: dict[int, tuple[int, Outcome]] = {}
+        self._early_calls = 0
         self._delivered = 0
         self._taken = 0
         self._total: int | None = None
@@ -57,16 +59,22 @@ class Map(PoolJob):
     def function(self) -> Shared[Any]:
         return self._function
 
+    def modules(self) -> frozenset[str]:
+        return self._modules
+
     def arguments(self, start: int, stop: int) -> Pickled:
         pickled = self._input.pickle(start - self._delivered, stop - self._delivered)
         self.estimate.record_arguments(stop - start, sum(map(len, pickled.pieces)))
+        self._modules |= pickled.modules
         return pickled
 
     def complete(self, start: int, count: int, outcome: Outcome) -> bool:
         self._early[start] = count, outcome
+        self._early_calls += count
         while ready := self._early.pop(self._delivered, None):
             del self._input.items[: ready[0]]
             self._delivered += ready[0]
+            self._early_calls -= ready[0]
             if not self._is_dropped:
                 self.outcomes.put(ready)
         self.advance()
@@ -86,6 +94,9 @@ class Map(PoolJob):
             return
         self._input.is_announced = False
         window = self._buffersize or self.estimate.read_ahead(self.dispatcher.expected_workers, self.chunksize)
+        if not self._buffersize:
+            # Results that wait behind a slow call must not stop the other workers.
+            window += min(self._early_calls, self.estimate.calls_kept())
         limit = (self._delivered if self._is_dropped or self._must_finish else self._taken) + window
         read = self._delivered + len(self._input.items) if self._total is None else self._total
         self.dispatcher.assignments.allow(self, min(read, limit))

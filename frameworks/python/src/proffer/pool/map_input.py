@@ -80,7 +80,8 @@ class Input:
             if kind is SerializationError:
                 raise items[0]
             parts += items if kind is Pickled else [pickle_value(items, str)]
-        return Pickled([one for part in parts for one in part.pieces], [one for part in parts for one in part.uses])
+        pieces, uses = [one for part in parts for one in part.pieces], [one for part in parts for one in part.uses]
+        return Pickled(pieces, uses, frozenset().union(*(part.modules for part in parts)))
 
     def _run(self, job: Map) -> None:
         failure = None

@@ -89,6 +89,10 @@ class Modules:
         self._add(files)
         return has_changed
 
+    def is_sent(self, name: str) -> bool:
+        base = name.replace(".", "/")
+        return f"{base}.py" in self._files or f"{base}/__init__.py" in self._files
+
     def add_own_package_if_used(self, content: bytes) -> None:
         """Code that imports this package must also work on agents that lack it. An installed package wins."""
         if not self._has_own_package and b"proffer" in content:

@@ -15,6 +15,7 @@ import cloudpickle
 
 from proffer.pool.errors import SerializationError
 from proffer.pool.estimate import Estimate
+from proffer.pool.imports import modules_of
 from proffer.pool.remote.chunks import Piece, dump
 from proffer.pool.remote.dask_tasks import is_temporary_partd
 
@@ -23,6 +24,8 @@ T = TypeVar("T")
 RECENT_FUNCTIONS = 64
 RECENT_BYTES_MAX = 64 << 10
 
+_NO_MODULES: frozenset[str] = frozenset()
+
 _keys = itertools.count(1)
 
 
@@ -30,6 +33,8 @@ class Pickled(NamedTuple):
     pieces: list[Piece]
     uses: list[Shared[Any]]
     """The worker needs these objects to unpickle the pieces."""
+    modules: frozenset[str] = _NO_MODULES
+    """The worker imports these, also for the objects in `uses`."""
 
 
 class Shared(Generic[T]):
@@ -49,6 +54,16 @@ class Shared(Generic[T]):
         return f"<Shared: {sum(map(len, self.pickled.pieces)):,} bytes>"
 
 
+class Copied:
+    """A copy of a shared value, which each batch makes anew. Equal values share their bytes, but not this."""
+
+    def __init__(self, original: Shared[Any]) -> None:
+        self.original = original
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return self.original.__reduce__()
+
+
 class Function(Shared[Any]):
     def __init__(self, pickled: Pickled) -> None:
         super().__init__(pickled)
@@ -64,11 +79,11 @@ class Functions:
         self._last: Function | None = None
 
     def get(self, function: Callable[..., Any]) -> Function:
-        pieces, uses = pickle_function(function)
+        pieces, uses, modules = pickle_function(function)
         content = b"".join(pieces)
         known = self._known.get(content)
         if known is None:
-            known = self._known[content] = Function(Pickled([content], uses))
+            known = self._known[content] = Function(Pickled([content], uses, modules))
             if len(content) <= RECENT_BYTES_MAX and not uses:
                 self._recent.append(known)
         self._last = known
@@ -82,6 +97,7 @@ class _WorkersObjects:
 
 class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
     uses: list[Shared[Any]]
+    modules: set[str]
     classes: dict[type, Shared[Any]] | None
 
     def reducer_override(self, value: object) -> Any:
@@ -91,10 +107,13 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             if value not in self.classes:
                 self.classes[value] = Shared(pickle_value(value, lambda: "its class"))
             value = self.classes[value]
-        if type(value) is not Shared:
+        if type(value) is not Shared and type(value) is not Copied:
+            self.modules.update(modules_of(value))
             return super().reducer_override(value)
-        self.uses.append(value)
-        return operator.methodcaller("get", value.key), (_WorkersObjects(),)
+        method, shared = ("copy", value.original) if isinstance(value, Copied) else ("get", value)
+        self.uses.append(shared)
+        self.modules |= shared.pickled.modules
+        return operator.methodcaller(method, shared.key), (_WorkersObjects(),)
 
 
 def _is_pickled_by_value(kind: type) -> bool:
@@ -104,14 +123,15 @@ def _is_pickled_by_value(kind: type) -> bool:
 def pickle_value(value: object, describe: Callable[[], str], classes: dict[type, Shared[Any]] | None = None) -> Pickled:
     """Pickles with the same `classes` share the script's classes, instead of each containing their code."""
     uses: list[Shared[Any]] = []
+    modules: set[str] = set()
 
     def pickler(file: object, protocol: int) -> _Pickler:
         created = _Pickler(file, protocol)
-        created.uses, created.classes = uses, classes
+        created.uses, created.modules, created.classes = uses, modules, classes
         return created
 
     try:
-        return Pickled(dump(value, pickler), uses)
+        return Pickled(dump(value, pickler), uses, frozenset(modules) if modules else _NO_MODULES)
     except Exception as error:
         raise SerializationError(f"{describe()} cannot be pickled: {type(error).__name__}: {error}") from error
 

@@ -19,6 +19,7 @@ AGENTS_MAX = 180
 """Each agent needs a stream, and a connection carries 200."""
 
 AVOID_SECONDS_MAX = 30.0
+AVOID_SECONDS_LASTING = 600.0
 
 
 class Placement:
@@ -88,14 +89,19 @@ class Placement:
                 self._scheduler.decline(own, refuse=avoid_for if avoid_for > 0 else 5.0)
         self._only_agents = used if len(used) >= AGENTS_MAX else ()
 
-    def avoid(self, agent: str) -> None:
+    def avoid(self, agent: str, *, is_lasting: bool = False) -> None:
         """A worker could not start on this agent, so others get the next try."""
         failures, until = self._avoided.get(agent, (0, 0.0))
-        if time.monotonic() >= until:
+        if is_lasting:
+            self._avoided[agent] = failures + 1, time.monotonic() + AVOID_SECONDS_LASTING
+        elif time.monotonic() >= until:
             self._avoided[agent] = failures + 1, time.monotonic() + min(0.1 * 3 ** min(failures, 9), AVOID_SECONDS_MAX)
 
     def clear_failures(self, agent: str | None = None) -> None:
         """Forgets the failures of one agent, or of all."""
+        if agent is None and self._avoided and self._wants_offers:
+            # The master still hides the avoided agents.
+            self._scheduler.revive()
         self._avoided = {other: entry for other, entry in self._avoided.items() if agent not in (None, other)}
 
     def check_waiting(self, has_no_worker: bool, now: float) -> None:

@@ -12,6 +12,7 @@ from proffer.pool.events import Events
 from proffer.pool.job import PoolJob
 from proffer.pool.modules import Modules
 from proffer.pool.pickling import Pickled, Shared
+from proffer.pool.remote.log_levels import clients_levels
 from proffer.pool.transport import Transport
 
 
@@ -34,6 +35,8 @@ class Sender:
 
     def add(self, worker: int) -> None:
         self._workers[worker] = _Sent()
+        if levels := clients_levels():
+            self._transport.send(worker, ("logging", 0, *levels))
         self._modules.add_own_package_if_used(bytes(self._initializer.pieces[0]))
         self._prepare(worker, 0, self._initializer.uses)
         self._transport.send(worker, ("initialize", 0), self._initializer.pieces)
@@ -51,8 +54,10 @@ class Sender:
             self._modules.add_own_package_if_used(bytes(function.pickled.pieces[0]))
         self._prepare(batch.worker, batch.number, [function, *arguments.uses])
         expected = 0.0 if batch.cost == LONG else batch.cost
+        # The calls of `submit` have a batch each, so their results share a message instead.
+        linger = job.estimate.batch_seconds() - expected if expected and job.is_single_call else 0.0
         recalls = self._workers[batch.worker].recalls
-        header = ("calls", batch.number, recalls, function.key, job.shape, count, job.timeout, expected)
+        header = ("calls", batch.number, recalls, function.key, job.shape, count, job.timeout, expected, linger)
         self._transport.send(batch.worker, header, arguments.pieces)
 
     def _prepare(self, worker: int, batch: int, objects: Iterable[Shared[Any]]) -> None:

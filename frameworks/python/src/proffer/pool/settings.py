@@ -6,10 +6,14 @@ import os
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from types import ModuleType
+from typing import TYPE_CHECKING
 
 from proffer.arguments import seconds
 from proffer.pool.modules import Files, source_of
 from proffer.pool.pickling import Pickled
+
+if TYPE_CHECKING:
+    from proffer.project import Project
 
 
 @dataclass(frozen=True)
@@ -27,11 +31,14 @@ class Settings:
     env: Mapping[str, str]
     named_modules: Files
     ships_imported_modules: bool
+    project: Project | None
+    compares_packages: bool
     initializer: Pickled
     max_calls_per_worker: int | None
     wait_for_resources: bool
     idle_timeout: float
     unreachable_timeout: float
+    failover_timeout: float
     progress: bool | None
 
 

@@ -8,9 +8,9 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from proffer.connection import Cluster
+from proffer.connection.exec_stream import ExecStream
 from proffer.errors import PermissionDenied, Unauthenticated
 from proffer.pool.events import Events
-from proffer.pool.exec_stream import ExecStream
 from proffer.pool.large_result import LargeResult
 from proffer.pool.launch import task_id, worker_code
 from proffer.pool.remote.chunks import Chunks, Piece
@@ -24,6 +24,7 @@ from proffer.pool.remote.protocol import (
     STDOUT,
     Channel,
     Frame,
+    FrameParser,
     Header,
 )
 from proffer.v1.exec_pb2 import ExecCommand, ExecStart
@@ -130,10 +131,16 @@ class Transport:
         if agent.stream is None:
             if not agent.workers or time.monotonic() < agent.retry_at:
                 return
+            parser = FrameParser()
+
+            def on_output(stream: ExecStream, data: bytes) -> None:
+                if frames := parser.feed(data):
+                    self._events.post(self._on_frames, agent, stream, frames)
+
             agent.stream = ExecStream(
                 self._cluster,
                 ExecStart(framework_id=self.framework_id, task_id=task_id(agent.workers[0]), command=self._bridge),
-                lambda stream, frames: self._events.post(self._on_frames, agent, stream, frames),
+                on_output,
                 lambda stream, error: self._events.post(self._on_end, agent, stream, error),
                 checks_leader=agent.failures > 0,
             )

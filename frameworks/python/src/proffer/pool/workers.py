@@ -7,13 +7,15 @@ import time
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from proffer.pool.crash import Crash, describe, read_crash
-from proffer.pool.errors import CallTimeout, PoolError, VersionMismatch, WorkerLost, WorkerStartError
-from proffer.pool.job import with_traceback
+from proffer.pool.crash import ADVICE, Crash, describe, read_crash, start_error_of
+from proffer.pool.errors import CallTimeout, PackageMismatch, PoolError, RequirementsError, WorkerLost, WorkerStartError
+from proffer.pool.job import PoolJob, with_traceback
 from proffer.pool.launch import task_id
 from proffer.pool.placement import Placement
-from proffer.pool.remote.boot import WRONG_VERSION
+from proffer.pool.remote.inventory import Inventory
 from proffer.pool.scheduler import PoolScheduler
+from proffer.project.interpreter import python_command
+from proffer.project.upload import Uploads
 from proffer.types import AgentNotice, Offer, Reason, Rejection, RejectionKind, ReleaseRequest, TaskState, TaskStatus
 
 if TYPE_CHECKING:
@@ -42,6 +44,11 @@ class _Worker:
     active_at: float = field(default_factory=time.monotonic)
     unreachable: tuple[float, TaskStatus] | None = None
     silent: tuple[float, Exception] | None = None
+    disconnected_at: float = 0.0
+    inventory: Inventory | None = None
+    """Its packages, if they differ from the client's."""
+    accepted: set[frozenset[str]] = field(default_factory=set)
+    """The sets of modules in which it does not differ."""
 
     def __str__(self) -> str:
         return f"{task_id(self.number)} on {self.hostname}"
@@ -55,6 +62,13 @@ class Workers:
         self._settings = dispatcher.settings
         self._assignments = dispatcher.assignments
         self._placement = Placement(self._settings, self.scheduler, dispatcher.events, dispatcher.say, self._give_up)
+        python = python_command(self._settings.python, self._settings.image)
+        self.uploads = Uploads(
+            dispatcher.cluster,
+            self._settings.project,
+            python,
+            lambda task, why: dispatcher.events.post(self._on_upload_failure, task, why),
+        )
         self._workers: dict[int, _Worker] = {}
         self._leaving: set[int] = set()
         """Workers that no longer count, but may still have calls."""
@@ -65,6 +79,10 @@ class Workers:
         self._must_review_room = False
         self._failed_tries = 0
         self._start_error: PoolError | None = None
+        self._refused: Inventory = {}, set()
+        """The packages of the latest worker that differed."""
+        self._refusals = 0
+        self._said: set[str] = set()
         self._has_given_up = False
         self._unsubscribed: tuple[float, str] | None = None
 
@@ -90,8 +108,12 @@ class Workers:
                 continue
             if worker.unreachable and now >= worker.unreachable[0]:
                 self._lose(worker, Crash(describe(worker.unreachable[1])))
+            elif worker.silent and self._may_be_installing(worker, now):
+                worker.silent = None
             elif worker.silent and now >= worker.silent[0] and not self._unsubscribed and not worker.unreachable:
                 self._on_failure(worker, Crash(f"cannot be reached: {worker.silent[1]}"))
+            elif not worker.is_ready and now >= worker.active_at + WARN_SECONDS:
+                self._mention_installation()
             elif worker.is_ready and now >= worker.active_at + self._settings.idle_timeout and self._is_spare(worker):
                 self.stop(worker.number)
         if self._released_tasks and not (self._assignments.waiting or self._must_review_room):
@@ -189,6 +211,27 @@ class Workers:
                 worker.has_run = True
                 self._dispatcher.transport.add(worker.number, worker.agent_id)
                 self._dispatcher.sender.add(worker.number)
+                self.uploads.add(self._dispatcher.transport.framework_id, worker.agent_id, status.task_id)
+
+    def on_inventory(self, number: int, inventory: Inventory) -> None:
+        worker = self._workers[number]
+        if self._dispatcher.packages.may_differ(inventory):
+            worker.inventory = inventory
+            needed = self._settings.initializer.modules.union(*{job.modules() for job in self._dispatcher.jobs})
+            if crash := self._difference(worker, needed):
+                self._on_failure(worker, crash, PackageMismatch)
+                self._fail_unmet_calls(PackageMismatch(f"{worker} {crash}{ADVICE.get(PackageMismatch, '')}"))
+
+    def has_packages_for(self, number: int, job: PoolJob) -> bool:
+        """If not, the worker stops after its present calls."""
+        worker = self._workers[number]
+        if worker.inventory is None or (crash := self._difference(worker, job.modules())) is None:
+            return True
+        self._retire(worker)
+        self._placement.avoid(worker.agent_id)
+        self._say_once(worker, crash, PackageMismatch)
+        self._dispatcher.events.post(self.check, number)
+        return False
 
     def on_ready(self, number: int) -> None:
         worker = self._workers[number]
@@ -213,9 +256,14 @@ class Workers:
     def on_disconnected(self, number: int, error: Exception, is_final: bool) -> None:
         worker = self._workers[number]
         deadline = worker.silent[0] if worker.silent else time.monotonic() + SILENCE_SECONDS_MAX
-        worker.silent = 0.0 if is_final else deadline, error
+        worker.silent, worker.disconnected_at = (0.0 if is_final else deadline, error), time.monotonic()
         if worker.is_ready:
             self._assignments.pause(number, True)
+
+    def _may_be_installing(self, worker: _Worker, now: float) -> bool:
+        """A worker cannot answer while it installs. If its stream has stopped failing, assume that it does so."""
+        installs = self._settings.project is not None and self._settings.project.requirements is not None
+        return installs and not worker.is_ready and now >= worker.disconnected_at + SILENCE_SECONDS_MAX / 2
 
     def _give_room_back(self) -> None:
         """Lets released and drained workers stop after their calls. They count until then, as the cause may pass.
@@ -256,7 +304,7 @@ class Workers:
         if status.state not in (*_FAILURES, TaskState.KILLED):
             return self._lose(worker, Crash(describe(status)))
         cluster, framework_id = self._dispatcher.cluster, self._dispatcher.transport.framework_id
-        kind = VersionMismatch if status.exit_code == WRONG_VERSION else WorkerStartError
+        kind = start_error_of(status)
 
         def read() -> None:
             crash = read_crash(cluster, framework_id, worker.agent_id, status)
@@ -270,14 +318,56 @@ class Workers:
         if worker.is_ready:
             return self._lose(worker, crash)
         self._remove(worker)
-        self._placement.avoid(worker.agent_id)
-        advice = "\nSet `python` or `image`, or change the client's version" if kind is VersionMismatch else ""
-        if self.ready and self._start_error is None:
-            self._dispatcher.say(f"a worker could not start: {worker} {crash}{advice}")
-        self._start_error = kind(f"no worker started in {START_TRIES} tries. {worker} {crash}{advice}")
+        # Another try would only repeat a failed installation.
+        tries = START_TRIES if kind is RequirementsError else 1
+        self._placement.avoid(worker.agent_id, is_lasting=kind is RequirementsError)
+        if self.ready and (self._start_error is None or kind is not WorkerStartError):
+            self._say_once(worker, crash, kind)
+        summary = "the requirements cannot be installed" if tries > 1 else f"no worker started in {START_TRIES} tries"
+        self._start_error = kind(f"{summary}. {worker} {crash}{ADVICE.get(kind, '')}")
         if not self.ready:
             # Workers that were launched together count as one try.
-            self._failed_tries = max(self._failed_tries, worker.tries_before + 1)
+            self._failed_tries = max(self._failed_tries, worker.tries_before + tries)
+
+    def _say_once(self, worker: _Worker, crash: Crash, kind: type[PoolError]) -> None:
+        if (key := f"{worker.agent_id} {crash}") not in self._said:
+            self._said.add(key)
+            verb = "takes no calls" if kind is PackageMismatch else "could not start"
+            self._dispatcher.say(f"a worker {verb}: {worker} {crash}{ADVICE.get(kind, '')}")
+
+    def _mention_installation(self) -> None:
+        if self._settings.project and self._settings.project.requirements and "installing" not in self._said:
+            self._said.add("installing")
+            self._dispatcher.say("agents are installing the requirements. Later pools will reuse them")
+
+    def _on_upload_failure(self, task: str, message: str) -> None:
+        if worker := self._find(task):
+            self._on_failure(worker, Crash(message))
+
+    def _difference(self, worker: _Worker, modules: frozenset[str]) -> Crash | None:
+        if worker.inventory is None or modules in worker.accepted:
+            return None
+        if differences := self._dispatcher.packages.differences(worker.inventory, modules):
+            self._refused = worker.inventory
+            return Crash(f"differs from the client: it {', and '.join(differences)}")
+        worker.accepted.add(modules)
+        return None
+
+    def _fail_unmet_calls(self, error: PackageMismatch) -> None:
+        """Calls that no worker can run must not keep further workers from the other calls."""
+        if not self.ready or self.starting:
+            return
+        self._refusals += 1
+        if self._refusals >= START_TRIES:
+            self._refusals, jobs = 0, self._dispatcher.jobs
+            ready = [one for one in self._workers.values() if one.is_ready and one.number not in self._leaving]
+            unmet = {
+                modules
+                for modules in {job.modules() for job in jobs}
+                if self._dispatcher.packages.differences(self._refused, modules)
+                and all(self._difference(one, modules) for one in ready)
+            }
+            self._dispatcher.fail([job for job in jobs if job.modules() in unmet], error)
 
     def _lose(self, worker: _Worker, crash: Crash) -> None:
         call = self._assignments.lose_worker(worker.number, crash.position, retry=crash.timeout_stack is None)
@@ -309,6 +399,7 @@ class Workers:
             self.ready -= 1
         self._dispatcher.transport.remove(worker.number)
         self._dispatcher.sender.remove(worker.number)
+        self.uploads.remove(worker.agent_id, task_id(worker.number))
         if not worker.has_ended:
             self.scheduler.kill(task_id(worker.number))
 
@@ -316,7 +407,15 @@ class Workers:
         """Fails all calls. The next call tries again."""
         self._has_given_up, self._failed_tries, self._start_error = True, 0, None
         self._placement.clear_failures()
-        self._dispatcher.fail_all(error)
+        jobs, packages = self._dispatcher.jobs, self._dispatcher.packages
+        if isinstance(error, PackageMismatch):
+            # The other calls can run on such workers.
+            always = self._settings.initializer.modules
+            unmet = {
+                one for one in {job.modules() for job in jobs} if packages.differences(self._refused, one | always)
+            }
+            jobs = [job for job in jobs if job.modules() in unmet]
+        self._dispatcher.fail(jobs, error)
 
     def _missing(self) -> int:
         """How many workers to launch. It is negative if there are too many."""

@@ -49,12 +49,14 @@ def receive_code(listener: socket.socket) -> "tuple[socket.socket, bytes]":
             connection.close()
 
 
-def unpack(archive: bytes, directory: str) -> None:
-    for name, content in marshal.loads(zlib.decompress(archive)).items():
+def unpack(archive: bytes, directory: str) -> "list[str]":
+    files = marshal.loads(zlib.decompress(archive))
+    for name, content in files.items():
         path = os.path.join(directory, name)
         os.makedirs(os.path.dirname(path), exist_ok=True)
         with open(path, "wb") as file:
             file.write(content)
+    return list(files)
 
 
 def main() -> None:

@@ -8,12 +8,17 @@ import os
 import select
 import struct
 import sys
+import time
 from _socket import AF_UNIX, socket
 
 FRAME = struct.Struct("!IBIQQ")
-OPEN, CLOSE = 0, 1
+OPEN, CLOSE, DATA, LINGERING = 0, 1, 2, 5
+KIND_OFFSET = 4
 READ_BYTES = 1 << 20
 CONNECT_PAUSE_MS = 3
+LINGER_MS = 100
+"""A worker normally ends the wait of its frames earlier. It cannot while a call holds its interpreter's lock."""
+LINGER_BYTES_MAX = 64 << 10
 
 
 class Worker:
@@ -32,14 +37,20 @@ class Bridge:
         self._workers: dict[int, Worker] = {}
         self._by_descriptor: dict[int, Worker] = {}
         self._input = bytearray()
+        self._lingering = bytearray()
+        self._lingering_since = 0.0
         self._buffer = memoryview(bytearray(READ_BYTES))
         self._poll = select.poll()
         self._poll.register(0, select.POLLIN)
 
     def run(self) -> None:
         while True:
+            left = LINGER_MS - (time.monotonic() - self._lingering_since) * 1000
+            if left <= 0:
+                self._write_client(b"")
             is_connecting = len(self._by_descriptor) < len(self._workers)
-            for descriptor, events in self._poll.poll(CONNECT_PAUSE_MS if is_connecting else None):
+            timeout = CONNECT_PAUSE_MS if is_connecting else left if self._lingering else None
+            for descriptor, events in self._poll.poll(timeout):
                 if descriptor == 0:
                     self._read_client()
                 elif worker := self._by_descriptor.get(descriptor):
@@ -57,7 +68,7 @@ class Bridge:
                 worker.is_connected = True
                 self._by_descriptor[worker.socket.fileno()] = worker
                 self._poll.register(worker.socket, select.POLLIN)
-                write(FRAME.pack(worker.number, OPEN, 0, 0, 0))
+                self._write_client(FRAME.pack(worker.number, OPEN, 0, 0, 0))
                 self._write_worker(worker)
 
     def _read_client(self) -> None:
@@ -101,18 +112,30 @@ class Bridge:
             count = 0
         if not count:
             self._close(worker.number)
-            write(FRAME.pack(worker.number, CLOSE, 0, 0, 0))
+            self._write_client(FRAME.pack(worker.number, CLOSE, 0, 0, 0))
             return
         worker.output += self._buffer[:count]
         # Only whole frames are passed on, because the worker may die in the middle of one.
-        end = 0
+        end, may_linger = 0, True
         while len(worker.output) - end >= FRAME.size:
-            following = end + FRAME.size + FRAME.unpack_from(worker.output, end)[2]
-            if following > len(worker.output):
+            _, kind, length, _, _ = FRAME.unpack_from(worker.output, end)
+            if end + FRAME.size + length > len(worker.output):
                 break
-            end = following
-        write(memoryview(worker.output)[:end])
+            may_linger &= kind == LINGERING
+            if kind == LINGERING:
+                worker.output[end + KIND_OFFSET] = DATA
+            end += FRAME.size + length
+        if may_linger and len(self._lingering) + end <= LINGER_BYTES_MAX:
+            if not self._lingering:
+                self._lingering_since = time.monotonic()
+            self._lingering += worker.output[:end]
+        else:
+            self._write_client(memoryview(worker.output)[:end])
         del worker.output[:end]
+
+    def _write_client(self, frames: bytes | memoryview) -> None:
+        write(bytes(self._lingering + frames) if self._lingering else frames)
+        self._lingering.clear()
 
     def _close(self, number: int) -> None:
         if worker := self._workers.pop(number, None):

@@ -5,11 +5,12 @@ from __future__ import annotations
 import contextlib
 import socket
 import threading
+import time
 from collections.abc import Iterable, Sequence
 
 from .boot import read
 from .chunks import Chunks, Piece
-from .protocol import CONFIRM_BYTES, DATA, FRAME, Channel, Frame, FrameParser, Header
+from .protocol import CONFIRM_BYTES, DATA, FRAME, LINGERING, Channel, Frame, FrameParser, Header
 
 READ_BYTES = 64 << 10
 
@@ -21,16 +22,21 @@ class Link:
         self._channel = Channel(number)
         self._connection = connection
         self._is_open = True
+        self._lingering_since: float | None = None
         self._parser = FrameParser()
         self._lock = threading.Lock()
         self._opened = threading.Condition(self._lock)
         self._resend()
         threading.Thread(target=self._accept, args=(listener,), name="proffer-accept", daemon=True).start()
 
-    def send(self, header: Header, body: Sequence[Piece] = ()) -> None:
+    def send(self, header: Header, body: Sequence[Piece] = (), linger: float = 0.0) -> None:
+        """While further requests wait, messages may gather in the bridge for about `linger` seconds."""
         with self._lock:
+            now = time.monotonic()
+            since = self._lingering_since or now
+            self._lingering_since = since if self._channel.has_input and now - since < linger else None
             self._channel.send(header, body)
-            self._write(self._channel.frames())
+            self._write(self._channel.frames(kind=LINGERING if self._lingering_since else DATA))
 
     def send_output(self, kind: int, text: bytes) -> bool:
         """Sends output at most once, so that it needs no memory here. Returns false if there is no connection."""

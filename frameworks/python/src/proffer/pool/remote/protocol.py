@@ -25,6 +25,8 @@ CLOSE = 1
 DATA = 2
 STDOUT = 3
 STDERR = 4
+LINGERING = 5
+"""From a worker: DATA that the bridge may keep briefly, to pass it on with later frames."""
 
 PAYLOAD_BYTES_MAX = 256 << 10
 CONFIRM_BYTES = 256 << 10
@@ -101,6 +103,10 @@ class Channel:
         """The number of bytes that this end has not confirmed."""
         return self.received - self._reported
 
+    @property
+    def has_input(self) -> bool:
+        return self._input.size > 0
+
     def send(self, header: Header, body: Sequence[Piece] = ()) -> None:
         encoded = marshal.dumps(header)
         self._unsent.extend((_MESSAGE.pack(len(encoded), sum(map(len, body))) + encoded, *body))
@@ -111,11 +117,11 @@ class Channel:
         offset = self._confirmed + self._unconfirmed.size
         return b"".join((FRAME.pack(self._worker, kind, sum(map(len, payload)), offset, self.received), *payload))
 
-    def frames(self, window: int | None = None) -> Iterator[bytes]:
+    def frames(self, window: int | None = None, kind: int = DATA) -> Iterator[bytes]:
         """Encodes the unsent bytes, until `window` bytes are unconfirmed."""
         while self._unsent.size and (window is None or self._unconfirmed.size < window):
             payload = self._unsent.take(PAYLOAD_BYTES_MAX)
-            frame = self.frame(DATA, *payload)
+            frame = self.frame(kind, *payload)
             self._unconfirmed.extend(payload)
             yield frame
 

@@ -68,7 +68,7 @@ class Results:
         self._batch = batch
         self._since = time.perf_counter()
 
-    def send_values(self, *, is_last: bool = False) -> None:
+    def send_values(self, *, is_last: bool = False, linger: float = 0.0) -> None:
         # The main thread may append meanwhile.
         values = self.values[:]
         del self.values[: len(values)]
@@ -82,9 +82,12 @@ class Results:
                 self._send_value(value, seconds / len(values))
             return
         is_large = is_last and sum(map(len, pieces)) >= LARGE_BYTES
-        self._link.send(("values", self._batch, len(values), seconds), pieces if is_large else [*map(bytes, pieces)])
+        header = ("values", self._batch, len(values), seconds)
         if is_large:
+            self._link.send(header, pieces)
             self._link.wait_until_confirmed()
+        else:
+            self._link.send(header, [*map(bytes, pieces)], linger)
 
     def send_exception(self, error: BaseException) -> None:
         self.send_values()

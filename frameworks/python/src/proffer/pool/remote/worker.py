@@ -4,10 +4,13 @@ Messages from the client, with the fields that follow the kind and the batch's n
     modules     directory                                   body: an archive of source files
     object      key                                         body: a pickle
     forget      keys
+    logging     levels, lowest level, format, date format
     initialize                                              body: the initializer with its arguments
-    calls       recalls, function, shape, count, timeout, expected seconds      body: lists of arguments
+    calls       recalls, function, shape, count, timeout,   body: lists of arguments
+                expected seconds, seconds for which results may wait for later ones
 
 Messages to the client:
+    inventory   versions, modules                           what the agent has, before the initializer runs
     ready
     failed      traceback                                   the initializer has failed
     values      batch, count, seconds                       body: one or more lists
@@ -36,11 +39,13 @@ from typing import Any
 from . import dask_tasks, objects  # noqa: F401 (pickles refer to dask_tasks)
 from .boot import unpack
 from .chunks import Chunks, load, load_each
+from .inventory import take_inventory
 from .link import Link
 from .memory import MemoryWatch, raise_oom_score
 from .output import Output
 from .protocol import NO_CALL, POSITION, SLOW
 from .results import IMMUTABLE, Results, format_traceback, snapshot, summarize
+from .shipped import ShippedModules
 
 WATCH_INTERVAL = 0.1
 TIMEOUT_MAX = 1e9
@@ -59,6 +64,7 @@ class Worker:
     def __init__(self, link: Link, memory_bytes: float, directory: str) -> None:
         self._link = link
         self._directory = directory
+        self._shipped = ShippedModules(f"{directory}/modules")
         self._output = Output(link, directory)
         self._memory = MemoryWatch(memory_bytes)
         # The client reads this file if the worker dies.
@@ -78,9 +84,11 @@ class Worker:
             "modules": lambda body, _, name: self._add_modules(body, name),
             "object": lambda body, _, key: objects.add(key, body),
             "forget": lambda body, _, keys: objects.forget(keys),
+            "logging": lambda body, _, *levels: importlib.import_module(".log_levels", __package__).apply(*levels),
             "initialize": lambda body, _: self._initialize(body),
             "calls": self._run_batch,
         }
+        self._link.send(("inventory", *take_inventory()))
         while True:
             kind, batch, *fields = self._link.header()
             if batch:
@@ -92,10 +100,11 @@ class Worker:
                 self._link.send(("leaking",))
 
     def _add_modules(self, body: Chunks, name: str) -> None:
-        directory = f"{self._directory}/{name}"
-        unpack(body.read(body.size), directory)
-        if directory not in sys.path:
-            sys.path.insert(len(sys.path) if name == "fallback" else 0, directory)
+        if name == "modules":
+            self._shipped.add(body.read(body.size))
+        else:
+            unpack(body.read(body.size), f"{self._directory}/{name}")
+            sys.path.append(f"{self._directory}/{name}")
         importlib.invalidate_caches()
 
     def _initialize(self, body: Chunks) -> None:
@@ -121,6 +130,7 @@ class Worker:
         count: int,
         timeout: float | None,
         expected: float,
+        linger: float,
     ) -> None:
         if recalls != self._recalls or self._is_leaking:
             return
@@ -144,7 +154,7 @@ class Worker:
             self._delay = max(time.monotonic() - due, 0) if self._running else 0
             self._running = None
         self._output.finish()
-        results.send_values(is_last=True)
+        results.send_values(is_last=True, linger=linger)
 
     def _load_function(self, key: int, shape: str, timeout: float | None) -> Callable[[Any], Any]:
         """Returns a function of one item of a batch."""

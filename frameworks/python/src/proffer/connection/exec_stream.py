@@ -1,4 +1,4 @@
-"""One Exec call, which runs a bridge in a worker's task."""
+"""One Exec call, which runs a command in a task."""
 
 from __future__ import annotations
 
@@ -9,11 +9,9 @@ from typing import Any
 
 import grpc
 
-from proffer.connection import Cluster
-from proffer.errors import from_rpc
-from proffer.pool.errors import PoolError
+from proffer.connection.cluster import Cluster
+from proffer.errors import ProfferError, from_rpc
 from proffer.pool.remote.chunks import Chunks
-from proffer.pool.remote.protocol import Frame, FrameParser
 from proffer.v1.exec_pb2 import ExecInput, ExecStart
 from proffer.v1.terminal_pb2_grpc import TerminalServiceStub
 
@@ -24,6 +22,14 @@ WINDOW_BYTES = 1 << 20
 ERROR_BYTES_MAX = 2000
 
 
+class CommandEnded(ProfferError):
+    """The stream's command has ended. Without a `code`, the stream ended first."""
+
+    def __init__(self, code: int | None, stderr: str) -> None:
+        super().__init__(f"the command ended with code {code}. {stderr}".strip())
+        self.code = code
+
+
 class ExecStream:
     """The callbacks run in the stream's own thread. `on_end` comes last."""
 
@@ -31,24 +37,24 @@ class ExecStream:
         self,
         cluster: Cluster,
         start: ExecStart,
-        on_frames: Callable[[ExecStream, list[Frame]], None],
+        on_output: Callable[[ExecStream, bytes], None],
         on_end: Callable[[ExecStream, Exception], None],
         *,
         checks_leader: bool,
     ) -> None:
         self._cluster = cluster
         self._start = start
-        self._on_frames = on_frames
+        self._on_output = on_output
         self._on_end = on_end
         self._checks_leader = checks_leader
         self._unsent: queue.SimpleQueue[list[bytes]] = queue.SimpleQueue()
         self._taken: queue.SimpleQueue[int] = queue.SimpleQueue()
         self._call: Any = None
         self._is_closed = False
-        threading.Thread(target=self._run, name="proffer-pool-stream", daemon=True).start()
+        threading.Thread(target=self._run, name="proffer-exec", daemon=True).start()
 
-    def send(self, frames: list[bytes]) -> None:
-        self._unsent.put(frames)
+    def send(self, pieces: list[bytes]) -> None:
+        self._unsent.put(pieces)
 
     def close(self) -> None:
         self._is_closed = True
@@ -76,18 +82,17 @@ class ExecStream:
         self._call = TerminalServiceStub(self._cluster.leader().channel).Exec(self._inputs())
         if self._is_closed:
             self._call.cancel()
-        parser, errors, code = FrameParser(), b"", None
+        errors, code = b"", None
         for output in self._call:
             if data := output.stdout:
-                if frames := parser.feed(data):
-                    self._on_frames(self, frames)
+                self._on_output(self, data)
             elif output.input_taken:
                 self._taken.put(output.input_taken)
             elif output.stderr:
                 errors = (errors + output.stderr)[-ERROR_BYTES_MAX:]
             elif output.HasField("exit_code"):
                 code = output.exit_code
-        return PoolError(f"the bridge ended with code {code}. {errors.decode(errors='replace')}".strip())
+        return CommandEnded(code, errors.decode(errors="replace"))
 
     def _inputs(self) -> Iterator[ExecInput]:
         yield ExecInput(start=self._start)

@@ -1,0 +1,168 @@
+"""Projects and requirements on workers, and workers whose packages differ."""
+
+import os
+import subprocess
+import sys
+import zipfile
+from pathlib import Path
+
+import pytest
+
+import proffer
+from pools import start_pool
+from wheels import only_from, write_files, write_wheel
+
+SEARCH = """
+import sys, joblib, proffer
+from sklearn.model_selection import GridSearchCV
+from shop.model import Scaled
+
+with proffer.Pool(2, cpus=4.5, mem=512, project=".") as pool, joblib.parallel_config(backend=pool.joblib()):
+    search = GridSearchCV(Scaled(), {"factor": [1, 2, 3]}, cv=2, error_score="raise")
+    print(search.fit([[1], [2], [3], [4]], [14, 28, 42, 56]).best_params_)
+    print(pool.submit(lambda: open("notes.txt").read()).result())
+"""
+MODEL = """
+from importlib.resources import files
+from sklearn.base import BaseEstimator, RegressorMixin
+
+class Scaled(RegressorMixin, BaseEstimator):
+    def __init__(self, factor=1): self.factor = factor
+    def fit(self, x, y):
+        self.rate_ = int((files("shop") / "rate.txt").read_text())
+        return self
+    def predict(self, x): return [row[0] * self.rate_ * self.factor for row in x]
+"""
+
+
+def run(cluster, directory, script, *arguments, **variables):
+    (directory / "main.py").write_text(script)
+    command = [sys.executable, "main.py", *arguments]
+    environment = {**cluster.environment, **variables}
+    done = subprocess.run(command, cwd=directory, env=environment, capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
+    return done
+
+
+def add_user(cluster, name):
+    return cluster.run("user", "add", name, "--may", "developer", "--quiet").strip()
+
+
+@pytest.mark.slow
+def test_a_developer_searches_with_a_package_that_has_data_files(secured_cluster, tmp_path):
+    files = {"src/shop/__init__.py": "", "src/shop/model.py": MODEL, "src/shop/rate.txt": "7", "notes.txt": "hello"}
+    variables = {"PROFFER_TOKEN": add_user(secured_cluster, "searcher"), "PYTHONPATH": "src"}
+    done = run(secured_cluster, write_files(tmp_path, files), SEARCH, **variables)
+    assert done.stdout == "{'factor': 2}\nhello\n"
+
+
+def test_each_worker_has_its_own_copy_with_links_and_modes(open_cluster, tmp_path):
+    write_files(tmp_path, {"bin/tool": "#!/bin/sh\ncat link; echo changed >data", "data": "original\n"})
+    (tmp_path / "bin/tool").chmod(0o700)
+    (tmp_path / "link").symlink_to(tmp_path / "data")
+    with start_pool(open_cluster, project=tmp_path, max_calls_per_worker=1) as pool:
+        assert list(pool.map(subprocess.getoutput, ["bin/tool"] * 2)) == ["original"] * 2
+
+
+@pytest.mark.slow
+@pytest.mark.requires("root")
+@pytest.mark.parametrize("installer", ["uv", "pip"])
+def test_an_agent_builds_an_environment_once_for_each_owner(start_cluster, evidence, installer):
+    cluster = start_cluster(secure=True)
+    write_wheel(evidence / "wheels", "colour", "1.2")
+    # This interpreter has uv beside it, and the system's has none.
+    python = sys.executable if installer == "uv" else Path(sys.base_prefix, "bin/python3")
+    settings = {"python": python, "env": {"PATH": "/usr/bin:/bin"}, "modules": False, "master": cluster.master}
+    requirements = [*only_from(evidence / "wheels"), "colour"]
+
+    def environments(token):
+        with proffer.Pool(2, mem=256, token=token, requirements=requirements, **settings) as pool:
+            function = eval("lambda _: (m := __import__('colour')).VERSION + ' ' + m.__file__", {})
+            path = set(pool.map(function, range(4))).pop().removeprefix("1.2 ")
+            assert Path(path).parents[1].joinpath("colour-1.2.dist-info/INSTALLER").read_text().strip() == installer
+            return path, os.stat(path).st_ctime_ns
+
+    ann, bob = add_user(cluster, "ann"), add_user(cluster, "bob")
+    first = environments(ann)
+    assert environments(ann) == first
+    assert environments(bob)[0] != first[0]
+    with proffer.Pool(1, mem=128, master=cluster.master, token=bob) as pool:
+        assert isinstance(pool.submit(open, first[0]).exception(), PermissionError)
+
+
+def test_a_requirement_that_cannot_be_installed_fails_once(open_cluster, evidence):
+    with start_pool(open_cluster, (0, 1), mem=256, requirements=[*only_from(evidence), "no-such-package"]) as pool:
+        error = pool.submit(abs, 1).exception()
+    assert isinstance(error, proffer.RequirementsError)
+    assert "no-such-package" in str(error)
+    assert "worker-1 " in str(error)
+
+
+def test_sent_modules_do_not_hide_the_agents_package(open_cluster, evidence, tmp_path):
+    source = "from importlib.resources import files\ndef rate():\n    from shop import tax\n"
+    source += "    return WHOSE, (files('shop') / 'rate.txt').read_text(), tax.RATE\n"
+    for root, whose in [(evidence, "agent"), (tmp_path, "client")]:
+        write_files(
+            root / "shop", {"__init__.py": f"WHOSE = {whose!r}\n{source}", "rate.txt": "19", "tax.py": "RATE = 7"}
+        )
+    script = "import sys, proffer, shop\nwith proffer.Pool(1, mem=128, env={'PYTHONPATH': sys.argv[1]}) as pool:\n"
+    done = run(open_cluster, tmp_path, script + "    print(*pool.submit(shop.rate).result())", evidence)
+    assert done.stdout == "client 19 7\n"
+
+
+def test_a_missing_data_file_points_to_project(open_cluster, tmp_path, monkeypatch):
+    monkeypatch.chdir(write_files(tmp_path, {"rows.csv": ""}))
+    with start_pool(open_cluster) as pool:
+        assert 'project="."' in pool.submit(open, "rows.csv").exception().__notes__[0]
+
+
+COMPARED = """
+import os, sys, time, colour, proffer
+def version(_): return os.environ["PROFFER_HOSTNAME"], colour.VERSION
+with proffer.Pool(2, cpus=4.5, mem=128, env={"PYTHONPATH": sys.argv[1]}) as pool:
+    while pool.stats().workers < 2: time.sleep(0.01)
+    futures = [pool.submit(version, n) for n in range(100)]
+    other = pool.submit(abs, -1)
+    print(other.result(), {type(one.exception()).__name__ if one.exception() else one.result() for one in futures})
+"""
+
+
+@pytest.mark.requires("root")
+@pytest.mark.parametrize(
+    ("versions", "outcome", "reason"),
+    [
+        (["1.2.9", None], "('agent0', '1.2.9')", "on agent1 differs from the client: it lacks colour 1.2.0"),
+        (["2.0", "1.2.0"], "('agent1', '1.2.0')", "on agent0 differs from the client: it has colour 2.0 instead of"),
+        ([None, None], "'PackageMismatch'", ""),
+    ],
+)
+def test_a_worker_that_differs_takes_no_calls(open_cluster, tmp_path, versions, outcome, reason):
+    # Each agent has its own /tmp.
+    path = f"/tmp/packages-{tmp_path.name}"
+    places = [open_cluster.directory / f"disk-agent{index}{path}" for index in range(2)]
+    for place, version in [*zip(places, versions, strict=True), (tmp_path / "site-packages", "1.2.0")]:
+        if version:
+            zipfile.ZipFile(write_wheel(tmp_path / "wheels", "colour", version)).extractall(place)
+    done = run(open_cluster, tmp_path, COMPARED, path, PYTHONPATH=str(tmp_path / "site-packages"))
+    assert done.stdout == f"1 {{{outcome}}}\n"
+    assert reason in done.stderr
+
+
+BESIDE_A_LONG_CALL = """
+import time, colour, proffer
+with proffer.Pool((0, 2), cpus=0.5, mem=128) as pool:
+    pool.submit(abs, 0).result()
+    long = pool.submit(time.sleep, 300)
+    while not long.running(): time.sleep(0.01)
+    unmet, other = pool.submit(lambda: colour.VERSION), pool.submit(abs, -1)
+    print(type(unmet.exception()).__name__, other.result())
+    pool.cancel([long])
+"""
+
+
+@pytest.mark.requires("root")
+def test_a_call_that_no_worker_can_run_fails_beside_a_long_one(open_cluster, tmp_path):
+    # Each agent has its own /tmp, and so lacks the package.
+    zipfile.ZipFile(write_wheel(tmp_path / "wheels", "colour", "1.0")).extractall(tmp_path / "site-packages")
+    done = run(open_cluster, tmp_path, BESIDE_A_LONG_CALL, PYTHONPATH=str(tmp_path / "site-packages"))
+    assert done.stdout == "PackageMismatch 1\n"
