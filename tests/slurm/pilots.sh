@@ -161,6 +161,22 @@ scenario_failures_are_explained_and_retried_slowly() {
     is 'FAILED FAILED' column %T
 }
 
+scenario_pilots_shrink_to_what_the_site_accepts() {
+    start_cluster
+    mkdir site
+    cat >site/sbatch <<'END'
+#!/bin/sh
+case "$*" in *--cpus-per-task=[4-8]*) echo "too large" >&2 && exit 1 ;; esac
+exec /usr/bin/sbatch "$@"
+END
+    chmod +x site/sbatch
+    sbatch -t 1 --mem 50 -a 1-8 --wrap true
+    PATH=$PWD/site:$PATH start_pilots --max-nodes 1 --time 10m
+    soon is '' squeue -h
+    logged 'it accepts 3 cpus'
+    stop_pilots
+}
+
 scenario_refused_submissions_are_retried_slowly_and_leave_no_token() {
     start_cluster --secure
     proffer user add ann --may jobs --quiet >ann

@@ -6,6 +6,8 @@
 #
 # STARTER is a program that works like start-slurm.sh, which is the default. It is only used for commands.txt.
 # SCENARIOS="licences priorities" runs only these scenarios. This needs root and Debian 12, whose Slurm is version 22.05.
+# RELEASE=forky takes Slurm from that Debian release. Its output and one scenario differ, so only the pilots
+# must pass then.
 # Nothing is installed: the packages of Slurm and MariaDB are unpacked, and only this test sees them.
 set -euo pipefail
 here=$(dirname "$(realpath "$0")")
@@ -21,8 +23,17 @@ mkdir -p root/usr/sbin
 apt-cache show slurmctld >/dev/null 2>&1 || apt-get update -qq
 apt-get install --simulate --no-install-recommends slurmctld slurmd slurm-client slurmdbd mariadb-server python3 iproute2 |
     awk '$1 == "Inst" { print $2 }' | xargs --no-run-if-empty apt-get download -qq -o APT::Sandbox::User=root
+[ -z "${RELEASE:-}" ] || rm slurm*.deb
 find . -maxdepth 1 -name '*.deb' -exec dpkg --extract {} root \;
-for program in slurmctld slurmd slurmstepd; do ln -s "$program-wlm" "root/usr/sbin/$program"; done
+if [ -n "${RELEASE:-}" ]; then (
+    source "$here/../later-debian.sh"
+    enter_release "$RELEASE" "$packages/later"
+    fetch install --download-only --yes --no-install-recommends slurmctld slurmd slurm-client slurmdbd
+    find archives \( -name 'slurm*.deb' -o -name 'lib*.deb' \) -exec dpkg --extract {} ../root \;
+) fi
+for program in slurmctld slurmd slurmstepd; do
+    [ -e "root/usr/sbin/$program" ] || ln -s "$program-wlm" "root/usr/sbin/$program"
+done
 
 # Slurm needs an address besides 127.0.0.1. When a comparison ends, so do all processes in its namespace.
 # Bash stays their first process, because it reaps orphans.
@@ -38,7 +49,7 @@ isolated() {
 
 read -ra scenarios <<<"${SCENARIOS:-}"
 status=0
-[ ${#scenarios[@]} != 0 ] || isolated "$here/compare.py" "$proffer" "$starter" || status=$?
-isolated "$here/scenarios.py" "$proffer" "${scenarios[@]}" || status=$?
+[ ${#scenarios[@]} != 0 ] || isolated "$here/compare.py" "$proffer" "$starter" || [ -n "${RELEASE:-}" ] || status=$?
+isolated "$here/scenarios.py" "$proffer" "${scenarios[@]}" || [ -n "${RELEASE:-}" ] || status=$?
 [ ${#scenarios[@]} != 0 ] || isolated "$here/pilots.py" "$proffer" || status=$?
 exit $status

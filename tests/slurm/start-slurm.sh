@@ -31,6 +31,8 @@ for node in $(seq "$nodes"); do
     mkdir "n$node"
 done
 if [ $# = 3 ]; then cat "$3"; else echo "PartitionName=main Nodes=ALL Default=YES"; fi >>slurm.conf
+# Later versions would ask systemd for a cgroup.
+[[ $(slurmd -V) = *" 22."* ]] || echo CgroupPlugin=disabled >cgroup.conf
 touch gpu0 gpu1
 echo "NodeName=n$nodes Name=gpu Type=a100 File=$PWD/gpu[0-1]" >gres.conf
 
