@@ -57,6 +57,8 @@ impl Ensemble {
                 writeln!(peers, "server.{number}=127.0.0.1:{follow}:{elect}")?;
             }
         }
+        // In tests, servers only lose their process, and other tests could stall their syncs. Benchmarks keep the syncs.
+        let sync = if harness::test_directory().is_some() { "no" } else { "yes" };
         let mut servers = Vec::new();
         for (number, [port, ..]) in (1..).zip(&ports) {
             let home = directory.path().join(format!("server{number}"));
@@ -65,7 +67,7 @@ impl Ensemble {
             let settings = format!(
                 "tickTime={TICK_MS}\ninitLimit=40\nsyncLimit=20\ndataDir={}\nclientPort={port}\n\
                  clientPortAddress=127.0.0.1\nmaxClientCnxns=0\nadmin.enableServer=false\n\
-                 4lw.commands.whitelist=*\n{peers}{further}\n",
+                 4lw.commands.whitelist=*\nforceSync={sync}\n{peers}{further}\n",
                 home.display()
             );
             fs::write(home.join("zoo.cfg"), settings).context("write zoo.cfg")?;

@@ -2,12 +2,17 @@
 
 use crate::operations::shell::Shell;
 use anyhow::{Context, Result};
-use e2e::process::machine::{MachinePlan, Network, TEST_HOST};
+use e2e::{
+    faults::disk::Disk,
+    process::machine::{MachinePlan, Network, TEST_HOST},
+};
 use nix::sys::signal::Signal;
 use std::fs;
 
+const DISK_MIB: u32 = 8192;
+
 const MOUNTS: &str = "
-    mkdir -p var-lib certificates
+    mkdir -p certificates
     mount --bind var-lib /var/lib
     mount --bind certificates /etc/ssl/private
     # Agents recognise a reboot by this id.
@@ -27,6 +32,8 @@ pub(crate) struct Machine {
     /// The command of `proffer setup` that it has joined with.
     pub(crate) setup: String,
     network: Network,
+    /// Its `/var/lib`, in memory. On the real disk, other tests could stall all servers of ZooKeeper at once.
+    _disk: Disk,
 }
 
 impl Machine {
@@ -35,7 +42,8 @@ impl Machine {
         let number = address.strip_prefix("10.0.0.").context("an address outside the network")?.parse()?;
         let shell = Shell { home: user.home.with_file_name(address), ..user.clone() };
         fs::create_dir(&shell.home)?;
-        Ok(Self { number, address: address.to_owned(), shell, setup: String::new(), network })
+        let _disk = Disk::mount(&shell.home.join("var-lib"), DISK_MIB)?;
+        Ok(Self { number, address: address.to_owned(), shell, setup: String::new(), network, _disk })
     }
 
     /// The servers that report to the masters.

@@ -21,6 +21,10 @@ SILENCE = 8
 # Seconds for an answer from a role, which always gives one. A loaded machine must not hide it.
 PATIENCE = 60
 
+# The kinds of sockets, as ss names them.
+STREAMS = ["tcp", "u_str"]
+DATAGRAMS = ["udp", "u_dgr"]
+
 CALLS = [
     "/grpc.health.v1.Health/Check",
     "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",
@@ -177,17 +181,26 @@ def ask_for_name(address):
     note(address, "dns" if answer[:2] == DNS_QUESTION[:2] else "datagram", "leader.proffer", True, answer)
 
 
-async def probe(kind, address):
-    if kind in ("udp", "u_dgr"):
-        return await asyncio.get_running_loop().run_in_executor(THREADS, ask_for_name, address)
-    if kind not in ("tcp", "u_str"):
-        return note(address, kind, "a kind of socket that the probe cannot try", True, b"")
+async def probe_datagrams(address):
+    await asyncio.get_running_loop().run_in_executor(THREADS, ask_for_name, address)
+
+
+async def ask_for_pages_and_calls(address):
     await asyncio.gather(
         *(get_all(address, scheme) for scheme in SCHEMES),
         *(call_all(address, way) for way in ("grpc", "grpcs")),
+    )
+
+
+async def try_other_protocols(address):
+    await asyncio.gather(
         *(send(address, scheme, *message) for scheme in SCHEMES for message in MESSAGES),
         shake_hands_with_old_tls(address),
     )
+
+
+def listeners(kinds):
+    return [one["address"] for one in PLAN["listeners"] if one["kind"] in kinds]
 
 
 def read_file(path):
@@ -200,10 +213,21 @@ def read_file(path):
 
 
 async def main():
-    # HAProxy's sockets take few connections at once, so they are asked before the other probes fill them.
-    files = [one["address"] for one in PLAN["listeners"] if one["kind"] == "u_str" and one["address"][0] != "@"]
-    await asyncio.gather(*(send(address, "http", *message) for address in files for message in MESSAGES))
-    await asyncio.gather(*(probe(**listener) for listener in PLAN["listeners"]))
+    for one in PLAN["listeners"]:
+        if one["kind"] not in STREAMS + DATAGRAMS:
+            note(one["address"], one["kind"], "a kind of socket that the probe cannot try", True, b"")
+    # What has to answer is asked first. The many connections to silent listeners would delay it beyond its time limits.
+    files = [address for address in listeners(["u_str"]) if address[0] != "@"]
+    await asyncio.gather(
+        *(send(address, "http", *message) for address in files for message in MESSAGES),
+        *map(probe_datagrams, listeners(DATAGRAMS)),
+    )
+    for address in PLAN["roles"]:
+        await ask_for_pages_and_calls(address)
+    await asyncio.gather(
+        *(ask_for_pages_and_calls(address) for address in listeners(STREAMS) if address not in PLAN["roles"]),
+        *map(try_other_protocols, listeners(STREAMS)),
+    )
     for path in PLAN["files"]:
         read_file(path)
     print(json.dumps(REPLIES))
