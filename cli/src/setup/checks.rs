@@ -19,7 +19,7 @@ use std::{
 /// `proffer status` reports more than 2 s, and the master's answer has only whole seconds.
 const CLOCK_DIFFERENCE_MAX_S: u64 = 3;
 
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[derive(Debug, Default)]
 pub(crate) struct Checks {

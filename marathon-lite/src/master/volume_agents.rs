@@ -8,8 +8,8 @@ use proffer_framework::operator::Operator;
 use proto_types::Role;
 use std::{collections::BTreeSet, time::Duration};
 
-/// Apps can be changed while no master leads.
-const TIMEOUT: Duration = Duration::from_secs(2);
+/// A busy master needs seconds. But apps can also be changed while no master leads.
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Without an answer, the core keeps what it knows.
 pub(crate) async fn describe(term: &Term, caller: &Identity, edit: &Edit) {
