@@ -139,18 +139,20 @@ def test_a_slow_call_holds_up_neither_the_results_before_it_nor_the_calls_behind
     assert list(results) == list(range(5000, 5100))
 
 
-def test_a_call_that_keeps_the_interpreters_lock_holds_up_no_earlier_result(pool, gate):
+def test_a_call_that_keeps_the_interpreters_lock_holds_up_no_earlier_result(secured_cluster, gate):
     def work(number):
         if number == 200:
             ctypes.PyDLL(None).system(f"until [ -e {gate} ]; do sleep 0.05; done".encode())
         return number
 
-    futures = [pool.submit(work, number) for number in range(210)]
-    try:
-        assert [future.result(timeout=60) for future in futures[:200]] == list(range(200))
-    finally:
-        gate.touch()
-    assert [future.result() for future in futures[200:]] == list(range(200, 210))
+    # A second worker could give earlier calls back, which would then wait behind this one.
+    with start(secured_cluster, 1) as pool:
+        futures = [pool.submit(work, number) for number in range(210)]
+        try:
+            assert [future.result(timeout=60) for future in futures[:200]] == list(range(200))
+        finally:
+            gate.touch()
+        assert [future.result() for future in futures[200:]] == list(range(200, 210))
 
 
 def test_large_values_pass_in_both_directions(pool):

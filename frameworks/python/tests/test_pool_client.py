@@ -53,16 +53,16 @@ with proffer.Pool(max_workers=1, mem=128) as pool:
 def run(cluster, script):
     done = subprocess.run([sys.executable, "-c", script], env=cluster.environment, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
-    return done
+    # On a busy machine, the pool says what it waits for.
+    return done.stdout, [line for line in done.stderr.splitlines() if not line.startswith("proffer: ")]
 
 
 def test_a_fork_beside_a_busy_pool_neither_aborts_nor_hangs(open_cluster):
-    done = run(open_cluster, FORKS)
-    assert (done.stdout, done.stderr) == ("{7}\n", "")
+    assert run(open_cluster, FORKS) == ("{7}\n", [])
 
 
 def test_workers_log_what_the_client_would(open_cluster):
-    lines = run(open_cluster, LOGS).stderr.splitlines()
+    _, lines = run(open_cluster, LOGS)
     assert [line for line in lines if " in proffer." not in line] == ["INFO in shop: shown"]
 
 

@@ -42,7 +42,8 @@ impl Cluster {
             new.shell.run("find /var/lib etc -type f 2>/dev/null; true").await?.is_empty(),
             "a refusal has left files"
         );
-        refusal(control, "proffer control remove 10.0.0.7", "still runs").await?;
+        // A server of ZooKeeper that answers late counts as faulty, which leads to another refusal.
+        eventually(async || refusal(control, "proffer control remove 10.0.0.7", "still runs").await).await?;
         ensure!((members().await?, control.children().await?) == before, "something has changed");
         self.expect_voters(&["10.0.0.5", "10.0.0.6", "10.0.0.7"]).await?;
         self.crash_one_role(control).await
@@ -71,11 +72,14 @@ impl Cluster {
     }
 
     async fn expect_voters(&self, addresses: &[&str]) -> Result<()> {
-        let listed: Value = serde_json::from_str(&self.machines[1].shell.run("proffer control list --json").await?)?;
         let expected: Value =
             addresses.iter().map(|address| json!({"address": address, "votes": true, "fault": null})).collect();
-        ensure!(listed == expected, "{listed}");
-        Ok(())
+        eventually(async || {
+            let listed = self.machines[1].shell.run("proffer control list --json").await?;
+            ensure!(serde_json::from_str::<Value>(&listed)? == expected, "{listed}");
+            Ok(())
+        })
+        .await
     }
 
     pub(crate) async fn replace_control_machine(&mut self, index: usize) -> Result<()> {

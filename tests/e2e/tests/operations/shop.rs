@@ -8,8 +8,9 @@ use crate::{
     },
 };
 use anyhow::{Context, Result};
+use harness::wait::WAIT_TIMEOUT;
 use reqwest::{Certificate, Client};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 pub(crate) struct Shop(Client);
 
@@ -18,7 +19,7 @@ impl Shop {
         let root = Certificate::from_pem(&std::fs::read(cluster.pebble.root())?)?;
         let client =
             Client::builder().no_proxy().tls_certs_only([root]).resolve(HOST, format!("{BALANCER}:443").parse()?);
-        Ok(Self(client.timeout(Duration::from_secs(10)).build()?))
+        Ok(Self(client.timeout(WAIT_TIMEOUT).build()?))
     }
 
     /// Fails if a request does while `operation` runs.

@@ -71,7 +71,7 @@ like_an_engine() {
 
     local volume
     volume=$(docker inspect -f '{{(index .Mounts 0).Name}}' first)
-    exits 0 "$volume" docker volume ls --filter dangling=false
+    eventually "$volume" sh -c "docker volume ls -q --filter dangling=false | grep -x $volume"
     docker inspect first | python3 -c '
 import json, sys
 old = json.load(sys.stdin)[0]
