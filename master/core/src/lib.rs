@@ -58,7 +58,7 @@ use registry::adoption::Adoption;
 use roles::Roles;
 use state::{ids::IdGenerator, timers::Timers};
 use std::{collections::BTreeMap, sync::Arc};
-use tasks::history::History;
+use tasks::{history::History, shared_resources::SharedResources};
 
 /// A master for one term.
 #[derive(Debug)]
@@ -80,6 +80,7 @@ pub struct Master {
     demands: demands::Demands,
     budgets: budgets::Accounts,
     history: History,
+    shared_resources: SharedResources,
     last_marked: Option<Monotonic>,
     missing_agents: Option<MissingAgents>,
     /// The last write that removed a framework or says that an agent is lost: whoever is told of that, such as where a task

@@ -255,7 +255,8 @@ impl Master {
         let mut done = Vec::new();
         let mut taken = RegisteredTasks::default();
         self.release_orphans(id);
-        for task in held {
+        for mut task in held {
+            task.info.iter_mut().for_each(|info| self.shared_resources.share(info));
             let known = missing.remove(&task.key);
             if !known && self.is_dead(&task.key.framework) {
                 done.extend(task.unacknowledged.iter().map(|status| (task.key.clone(), status.sequence)));

@@ -331,7 +331,8 @@ impl Master {
                 agent.executors.insert((id.clone(), held.info.id.clone()), held);
             }
         }
-        for launch in step.launches {
+        for mut launch in step.launches {
+            launch.tasks.iter_mut().for_each(|info| self.shared_resources.share(info));
             self.launch(principal, id, &step.agent, &step.role, launch);
         }
         if !step.rejected || repeated {

@@ -50,6 +50,7 @@ impl Master {
             demands: crate::demands::Demands::default(),
             budgets: crate::budgets::Accounts::default(),
             history: History::default(),
+            shared_resources: Default::default(),
             last_marked: None,
             missing_agents: None,
             last_removal: None,

@@ -5,6 +5,7 @@ pub(crate) mod custom_executors;
 pub(crate) mod history;
 pub(crate) mod orphans;
 pub(crate) mod reconcile;
+pub(crate) mod shared_resources;
 pub(crate) mod successors;
 pub(crate) mod truncate;
 pub(crate) mod updates;
@@ -119,6 +120,10 @@ impl Task {
         let freed = self.tail.iter().take(end.min(self.sent)).filter(|status| own(status)).count();
         let others: Vec<TaskStatus> = self.tail.drain(..end).filter(|status| !own(status)).collect();
         others.into_iter().rev().for_each(|status| self.tail.push_front(status));
+        if self.tail.is_empty() {
+            // Its room would take a third of the memory of a running task.
+            self.tail = VecDeque::new();
+        }
         self.sent -= freed;
         freed
     }

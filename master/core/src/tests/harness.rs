@@ -83,7 +83,7 @@ pub(super) fn framework(name: &str, roles: &[&str]) -> FrameworkInfo {
     }
 }
 
-pub(super) fn task(id: &str, resources: &str) -> Arc<TaskInfo> {
+pub(crate) fn task(id: &str, resources: &str) -> Arc<TaskInfo> {
     Arc::new(TaskInfo {
         id: task_id(id),
         name: id.to_owned(),

@@ -10,7 +10,7 @@ mod drain_policies;
 mod explaining;
 mod failing_over;
 mod growing;
-mod harness;
+pub(crate) mod harness;
 mod offering;
 mod operating;
 mod orphans;

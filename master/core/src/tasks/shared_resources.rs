@@ -1,0 +1,46 @@
+//! Lets tasks with equal resources share one list, which is a sixth of a task's memory.
+
+use crate::state::collections::Set;
+use proto_types::{Resources, TaskInfo};
+use std::sync::Arc;
+
+/// Tasks with ports all differ, so the table starts again at this size.
+const KNOWN_MAX: usize = 1024;
+
+#[derive(Debug, Default)]
+pub(crate) struct SharedResources(Set<Resources>);
+
+impl SharedResources {
+    /// Does nothing if the description has another owner.
+    pub(crate) fn share(&mut self, task: &mut Arc<TaskInfo>) {
+        let Some(task) = Arc::get_mut(task) else { return };
+        if let Some(known) = self.0.get(&task.resources) {
+            task.resources = known.clone();
+            return;
+        }
+        if self.0.len() >= KNOWN_MAX {
+            self.0.clear();
+        }
+        self.0.insert(task.resources.clone());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::harness::task;
+
+    #[test]
+    fn equal_resources_become_one_list_and_the_table_stays_small() {
+        let mut shared = SharedResources::default();
+        let lists = ["cpus:1", "cpus:2", "cpus:1"].map(|resources| {
+            let mut info = task("t", resources);
+            shared.share(&mut info);
+            assert_eq!(info.resources.to_string(), resources);
+            info.resources.iter().next().map(std::ptr::from_ref)
+        });
+        assert!(lists[0] == lists[2] && lists[0] != lists[1]);
+        (0..3 * KNOWN_MAX).for_each(|mem| shared.share(&mut task("t", &format!("mem:{}", mem + 1))));
+        assert!(shared.0.len() <= KNOWN_MAX);
+    }
+}
