@@ -10,6 +10,7 @@ mod discovery;
 mod dry_run;
 pub(crate) mod exec;
 mod history;
+mod link_route;
 mod machines;
 mod membership;
 mod operator;
@@ -51,16 +52,16 @@ const RENAMED: [(&str, &str); 4] = [
 pub(crate) fn services(shared: &Shared) -> (Routes, [&'static str; 5]) {
     let Shared { handle, security, transfers, .. } = shared;
     let turns = Arc::new(Semaphore::new(agent::REGISTRATIONS_MAX));
-    let agents = agent::AgentHandler {
+    let links = Arc::new(agent::AgentHandler {
         handle: Arc::clone(handle),
         security: Arc::clone(security),
         turns,
         transfers: Arc::clone(transfers),
-    };
+    });
     let schedulers = scheduler::SchedulerHandler { handle: Arc::clone(handle), security: Arc::clone(security) };
     let max = proffer_server::serve::MESSAGE_BYTES_MAX;
     let schedulers = SchedulerServiceServer::new(schedulers).max_decoding_message_size(max);
-    let agents = AgentServiceServer::new(agents).max_decoding_message_size(AGENT_MESSAGE_BYTES_MAX);
+    let agents = AgentServiceServer::from_arc(Arc::clone(&links)).max_decoding_message_size(AGENT_MESSAGE_BYTES_MAX);
     let operators = OperatorServiceServer::new(OperatorHandler::of(shared)).max_decoding_message_size(max);
     let administrators = AccessServiceServer::new(access::AccessHandler { security: Arc::clone(security) });
     let members = MembershipServiceServer::new(membership::MembershipHandler {
@@ -68,7 +69,7 @@ pub(crate) fn services(shared: &Shared) -> (Routes, [&'static str; 5]) {
         reported: Default::default(),
     });
     let names = [name(&schedulers), name(&agents), name(&operators), name(&administrators), name(&members)];
-    let services = Routes::new(schedulers).add_service(agents).add_service(operators);
+    let services = link_route::add(Routes::new(schedulers).add_service(agents).add_service(operators), links);
     let further = [
         discovery::add,
         status::add,
