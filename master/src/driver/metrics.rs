@@ -8,7 +8,7 @@ use prometheus_client::{
 use std::time::Duration;
 
 /// The bounds of what takes time, in seconds.
-const SECONDS: [f64; 10] = [0.0001, 0.0003, 0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0];
+const SECONDS: [f64; 11] = [0.0001, 0.0003, 0.001, 0.003, 0.01, 0.03, 0.1, 0.2, 0.3, 1.0, 3.0];
 
 /// The bounds of how much a round looks at.
 const AGENTS: [f64; 8] = [1.0, 3.0, 10.0, 30.0, 100.0, 1000.0, 10_000.0, 100_000.0];

@@ -23,7 +23,8 @@ const CPUS: u64 = 16;
 const ROUND: &str = "proffer_master_allocation_round_seconds";
 
 pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
-    let mut masters = Masters::start(2, &[]).await?;
+    // The watchers hold their offers. If those expired, the master would stop making further ones.
+    let mut masters = Masters::start(2, &["--offer-timeout", "1h"]).await?;
     std::fs::write(masters.directory().join(simulated::CERTIFICATES_FILE), "[]")?;
     let detector = Detector::new(masters.address.parse().context("address of ZooKeeper")?);
     let mut watchers = Watchers::subscribe(&masters.address, FRAMEWORKS).await?;
