@@ -15,6 +15,7 @@ import cloudpickle
 
 from proffer.pool.errors import SerializationError
 from proffer.pool.estimate import Estimate
+from proffer.pool.function_state import FunctionState, state_of
 from proffer.pool.imports import modules_of
 from proffer.pool.remote.chunks import Piece, dump
 from proffer.pool.remote.dask_tasks import is_temporary_partd
@@ -76,9 +77,12 @@ class Functions:
     def __init__(self) -> None:
         self._known: weakref.WeakValueDictionary[bytes, Function] = weakref.WeakValueDictionary()
         self._recent: deque[Function] = deque(maxlen=RECENT_FUNCTIONS)
-        self._last: Function | None = None
+        self._last: tuple[Function, FunctionState | None] | None = None
 
     def get(self, function: Callable[..., Any]) -> Function:
+        state, last = state_of(function), self._last
+        if state and last and last[1] and state.is_same(last[1]):
+            return last[0]
         pieces, uses, modules = pickle_function(function)
         content = b"".join(pieces)
         known = self._known.get(content)
@@ -86,7 +90,9 @@ class Functions:
             known = self._known[content] = Function(Pickled([content], uses, modules))
             if len(content) <= RECENT_BYTES_MAX and not uses:
                 self._recent.append(known)
-        self._last = known
+        # Another thread may have changed a variable meanwhile.
+        later = state_of(function) if state else None
+        self._last = known, state if state and later and state.is_same(later) else None
         return known
 
 

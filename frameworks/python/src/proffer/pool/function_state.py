@@ -1,0 +1,54 @@
+"""Recognises that a simple function of the script is unchanged, which is much faster than pickling it again."""
+
+from __future__ import annotations
+
+import functools
+import operator
+import sys
+from types import CodeType, FunctionType, ModuleType
+from typing import NamedTuple
+
+import cloudpickle
+
+from proffer.pool.remote.results import IMMUTABLE
+
+
+class FunctionState(NamedTuple):
+    """All that a function's pickle depends on."""
+
+    values: list[object]
+    sizes: tuple[int, ...]
+
+    def is_same(self, other: FunctionState) -> bool:
+        # Equal values, such as 1 and 1.0, can have different pickles.
+        return self.sizes == other.sizes and all(map(operator.is_, self.values, other.values))
+
+
+def state_of(function: object) -> FunctionState | None:
+    """None if the function uses anything that can change in place."""
+    if type(function) is not FunctionType or function.__module__ != "__main__":
+        return None
+    if function.__closure__ or function.__dict__ or function.__kwdefaults__:
+        return None
+    code, variables, defaults = function.__code__, function.__globals__, function.__defaults__ or ()
+    names = [name for name in _names(code) if name in variables]
+    annotations = function.__annotations__
+    values = [function.__doc__, *defaults, *map(variables.__getitem__, names), *annotations.values()]
+    if not all(type(value) in IMMUTABLE or _is_pickled_by_name(value) for value in values):
+        return None
+    values += (function, code, function.__name__, function.__qualname__, *names, *annotations)
+    # The pickle also names the submodules that have been imported.
+    return FunctionState(values, (len(defaults), len(names), len(annotations), len(sys.modules)))
+
+
+def _is_pickled_by_name(value: object) -> bool:
+    if type(value) is ModuleType:
+        return value.__name__ in sys.modules and not cloudpickle.list_registry_pickle_by_value()
+    return type(value) is type and value.__module__ == "builtins"
+
+
+@functools.lru_cache(1024)
+def _names(code: CodeType) -> tuple[str, ...]:
+    """The names that may be global variables, also in nested functions."""
+    nested = (name for constant in code.co_consts if type(constant) is CodeType for name in _names(constant))
+    return (*code.co_names, *nested)
