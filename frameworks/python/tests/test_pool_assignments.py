@@ -42,7 +42,7 @@ def test_no_call_waits_behind_a_long_one():
 
 def test_batches_are_limited_by_bytes_and_by_what_was_measured():
     assert estimate(1e-7).batch_size() == BATCH_CALLS_MAX
-    assert [estimate(0.01, calls).batch_size() for calls in (10, 400, 10_000)] == [2, 4, 5]
+    assert [estimate(0.01, calls).batch_size() for calls in (10, 200, 10_000)] == [2, 4, 9]
     assert estimate(1e-7, calls=2).batch_size() == 16
     assert estimate(1e-7, size=100 << 20).batch_size() == 1
     assert estimate(1e-7, size=100 << 20).read_ahead(workers=2) == 8

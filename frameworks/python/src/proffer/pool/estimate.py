@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 BATCH_SECONDS = 0.02
-BATCH_SECONDS_MAX = 0.05
-"""A batch costs about 2 ms of CPU time on its way. So batches grow to a hundredth of the work that is done."""
+BATCH_SECONDS_MAX = 0.09
+"""A batch costs about 2 ms of CPU time on its way. So batches grow to a fiftieth of the work that is done."""
 
 BATCH_BYTES = 1 << 20
 BATCH_CALLS_MAX = 1024
@@ -41,7 +41,7 @@ class Estimate:
         self.result_bytes = _follow(self.result_bytes, size / count)
 
     def batch_seconds(self) -> float:
-        return min(max(self.calls * self.seconds / 100, BATCH_SECONDS), BATCH_SECONDS_MAX)
+        return min(max(self.calls * self.seconds / 50, BATCH_SECONDS), BATCH_SECONDS_MAX)
 
     def batch_size(self) -> int:
         by_time = self.batch_seconds() / max(self.seconds, 1e-9)

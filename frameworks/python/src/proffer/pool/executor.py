@@ -190,7 +190,7 @@ class Pool(Executor):
 
         Args:
             timeout: The time limit of the whole map.
-            chunksize: The number of calls per batch. Default: 20 to 50 ms of work.
+            chunksize: The number of calls per batch. Default: 20 to 90 ms of work.
             buffersize: Reads only so many inputs ahead of the results that you take. Use it for endless inputs.
         """
         return self._map(self._options, fn, iterables, timeout, chunksize, buffersize)
