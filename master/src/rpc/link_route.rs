@@ -51,5 +51,5 @@ pub(super) fn add(routes: Routes, agents: Arc<AgentHandler>) -> Routes {
         });
         Grpc::new(SmallBuffers).max_decoding_message_size(AGENT_MESSAGE_BYTES_MAX).streaming(link, request).await
     };
-    routes.into_axum_router().route(PATH, axum::routing::post(serve)).into()
+    routes.into_axum_router().route(PATH, axum::routing::any(serve)).into()
 }

@@ -52,7 +52,7 @@ const RENAMED: [(&str, &str); 4] = [
 pub(crate) fn services(shared: &Shared) -> (Routes, [&'static str; 5]) {
     let Shared { handle, security, transfers, .. } = shared;
     let turns = Arc::new(Semaphore::new(agent::REGISTRATIONS_MAX));
-    let links = Arc::new(agent::AgentHandler {
+    let agent_handler = Arc::new(agent::AgentHandler {
         handle: Arc::clone(handle),
         security: Arc::clone(security),
         turns,
@@ -61,7 +61,8 @@ pub(crate) fn services(shared: &Shared) -> (Routes, [&'static str; 5]) {
     let schedulers = scheduler::SchedulerHandler { handle: Arc::clone(handle), security: Arc::clone(security) };
     let max = proffer_server::serve::MESSAGE_BYTES_MAX;
     let schedulers = SchedulerServiceServer::new(schedulers).max_decoding_message_size(max);
-    let agents = AgentServiceServer::from_arc(Arc::clone(&links)).max_decoding_message_size(AGENT_MESSAGE_BYTES_MAX);
+    let agents =
+        AgentServiceServer::from_arc(Arc::clone(&agent_handler)).max_decoding_message_size(AGENT_MESSAGE_BYTES_MAX);
     let operators = OperatorServiceServer::new(OperatorHandler::of(shared)).max_decoding_message_size(max);
     let administrators = AccessServiceServer::new(access::AccessHandler { security: Arc::clone(security) });
     let members = MembershipServiceServer::new(membership::MembershipHandler {
@@ -69,7 +70,7 @@ pub(crate) fn services(shared: &Shared) -> (Routes, [&'static str; 5]) {
         reported: Default::default(),
     });
     let names = [name(&schedulers), name(&agents), name(&operators), name(&administrators), name(&members)];
-    let services = link_route::add(Routes::new(schedulers).add_service(agents).add_service(operators), links);
+    let services = link_route::add(Routes::new(schedulers).add_service(agents).add_service(operators), agent_handler);
     let further = [
         discovery::add,
         status::add,
