@@ -54,7 +54,7 @@ def run(cluster, script):
     done = subprocess.run([sys.executable, "-c", script], env=cluster.environment, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
     # On a busy machine, the pool says what it waits for.
-    return done.stdout, [line for line in done.stderr.splitlines() if not line.startswith("proffer: ")]
+    return done.stdout, [line for line in done.stderr.splitlines() if not line.startswith("proffer: waiting for")]
 
 
 def test_a_fork_beside_a_busy_pool_neither_aborts_nor_hangs(open_cluster):

@@ -13,6 +13,11 @@ def scale(number: int, offset=0):
     return [math.floor(number) * factor + offset for _ in range(1)][0]
 def first(number):
     return later[0]
+apart = {}
+exec("class Settings: factor = 2", apart)
+Settings = apart["Settings"]
+def configured(number):
+    return Settings.factor
 """
 
 
@@ -44,6 +49,7 @@ def test_an_unchanged_function_is_pickled_once(script, monkeypatch):
         ("scale", "scale.__code__ = first.__code__"),
         ("scale", "range = str"),
         ("first", "later[0] = 7"),
+        ("configured", "Settings.factor = 3"),
     ],
 )
 def test_a_change_reaches_the_workers(script, name, change):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import builtins
 import functools
 import operator
 import sys
@@ -14,20 +15,28 @@ from proffer.pool.remote.results import IMMUTABLE
 
 
 class FunctionState(NamedTuple):
-    """All that a function's pickle depends on."""
+    """A function's code, attributes and global variables."""
 
     values: list[object]
     sizes: tuple[int, ...]
 
-    def is_same(self, other: FunctionState) -> bool:
+    def is_same(self, other: FunctionState | None) -> bool:
         # Equal values, such as 1 and 1.0, can have different pickles.
-        return self.sizes == other.sizes and all(map(operator.is_, self.values, other.values))
+        return other is not None and self.sizes == other.sizes and all(map(operator.is_, self.values, other.values))
 
 
 def state_of(function: object) -> FunctionState | None:
     """None if the function uses anything that can change in place."""
     if type(function) is not FunctionType or function.__module__ != "__main__":
         return None
+    try:
+        return _read_state(function)
+    except Exception:
+        # Annotations may be evaluated only now. Pickling then reports the error.
+        return None
+
+
+def _read_state(function: FunctionType) -> FunctionState | None:
     if function.__closure__ or function.__dict__ or function.__kwdefaults__:
         return None
     code, variables, defaults = function.__code__, function.__globals__, function.__defaults__ or ()
@@ -44,7 +53,7 @@ def state_of(function: object) -> FunctionState | None:
 def _is_pickled_by_name(value: object) -> bool:
     if type(value) is ModuleType:
         return value.__name__ in sys.modules and not cloudpickle.list_registry_pickle_by_value()
-    return type(value) is type and value.__module__ == "builtins"
+    return type(value) is type and getattr(builtins, value.__name__, None) is value
 
 
 @functools.lru_cache(1024)

@@ -71,18 +71,23 @@ class Function(Shared[Any]):
         self.estimate = Estimate()
 
 
+class _Last(NamedTuple):
+    function: Function
+    state: FunctionState | None
+
+
 class Functions:
     """Recognises a function by its pickle. Its name and its id stay the same when its globals or defaults change."""
 
     def __init__(self) -> None:
         self._known: weakref.WeakValueDictionary[bytes, Function] = weakref.WeakValueDictionary()
         self._recent: deque[Function] = deque(maxlen=RECENT_FUNCTIONS)
-        self._last: tuple[Function, FunctionState | None] | None = None
+        self._last: _Last | None = None
 
     def get(self, function: Callable[..., Any]) -> Function:
         state, last = state_of(function), self._last
-        if state and last and last[1] and state.is_same(last[1]):
-            return last[0]
+        if state and last and state.is_same(last.state):
+            return last.function
         pieces, uses, modules = pickle_function(function)
         content = b"".join(pieces)
         known = self._known.get(content)
@@ -91,8 +96,8 @@ class Functions:
             if len(content) <= RECENT_BYTES_MAX and not uses:
                 self._recent.append(known)
         # Another thread may have changed a variable meanwhile.
-        later = state_of(function) if state else None
-        self._last = known, state if state and later and state.is_same(later) else None
+        is_unchanged = state and state.is_same(state_of(function))
+        self._last = _Last(known, state if is_unchanged else None)
         return known
 
 
