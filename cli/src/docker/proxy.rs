@@ -15,8 +15,17 @@ use axum::{
 use docker_front::relay::{Expected, relay};
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::TokioIo;
-use std::{convert::Infallible, sync::Arc};
-use tokio::{net::UnixStream, sync::Mutex, task::JoinSet};
+use std::{
+    convert::Infallible,
+    io,
+    os::fd::{AsFd, OwnedFd},
+    sync::Arc,
+    time::Duration,
+};
+use tokio::{io::AsyncWriteExt, net::UnixStream, sync::Mutex, task::JoinSet, time::timeout};
+
+/// How long a client may go on sending after the last answer.
+const DISCARD_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Serves one connection of a client.
 pub(super) async fn serve(client: UnixStream, front: Front, copies: Arc<Copies>) {
@@ -30,8 +39,20 @@ pub(super) async fn serve(client: UnixStream, front: Front, copies: Arc<Copies>)
             Ok::<_, Infallible>(answer.unwrap_or_else(|error| failure(&error)))
         }
     });
+    let duplicate = client.as_fd().try_clone_to_owned();
     let _ = http1::Builder::new().serve_connection(TokioIo::new(client), service).with_upgrades().await;
-    state.lock().await.1.join_next().await;
+    let upgraded = &mut state.lock().await.1;
+    if let Some(client) = duplicate.ok().filter(|_| upgraded.is_empty()) {
+        let _ = timeout(DISCARD_TIMEOUT, discard_rest(client)).await;
+    }
+    upgraded.join_next().await;
+}
+
+/// Reads what is left of a refused upload. Docker's client would report a failed write instead of the refusal.
+async fn discard_rest(client: OwnedFd) -> io::Result<u64> {
+    let mut client = UnixStream::from_std(client.into())?;
+    client.shutdown().await?;
+    tokio::io::copy(&mut client, &mut tokio::io::sink()).await
 }
 
 async fn answer(

@@ -9,6 +9,16 @@ use e2e::{
 const NAMES: &str = "docker ps --all --format '{{.Names}}' | sort | xargs";
 const NEEDS_PRIVILEGED: &str = "lacks the permission privileged";
 
+/// Sends the body of a refused build only after the whole answer, and prints the status.
+const LATE_UPLOAD: &str = r#"python3 -c '
+import os, socket
+client = socket.socket(socket.AF_UNIX)
+client.connect(os.environ["DOCKER_HOST"].removeprefix("unix://"))
+client.sendall(b"POST /build?networkmode=host HTTP/1.1\r\nConnection: close\r\nContent-Length: 4000000\r\n\r\nx")
+answer = client.makefile().read()
+client.sendall(bytes(3999999))
+print(answer.split()[1])'"#;
+
 /// `data` belongs to root, so the service only works with the image's own user.
 const PROJECT: &str = r#"
 version: "2.4"
@@ -171,6 +181,7 @@ async fn the_machine_is_out_of_reach(joe: &Client) -> Result<()> {
     ] {
         joe.fails(command, 1, NEEDS_PRIVILEGED).await?;
     }
+    joe.prints(LATE_UPLOAD, "403").await?;
     // The engine would accept this spelling, and a HostConfig in the start of an old version.
     let refused = post(joe, "/containers/create", r#"{"image": "'$IMAGE'", "privileged": true}"#).await?;
     ensure!(refused.contains(NEEDS_PRIVILEGED), "{refused}");
