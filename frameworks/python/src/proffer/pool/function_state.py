@@ -52,7 +52,8 @@ def _read_state(function: FunctionType) -> FunctionState | None:
 
 def _is_pickled_by_name(value: object) -> bool:
     if type(value) is ModuleType:
-        return value.__name__ in sys.modules and not cloudpickle.list_registry_pickle_by_value()
+        by_value = tuple(f"{name}." for name in cloudpickle.list_registry_pickle_by_value())
+        return value.__name__ in sys.modules and not f"{value.__name__}.".startswith(by_value)
     return type(value) is type and getattr(builtins, value.__name__, None) is value
 
 
