@@ -117,6 +117,10 @@ struct ServiceOptions {
     /// Range of ports to assign to services that have no service port.
     #[arg(long, default_value = "10050-10999", value_name = "FIRST-LAST", value_parser = ports)]
     service_ports: RangeInclusive<u16>,
+    /// An agent runs on this machine. HAProxy then does not listen on a service port that the app's own instances
+    /// need as a fixed host port.
+    #[arg(long)]
+    beside_agent: bool,
 }
 
 /// How HAProxy serves them.
@@ -238,6 +242,7 @@ impl Options {
             reserved_ports: ports.into_iter().filter(|_| self.stable_addresses.is_none()).filter_map(chosen).collect(),
             stable: self.stable_addresses.map(model::StableOptions::new),
             service_ports: services.service_ports.clone(),
+            beside_agent: services.beside_agent,
             ..model::Options::default()
         }
     }

@@ -1,6 +1,12 @@
 //! `proffer setup agent`.
 
-use super::{Joining, check_token, checks::Checks, load_balancer::LoadBalancer, unit::Unit, wait};
+use super::{
+    Joining, check_token,
+    checks::Checks,
+    load_balancer::{self, LoadBalancer},
+    unit::Unit,
+    wait,
+};
 use access::{Kind, token::Token};
 use agent_executor::layout::Layout;
 use anyhow::{Context, Result, ensure};
@@ -68,8 +74,8 @@ pub(super) async fn run(Options { joining, load_balancer }: Options) -> Result<(
         eprintln!("proffer: the agent {}. {}", problem.state, problem.reason);
     }
     match balancer {
-        Some(balancer) => Box::pin(balancer.start()).await,
-        None => Ok(()),
+        Some(balancer) => Box::pin(balancer.start_beside_agent()).await,
+        None => load_balancer::note_agent().await,
     }
 }
 

@@ -11,9 +11,40 @@ use crate::inspect::status::fetch;
 use access::Kind;
 use anyhow::{Context, Result, ensure};
 use proffer_framework::{MasterAddress, operator::Operator};
-use std::{net::IpAddr, path::PathBuf};
+use std::{
+    net::IpAddr,
+    path::{Path, PathBuf},
+};
 
 const DIRECTORY: &str = "/var/lib/proffer/haproxy";
+
+/// The setting that leaves the fixed host ports of instances free.
+const BESIDE_AGENT: &str = "beside-agent";
+
+async fn unit() -> Result<Unit> {
+    Unit::find("haproxy-gen", "proffer haproxy-gen").await
+}
+
+/// Tells this machine's present or later load balancer of the agent. That of a control machine reads the same file.
+pub(super) async fn note_agent() -> Result<()> {
+    let mut unit = unit().await?;
+    unit.settings.set(BESIDE_AGENT, true)?;
+    if !unit.settings.is_changed() {
+        return Ok(());
+    }
+    if has_run(Path::new(&unit.settings.text("dir").unwrap_or_else(|| DIRECTORY.to_owned()))) {
+        unit.mark_changed()?;
+        eprintln!(
+            "# Restart proffer-haproxy-gen, or proffer-control on a control machine, so that the load balancer leaves \
+             the instances' fixed ports free."
+        );
+    }
+    unit.settings.save()
+}
+
+fn has_run(directory: &Path) -> bool {
+    directory.join("haproxy.cfg").exists()
+}
 
 /// A machine that has passed the checks for a load balancer.
 pub(super) struct LoadBalancer {
@@ -25,7 +56,7 @@ pub(super) struct LoadBalancer {
 
 impl LoadBalancer {
     pub(super) async fn check(joining: Joining) -> Result<Self> {
-        let mut unit = Unit::find("haproxy-gen", "proffer haproxy-gen").await?;
+        let mut unit = unit().await?;
         let directory = PathBuf::from(unit.settings.set_default("dir", DIRECTORY)?);
         if control::State::find(directory.parent().unwrap_or(&directory))?.is_some_and(|state| state.is_member()) {
             return Err(crate::usage("this is a control machine; run `proffer setup control --load-balancer` instead"));
@@ -36,11 +67,16 @@ impl LoadBalancer {
         checks.haproxy().await;
         checks.clock(&joining.master).await?;
         // The HAProxy of an earlier run may still have the ports.
-        if !directory.join("haproxy.cfg").exists() {
+        if !has_run(&directory) {
             checks.ports(&control::balancer_ports(unit.settings.path.parent()));
         }
         checks.report(joining.machine.ignore_checks)?;
         Ok(Self { joining, unit, directory, address })
+    }
+
+    pub(super) async fn start_beside_agent(mut self) -> Result<()> {
+        self.unit.settings.set(BESIDE_AGENT, true)?;
+        Box::pin(self.start()).await
     }
 
     pub(super) async fn start(mut self) -> Result<()> {

@@ -270,7 +270,7 @@ impl Layout {
                 let http = self.http.unwrap_or(HTTP_PORT).to_string();
                 let own = ["haproxy-gen", "--marathon", marathon, "--dir", &home, "--listen", "127.0.0.1:0"];
                 let ports = ["--stats", "127.0.0.1:0", "--appid-port", "0", "--http-port", &http, "--stop-haproxy"];
-                [words(&own), words(&ports), self.sites.of_haproxy_gen()].concat()
+                [words(&own), words(&ports), words(&["--beside-agent"]), self.sites.of_haproxy_gen()].concat()
             }
             Role::VipProxy => {
                 let own = ["haproxy-gen", "--marathon", marathon, "--dir", &home, "--listen", "127.0.0.1:0"];

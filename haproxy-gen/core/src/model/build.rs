@@ -163,6 +163,11 @@ impl SelectedPort<'_> {
         }
     }
 
+    /// In a blue/green deployment, the former apps count too.
+    fn needs_host_port(&self, port: u16) -> bool {
+        self.candidate.former.iter().chain([&self.candidate.current]).any(|one| one.app.needs_host_port(port))
+    }
+
     fn loses_ipv6(&self, port: u16, options: &Options) -> bool {
         let wanted = self.labels.bind_address.unwrap_or(options.address);
         wanted == BindAddress::Any && options.taken_ipv6_ports.contains(&port)
@@ -247,6 +252,12 @@ fn conflict(
     if options.taken_ports.contains(&(port, address)) && options.stable.is_some() {
         let why = format!("another process on this machine listens on port {port} of {address}, or of all addresses");
         return Some((why, "let that process listen on single addresses, or choose another port in the VIP label"));
+    }
+    // The port is free while no instance runs, but the next one could not start without it.
+    if options.beside_agent && options.stable.is_none() && choice.needs_host_port(port) {
+        let why =
+            format!("the app's instances need port {port} themselves, and may run on the load balancer's machine");
+        return Some((why, "set the port's PORT label to another port, or its ENABLED label to false"));
     }
     if options.taken_ports.contains(&(port, address)) {
         let why = format!("another process on the load balancer's machine listens on port {port}");

@@ -42,6 +42,8 @@ pub struct Options {
     pub taken_ports: BTreeSet<(u16, BindAddress)>,
     /// Ports that other processes have only for IPv6. Services that listen at all addresses keep them for IPv4.
     pub taken_ipv6_ports: BTreeSet<u16>,
+    /// Whether an agent runs on this machine. Its instances then need their fixed host ports here.
+    pub beside_agent: bool,
     /// The ports for services that have none.
     pub service_ports: RangeInclusive<u16>,
     /// The ports that such services had before.
@@ -72,6 +74,7 @@ impl Default for Options {
             reserved_ports: BTreeSet::from([80, 443, 9090, 9091]),
             taken_ports: BTreeSet::new(),
             taken_ipv6_ports: BTreeSet::new(),
+            beside_agent: false,
             service_ports: 10_050..=10_999,
             assigned: BTreeMap::new(),
             owners: Owners::default(),

@@ -267,6 +267,27 @@ fn a_port_of_another_process_is_left_to_it() {
 }
 
 #[test]
+fn beside_an_agent_instances_keep_their_fixed_host_ports() {
+    let required = |id, port, labels| json!({"id": id, "labels": labels, "portDefinitions": [{"port": port}], "requirePorts": true, "tasks": []});
+    let mapped = |id, host: u16, service: u16| {
+        let mapping = json!({"containerPort": 80, "hostPort": host, "servicePort": service});
+        json!({"id": id, "networks": [{"mode": "container/bridge"}], "container": {"portMappings": [mapping]}})
+    };
+    let apps = [
+        required("/a", 1, json!({})),
+        required("/b", 2, json!({"HAPROXY_0_PORT": "3"})),
+        mapped("/c", 4, 4),
+        // One app's host port must not cost another app its service port.
+        mapped("/d", 6, 5),
+        app("/e", &[6], json!({})),
+    ];
+    assert_eq!(names(&built(&apps, &Options::default())), ["a_1", "b_3", "c_4", "d_5", "e_6"]);
+    let built = built(&apps, &Options { beside_agent: true, ..Options::default() });
+    assert_eq!(names(&built), ["b_3", "d_5", "e_6"]);
+    assert!(built.reports[0].to_string().contains("need port 1 themselves"), "{}", built.reports[0]);
+}
+
+#[test]
 fn a_port_that_is_taken_for_ipv6_is_still_served_over_ipv4() {
     let taken = Options { taken_ipv6_ports: [10_050].into(), ..Options::default() };
     let built = built(&[app("/a", &[10_050], json!({}))], &taken);

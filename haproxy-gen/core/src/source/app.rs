@@ -77,6 +77,13 @@ pub struct App {
     pub unready: Option<OrdSet<TaskId>>,
 }
 
+impl App {
+    /// Whether each instance listens on this TCP port of its agent.
+    pub(crate) fn needs_host_port(&self, port: u16) -> bool {
+        self.ports.iter().any(|own| own.host == Some(port) && own.protocol.has_tcp())
+    }
+}
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Network {
     /// At the agent's address, on the ports that the task was given.
@@ -111,6 +118,8 @@ impl Protocol {
 pub struct AppPort {
     /// The port at which the load balancer listens; none if none is assigned.
     pub service: Option<u16>,
+    /// The port that each instance needs on its agent; none if any will do.
+    pub host: Option<u16>,
     /// The port inside the container; none where there is no such thing.
     pub container: Option<u16>,
     pub name: Option<String>,

@@ -55,6 +55,15 @@ pub(super) fn ports_at(place: &JsonNode<'_>, network: Network) -> Result<Vec<App
             return Ok(discovered);
         }
     }
+    let mut ports = defined_at(place)?;
+    if place.get("requirePorts").map(|value| value.as_bool()).transpose()? == Some(true) {
+        ports.iter_mut().for_each(|port| port.host = port.service);
+    }
+    Ok(ports)
+}
+
+/// The ports of an app in its agent's network.
+fn defined_at(place: &JsonNode<'_>) -> Result<Vec<AppPort>, Malformed> {
     if let Some(definitions) = place.get("portDefinitions") {
         let list = place.list("portDefinitions")?;
         return list.into_iter().map(|(index, value)| definition_at(&definitions.element(index, value))).collect();
@@ -64,7 +73,8 @@ pub(super) fn ports_at(place: &JsonNode<'_>, network: Network) -> Result<Vec<App
     };
     let bare = |(index, value)| {
         let port = ports.element(index, value).as_port()?;
-        Ok(AppPort { service: (port != 0).then_some(port), container: None, name: None, protocol: Protocol::Tcp })
+        let service = (port != 0).then_some(port);
+        Ok(AppPort { service, host: None, container: None, name: None, protocol: Protocol::Tcp })
     };
     place.list("ports")?.into_iter().map(bare).collect()
 }
@@ -77,6 +87,7 @@ fn mappings_at(holder: &JsonNode<'_>) -> Result<Vec<AppPort>, Malformed> {
         let place = mappings.element(index, value);
         Ok(AppPort {
             service: place.port("servicePort")?,
+            host: place.port("hostPort")?,
             container: place.port("containerPort")?,
             name: place.text("name")?,
             protocol: protocol_at(&place)?,
@@ -88,6 +99,7 @@ fn mappings_at(holder: &JsonNode<'_>) -> Result<Vec<AppPort>, Malformed> {
 fn definition_at(place: &JsonNode<'_>) -> Result<AppPort, Malformed> {
     Ok(AppPort {
         service: place.port("port")?,
+        host: None,
         container: None,
         name: place.text("name")?,
         protocol: protocol_at(place)?,
@@ -109,6 +121,7 @@ fn discovered_at(place: &JsonNode<'_>) -> Result<Vec<AppPort>, Malformed> {
         let place = ports.element(index, value);
         Ok(AppPort {
             service: None,
+            host: None,
             container: place.port("number")?,
             name: place.text("name")?,
             protocol: protocol_at(&place)?,

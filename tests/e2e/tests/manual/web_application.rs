@@ -102,5 +102,15 @@ async fn the_web_application_runs_on_one_machine() -> Result<()> {
         ensure!(ended.status.success(), "{line}: {output}{errors}");
         Ok(output.trim().to_owned())
     };
-    Box::pin(follow(home, &pebble, "127.0.0.1:443", run)).await
+    Box::pin(follow(home, &pebble, "127.0.0.1:443", &run)).await?;
+    expect_required_port_to_stay_free(run).await
+}
+
+/// HAProxy must not take the port before the app's program listens there.
+async fn expect_required_port_to_stay_free(run: impl AsyncFn(&str) -> Result<String>) -> Result<()> {
+    // No agent offers this port, so no other instance can have it.
+    let fields = r#"instances=0 requirePorts=true 'portDefinitions=[{"port": 20500}]'"#;
+    run(&format!("proffer app add /fixed cmd=true {fields}")).await?;
+    eventually(async || run("proffer status --json | grep 'need port 20500 themselves'").await).await?;
+    std::net::TcpListener::bind(("0.0.0.0", 20_500)).map(drop).context("listen on the required port")
 }
