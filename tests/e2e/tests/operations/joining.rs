@@ -102,6 +102,16 @@ impl Cluster {
         Ok(())
     }
 
+    pub(crate) async fn make_agent_a_load_balancer(&self) -> Result<()> {
+        let agent = self.machines.iter().find(|machine| machine.runs("agent")).context("no agent")?;
+        let printed = self.user.run("proffer token create load-balancer").await?;
+        let setup = printed.lines().find(|line| line.contains("setup load-balancer")).context("no command")?;
+        agent.shell.run(setup).await?;
+        agent.shell.run("grep -x 'beside-agent = true' etc/haproxy-gen.toml").await?;
+        let visit = format!("curl -q --noproxy '*' --fail -H 'Host: stream.test' http://{}/", agent.address);
+        eventually(async || self.user.run(&visit).await).await.map(drop)
+    }
+
     /// The shop's web tier gets an instance on the new agent at once, which needs the database's name and address.
     pub(crate) async fn add_last_agent(&mut self) -> Result<()> {
         let machine = self.manual.add_machine().await?;

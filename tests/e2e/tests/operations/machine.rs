@@ -2,17 +2,12 @@
 
 use crate::operations::shell::Shell;
 use anyhow::{Context, Result};
-use e2e::{
-    faults::disk::Disk,
-    process::machine::{MachinePlan, Network, TEST_HOST},
-};
+use e2e::process::machine::{MachinePlan, Network, TEST_HOST};
 use nix::sys::signal::Signal;
 use std::fs;
 
-const DISK_MIB: u32 = 8192;
-
 const MOUNTS: &str = "
-    mkdir -p certificates
+    mkdir -p certificates var-lib
     mount --bind var-lib /var/lib
     mount --bind certificates /etc/ssl/private
     # Agents recognise a reboot by this id.
@@ -32,8 +27,6 @@ pub(crate) struct Machine {
     /// The command of `proffer setup` that it has joined with.
     pub(crate) setup: String,
     network: Network,
-    /// Its `/var/lib`, in memory. On the real disk, other tests could stall all servers of ZooKeeper at once.
-    _disk: Disk,
 }
 
 impl Machine {
@@ -42,8 +35,7 @@ impl Machine {
         let number = address.strip_prefix("10.0.0.").context("an address outside the network")?.parse()?;
         let shell = Shell { home: user.home.with_file_name(address), ..user.clone() };
         fs::create_dir(&shell.home)?;
-        let _disk = Disk::mount(&shell.home.join("var-lib"), DISK_MIB)?;
-        Ok(Self { number, address: address.to_owned(), shell, setup: String::new(), network, _disk })
+        Ok(Self { number, address: address.to_owned(), shell, setup: String::new(), network })
     }
 
     /// The servers that report to the masters.

@@ -11,6 +11,7 @@ mod faults;
 mod jobs;
 mod joining;
 mod machine;
+mod memory;
 mod planned;
 mod record;
 mod setup;
@@ -153,12 +154,12 @@ async fn run(directory: &Path, seed: u64, duration: Duration) -> Result<()> {
         _ = Box::pin(load) => bail!("the load has ended"),
     }
     cluster.check_logs()?;
-    let record = record.borrow();
+    let record = record.take();
     let violations = record.traffic_violations();
     ensure!(violations.is_empty(), "{}", violations.join("\n"));
     let elements = cluster.jobs.check(&record)?;
     println!("{} requests, {} failed during faults; {elements} elements", record.requests, record.failures.len());
-    Ok(())
+    cluster.make_agent_a_load_balancer().await
 }
 
 #[harness::test]
@@ -179,6 +180,7 @@ async fn services_and_jobs_stay_safe_through_operations() -> Result<()> {
     );
     let seed = setting("PROFFER_OPERATIONS_SEED", 1)?;
     let duration = Duration::from_secs(60 * setting("PROFFER_OPERATIONS_MINUTES", 0)?);
+    let _files = memory::InMemory::mount()?;
     let directory = harness::directory("operations")?;
     Box::pin(run(directory.path(), seed, duration)).await.with_context(|| format!("seed {seed}"))
 }
