@@ -93,6 +93,18 @@ prepare_all() {
     step downloads download
 }
 
+# Prints each failed test of a JUnit file with the first lines of its error, which long logs would bury.
+errors_in() {
+    awk -F '"' '
+        /^ *<testcase / { name = $2; has_failed = left = 0 }
+        /^ *<(failure|error)[ \/>]/ { print "--- " name; has_failed = 1 }
+        has_failed && /(^|>)Error: | panicked at / { has_failed = 0; left = 8; sub(/^ *<[^>]*>/, "") }
+        /^--- last lines of / { left = 0 }
+        left > 0 && /[^ ]/ { print substr($0, 1, 400); left-- }
+        /<\// { left = 0 }
+    ' "$1" | sed "s/<\/.*//; s/&quot;/\"/g; s/&apos;/'/g; s/&lt;/</g; s/&gt;/>/g; s/&amp;/\\&/g"
+}
+
 # Runs the selection with nextest, which writes the JUnit file of this name.
 with_nextest() {
     local report=$target/junit/$1.xml status=0
@@ -102,6 +114,7 @@ with_nextest() {
     mv target/nextest/default/junit.xml "$report" || return
     total=$(grep -c '^ *<testcase ' "$report")
     failed=$(grep -cE '^ *<(failure|error)[ />]' "$report")
+    errors_in "$report" >>"$scratch/errors"
     return $status
 }
 
@@ -183,6 +196,7 @@ summarise() {
     [ "$total" = 0 ] || say "$((total - failed - skipped)) Rust tests passed, $failed failed and $skipped were skipped, after $SECONDS s"
     [ $# -gt 0 ] || say "the skipped tests and those of the Python package need root or outside programs. Run them with: tests/run.sh --all"
     [ ${#failed_steps[@]} -gt 0 ] || return 0
+    cat "$scratch/errors" >&2
     printf 'tests/run.sh: FAILED: %s\n' "${failed_steps[@]}" >&2
     exit 1
 }
@@ -197,7 +211,7 @@ scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 trap 'exit 130' INT
 chmod 755 "$scratch"
-touch "$scratch"/skipped{,-rust}
+touch "$scratch"/{errors,skipped,skipped-rust}
 export PROFFER_TEST_SKIP_LIST=$scratch/skipped
 # Tests read the files of ended tasks, which agents would remove at once on a nearly full disk.
 export PROFFER_AGENT_GC_DISK_HEADROOM=0
