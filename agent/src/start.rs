@@ -429,3 +429,59 @@ fn config(
         ..Config::default()
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::event::LinkHandle;
+    use agent_core::{Input, LinkId};
+    use clap::Parser;
+    use proto_types::{
+        Epoch,
+        link::{RefusedReason, ToAgent},
+    };
+
+    #[derive(Parser)]
+    struct Line {
+        #[command(flatten)]
+        options: Options,
+    }
+
+    #[harness::test]
+    async fn a_gone_agent_does_not_register_on_a_link_that_opens_right_after_the_refusal() {
+        let directory = harness::directory("files").unwrap();
+        let closed = tokio::net::TcpSocket::new_v4().unwrap();
+        closed.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let mut options = Line::parse_from(["agent", "--listen", "127.0.0.1:0"]).options;
+        options.dir = directory.path().to_owned();
+        options.masters = coordination::Masters::Listed(vec![closed.local_addr().unwrap().to_string()]);
+        let running = start(options).await.unwrap();
+        let open = |link| {
+            let (messages, sent) = mpsc::channel(8);
+            let handle = LinkHandle { messages, close: oneshot::channel().0 };
+            running.events.try_send(Event::LinkOpened(LinkId(link), handle)).unwrap();
+            sent
+        };
+        let say = |message| {
+            let input = Input::FromMaster { link: LinkId(1), epoch: Epoch(1), message };
+            running.events.try_send(Event::Input(input)).unwrap();
+        };
+
+        // Nothing is awaited in between, so the driver takes all these events at once.
+        let _first = open(1);
+        say(ToAgent::Registered {
+            id: "agent-1".parse().unwrap(),
+            cluster: "cluster-1".parse().unwrap(),
+            ping_interval: Duration::from_secs(5),
+            ping_misses: 6,
+            reconnect_within: Duration::ZERO,
+            past_tasks_max: 0,
+        });
+        say(ToAgent::Refused { reason: RefusedReason::Gone, message: "it is gone".to_owned() });
+        let mut second = open(2);
+
+        assert_eq!(second.recv().await, None);
+        assert_eq!(running.gone.wait().await, "it is gone");
+        running.stop().await;
+    }
+}

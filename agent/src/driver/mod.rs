@@ -140,7 +140,7 @@ impl Driver {
         let input = match event {
             Event::Input(input) => input,
             // The handle is let go of, and with it the link.
-            Event::LinkOpened(..) if self.gone.is_set() => return,
+            Event::LinkOpened(..) if self.gone.forbids_links(&self.agent) => return,
             Event::LinkOpened(link, handle) => {
                 self.link = Some((link, handle));
                 self.pending.clear();

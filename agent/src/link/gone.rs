@@ -30,6 +30,12 @@ impl Gone {
         }
     }
 
+    /// Whether the agent must not register. The core learns of a refusal first, and would ask for a new id on a link
+    /// that opens before its effects are carried out.
+    pub(crate) fn forbids_links(&self, agent: &Agent) -> bool {
+        self.is_set() || (agent.is_gone() && !self.join_anew)
+    }
+
     fn set(&self, message: &str) {
         if !self.join_anew {
             self.reason.send_replace(Some(message.to_owned()));
