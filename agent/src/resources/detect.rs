@@ -17,8 +17,9 @@ use std::{
     time::Duration,
 };
 
-/// The longest time by which an engine that hangs delays the agent's start.
-const ENGINE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The longest time by which an engine that hangs delays the agent's start. The engine is asked only once, and may
+/// need seconds on a busy machine.
+const ENGINE_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// Memory that is left to the machine itself where there is enough, MiB.
 const MEM_LEFT_MIB: u64 = 1024;
@@ -133,6 +134,21 @@ mod tests {
             add_engine(&mut attributes, &engine).await;
             assert_eq!(attributes, Attributes::default());
         }
+    }
+
+    #[tokio::test]
+    async fn a_slow_engine_gives_the_attribute() {
+        let directory = tempfile::tempdir().unwrap();
+        let socket = directory.path().join("slow");
+        let listener = tokio::net::UnixListener::bind(&socket).unwrap();
+        let slowly = async || {
+            tokio::time::sleep(Duration::from_millis(1200)).await;
+            axum::Json(serde_json::json!({"Version": "20.10.24", "ApiVersion": "1.41"}))
+        };
+        tokio::spawn(axum::serve(listener, axum::Router::new().fallback(slowly)).into_future());
+        let mut attributes = Attributes::default();
+        add_engine(&mut attributes, &Engine::new(Settings { socket: Some(socket), ..Settings::default() })).await;
+        assert_eq!(attributes.to_string(), "docker-engine:20.10.24");
     }
 
     #[test]

@@ -1,9 +1,10 @@
 //! The Docker engine is stopped and hung under running containers.
 
-use crate::faults::plans::{World, plan, start};
+use crate::faults::plans::{World, start};
 use anyhow::{Context, Result};
 use bollard::query_parameters::ListContainersOptions;
 use e2e::{
+    cluster::Plan,
     external::{docker_engine::Engine, image},
     wait::until,
 };
@@ -25,7 +26,8 @@ impl Yard {
         let directory = harness::directory("files")?;
         let engine = Engine::start(directory.path(), keeps_containers).await?;
         image::busybox(&engine.client()?).await?;
-        let mut plan = plan(1, "cpus:4;mem:1024");
+        // An engine that hangs delays the agent's start for longer than short pings allow.
+        let mut plan = Plan::agents(1, "cpus:4;mem:1024");
         plan.agents[0].extend(["--docker-socket".to_owned(), engine.socket().display().to_string()]);
         Ok(Self { world: start(plan).await?, engine, _directory: directory })
     }
