@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 use tokio::{
-    sync::Mutex,
+    sync::{Mutex, watch},
     time::{Instant, sleep, timeout, timeout_at},
 };
 
@@ -30,6 +30,8 @@ const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// Asks the master, and remembers the last answer.
 pub(crate) struct Agents {
     source: Mutex<Source>,
+    /// None: the master has never answered.
+    last: watch::Sender<Option<Arc<[Agent]>>>,
     /// With the time at which the master told them.
     loads: Mutex<Option<(Instant, Arc<Loads>)>>,
 }
@@ -39,7 +41,6 @@ type Loads = BTreeMap<String, u64>;
 
 struct Source {
     operator: Operator,
-    last: Arc<[Agent]>,
     /// When the master was last asked, with or without success.
     asked: Option<Instant>,
 }
@@ -53,17 +54,29 @@ pub(crate) struct Agent {
 
 impl Agents {
     pub(crate) fn new(operator: Operator) -> Self {
-        Self { source: Mutex::new(Source { operator, last: Arc::default(), asked: None }), loads: Mutex::default() }
+        let source = Mutex::new(Source { operator, asked: None });
+        Self { source, last: watch::Sender::new(None), loads: Mutex::default() }
     }
 
-    /// The agents. The master is not asked again until `pause` has passed.
+    /// The agents. Once the master has answered, it is not asked again until `pause` has passed.
     pub(crate) async fn list(&self, pause: Duration) -> Result<Arc<[Agent]>, OperatorError> {
         let mut source = self.source.lock().await;
-        if source.asked.is_none_or(|asked| asked.elapsed() >= pause) {
-            source.asked = Some(Instant::now());
-            source.last = present(source.operator.agents().await?).collect();
+        let is_recent = source.asked.is_some_and(|asked| asked.elapsed() < pause);
+        if let Some(last) = self.last.borrow().clone().filter(|_| is_recent) {
+            return Ok(last);
         }
-        Ok(Arc::clone(&source.last))
+        source.asked = Some(Instant::now());
+        let agents: Arc<[Agent]> = present(source.operator.agents().await?).collect();
+        self.last.send_replace(Some(Arc::clone(&agents)));
+        Ok(agents)
+    }
+
+    /// Like [`Self::list`], but returns the last list if the master does not answer within `wait`.
+    pub(crate) async fn list_or_last(&self, pause: Duration, wait: Duration) -> Arc<[Agent]> {
+        match timeout(wait, Box::pin(self.list(pause))).await {
+            Ok(Ok(agents)) => agents,
+            _ => self.last.borrow().clone().unwrap_or_default(),
+        }
     }
 
     /// The loads of the last seconds. All callers share one query, because it reads every agent.
@@ -127,5 +140,34 @@ async fn keep_supplying(term: Arc<Term>) {
             .collect();
         term.inbox().put(Message::Input(Input::Agents(agents))).await;
         sleep(SUPPLY_EVERY).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::net::TcpListener;
+
+    const WAIT: Duration = Duration::from_millis(20);
+
+    fn of_silent_master() -> (Agents, TcpListener) {
+        let silent = TcpListener::bind("127.0.0.1:0").unwrap();
+        (Agents::new(Operator::new(silent.local_addr().unwrap().to_string().parse().unwrap())), silent)
+    }
+
+    #[tokio::test]
+    async fn a_first_query_without_an_answer_is_not_taken_for_an_empty_cluster() {
+        let (agents, _master) = of_silent_master();
+        for _ in 0..2 {
+            assert!(!matches!(timeout(WAIT, Box::pin(agents.list(Duration::MAX))).await, Ok(Ok(_))));
+        }
+    }
+
+    #[tokio::test]
+    async fn the_last_list_serves_while_the_master_is_silent() {
+        let (agents, _master) = of_silent_master();
+        let known = Agent { info: AgentInfo::default(), record: AgentRecord::default() };
+        agents.last.send_replace(Some(Arc::new([known])));
+        assert_eq!(agents.list_or_last(Duration::ZERO, WAIT).await.len(), 1);
     }
 }

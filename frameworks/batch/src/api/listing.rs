@@ -12,7 +12,7 @@ use batch_core::listing::Selection;
 use batch_core::{Caller, View, listing::Listing};
 use framework_durable::now;
 use std::{sync::Arc, time::Duration};
-use tokio::{task::spawn_blocking, time::timeout};
+use tokio::task::spawn_blocking;
 
 /// The greatest age of the list of agents that jobs are compared with.
 const AGENTS_AGE: Duration = Duration::from_secs(2);
@@ -38,8 +38,7 @@ pub(super) async fn list(
     (caller, audited): (&Caller, &proffer_server::gate::Caller),
     selection: &Selection,
 ) -> Result<(Arc<View>, Listing), Failure> {
-    let agents =
-        timeout(JOBS_TIMEOUT, term.agents.list(AGENTS_AGE)).await.ok().and_then(Result::ok).unwrap_or_default();
+    let agents = term.agents.list_or_last(AGENTS_AGE, JOBS_TIMEOUT).await;
     let view = term.view();
     for (job, _) in selection.jobs.iter().filter_map(|target| view.resolve(target.number)) {
         audit::require_view(audited, caller, &view, job)?;
