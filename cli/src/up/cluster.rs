@@ -3,6 +3,7 @@
 use super::{
     containers,
     layout::{Layout, Plan},
+    probe::Probe,
     role::Role,
     start::{log_tail, logged},
     tokens::{Tokens, credential},
@@ -10,7 +11,7 @@ use super::{
 use crate::{docker::socket::Socket, interrupts::Interrupts, usage};
 use anyhow::{Context, Result, bail};
 use nix::sys::signal::Signal;
-use proffer_client::{api_address::ApiAddress, discovery::Instances, framework_api::Servers};
+use proffer_client::discovery::Instances;
 use proffer_framework::operator::{Operator, OperatorError};
 use proffer_os::supervisor::{Ended, Processes};
 use std::time::Duration;
@@ -64,7 +65,7 @@ impl Cluster {
         self.socket.as_ref().map(Socket::host)
     }
 
-    /// Starts all processes and waits until all agents are registered and services can run.
+    /// Starts all processes and waits until all agents are registered, and services and jobs can run.
     pub(crate) async fn start(&mut self) -> Result<()> {
         let is_first = |role: &Role| matches!(role, Role::ZooKeeper(_) | Role::Master(0));
         let (first, others): (Vec<Role>, Vec<Role>) = self.layout.roles().into_iter().partition(is_first);
@@ -108,11 +109,10 @@ impl Cluster {
     }
 
     async fn wait_until_complete(&mut self, deadline: Instant) -> Result<()> {
-        let (agents, credential) = (self.layout.agents().len(), credential(&self.layout));
-        let address: ApiAddress = self.layout.marathon.parse().map_err(usage)?;
-        let info = address.at("/v2/info")?;
-        let marathon = Servers::at(vec![address])?.with(credential.clone());
-        let mut operator = Operator::new(self.layout.address.clone()).with_credential(credential);
+        let agents = self.layout.agents().len();
+        let mut operator = Operator::new(self.layout.address.clone()).with_credential(credential(&self.layout));
+        let marathon = Probe::new(&self.layout, &self.layout.marathon, "/v2/info")?;
+        let batch = Probe::new(&self.layout, &self.layout.batch, "/health")?;
         loop {
             tokio::select! {
                 ended = self.processes.ended() => self.on_early_exit(&ended)?,
@@ -121,22 +121,18 @@ impl Cluster {
             let cluster = operator.cluster().await.ok();
             let registered = cluster.as_ref().map_or(0, |cluster| cluster.agents_connected) as usize;
             self.id = cluster.map(|cluster| cluster.cluster_id).or(self.id.take());
-            let is_complete = registered >= agents;
-            // It has an id once it is subscribed.
-            if is_complete
-                && marathon
-                    .ask(&reqwest::Method::GET, |_| info.clone(), None)
-                    .await
-                    .is_ok_and(|info| info.json()["frameworkId"].is_string())
-            {
+            // marathon-lite has an id once it is subscribed.
+            let (late, role) = if registered < agents {
+                (format!("only {registered} of {agents} agents registered in time; the master's"), Role::Master(0))
+            } else if !marathon.ask().await.is_some_and(|info| info.json()["frameworkId"].is_string()) {
+                ("marathon-lite did not start in time; its".to_owned(), Role::Marathon)
+            } else if batch.ask().await.is_none() {
+                ("the batch framework did not start in time; its".to_owned(), Role::Batch)
+            } else {
                 return Ok(());
-            }
+            };
             if Instant::now() >= deadline {
-                if is_complete {
-                    bail!("marathon-lite did not start in time; its last output: {}", self.log_tail(Role::Marathon));
-                }
-                let words = self.log_tail(Role::Master(0));
-                bail!("only {registered} of {agents} agents registered in time; the master's last output: {words}");
+                bail!("{late} last output: {}", self.log_tail(role));
             }
         }
     }

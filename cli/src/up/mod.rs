@@ -5,6 +5,7 @@ pub(crate) mod cluster;
 pub(crate) mod containers;
 pub(crate) mod layout;
 mod ports;
+mod probe;
 mod resolver;
 mod role;
 mod start;
