@@ -30,8 +30,8 @@ impl Gone {
         }
     }
 
-    /// Whether the agent must not register. The core learns of a refusal first, and would ask for a new id on a link
-    /// that opens before its effects are carried out.
+    /// Whether the agent must not register. The core handles a refusal before [`Self::check_closed`] runs. On a link
+    /// that opens in between, it would register under a new id.
     pub(crate) fn forbids_links(&self, agent: &Agent) -> bool {
         self.is_set() || (agent.is_gone() && !self.join_anew)
     }

@@ -65,7 +65,7 @@ impl Cluster {
         self.socket.as_ref().map(Socket::host)
     }
 
-    /// Starts all processes and waits until all agents are registered, and services and jobs can run.
+    /// Starts all processes and waits until all agents are registered, services can run and the batch framework answers.
     pub(crate) async fn start(&mut self) -> Result<()> {
         let is_first = |role: &Role| matches!(role, Role::ZooKeeper(_) | Role::Master(0));
         let (first, others): (Vec<Role>, Vec<Role>) = self.layout.roles().into_iter().partition(is_first);
@@ -122,17 +122,17 @@ impl Cluster {
             let registered = cluster.as_ref().map_or(0, |cluster| cluster.agents_connected) as usize;
             self.id = cluster.map(|cluster| cluster.cluster_id).or(self.id.take());
             // marathon-lite has an id once it is subscribed.
-            let (late, role) = if registered < agents {
-                (format!("only {registered} of {agents} agents registered in time; the master's"), Role::Master(0))
+            let (problem, role) = if registered < agents {
+                (format!("only {registered} of {agents} agents registered in time"), Role::Master(0))
             } else if !marathon.ask().await.is_some_and(|info| info.json()["frameworkId"].is_string()) {
-                ("marathon-lite did not start in time; its".to_owned(), Role::Marathon)
+                ("marathon-lite did not start in time".to_owned(), Role::Marathon)
             } else if batch.ask().await.is_none() {
-                ("the batch framework did not start in time; its".to_owned(), Role::Batch)
+                ("the batch framework did not start in time".to_owned(), Role::Batch)
             } else {
                 return Ok(());
             };
             if Instant::now() >= deadline {
-                bail!("{late} last output: {}", self.log_tail(role));
+                bail!("{problem}; the last output of {role}: {}", self.log_tail(role));
             }
         }
     }
