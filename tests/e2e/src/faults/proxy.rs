@@ -1,6 +1,6 @@
 //! A TCP proxy in front of a process, to break the link between two processes without harming either.
 
-use crate::cluster::auth::Auth;
+use crate::{cluster::auth::Auth, wait::until};
 use anyhow::{Context, Result};
 use std::{net::SocketAddr, time::Duration};
 use tokio::{
@@ -107,6 +107,15 @@ impl Proxy {
     /// Closes present connections, and new ones at once, until it is healed.
     pub fn drop_connections(&self) {
         self.set(Link { dropping: true, ..Link::default() });
+    }
+
+    /// Closes the present connections, waits until they are gone, and heals the link.
+    pub async fn interrupt(&self) -> Result<()> {
+        self.drop_connections();
+        // Only the listener's receiver outlives the connections.
+        until("the connections are closed", async || (self.link.receiver_count() == 1).then_some(())).await?;
+        self.heal();
+        Ok(())
     }
 
     /// Everything arrives again.

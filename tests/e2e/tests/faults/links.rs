@@ -3,7 +3,7 @@
 use crate::faults::plans::{plan, start};
 use anyhow::Result;
 use e2e::{
-    clients::scheduler::{Scheduler, launch},
+    clients::scheduler::Scheduler,
     cluster::running::Running,
     faults::proxy::{Link, Proxy, Way},
     wait::until,
@@ -74,12 +74,10 @@ async fn work_is_done_over_slow_links_that_break_again_and_again() -> Result<()>
         }
         let ids: BTreeSet<String> = (0..8).map(|number| format!("r{round}-{number}")).collect();
         let tasks = ids.iter().map(|id| world.task(id, "sleep 0.1")).collect();
-        let offer = world.scheduler.offer().await?;
-        let verdicts = world.scheduler.accept(&offer, vec![launch(tasks)]).await?;
-        open.extend(verdicts.into_iter().filter(|verdict| verdict.rejection.is_none()).map(|verdict| verdict.task_id));
+        world.launch(tasks).await?;
+        open.extend(ids);
         for link in &world.cluster.links {
-            link.drop_connections();
-            link.heal();
+            link.interrupt().await?;
         }
         world.observe().await?;
     }

@@ -1,7 +1,7 @@
 //! One fault after the other while work is done.
 
 use crate::masters::work::{begin_map, begun, came_right};
-use anyhow::{Context, Result};
+use anyhow::Result;
 use e2e::{
     cluster::{
         elected::{Elected, Sessions},
@@ -43,8 +43,7 @@ async fn cut_the_leader_off(cluster: &mut Elected) -> Result<()> {
 async fn drop_connections(cluster: &mut Elected) -> Result<()> {
     let leader = cluster.leader(&[]).await?;
     let front = &cluster.links(leader)?.front;
-    front.drop_connections();
-    front.heal();
+    front.interrupt().await?;
     Ok(())
 }
 
@@ -55,7 +54,7 @@ async fn kill_an_agent(cluster: &mut Elected) -> Result<()> {
 }
 
 async fn kill_zookeepers_leader(cluster: &mut Elected) -> Result<()> {
-    let server = cluster.ensemble.leader().await.context("ZooKeeper has a leader")?;
+    let server = until("ZooKeeper has a leader", || cluster.ensemble.leader()).await?;
     cluster.ensemble.kill_server(server).await?;
     cluster.connected().await?;
     cluster.ensemble.start_server(server)?;
