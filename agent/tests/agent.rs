@@ -568,7 +568,8 @@ async fn what_a_custom_executor_leaves_behind_ends_with_it() {
     assert_eq!(link.updates().await, ["a#1 TASK_FAILED"]);
     for noted in [left, away] {
         let pid = fs::read_to_string(&noted).unwrap().trim().parse().unwrap();
-        assert!(Stat::of(pid).is_none_or(|stat| stat.ended), "{} names one that runs on", noted.display());
+        let what = format!("the process that {} names has ended", noted.display());
+        until_true(&what, || Stat::of(pid).is_none_or(|stat| stat.ended)).await;
     }
     running.stop().await;
 }

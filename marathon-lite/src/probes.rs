@@ -215,7 +215,7 @@ mod tests {
 
     fn probe(target: ProbeTarget) -> Probe {
         let (first_after, interval, timeout) =
-            (Duration::from_millis(1), Duration::from_millis(20), Duration::from_millis(300));
+            (Duration::from_millis(1), Duration::from_millis(20), Duration::from_secs(60));
         Probe { target, first_after, interval, timeout }
     }
 
@@ -279,7 +279,11 @@ mod tests {
             ("/sick", ProbeResult::Failed("HTTP status 503".into())),
             ("/slow", ProbeResult::Failed("no answer within 0.3 s".into())),
         ] {
-            probes.start_health(&task, 2, http(&address, path));
+            let mut probe = http(&address, path);
+            if path == "/slow" {
+                probe.timeout = Duration::from_millis(300);
+            }
+            probes.start_health(&task, 2, probe);
             for _ in 0..2 {
                 let Input::Health { instance, check, result } = next(&mut messages).await else { panic!("no health") };
                 assert_eq!((instance, check, result), (task.clone(), 2, expected.clone()));

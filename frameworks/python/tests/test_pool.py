@@ -201,7 +201,8 @@ def test_a_timeout_kills_the_worker_and_names_the_place(pool):
     def stuck():
         time.sleep(1000)
 
-    error = pool.options(timeout=0.05).submit(stuck).exception()
+    # The timer starts just before the call, and a busy machine may delay the worker in between.
+    error = pool.options(timeout=1).submit(stuck).exception()
     assert isinstance(error, proffer.CallTimeout) and isinstance(error, TimeoutError)
     assert "in stuck" in str(error.__cause__)
     assert pool.submit(abs, -1).result() == 1

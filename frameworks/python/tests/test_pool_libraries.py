@@ -11,7 +11,7 @@ import pytest
 from joblib import Parallel, delayed
 
 import proffer
-from pool_calls import has_ended, hold, runs, wait_for
+from pool_calls import has_ended, hold, runs
 from processes import until
 
 
@@ -58,7 +58,7 @@ def test_joblib_does_not_run_calls_in_the_client_if_the_pool_has_one_worker(secu
 
 def test_an_error_in_joblib_stops_its_other_calls(pool, evidence):
     def fail():
-        wait_for(evidence, "held")
+        until("the other call runs", lambda: runs(evidence, "held"))
         raise ArithmeticError("no fit")
 
     def calls():

@@ -121,7 +121,9 @@ def test_a_terminal_shows_progress_and_keeps_only_the_programs_output(open_clust
                 if b"[##########----------] 2/4 calls, 1 worker" in output:
                     (evidence / "go").touch()
     assert client.returncode == 0, output
-    assert screen(output.decode()) == ["result 0", "result 1", "result 2", "result 3", "remote", ""]
+    # On a busy machine, the pool says what it waits for.
+    lines = [line for line in screen(output.decode()) if not line.startswith("proffer: waiting for")]
+    assert lines == ["result 0", "result 1", "result 2", "result 3", "remote", ""]
 
 
 @pytest.mark.slow

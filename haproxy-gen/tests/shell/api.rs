@@ -15,8 +15,12 @@ use std::{
     collections::VecDeque,
     convert::Infallible,
     sync::{Arc, Mutex},
+    time::Duration,
 };
-use tokio::{net::TcpListener, sync::mpsc, task::JoinHandle};
+use tokio::{net::TcpListener, sync::mpsc, task::JoinHandle, time::timeout};
+
+/// Between two signs of life. A client gives up a stream that stays silent.
+const HEARTBEAT: Duration = Duration::from_secs(5);
 
 #[derive(Default)]
 struct Script {
@@ -111,8 +115,10 @@ async fn answer(State(script): State<Arc<Mutex<Script>>>, request: Request) -> R
         let last = request.headers().get("last-event-id").map(|id| id.to_str().expect("a text").to_owned());
         let (sender, receiver) = mpsc::unbounded_channel();
         script.streams.push_back(Stream { last, sender });
-        let stream =
-            futures::stream::unfold(receiver, |mut receiver| async move { Some((receiver.recv().await?, receiver)) });
+        let stream = futures::stream::unfold(receiver, |mut receiver| async move {
+            let next = timeout(HEARTBEAT, receiver.recv()).await.unwrap_or(Some(Bytes::from_static(b"\r\n")))?;
+            Some((next, receiver))
+        });
         let body = Body::from_stream(stream.map(Ok::<_, Infallible>));
         return ([(header::CONTENT_TYPE, "text/event-stream")], body).into_response();
     }

@@ -3,7 +3,7 @@
 use crate::{
     api::FakeApi,
     balancer::{Balancer, server},
-    steering::{app, update, with_all_versions},
+    steering::{app, ask_haproxy, update, with_all_versions, worker},
 };
 use harness::{ports::own_port, wait::until};
 use serde_json::{Value, json};
@@ -80,15 +80,20 @@ async fn last_requests(haproxy: PathBuf) {
     let mut connection = connect(&web).await;
     let answer = request(&mut connection, "", "one").await;
     let cookie = answer.split_once("set-cookie: ").and_then(|(_, rest)| rest.split(';').next()).unwrap();
+    let (old, config) = (worker(&balancer, None).await, balancer.ask("/_haproxy_getconfig").await);
+    let variable = config.split_once("acl redirected var(").and_then(|(_, rest)| rest.split(')').next()).unwrap();
 
     api.has(&[web, app("other", &[two], json!({}))]);
     stream.send_event(Some("1-1"), &json!({"eventType": "events_lost"}));
     balancer.serves("other.org", "two").await;
     stream.send_event(Some("1-2"), &update("web", two, "TASK_RUNNING"));
     stream.send_event(Some("1-3"), &update("web", one, "TASK_KILLED"));
-    // The file is written at the end of the round that redirects the old worker.
     let is_gone = async || (!balancer.ask("/_haproxy_getconfig").await.contains(&format!(":{one} "))).then_some(());
     until("the instance is gone", is_gone).await.unwrap();
+    // An old worker that is slow to answer is only redirected in a later round.
+    let (master, question) = (directory.path().join("master.sock"), format!("@!{old} get var {variable};quit"));
+    let is_redirected = async || ask_haproxy(&master, &question)?.contains(&format!("_{two}>")).then_some(());
+    until("the old worker is redirected", is_redirected).await.unwrap();
     let answer = request(&mut connection, &format!("cookie: {cookie}\r\n"), "two").await;
     assert!(answer.contains("connection: close"), "the old worker answers: {answer}");
     balancer.stop().await;

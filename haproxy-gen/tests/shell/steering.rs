@@ -20,6 +20,7 @@ use std::{
     panic::AssertUnwindSafe,
     path::{Path, PathBuf},
     process::{Child, Command},
+    time::Duration,
 };
 
 /// Runs each of these scenarios with all versions of HAProxy, at the same time.
@@ -69,8 +70,21 @@ pub(crate) fn update(app: &str, port: u16, state: &str) -> Value {
            "taskStatus": state, "host": "127.0.0.1", "ports": [port], "timestamp": "2026-01-01T00:00:00.000Z"})
 }
 
+/// What HAProxy answers at one of its sockets, if it does.
+pub(crate) fn ask_haproxy(socket: &Path, line: &str) -> Option<String> {
+    let mut stream = UnixStream::connect(socket).ok()?;
+    stream.set_read_timeout(Some(Duration::from_secs(20))).ok()?;
+    stream.write_all(format!("{line}\n").as_bytes()).ok()?;
+    std::io::read_to_string(stream).ok()
+}
+
+/// A master creates its socket well before it answers there.
+fn master_answers(socket: &Path) -> bool {
+    ask_haproxy(socket, "show proc;quit").is_some_and(|answer| answer.contains(" worker "))
+}
+
 /// The process that serves, which is another than this one.
-async fn worker(balancer: &Balancer, other: Option<Pid>) -> Pid {
+pub(crate) async fn worker(balancer: &Balancer, other: Option<Pid>) -> Pid {
     let newest = || async {
         let pids = balancer.ask("/_haproxy_getpids").await;
         let pid = pids.split(' ').next()?.parse().ok().map(Pid::from_raw);
@@ -100,9 +114,11 @@ async fn servers_come_and_go_without_a_reload_and_a_restart_agrees(haproxy: Path
     // An operator's hand is set right.
     let server = config.lines().find_map(|line| line.strip_prefix("listen web_")).unwrap();
     let socket = directory.path().join("haproxy.sock");
-    let command = format!("set server web_{server}/127_0_0_1_{two} state maint\n");
-    UnixStream::connect(&socket).unwrap().write_all(command.as_bytes()).unwrap();
-    balancer.serves("web.org", "503").await;
+    let command = format!("set server web_{server}/127_0_0_1_{two} state maint");
+    assert_eq!(ask_haproxy(&socket, &command).unwrap().trim(), "", "HAProxy has done it");
+    // The next round may come at any moment.
+    let meanwhile = balancer.get("web.org").await;
+    assert!(matches!(meanwhile.as_deref(), Some("503" | "two")), "{meanwhile:?}");
     balancer.serves("web.org", "two").await;
     stream.send_event(Some("1-3"), &update("web", one, "TASK_KILLED"));
     let gone =
@@ -140,7 +156,7 @@ async fn what_the_first_release_left_is_served_on(haproxy: PathBuf) {
         if let Some(Operated(process)) = &earlier {
             let process = Pid::from_raw(process.id().cast_signed());
             // Since 3.3 HAProxy does not start with such names.
-            let decided = || async { (master.exists() || !is_alive(process)).then_some(()) };
+            let decided = || async { (master_answers(&master) || !is_alive(process)).then_some(()) };
             until("it runs or does not", decided).await.unwrap();
         }
         let api = FakeApi::start().await;
@@ -158,9 +174,7 @@ async fn what_the_first_release_left_is_served_on(haproxy: PathBuf) {
         balancer.shows("all is well", |status| status["trouble"].is_null().then_some(())).await;
         // Statistics show both parts of the service under their old name.
         let has_both = || async {
-            let mut socket = UnixStream::connect(directory.path().join("haproxy.sock")).ok()?;
-            socket.write_all(b"show stat\n").ok()?;
-            let statistics = std::io::read_to_string(socket).ok()?;
+            let statistics = ask_haproxy(&directory.path().join("haproxy.sock"), "show stat")?;
             let has = |part: &str| statistics.contains(&format!("\nweb_{service},{part},"));
             (has("FRONTEND") && has("BACKEND")).then_some(())
         };
@@ -391,7 +405,7 @@ async fn a_haproxy_that_reads_another_file_is_told_of_and_not_reloaded_again_and
     fs::write(directory.path().join("other.cfg"), other).unwrap();
     let operated = Operated::start_with(&haproxy, directory.path(), "other.cfg");
     let socket = directory.path().join("operated.sock");
-    until("it runs", || async { socket.exists().then_some(()) }).await.unwrap();
+    until("it runs", || async { master_answers(&socket).then_some(()) }).await.unwrap();
     let socket = socket.display().to_string();
     let balancer = Balancer::start(&haproxy, directory.path(), &api.address, &["--master-socket", &socket]).await;
     let is_told =

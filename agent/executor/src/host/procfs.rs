@@ -136,6 +136,10 @@ mod tests {
             Command::new("sleep").arg("1000").env("PROFFER_TEST_KILL", value).process_group(0).spawn().unwrap()
         };
         let (mut one, mut another, mut other) = (start(&value), start(&value), start("else"));
+        // `spawn` returns before the kernel has set up the environment.
+        let variable = format!("PROFFER_TEST_KILL={value}");
+        let is_set = |child: &std::process::Child| has(child.id().cast_signed(), variable.as_bytes());
+        harness::wait::block_until("both have the variable", || is_set(&one) && is_set(&another));
         assert_eq!(kill_all_with("PROFFER_TEST_KILL", &value), 2);
         assert_eq!([one.wait().unwrap(), another.wait().unwrap()].map(|status| status.signal()), [Some(9); 2]);
         assert!(other.try_wait().unwrap().is_none(), "it has another value");

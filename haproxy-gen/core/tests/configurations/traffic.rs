@@ -182,23 +182,20 @@ fn requests_go_where_the_labels_say() {
 #[harness::test]
 fn health_checks_ask_for_a_name_that_the_app_knows() {
     for program in haproxies() {
-        let (asked, hosts) = mpsc::channel();
-        let port = serve_and("checked", move |host| asked.send(host.to_owned()).is_ok());
-        let checked = |labels: Value| {
+        let checked = |port: u16, labels: Value| {
             let mut app = app("/checked", free_port(), &[port], &labels);
             app["healthChecks"] = json!([{"protocol": "HTTP", "path": "/", "portIndex": 0, "intervalSeconds": 1}]);
             app["tasks"][0]["healthCheckResults"] = json!([{"alive": true}]);
             built(&[app])
         };
-        let names = [
-            (json!({"HAPROXY_0_VHOST": "*.x.org,a.org"}), "a.org".to_owned()),
-            (json!({}), format!("127.0.0.1:{port}")),
-        ];
-        for (labels, name) in names {
-            let haproxy = Haproxy::start(&program, &checked(labels), free_port());
+        for (labels, name) in [(json!({"HAPROXY_0_VHOST": "*.x.org,a.org"}), Some("a.org")), (json!({}), None)] {
+            // Each case has its own server, so that no late check of the one before is taken for its first.
+            let (asked, hosts) = mpsc::channel();
+            let port = serve_and("checked", move |host| asked.send(host.to_owned()).is_ok());
+            let name = name.map_or_else(|| format!("127.0.0.1:{port}"), str::to_owned);
+            let haproxy = Haproxy::start(&program, &checked(port, labels), free_port());
             assert_eq!(hosts.recv_timeout(WAIT_TIMEOUT), Ok(name), "{}", program.display());
             drop(haproxy);
-            while hosts.try_recv().is_ok() {}
         }
     }
 }

@@ -178,6 +178,8 @@ async fn odd_questions_are_refused_and_hurt_nobody() {
             odd[cut] ^= 1 << bit;
             socket.send_to(&odd, server.bound.dns).await.expect("it is sent");
         }
+        // All at once would overflow the server's socket, and the last question could be dropped with them.
+        server.resolves("web.marathon.proffer.", RecordType::A, &["10.0.0.1"]).await;
     }
     let garbage: Vec<u8> = (0..65_000_u32).map(|number| ((number * number) >> 7).to_le_bytes()[0]).collect();
     socket.send_to(&garbage, server.bound.dns).await.expect("it is sent");

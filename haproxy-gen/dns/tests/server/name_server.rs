@@ -104,7 +104,7 @@ pub(crate) fn with_edns(mut question: Message, payload: u16) -> Message {
     question
 }
 
-/// The answer to a question over UDP. A datagram may get lost, so it is asked again.
+/// The answer to a question over UDP.
 pub(crate) async fn ask(server: SocketAddr, question: &Message) -> Message {
     let answer = datagram(server, &question.to_vec().expect("it can be written")).await;
     Message::from_vec(&answer).expect("it can be read")

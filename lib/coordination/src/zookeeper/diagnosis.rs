@@ -99,10 +99,10 @@ mod tests {
 
     #[tokio::test]
     async fn each_server_is_named_with_what_is_wrong() {
-        let closed = {
-            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-            listener.local_addr().unwrap().to_string()
-        };
+        // The port stays bound, because a free one could go to one of the servers below.
+        let socket = tokio::net::TcpSocket::new_v4().unwrap();
+        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let closed = socket.local_addr().unwrap().to_string();
         let full = server(None).await;
         let alone = server(Some("This ZooKeeper instance is not currently serving requests\n")).await;
         let busy = server(Some("srvr is not executed because it is not in the whitelist.\n")).await;
