@@ -199,10 +199,10 @@ impl Elected {
         let home = self.master_directory(index).display().to_string();
         let own =
             ["master", "--secure", "--listen", &master.address, "--advertise", &advertise, "--zk", &zk, "--dir", &home];
-        // A lost agent is noticed quickly.
-        let short = ["--ping-interval", "300ms", "--ping-misses", "5"];
+        // A lost agent is noticed soon, but one that is only slow is not lost.
+        let short = ["--ping-interval", "1s", "--ping-misses", "5"];
         let mut arguments: Vec<String> = own.into_iter().chain(short).map(str::to_owned).collect();
-        arguments.extend((self.sessions == Sessions::Short).then(|| "--zk-session-timeout=4s".to_owned()));
+        arguments.extend((self.sessions == Sessions::Short).then(|| "--zk-session-timeout=6s".to_owned()));
         if index > 0 {
             arguments.extend(self.auth.flags(Role::Master));
         }

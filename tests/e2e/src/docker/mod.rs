@@ -118,7 +118,7 @@ impl Default for PoolPlan {
 }
 
 impl PoolPlan {
-    /// Starts it, and waits until the front answers.
+    /// Starts it, and waits until the front has all engines.
     pub async fn start(self) -> Result<Pool> {
         let binary = crate::binary::proffer(self.profile)?;
         let plugins = self.plugins.then(docker_plugins::directories).transpose()?.unwrap_or_default();
@@ -158,6 +158,8 @@ impl PoolPlan {
         if pool.plan.security == Security::Secured {
             pool.docker = pool.connect(pool.docker.clone()).await?;
         }
+        // The front answers without an engine that is late.
+        pool.docker.eventually("docker info | grep -c 'ready, Docker'", &pool.plan.agents.to_string()).await?;
         Ok(pool)
     }
 

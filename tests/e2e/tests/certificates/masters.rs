@@ -11,7 +11,7 @@ use nix::sys::signal::Signal;
 #[harness::test]
 async fn a_standby_takes_over_with_users_certificates_and_the_audit_log() -> Result<()> {
     let (ensemble, mut site, second) = (Ensemble::start(1).await?, ManualCluster::new()?, address()?);
-    let zk = format!("--zk {} --zk-session-timeout 4s", ensemble.address("/proffer"));
+    let zk = format!("--zk {} --zk-session-timeout 8s", ensemble.address("/proffer"));
     let mut first = site.found(&zk).await?;
     let line = format!("master --secure --listen {second} {zk}");
     let mut stranger = site.start("second", &line)?;

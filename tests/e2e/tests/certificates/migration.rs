@@ -63,7 +63,7 @@ async fn a_running_cluster_is_secured_without_ending_a_task() -> Result<()> {
 
     second.join(&site, &site.run("token create master --quiet").await?).await?;
     agent.join(&site, &site.run("token create agent --quiet").await?).await?;
-    assert!(site.run_as("", "status").await?.output.contains("framework marathon"));
+    site.eventually("status", |status| status.contains("framework marathon")).await?;
     let token = site.run("token create service --quiet").await?;
     for service in &mut services {
         service.join(&site, &token).await?;

@@ -91,6 +91,8 @@ async fn an_agent_that_is_marked_gone_while_it_is_away_is_revoked_and_still_told
 async fn an_agent_cannot_register_under_the_id_of_another() -> Result<()> {
     let Small { site, master: _master, mut agent } = Small::start("").await?;
     let owner = agent_machine(&site).await?["principal"].as_str().unwrap().to_owned();
+    // The master lists an agent before that has stored its id. One that has run a task has stored it.
+    site.run("run -- true").await?;
     kill(&mut agent).await?;
     std::fs::remove_dir_all(site.home().join("agent/security"))?;
     let mut agent = join_agent(&site, "agent").await?;

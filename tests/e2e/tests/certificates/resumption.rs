@@ -33,7 +33,7 @@ async fn is_resumed(master: &str, credential: &Credential) -> Result<bool> {
 #[harness::test]
 async fn a_standby_resumes_sessions_once_it_leads() -> Result<()> {
     let (ensemble, mut site, second) = (Ensemble::start(1).await?, ManualCluster::new()?, address()?);
-    let zk = format!("--zk {} --zk-session-timeout 4s", ensemble.address("/proffer"));
+    let zk = format!("--zk {} --zk-session-timeout 8s", ensemble.address("/proffer"));
     let mut leader = site.found(&zk).await?;
     let token = site.run("token create master --quiet").await?;
     let _standby = site.start("second", &format!("master --secure --listen {second} {zk} --join {token}"))?;

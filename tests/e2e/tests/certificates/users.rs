@@ -147,7 +147,7 @@ async fn other_clients_can_use_the_names_in_dns() -> Result<()> {
     let _master = site.found("").await?;
     let (token, marathon) = (site.run("token create service --quiet").await?, e2e::cluster::manual::address()?);
     let _marathon = site.start("marathon", &format!("marathon --join {token} --listen {marathon}"))?;
-    site.eventually("app list", |_| true).await?;
+    site.eventually("server list", |servers| servers.contains(&marathon)).await?;
     std::fs::write(site.home().join("ca.pem"), site.run("ca show").await?)?;
     for (address, name, is_accepted) in [
         (&site.masters, "leader.proffer", true),

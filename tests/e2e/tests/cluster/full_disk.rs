@@ -197,8 +197,9 @@ async fn a_glutton_fails_alone(line: &str, file: &str, message: &str) -> Result<
     world.scheduler.run(glutton(line)).await?;
     world.scheduler.reaches("glutton", TaskState::TaskRunning).await?;
     let sandbox = world.sandbox("glutton");
-    let ended = || async { descendants::of_task(&sandbox).is_empty().then_some(()) };
-    until("the task has filled the disk and ended", ended).await?;
+    // A task that has not started yet also has no processes, so the full disk has to come first.
+    until("the disk is full", || async { (world.cluster.disks[0].room().ok()? == 0).then_some(()) }).await?;
+    until("the task has ended", || async { descendants::of_task(&sandbox).is_empty().then_some(()) }).await?;
     assert_eq!(world.cluster.disks[0].room()?, 0, "the disk is full");
     assert!(!descendants::of_task(&world.sandbox("neighbour")).is_empty(), "the neighbour runs on");
     std::fs::write(sandbox.join(file), "")?;
@@ -256,7 +257,9 @@ async fn what_fills_the_disk_is_removed_once_its_task_has_ended() -> Result<()> 
     world.launch(ids.iter().map(|id| world.waiting(id)).collect()).await?;
     world.scheduler.run(glutton("cat /dev/zero > big; flock -s ../../../../gate true; exit 1")).await?;
     world.scheduler.reaches("glutton", TaskState::TaskRunning).await?;
-    until("full", || async { (world.cluster.disks[0].room().ok()? == 0).then_some(()) }).await?;
+    // The journal may find the disk full first, and then frees its reserve.
+    let reserve = world.cluster.agent_directory(0).join("journal/room");
+    until("full", || async { (world.cluster.disks[0].room().ok()? == 0 || !reserve.exists()).then_some(()) }).await?;
     world.open_gate();
     let sandbox = world.sandbox("glutton");
     until("its sandbox is removed", || async { (!sandbox.exists()).then_some(()) }).await?;

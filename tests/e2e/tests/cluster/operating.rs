@@ -66,7 +66,7 @@ async fn an_agent_that_is_gone_ends_its_tasks_and_itself_and_comes_back_as_anoth
     let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
     let gone = place(&mut scheduler, shell("task", "sleep 1000")).await?;
     let sandbox = cluster.sandbox(0, &scheduler.subscribed.framework_id, "task");
-    assert!(!descendants::of_task(&sandbox).is_empty(), "it runs");
+    until("it runs", || async { descendants::of_task(&sandbox).pop() }).await?;
     let request = MarkAgentGoneRequest { agent_id: gone.clone() };
     cluster.agents[0].expect_exit();
     cluster.operator().await?.mark_agent_gone(request).await.context("mark gone")?;

@@ -103,6 +103,7 @@ async fn tasks_outlive(roles: &[&str]) -> Result<()> {
         scheduler.run(witnessed(&cluster, id, &format!("sleep 1000 & {end}"))).await?;
         scheduler.reaches(id, TaskState::TaskRunning).await?;
     }
+    e2e::wait::until("both shells have begun", || async { (runs(&cluster).len() == 2).then_some(()) }).await?;
     let framework = scheduler.subscribed.framework_id.clone();
     let sandboxes = ["ends", "killed"].map(|id| cluster.sandbox(0, &framework, id));
     for (role, killed) in roles.iter().zip(crash(&cluster, roles)?) {

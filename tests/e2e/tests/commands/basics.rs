@@ -116,7 +116,7 @@ fn what_nobody_reads_ends() {
 fn all_output_arrives_also_what_was_put_aside_meanwhile() {
     let cluster = LocalCluster::up(1);
     // More than one file of output may hold; then the task goes on after its output was moved.
-    let script = "seq 1 1000000; seq 1 10 >&2; sleep 2; seq 1000001 1000010";
+    let script = "seq 1 1000000; seq 1 10 >&2; until [ -e stdout.1 ]; do sleep 0.1; done; seq 1000001 1000010";
     let expected: String = (1..=1_000_010).map(|number| format!("{number}\n")).collect();
     let arguments = ["run", "--name", "long", "-e", "PROFFER_KEEP_OUTPUT=16", "--shell", "--", script];
     let run = cluster.proffer(&arguments).success();

@@ -12,12 +12,13 @@ use std::{
     process::Command,
 };
 
-/// A web server of this binary with a health check, and something that waits for it.
+/// A web server of this binary with a health check, and something that waits for it. The first check comes late enough
+/// for a command to see the instances run during their deployment.
 fn documents(version: &str, instances: u32) -> String {
     let program = program().display().to_string();
     format!(
         "id: /shop/web\nargs: [{program}, demo-service]\ncpus: 0.1\nmem: 16\ninstances: {instances}\n\
-         env: {{VERSION: \"{version}\"}}\nhealthChecks: [{{protocol: HTTP, path: /health, intervalSeconds: 1}}]\n\
+         env: {{VERSION: \"{version}\"}}\nhealthChecks: [{{protocol: HTTP, path: /health, intervalSeconds: 5}}]\n\
          ---\nid: /shop/worker\ncmd: sleep 1000\ncpus: 0.1\nmem: 16\ndependencies: [/shop/web]\n"
     )
 }
@@ -59,8 +60,9 @@ fn services_are_as_files_say() {
 #[harness::test]
 fn a_deployment_that_fails_says_why_and_is_taken_back() {
     let cluster = LocalCluster::up(1);
-    let said =
-        failure(&cluster.proffer(&["app", "add", "/broken", "cmd=exit 3", "cpus=0.1", "mem=16"]).code(1).stdout(""));
+    // The command reports the exit code only while the next launch is delayed.
+    let add = ["app", "add", "/broken", "cmd=exit 3", "cpus=0.1", "mem=16", "backoffFactor=10"];
+    let said = failure(&cluster.proffer(&add).code(1).stdout(""));
     assert!(said.lines().last().unwrap().ends_with("exited with code 3"), "{said}");
     cluster.proffer(&["app", "add", "/web", "cmd=sleep 1000", "cpus=0.1", "mem=16"]).success();
     cluster.proffer(&["app", "update", "/web", "env.A=1", "labels.b=2"]).success();
@@ -70,7 +72,8 @@ fn a_deployment_that_fails_says_why_and_is_taken_back() {
     let mistyped = failure(&cluster.proffer(&["app", "update", "/web", "instance=2"]).code(2));
     assert_eq!(mistyped, "proffer: /instance: there is no such field\n");
     let checks = r#"healthChecks=[{"protocol": "TCP", "intervalSeconds": 1}]"#;
-    let strategy = r#"upgradeStrategy={"progressDeadlineSeconds": 3, "rollbackOnFailure": true}"#;
+    // The instance must start, and the command must see that, before the deadline.
+    let strategy = r#"upgradeStrategy={"progressDeadlineSeconds": 10, "rollbackOnFailure": true}"#;
     let said = failure(&cluster.proffer(&["app", "update", "/web", checks, strategy]).code(1).stdout(""));
     assert!(said.contains("/web: 1 started but did not pass the health checks yet"), "{said}");
     let last = said.lines().last().unwrap();

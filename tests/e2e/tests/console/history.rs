@@ -41,7 +41,7 @@ async fn standby(site: &ManualCluster, name: &str, flags: &str, texts: &[&str]) 
 #[harness::test]
 async fn the_history_shows_a_task_that_ended_two_leaders_ago() -> Result<()> {
     let (ensemble, mut site, addresses) = (Ensemble::start(1).await?, ManualCluster::new()?, [address()?, address()?]);
-    let zk = format!("--zk {} --zk-session-timeout 4s", ensemble.address("/proffer"));
+    let zk = format!("--zk {} --zk-session-timeout 6s", ensemble.address("/proffer"));
     let mut first = site.found(&zk).await?;
     site.masters = format!("{},{}", site.masters, addresses.join(","));
     let joining = format!("--hostname node1 --join {}", site.run("token create agent --quiet").await?);

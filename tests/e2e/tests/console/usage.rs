@@ -99,7 +99,7 @@ async fn processes_are_measured_with_and_without_cgroups() -> Result<()> {
     listed(&cluster, "top", 2, |row| is_busy(row, 1)).await?;
     marathon.api.delete("/v2/apps/shop/busy").await?;
     listed(&cluster, "top apps", 0, |_| true).await?;
-    assert_eq!(rows(&cluster, None, "top").await?, [] as [Value; 0]);
+    listed(&cluster, "top", 0, |_| true).await?;
     assert!(!series(&cluster, None, &tasks[0]).await?.is_empty(), "an ended task keeps its series");
     Ok(())
 }

@@ -93,8 +93,8 @@ async fn every_role_works_with_a_generated_ensemble_with_tls() -> Result<()> {
         ensure!(flags.contains(&format!("/proffer-{role}?ca=")), "{flags}");
         frameworks.push(site.start(role, &format!("{role} {flags} --listen 127.0.0.1:0"))?);
     }
-    site.eventually("app list", |_| true).await?;
-    site.eventually("job list", |_| true).await?;
+    e2e::wait::eventually(|| site.run("app list")).await?;
+    e2e::wait::eventually(|| site.run("job list")).await?;
     site.eventually(&format!("status --master {zk}"), |status| status.contains("2 of 2 servers available")).await?;
     site.connected(1).await?;
 

@@ -30,7 +30,8 @@ fn written(times: u64) -> Vec<RegistryChange> {
 
 #[harness::test(multi_thread)]
 async fn the_next_candidate_wins_by_expiry_and_the_lease_ended_before() -> Result<()> {
-    the_lease_ends_first(SESSION).await
+    // The lease has to last through the first writes, also on a busy machine.
+    the_lease_ends_first(SESSION * 2).await
 }
 
 /// The servers grant 10 s at most: a leader that believed in a minute would go on when another leads.

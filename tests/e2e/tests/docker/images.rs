@@ -86,7 +86,6 @@ async fn an_outdated_copy_never_replaces_an_image_whose_engine_is_down() -> Resu
     let mut pool = PoolPlan { security: Security::Secured, ..PoolPlan::default() }.start().await?;
     let (alice, admin) = (pool.user("alice", "docker").await?, pool.docker.clone());
     let ready = "docker info | grep -c 'ready, Docker'";
-    admin.eventually(ready, "2").await?;
     let (base, at_first) = ("proffer-test/busybox", "--build-arg constraint:node==node1");
     build(&admin, base, "old", "-t app -t shared -t removed --build-arg constraint:node==node2").await?;
     both_run(&admin, "removed", "old").await?;

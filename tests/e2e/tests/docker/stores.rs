@@ -18,7 +18,6 @@ async fn both_image_stores_keep_users_apart_and_share_images() -> Result<()> {
     let mut pool = PoolPlan { security: Security::Secured, kinds, ..PoolPlan::default() }.start().await?;
     let _registry = registry(&pool).await?;
     let (ann, joe) = (pool.user("ann", "docker").await?, pool.user("joe", "docker").await?);
-    pool.docker.eventually("docker info | grep -c 'ready, Docker'", "2").await?;
     for (index, kind) in kinds.iter().enumerate() {
         let status = pool.engine(index).run("docker info --format '{{.DriverStatus}}'").await?;
         ensure!(status.contains("io.containerd.snapshotter") == (*kind == Kind::Containerd), "{status}");

@@ -69,7 +69,7 @@ async fn a_user_runs_a_compose_file_and_reaches_neither_other_users_nor_the_mach
 async fn users_prune_only_their_own_volumes_and_use_only_the_memory_that_they_claim() -> Result<()> {
     e2e::require_pool!();
     let plan = PoolPlan { agents: 1, security: Security::Secured, ..PoolPlan::default() };
-    let mut pool = PoolPlan { front: "--mem-limit claim --wait 1s", ..plan }.start().await?;
+    let mut pool = PoolPlan { front: "--mem-limit claim --wait 10s", ..plan }.start().await?;
     let (ann, admin, engine) = (pool.user("ann", "docker").await?, pool.docker.clone(), pool.engine(0));
     let limit = "docker inspect -f '{{.HostConfig.Memory}}' made";
     ann.prints(&format!("docker create --name made -v /a $IMAGE true >&2; {limit}"), "268435456").await?;

@@ -15,6 +15,12 @@ use std::collections::BTreeSet;
 async fn two_hundred_tasks_run_on_while_their_agent_is_killed_and_started_again() -> Result<()> {
     let mut world = start(Plan::agents(1, "cpus:40;mem:8192")).await?;
     let ids = world.launch_waiting("t", 200).await?;
+    // A task is reported as running before its shell has written anything.
+    until("all have written their start", || async {
+        let written = std::fs::read_to_string(history::file(&world.cluster)).ok()?;
+        (history::read(&written).len() == 200).then_some(())
+    })
+    .await?;
     let before = history::collect(&world.cluster, &world.log).await?;
     world.cluster.restart_agent(0).await?;
     world.observe().await?;
@@ -49,11 +55,13 @@ async fn tasks_that_start_and_end_while_their_agent_is_killed_again_and_again_ru
 async fn a_stopped_agent_becomes_unreachable_and_tells_its_tasks_when_it_goes_on() -> Result<()> {
     let mut world = start(plan(1, "cpus:8;mem:4096")).await?;
     let ids = world.launch_waiting("t", 3).await?;
-    world.launch(vec![world.task("ends", "sleep 0.5")]).await?;
+    let go = world.cluster.home().join("go");
+    world.launch(vec![world.task("ends", &format!("until [ -e {} ]; do sleep 0.1; done", go.display()))]).await?;
     world.all_reach(&BTreeSet::from(["ends".to_owned()]), TaskState::TaskRunning).await?;
     world.cluster.agents[0].signal(Signal::SIGSTOP)?;
     world.all_reach(&ids, TaskState::TaskUnreachable).await?;
     world.cluster.wait_for_agents(AgentState::Unreachable, 1).await?;
+    std::fs::write(go, "")?;
     until("a task ends meanwhile", || async {
         let written = std::fs::read_to_string(history::file(&world.cluster)).ok()?;
         history::read(&written).iter().any(|run| run.key.task == "ends" && run.end.is_some()).then_some(())

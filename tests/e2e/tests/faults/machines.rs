@@ -2,7 +2,10 @@
 
 use crate::faults::plans::{World, plan, start};
 use anyhow::Result;
-use e2e::process::{Process, descendants};
+use e2e::{
+    cluster::Plan,
+    process::{Process, descendants},
+};
 use proffer_proto::v1::{Reason, TaskState};
 use std::{collections::BTreeSet, path::Path};
 
@@ -24,7 +27,8 @@ fn start_on_another_boot(world: &World) -> Result<Process> {
 #[harness::test]
 async fn what_ran_before_the_machine_was_started_is_told_as_over() -> Result<()> {
     harness::require!(Root, Mounts);
-    let mut world = start(plan(1, "cpus:4;mem:1024")).await?;
+    // With short pings, a slow start of the agent would make its tasks unreachable first.
+    let mut world = start(Plan::agents(1, "cpus:4;mem:1024")).await?;
     let ids = world.launch_waiting("t", 3).await?;
     world.cluster.kill_agent(0).await?;
     descendants::kill_all_below(&world.cluster.agent_directory(0));

@@ -1,7 +1,7 @@
 //! Schedulers die, and others take over.
 
 use crate::faults::plans::start;
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use e2e::{
     clients::scheduler::{Scheduler, launch, shell},
     cluster::{Plan, running::Running},
@@ -10,7 +10,7 @@ use e2e::{
     wait::until,
 };
 use proffer_proto::v1::{FrameworkInfo, SubscribeRequest, TaskState};
-use std::{collections::BTreeSet, time::Duration};
+use std::collections::BTreeSet;
 use tonic::Code;
 
 #[harness::test]
@@ -48,10 +48,15 @@ async fn a_launch_whose_answer_is_lost_runs_once() -> Result<()> {
     let offer = world.scheduler.offer().await?;
     link.set(Link { to_client: Way::Cut, ..Link::default() });
     let task = world.task("once", "sleep 0.2");
-    let lost =
-        tokio::time::timeout(Duration::from_secs(1), world.scheduler.accept(&offer, vec![launch(vec![task.clone()])]))
-            .await;
-    assert!(lost.is_err(), "no answer can come: {lost:?}");
+    let evidence = history::file(&world.cluster);
+    let has_started = || async { (!history::read(&std::fs::read_to_string(&evidence).ok()?).is_empty()).then_some(()) };
+    // A call that is given up earlier may be cancelled before the master has read it.
+    tokio::select! {
+        answer = world.scheduler.accept(&offer, vec![launch(vec![task.clone()])]) => {
+            bail!("no answer can come: {answer:?}");
+        }
+        started = until("the task has started", has_started) => started?,
+    }
     let next = Scheduler::subscribe_logging(&world.cluster.address, world.request(2), world.log.clone()).await?;
     world.scheduler = next;
     // It does not know, and launches the same task again: refused, since the id is taken, or dropped by the agent.

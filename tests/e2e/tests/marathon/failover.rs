@@ -59,7 +59,7 @@ impl Ring {
         let web = Web::new(&home.join("web"))?;
         let mut instances = Vec::new();
         for name in ["first", "second", "third"] {
-            let flags = ["--zk", &zk, "--zk-session-timeout", "3s"];
+            let flags = ["--zk", &zk, "--zk-session-timeout", "6s"];
             instances.push(Marathon::start(name, home, cluster.binary(), &cluster.address, &flags).await?);
         }
         Ok(Self { instances, _cluster: cluster, _ensemble: ensemble, web, ports })

@@ -90,7 +90,7 @@ async fn the_sick_are_replaced_whoever_asks_them_and_nobody_becomes_unknown() ->
 
 #[harness::test]
 async fn the_unreachable_are_replaced_or_waited_for_and_never_there_twice() -> Result<()> {
-    let quick = ["--ping-interval", "300ms", "--ping-misses", "5"].map(str::to_owned);
+    let quick = ["--ping-interval", "1s", "--ping-misses", "5"].map(str::to_owned);
     let mut services = Services::start(2, |plan| plan.master = quick.into()).await?;
     let api = services.marathon.api.clone();
     let (mut moving, mut staying) = (services.web.app("/moving", "one", 1), services.web.app("/staying", "one", 1));

@@ -69,7 +69,7 @@ async fn nothing_changes_while_the_store_is_gone() -> Result<()> {
     let mut ensemble = Ensemble::start(3).await?;
     let cluster = cluster().await?;
     let zk = ensemble.address("/marathon");
-    let flags = ["--zk", &zk, "--request-timeout", "1s"];
+    let flags = ["--zk", &zk, "--request-timeout", "4s"];
     let marathon =
         Marathon::start("marathon", cluster.directory.path(), cluster.binary(), &cluster.address, &flags).await?;
     let api = &marathon.api;

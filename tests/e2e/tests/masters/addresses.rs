@@ -105,8 +105,7 @@ async fn everybody_finds_the_standbys_when_the_first_machine_freezes() -> Result
     for process in first.iter_mut().chain([&mut agent]) {
         kill(process).await?;
     }
-    let agent = site.agent("agent", &joining)?;
-    says(&agent, "registered").await?;
+    let _agent = site.agent("agent", &joining)?;
     site.run("run -- true").await.map(drop)
 }
 

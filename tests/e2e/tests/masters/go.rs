@@ -75,7 +75,8 @@ async fn the_go_sample_starts_at_a_standby_and_survives_a_failover() -> Result<(
     let site = ManualCluster::new()?;
     let sample = Sample { program: build(site.binary()).await?, site: &site };
     let ensemble = Ensemble::start(1).await?;
-    let zk = format!("--zk {} --zk-session-timeout 4s", ensemble.address("/proffer"));
+    // With a short session, a stall could make a standby the leader before the sample has asked it.
+    let zk = format!("--zk {}", ensemble.address("/proffer"));
     let mut leader = site.found(&zk).await?;
     let (given, other, joining) = (address()?, address()?, site.run("token create master --quiet").await?);
     let standby =

@@ -12,13 +12,13 @@ mod strangers;
 mod task_variables;
 mod work;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use e2e::{
     cluster::{
         elected::{Elected, Sessions},
         running::Running,
     },
-    wait::until,
+    wait::{eventually, until},
 };
 use nix::sys::signal::Signal;
 use tokio::process::Command;
@@ -52,7 +52,11 @@ async fn a_standby_sends_programs_to_the_leader_and_shows_its_pages() -> Result<
     let mut cluster = Elected::start(2, 1, Sessions::Default).await?;
     let leader = cluster.leader(&[]).await?;
     let standby = 1 - leader;
-    let answer = cluster.auth().http().get(cluster.master(standby), "/api/v1/agents?page_size=1")?.send().await?;
+    let answer = until("the standby knows the leader", || async {
+        let request = cluster.auth().http().get(cluster.master(standby), "/api/v1/agents?page_size=1").ok()?;
+        request.send().await.ok().filter(|answer| answer.status() != 503)
+    })
+    .await?;
     assert_eq!(answer.status(), 307);
     let location = format!("https://{}/api/v1/agents?page_size=1", cluster.master(leader));
     assert_eq!(answer.headers()["location"], location);
@@ -65,10 +69,16 @@ async fn a_standby_sends_programs_to_the_leader_and_shows_its_pages() -> Result<
         command.args(["agents", "--json", "--master", &master]).envs(cluster.auth().environment());
         async move { command.output().await }
     };
-    let through_standby = list(cluster.master(standby).to_owned()).await?;
-    assert!(through_standby.status.success(), "{through_standby:?}");
-    let through_zookeeper = list(cluster.address()).await?;
-    assert_eq!(through_zookeeper.stdout, through_standby.stdout);
+    // The list contains the agent's usage, which a report can change between the two commands.
+    eventually(|| async {
+        let through_standby = list(cluster.master(standby).to_owned()).await?;
+        assert!(through_standby.status.success(), "{through_standby:?}");
+        let through_zookeeper = list(cluster.address()).await?;
+        assert!(through_zookeeper.status.success(), "{through_zookeeper:?}");
+        ensure!(through_zookeeper.stdout == through_standby.stdout, "{through_zookeeper:?}\n{through_standby:?}");
+        anyhow::Ok(())
+    })
+    .await?;
     // Asked to end, a leader gives its place away at once.
     cluster.end_master(leader, Signal::SIGTERM).await?;
     assert_eq!(cluster.leader(&[leader]).await?, standby);

@@ -30,6 +30,8 @@ async fn a_wiped_zookeeper_kills_nothing() -> Result<()> {
     let ids = world.launch_waiting("t", 4).await?;
     let evidence = history::file(&world.cluster);
     let adopt = format!("proffer master adopt {}", world.request(0).cluster_id);
+    let id_file = world.cluster.home().join("master1/cluster-id");
+    until("the standby has stored the cluster's id", || async { id_file.exists().then_some(()) }).await?;
     world.cluster.wipe_zookeeper().await?;
     for index in 0..2 {
         world.cluster.end_master(index, Signal::SIGKILL).await?;

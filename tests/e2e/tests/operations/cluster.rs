@@ -112,8 +112,9 @@ impl Cluster {
         }
         let fields = format!("instances=2 labels.HAPROXY_0_SSL_CERT=/etc/ssl/private/web.pem {SETTINGS}");
         cluster.add_app("web", &fields).await?;
-        // Its connection never ends by itself, so each stop takes the whole drain time.
-        cluster.add_app("stream", "labels.PROFFER_DRAIN_SECONDS=1 labels.VIP_0=/stream:81").await?;
+        // Its connection never ends by itself, so each stop takes the whole drain time. The load balancer has to
+        // learn of the replacement in that time, because the visitor reconnects at once.
+        cluster.add_app("stream", "labels.PROFFER_DRAIN_SECONDS=6 labels.VIP_0=/stream:81").await?;
         cluster.add_database().await?;
         cluster.add_row().await?;
         Ok(cluster)

@@ -114,8 +114,12 @@ impl Cluster {
 
     /// The shop's web tier gets an instance on the new agent at once, which needs the database's name and address.
     pub(crate) async fn add_last_agent(&mut self) -> Result<()> {
+        // An app takes the best of the offers that it has at the moment, which may be one of an older agent.
+        let others = "10.0.0.11 10.0.0.12";
+        self.user.run(&format!("proffer agent deactivate {others}")).await?;
         let machine = self.manual.add_machine().await?;
         self.user.run("proffer app scale /shop/web 3").await?;
+        self.user.run(&format!("proffer agent reactivate {others}")).await?;
         let web = self.user.run("proffer app show /shop/web --json").await?;
         ensure!(web.contains(&format!("\"{}\"", machine.address)), "no instance is on the new agent: {web}");
         ensure!(

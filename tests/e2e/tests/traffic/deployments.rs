@@ -32,6 +32,7 @@ async fn no_request_fails_while_everything_changes() -> Result<()> {
     marathon.api.post("/v2/apps", &web("web", "1", 3)).await?;
     marathon.api.settles().await?;
     balancer.served_by("/web", 3).await?;
+    super::is_routed(&balancer, "web.org").await?;
     let workers = balancer.workers().await?;
     let load = Load::start(balancer.http, "web.org")?;
     load.goes_on().await?;

@@ -46,6 +46,7 @@ async fn services_are_found_by_their_names() -> Result<()> {
     marathon.api.put("/v2/apps/shop/web", &json!({"instances": 1})).await?;
     let left = found(1, "_web.shop._tcp.marathon.proffer", "SRV").await?;
     assert!(services.contains(&left[0]));
+    marathon.api.settles().await?;
     marathon.api.delete("/v2/apps/shop/web").await?;
     found(0, "web.shop.marathon.proffer", "A").await?;
     Ok(())

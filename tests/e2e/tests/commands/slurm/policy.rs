@@ -1,7 +1,7 @@
 //! Partitions from a policy file and from the agents' attributes.
 
 use super::{Site, reports::check};
-use e2e::cluster::Security;
+use e2e::{cluster::Security, wait::block_until};
 
 #[harness::test]
 fn a_policy_file_is_tried_applied_and_shown() {
@@ -33,7 +33,9 @@ fn a_policy_file_is_tried_applied_and_shown() {
 #[harness::test]
 fn an_attribute_defines_a_partition_without_a_file() {
     let site = Site::with_flags(Security::Open, [&["--attributes=partition:a"], &[], &["--attributes=partition:b,c"]]);
-    site.run("sbatch -p d --wrap true 2>&1 | grep 'the cluster has a, b, c, main'").success();
+    // Until the framework has heard of the agents, it accepts any partition.
+    let refused = "sbatch -H -p d --wrap true 2>&1 | grep 'the cluster has a, b, c, main'";
+    block_until("an unknown partition is refused", || site.run(refused).try_success().is_ok());
     let hosts = site.output("for name in c main a; do srun -p $name printenv SLURMD_NODENAME; done");
     assert_eq!(hosts, "127.0.0.3\n127.0.0.2\n127.0.0.1\n");
 }

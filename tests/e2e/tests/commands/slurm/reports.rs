@@ -2,10 +2,14 @@
 
 use super::Site;
 
-/// Runs a script after defining `await TEXT COMMAND…`, which waits until the command prints the text.
+/// `print_when TEXT COMMAND…` prints the command's output as soon as it contains the text. A list lacks what depends on the
+/// agents if the master is slow, and steps are added after the end of their job if their report was slow.
+const PRINT_WHEN: &str = r#"print_when() { until shown=$("${@:2}"); [[ $shown == *"$1"* ]] || ((SECONDS >= 90)); do sleep 0.05; done; echo "$shown"; }"#;
+
+/// Runs a script after defining [`PRINT_WHEN`] and `await TEXT COMMAND…`, which waits until the command prints the text.
 pub(super) fn check(script: &str, wanted: &str) {
     let prelude = r#"await() { until [[ $("${@:2}" 2>&1) == "$1" ]]; do ((SECONDS < 90)) || { echo "no $*"; exit 1; }; sleep 0.05; done; }"#;
-    let output = Site::start().output(&format!("{prelude}\n{script}"));
+    let output = Site::start().output(&format!("{prelude}\n{PRINT_WHEN}\n{script}"));
     let lines = |text: &str| text.trim().lines().map(|line| line.trim().to_owned()).collect::<Vec<_>>();
     assert_eq!(lines(&output), lines(wanted));
 }
@@ -77,8 +81,8 @@ fn scontrol_explains_and_changes_waiting_jobs() {
         sbatch -Q -b now+1hour --wrap true
         sbatch -Q -c 9999 --wrap true
         scontrol update JobId=3 Nice=5
-        squeue -h -o '%i %r %E %y'
-        scontrol -o show job 4 | grep -c 'SystemComment=.*9999.*will never start'
+        print_when PartitionConfig squeue -h -o '%i %r %E %y'
+        print_when 'will never start' scontrol -o show job 4 | grep -c 'SystemComment=.*9999.*will never start'
         scontrol write batch_script 1 - | tail -1
         scontrol release 1
         await 1.batch sstat -Pn -o jobid -j 1
@@ -118,7 +122,7 @@ fn steps_are_listed_while_they_run_and_after_their_job() {
             srun -n1 -r1 -J second sh -c "exit 3"; srun -n1 sh -c "kill \$\$"; srun -n1 cat go' &
         await '1.3 cat 1 1.batch batch 1' eval 'squeue -s -h -o "%i %j %A" | xargs'
         echo >go; wait
-        sacct -Pn -j 1 -o jobid,jobname,state,exitcode,ntasks,alloccpus,nodelist
+        print_when '1.3|cat|COMPLETED' sacct -Pn -j 1 -o jobid,jobname,state,exitcode,ntasks,alloccpus,nodelist
         sacct -Pn -j 1.0 --units=M -o maxrss | grep -c '^3[2-9]'"#,
         "1|wrap|COMPLETED|0:0||2|127.0.0.[1-2]
         1.batch|batch|COMPLETED|0:0|1|1|127.0.0.1
@@ -179,10 +183,10 @@ fn jobs_show_their_default_memory_their_options_and_their_worst_step() {
     check(
         r#"sbatch -Q -W -c 2 -o out --wrap 'echo $SLURM_MEM_PER_CPU; srun sh -c "kill \$\$"; srun sh -c "exit 3"; true'
         head -n 1 out
-        sacct -XPn -j 1 -o exitcode,derivedexitcode,reqmem
+        print_when '3:0|4000M' sacct -XPn -j 1 -o exitcode,derivedexitcode,reqmem
         scontrol -d show job 1 | grep -oE '(DerivedExitCode|MinMemory[A-Za-z]*|CPU_IDs| Mem)=[^ ]*' | xargs
         sbatch -Q -H -N 1-2 --ntasks-per-node 3 -C '(!a|b)&!c' --gpus-per-task a100:1 --wrap true
-        squeue -h -t all -S i -O 'MinMemory: ,MinCpus: ,MaxNodes: ,DerivedEC: ,Feature: ,tres-per-task:'
+        print_when '2000M 3' squeue -h -t all -S i -O 'MinMemory: ,MinCpus: ,MaxNodes: ,DerivedEC: ,Feature: ,tres-per-task:'
         scontrol show partition | grep -o 'DefMem[^ ]*'"#,
         "2000
         0:0|3:0|4000M

@@ -81,9 +81,12 @@ print(json.dumps({**old["Config"], "HostConfig": old["HostConfig"]}))' | api -d 
     docker volume rm "$volume"
 }
 
+# The list lacks the anonymous volume on node2 if that engine answers late.
+remove_volumes() { docker volume ls -q | xargs -r docker volume rm >/dev/null && docker -H "$ENGINE2" volume ls -q; }
+
 remove_all() {
     docker system prune -f
-    docker volume ls -q | xargs docker volume rm
+    eventually '' remove_volumes
     prints '' leftovers
 }
 

@@ -2,7 +2,7 @@
 
 import os
 
-from world import CLIENT, Case, led
+from world import CLIENT, Case, change_of_leader
 
 
 class System(Case):
@@ -21,6 +21,6 @@ class System(Case):
 
     def test_apps_run_on_while_the_leader_changes(self):
         before = [task.id for task in self.run_app("/web", instances=2).tasks]
-        self.assertEqual(CLIENT.delete_leader(), {"message": "Leadership abdicated", "details": []})
-        led()
+        with change_of_leader():
+            self.assertEqual(CLIENT.delete_leader(), {"message": "Leadership abdicated", "details": []})
         self.assertEqual([task.id for task in CLIENT.get_app("/web").tasks], before)

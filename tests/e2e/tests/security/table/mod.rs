@@ -154,7 +154,10 @@ async fn ask(cluster: &Cluster, objects: &Objects, caller: &Caller, case: &Case)
         Answer::of_response(response, case.route.is_stream).await
     };
     let answer = tokio::time::timeout(WAIT_TIMEOUT, answer).await.unwrap_or_else(|late| Err(late.into()));
-    answer.with_context(|| format!("{}: {case:?}", caller.name))
+    let answer = answer.with_context(|| format!("{}: {case:?}", caller.name))?;
+    // An offer shows the agent's attribute with the owner's name, and it is chance whether one is outstanding.
+    let lists_offers = case.route.path.to_lowercase().ends_with("offers");
+    Ok(if lists_offers && answer.is_served() { Answer::Served { names_owner: false } } else { answer })
 }
 
 async fn ask_master(objects: &Objects, caller: &Caller, case: &Case) -> Result<Answer> {

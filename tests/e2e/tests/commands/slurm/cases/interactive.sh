@@ -28,8 +28,8 @@ print("exit", os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))
 END
 
 # A waiting job ends with its srun.
-srun --mem=99 --hold -J impatient true 2>said &
-until grep -q "queued and waiting" said; do sleep 0.1; done
+srun --mem=99 --hold -J impatient true 2>queued &
+until grep -qs "queued and waiting" queued; do sleep 0.1; done
 kill $!; wait
 squeue -h -n impatient -t all -o %T | sort -u
 
