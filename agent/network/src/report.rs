@@ -90,3 +90,49 @@ fn without_proxy(why: &str, snapshot: &Snapshot) -> Option<Problem> {
     let command = "apt-get install haproxy && systemctl restart proffer-agent".to_owned();
     (!apps.is_empty()).then(|| Problem { state: "has no proxy".to_owned(), reason, command })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use haproxy_gen_core::source::{AppCache, read_apps};
+
+    const ADDRESS: Ipv4Addr = Ipv4Addr::new(198, 18, 0, 0);
+    const WEB: &str = r#"{"id": "/web", "ports": [10000], "tasks": []}"#;
+    const DB: &str = r#"{"id": "/db", "ports": [10001], "tasks": [],
+                         "labels": {"PROFFER_STABLE_ADDRESSES": "db:5432 198.18.7.9 0"}}"#;
+
+    /// The problems of a network without HAProxy.
+    fn problems(resolver: Result<Ipv4Addr, Problem>, apps: &[&str]) -> Vec<Problem> {
+        let mut cache = AppCache::default();
+        cache.merge(read_apps(format!(r#"{{"apps": [{}]}}"#, apps.join(",")).as_bytes()).unwrap());
+        let snapshot = Arc::new(Snapshot { apps: Some(cache.apps().clone()), unread: Vec::new(), away: None });
+        let report = Report {
+            directory: Path::new("network"),
+            version: String::new(),
+            resolver,
+            snapshots: watch::channel(Arc::clone(&snapshot)).1,
+            proxy: Err("HAProxy is missing".to_owned()),
+            announcements: Vec::new(),
+        };
+        report.problems(&snapshot)
+    }
+
+    #[test]
+    fn a_missing_resolver_has_the_remedy_for_its_cause() {
+        for (cause, remedy) in
+            [(io::ErrorKind::AddrInUse, "listen on single addresses"), (io::ErrorKind::PermissionDenied, "as root")]
+        {
+            let found = problems(Err(without_resolver(ADDRESS, &cause.into())), &[]);
+            assert!(found.len() == 1 && found[0].state == "has no resolver", "{found:?}");
+            assert!(found[0].reason.contains("port 53 of 198.18.0.0") && found[0].reason.contains(remedy), "{found:?}");
+        }
+    }
+
+    #[test]
+    fn a_missing_proxy_is_a_problem_once_an_app_has_a_stable_address() {
+        assert!(problems(Ok(ADDRESS), &[WEB]).is_empty());
+        let found = problems(Ok(ADDRESS), &[WEB, DB]);
+        assert!(found.len() == 1 && found[0].state == "has no proxy", "{found:?}");
+        assert!(found[0].reason.contains("those of /db: HAProxy is missing"), "{found:?}");
+    }
+}

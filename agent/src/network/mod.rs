@@ -178,3 +178,54 @@ pub(crate) async fn stop(layout: &Layout) {
         process::stop(&layout.network()).await;
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::Parser;
+
+    #[derive(Parser)]
+    struct Line {
+        #[command(flatten)]
+        options: Options,
+    }
+
+    /// A network whose process runs in this state. Nothing is started or written.
+    fn network(state: State) -> Network {
+        let (options, layout) = (Line::parse_from(["agent"]).options, Layout::new("/agent"));
+        let process = NetworkProcess::new(&options, layout.root(), layout.network(), ExecutorCgroups::default());
+        let (files, process) = (ResolverFiles::new(layout.network()), Some(process.unwrap()));
+        // In the future, so that a slow test does not make the process seem down.
+        let last_seen = Instant::now() + harness::wait::WAIT_TIMEOUT;
+        Network { layout, files, process, state, last_seen, mount_fault: None }
+    }
+
+    fn only_problem(network: &Network) -> AgentProblem {
+        let [problem] = <[AgentProblem; 1]>::try_from(network.problems()).unwrap();
+        assert!(problem.affects_apps, "{problem:?}");
+        problem
+    }
+
+    #[test]
+    fn the_problems_of_the_process_count_until_it_stays_down() {
+        let problems = vec![Problem { state: "has no proxy".to_owned(), ..Problem::default() }];
+        let mut network = network(State { problems, ..State::default() });
+        assert_eq!(only_problem(&network).state, "has no proxy");
+        network.last_seen = Instant::now() - (DOWN_MAX + POLL);
+        let problem = only_problem(&network);
+        assert_eq!([problem.state, problem.command], ["has no network", "tail /agent/network/log"]);
+    }
+
+    #[test]
+    fn a_failed_mount_is_a_problem_if_there_is_a_resolver_to_give() {
+        let mut network = network(State { resolver: Some(Ipv4Addr::LOCALHOST), ..State::default() });
+        assert!(network.problems().is_empty() && network.files().is_some());
+        network.mount_fault = Some("the agent does not run as root".to_owned());
+        let problem = only_problem(&network);
+        assert_eq!(problem.state, "cannot give its resolver to processes");
+        assert!(problem.reason.contains("does not run as root"), "{problem:?}");
+        assert!(network.files().is_none(), "executors must start without the mounts");
+        network.state.resolver = None;
+        assert!(network.problems().is_empty());
+    }
+}

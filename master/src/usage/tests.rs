@@ -8,7 +8,10 @@ use master_core::{
 };
 use proto_types::{
     ClusterId, Epoch, ExecutorId, Principal, Role, TaskInfo, TaskKey, TaskOptions, TaskState, TaskStatus,
-    agent::AdminState, status::Source, subject::SubjectKind,
+    agent::AdminState,
+    attributes::{Attribute, AttributeValue, RESOLVER},
+    status::Source,
+    subject::SubjectKind,
 };
 
 struct World {
@@ -99,6 +102,31 @@ impl World {
         self.usages.report(caller, &report)
     }
 
+    fn give_resolver(&self, agent: &str) {
+        let id: proto_types::AgentId = agent.parse().unwrap();
+        let mut view = AgentView::clone(self.model.snapshot().agents.get(&id).unwrap());
+        let resolver = Attribute { name: RESOLVER.to_owned(), value: AttributeValue::Text("198.18.0.0".to_owned()) };
+        Arc::make_mut(&mut view.info).attributes.0.push(resolver);
+        self.model.publish([&Change::Agent(id, Arc::new(view))]);
+    }
+
+    fn report_problem(&self, agent: &str, state: &str, affects_apps: bool) {
+        let subject = Some(Subject::new(SubjectKind::Agent, agent).into());
+        let report = v1::UsageReport {
+            agent_id: agent.to_owned(),
+            records: vec![v1::UsageRecord { subject, ..v1::UsageRecord::default() }],
+            problems: vec![v1::AgentProblem { state: state.to_owned(), affects_apps, ..v1::AgentProblem::default() }],
+            ..v1::UsageReport::default()
+        };
+        self.usages.report(&Caller::unchecked(), &report).unwrap();
+    }
+
+    /// Each problem of a machine, as its agent, its state and its apps.
+    fn setups(&self, has_proxies: bool) -> Vec<String> {
+        let setups = self.usages.setups(&self.model.snapshot(), has_proxies);
+        setups.iter().map(|setup| format!("{} {} [{}]", setup.agent.id, setup.state, setup.apps.join(" "))).collect()
+    }
+
     /// The requested and used thousandths of cpus, after this many seconds.
     fn cpus(&self, subject: Option<&Subject>, seconds: u64) -> Option<(Option<u64>, Option<u64>)> {
         let (snapshot, mut now) = (self.model.snapshot(), self.usages.now());
@@ -181,4 +209,31 @@ fn a_list_leaves_out_other_frameworks_and_apps() {
     };
     assert_eq!([count("e", &[]), count("f", &[]), count("g", &[])], [0, 1, 0]);
     assert_eq!([count("f", &["/db", "/web"]), count("f", &["/db"])], [1, 0]);
+}
+
+#[test]
+fn a_problem_that_affects_apps_names_those_that_run_on_its_agent() {
+    let world = World::new();
+    world.task("1", "a", TaskState::Running);
+    world.task("2", "a", TaskState::Running);
+    world.task("3", "b", TaskState::Failed);
+    world.report_problem("a", "has no proxy", true);
+    world.report_problem("b", "has no proxy", true);
+    assert_eq!(world.setups(false), ["a has no proxy [/web]", "b has no proxy []"]);
+    world.report_problem("a", "has no cpu limits", false);
+    assert_eq!(world.setups(false)[0], "a has no cpu limits []");
+}
+
+#[test]
+fn apps_on_an_agent_without_a_network_are_a_problem_if_another_agent_has_one() {
+    let world = World::new();
+    world.task("1", "a", TaskState::Running);
+    assert!(world.setups(false).is_empty(), "no agent has a network");
+    world.give_resolver("a");
+    assert!(world.setups(false).is_empty(), "no app runs on the other agent");
+    world.task("2", "b", TaskState::Running);
+    assert_eq!(world.setups(false), ["b runs without --network [/web]"]);
+    assert!(world.setups(true).is_empty(), "the operator runs separate proxies");
+    world.report_problem("b", "has no resolver", true);
+    assert_eq!(world.setups(false), ["b has no resolver [/web]"], "it has the flag, and knows the cause");
 }

@@ -164,6 +164,51 @@ fn with_plain_dns(original: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::process::{Command, Stdio};
+
+    /// Writes a new file and renames it, as the programs do that manage `resolv.conf`.
+    fn replace(path: &str, server: &str) {
+        fs::write("/etc/new", format!("nameserver {server}\n")).unwrap();
+        fs::rename("/etc/new", path).unwrap();
+    }
+
+    #[harness::test]
+    fn a_process_keeps_the_resolver_when_the_files_of_the_machine_are_replaced() {
+        harness::require!(Root, Mounts);
+        let directory = harness::directory("files").unwrap();
+        let files = ResolverFiles::new(directory.path().to_owned());
+        let with_own_etc = || {
+            separate_mounts()?;
+            mount_memory("/etc", "mode=755")?;
+            replace_files_below_a_process(&files)
+        };
+        on_own_thread(with_own_etc).unwrap();
+    }
+
+    fn replace_files_below_a_process(files: &ResolverFiles) -> io::Result<()> {
+        const OWN: &str = "nameserver 198.18.0.0\n";
+        files.write(Some(Ipv4Addr::new(198, 18, 0, 0)))?;
+        assert!(files.namespace().is_err(), "there is no file to cover");
+        replace("/etc/stub", "127.0.0.53");
+        std::os::unix::fs::symlink("stub", RESOLV_CONF)?;
+        // It ends with its input, so a failed test does not leave it behind.
+        let mut process = files.within(|| Command::new("cat").stdin(Stdio::piped()).spawn())?;
+        let seen = format!("/proc/{}/root{RESOLV_CONF}", process.id());
+        assert_eq!(fs::read_to_string(&seen)?, OWN);
+
+        let originals = ResolverFiles::originals();
+        replace("/etc/stub", "127.0.0.54");
+        assert_eq!(fs::read_to_string(&seen)?, OWN, "a new target of the link needs no repair");
+        assert_eq!(fs::read_to_string(RESOLV_CONF)?, "nameserver 127.0.0.54\n");
+
+        replace(RESOLV_CONF, "127.0.0.55");
+        assert_ne!(fs::read_to_string(&seen)?, OWN, "the kernel has removed the mount");
+        assert_ne!(ResolverFiles::originals(), originals, "the agent notices it");
+        files.repair()?;
+        assert_eq!(fs::read_to_string(&seen)?, OWN);
+        assert_eq!(fs::read_to_string(RESOLV_CONF)?, "nameserver 127.0.0.55\n");
+        process.wait().map(drop)
+    }
 
     #[test]
     fn the_resolver_replaces_only_the_name_servers() {

@@ -73,4 +73,19 @@ mod tests {
         assert_eq!(found[0].reason, "This affects a, b, c, d. Delegate it.");
         assert_eq!(found[1].remedy, "ssh -- e cat /proc/cgroups");
     }
+
+    #[test]
+    fn an_entry_names_each_app_of_its_agents_once() {
+        let setup = |(host, app): (&str, &str)| SetupProblem {
+            agent: Subject::agent(&host.parse().unwrap(), host),
+            state: "has no resolver".to_owned(),
+            reason: "Free the port.".to_owned(),
+            command: String::new(),
+            apps: vec![app.to_owned()],
+        };
+        let setups = [("a", "/web"), ("b", "/db"), ("c", "/web"), ("d", "/web")].map(setup);
+        let reason = |setups: &[SetupProblem]| problems(setups, Wall(1)).remove(0).reason;
+        assert_eq!(reason(&setups[..1]), "Free the port. The apps there are /web.");
+        assert_eq!(reason(&setups), "This affects a, b, c, d. Free the port. The apps there are /db, /web.");
+    }
 }

@@ -1,6 +1,6 @@
 //! Two load balancers get a certificate from a real ACME server, keep it while that is away, and get the next one.
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use e2e::{
     cluster::{Cluster, auth::logins_below, services::plan},
     external::pebble::{Pebble, Setup},
@@ -11,7 +11,7 @@ use e2e::{
         balancer::{Balancer, web},
         marathon::Marathon,
     },
-    wait::until,
+    wait::{eventually, until},
 };
 use nix::sys::signal::Signal;
 use reqwest::{Method, StatusCode};
@@ -42,6 +42,17 @@ async fn status_shows(cluster: &Cluster, what: &str, is_so: impl Fn(&str) -> boo
         let output = command.envs([logins_below(cluster.directory.path())]).output().await.ok()?;
         let printed = String::from_utf8_lossy(&output.stdout).split_whitespace().collect::<Vec<_>>().join(" ");
         (!printed.is_empty() && is_so(&printed)).then_some(())
+    })
+    .await
+}
+
+/// Waits until the console lists the certificate with this state.
+async fn console_shows(marathon: &Marathon, state: &str) -> Result<()> {
+    let cells = [HOST, state, "/web"].map(|text| format!(">{text}<"));
+    eventually(async || {
+        let page = marathon.api.text("/ui/certificates").await?.replace("&#x2f;", "/");
+        ensure!(cells.iter().all(|cell| page.contains(cell)), "{cells:?} are not all in {page}");
+        Ok(())
     })
     .await
 }
@@ -151,6 +162,7 @@ async fn an_order_outlasts_a_busy_server_and_a_restart_and_is_replaced_early() -
 
     status_shows(&cluster, "the download has failed", |printed| printed.contains("The next attempt is in 5")).await?;
     assert_eq!(marathon.api.get("/v2/certificates").await?[0]["state"], "failing");
+    console_shows(&marathon, "failing").await?;
     let client = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none()).build()?;
     let plain = async || client.get(format!("http://127.0.0.1:{http}/")).header("host", HOST).send().await.ok();
     until("a name without a certificate is not redirected", async || {
@@ -183,5 +195,5 @@ async fn an_order_outlasts_a_busy_server_and_a_restart_and_is_replaced_early() -
     assert!(renewed.status.success(), "{renewed:?}");
     other_than(&second).await?;
     assert_eq!(count("finalize-order"), 3, "{}", front.printed());
-    Ok(())
+    console_shows(&marathon, "valid").await
 }
