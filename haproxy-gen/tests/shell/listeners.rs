@@ -24,7 +24,7 @@ fn another_program_on_ipv6_leaves_a_service_its_port_on_ipv4() {
     isolated_runtime().block_on(Box::pin(with_all_versions(ipv4_is_served_until_ipv6_is_free)));
 }
 
-fn isolated_runtime() -> tokio::runtime::Runtime {
+pub(crate) fn isolated_runtime() -> tokio::runtime::Runtime {
     // Other machines must not reach HAProxy. The runtime's threads inherit the namespace.
     unshare(CloneFlags::CLONE_NEWNET).unwrap();
     assert!(Command::new("ip").args(["link", "set", "lo", "up"]).status().unwrap().success());

@@ -7,4 +7,5 @@ mod listeners;
 mod outages;
 mod reloads;
 mod source;
+mod stable;
 mod steering;
