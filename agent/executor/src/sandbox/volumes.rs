@@ -42,6 +42,8 @@ pub(super) const EVERYBODY: u32 = 0o777;
 const ONE_USER: u32 = 0o700;
 /// A link whose text is the number of that user.
 pub(super) const SOLE_USER: &str = "user";
+/// The text of that link while the files are handed over.
+const CHANGING: &str = "changing";
 /// In a member's directory: a link whose text is the number of the user whose cache the task gets instead.
 const CACHE_USER: &str = "cache";
 
@@ -209,7 +211,7 @@ fn make_files(layout: &Layout, place: &Path, all: &Path, users: Users) -> io::Re
     let note = place.join(SOLE_USER);
     match users {
         Users::Only(owner) => reserve(&files, &note, owner),
-        Users::Also(access) if is_new && layout.is_secured() => {
+        Users::Also(access) if layout.is_secured() && (is_new || is_changing(&note)) => {
             owner_of(access).map_or_else(|| open(&files, &note), |owner| reserve(&files, &note, owner))
         }
         _ if is_new => open(&files, &note),
@@ -236,8 +238,9 @@ fn reserve(files: &Path, note: &Path, owner: Owner) -> io::Result<()> {
     if previous == Some(owner.uid) || !is_root && fs::metadata(files)?.uid() != owner.uid {
         return Ok(());
     }
-    // If this is cut short, the files have two owners. Without a note, the next task gets them all, whoever its user is.
-    forget(note)?;
+    // If this is cut short, the files are closed and have two owners. The note then matches no user, so the next start
+    // hands them all over, or opens them.
+    write_note(note, CHANGING)?;
     fs::set_permissions(files, Permissions::from_mode(ONE_USER))?;
     if is_root {
         chown(files, Some(owner.uid), Some(owner.gid))?;
@@ -246,7 +249,19 @@ fn reserve(files: &Path, note: &Path, owner: Owner) -> io::Result<()> {
             chown_contents(files, previous, owner)?;
         }
     }
-    symlink(owner.uid.to_string(), note)
+    write_note(note, &owner.uid.to_string())
+}
+
+/// Replaces the note in one step, because closed files without a note would never be opened again.
+fn write_note(note: &Path, text: &str) -> io::Result<()> {
+    let next = note.with_extension("next");
+    forget(&next)?;
+    symlink(text, &next)?;
+    fs::rename(next, note)
+}
+
+fn is_changing(note: &Path) -> bool {
+    fs::read_link(note).is_ok_and(|text| text == Path::new(CHANGING))
 }
 
 pub(super) fn forget(note: &Path) -> io::Result<()> {
@@ -285,6 +300,8 @@ pub(crate) fn link(sandbox: &Path, path: &str, target: &Path, owner: Option<Owne
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::process::ipc::separate_mounts;
+    use nix::mount::{MsFlags, mount};
     use proto_types::{KillPolicy, TaskInfo, task::Command};
 
     #[test]
@@ -412,6 +429,61 @@ mod tests {
         assert_eq!(run(&[Some("daemon"), Some("nobody")]).0, 0o777);
         assert_eq!(run(&[Some("nobody")]), (0o700, nobody, nobody));
         assert_eq!(run(&[Some("root")]), (0o700, 0, 0));
+    }
+
+    fn start(root: &Path, users: &[&str]) -> io::Result<()> {
+        let group: Vec<_> = users.iter().map(|user| using_volume(root, Some(user))).collect();
+        group.iter().try_for_each(|task| prepare(task, &group, Access::to(task).unwrap()))
+    }
+
+    /// The users of the volume, of a directory in it, and of a file in that.
+    fn owners(root: &Path) -> [u32; 3] {
+        ["", "table", "table/row"].map(|path| root.join("volumes/v/files").join(path).metadata().unwrap().uid())
+    }
+
+    fn number(user: &str) -> u32 {
+        users::find(user).unwrap().user.as_raw()
+    }
+
+    /// A volume whose change from `nobody` to `daemon` has stopped halfway, at a file that was read-only then.
+    fn half_changed_volume() -> tempfile::TempDir {
+        let place = tempfile::tempdir().unwrap();
+        let (root, row) = (place.path(), place.path().join("volumes/v/files/table/row"));
+        fs::write(Layout::new(root).secured(), "").unwrap();
+        start(root, &["root"]).unwrap();
+        fs::create_dir(row.parent().unwrap()).unwrap();
+        fs::write(&row, "").unwrap();
+        start(root, &["nobody"]).unwrap();
+        // The mount ends with its thread.
+        let change = || {
+            separate_mounts().unwrap();
+            for flags in [MsFlags::MS_BIND, MsFlags::MS_BIND | MsFlags::MS_REMOUNT | MsFlags::MS_RDONLY] {
+                mount(Some(&row), &row, None::<&str>, flags, None::<&str>).unwrap();
+            }
+            start(root, &["daemon"])
+        };
+        let changed = std::thread::scope(|scope| scope.spawn(change).join().unwrap());
+        assert_eq!(changed.unwrap_err().kind(), ErrorKind::ReadOnlyFilesystem);
+        assert_eq!(owners(root), ["daemon", "daemon", "nobody"].map(number));
+        place
+    }
+
+    #[harness::test]
+    fn an_interrupted_change_of_user_is_completed_or_undone_at_the_next_start() {
+        harness::require!(Root, Mounts);
+        for user in ["daemon", "nobody"] {
+            let place = half_changed_volume();
+            start(place.path(), &[user]).unwrap();
+            assert_eq!(owners(place.path()), [number(user); 3], "{user}");
+        }
+    }
+
+    #[harness::test]
+    fn an_interrupted_change_of_user_does_not_lock_out_a_group_of_several() {
+        harness::require!(Root, Mounts);
+        let place = half_changed_volume();
+        start(place.path(), &["daemon", "nobody"]).unwrap();
+        assert_eq!(place.path().join("volumes/v/files").metadata().unwrap().mode() & 0o777, EVERYBODY);
     }
 
     fn launch(task: &str, sandbox: PathBuf, command: Command) -> TaskLaunch {
