@@ -54,7 +54,9 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         let request = v1::SetTaskUsersRequest { dry_run: options.dry_run, ..request };
         return show(&set(&mut operator, &request).await?, options.json);
     };
-    tried.obstacles.iter().filter(|_| is_separate).for_each(|why| eprintln!("proffer: warning: {why}"));
+    for why in warnings(&tried) {
+        eprintln!("proffer: warning: {why}");
+    }
     let has_apps = has_server(&mut operator, "marathon").await?;
     let plan = if has_apps {
         Plan::of_switch(&options.wait.marathon.client()?, is_separate, &options.keep).await?
@@ -62,17 +64,27 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         Plan::default()
     };
     plan.print()?;
-    if options.dry_run {
+    if !goes_ahead(&options, &tried)? {
         return Ok(ExitCode::SUCCESS);
-    }
-    if is_separate && tried.old_agents > 0 && !options.force {
-        bail!("nothing is changed; upgrade the old agents first, or add --force");
     }
     show_setting(&set(&mut operator, &v1::SetTaskUsersRequest { dry_run: false, ..request }).await?)?;
     if is_separate && has_server(&mut operator, "batch").await? {
         eprintln!("Jobs and schedules that were submitted before keep the user nobody. Submit schedules again.");
     }
     Box::pin(plan.carry_out(&options.wait)).await
+}
+
+/// The agents that could not keep owners apart after the switch.
+fn warnings(tried: &v1::TaskUsers) -> &[String] {
+    if tried.is_separate { &tried.obstacles } else { &[] }
+}
+
+/// Whether to make the switch that was tried. Agents without root do not hinder it, because they still run tasks.
+fn goes_ahead(options: &Options, tried: &v1::TaskUsers) -> Result<bool> {
+    if !options.dry_run && tried.is_separate && tried.old_agents > 0 && !options.force {
+        bail!("nothing is changed; upgrade the old agents first, or add --force");
+    }
+    Ok(!options.dry_run)
 }
 
 async fn set(operator: &mut Operator, request: &v1::SetTaskUsersRequest) -> Result<v1::TaskUsers, OperatorError> {
@@ -107,5 +119,49 @@ impl Listed for v1::OwnerRecord {
 
     fn json(&self) -> Value {
         json!({"owner": self.owner, "unix_user": self.unix_user})
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::Parser;
+
+    #[derive(Parser)]
+    struct Line {
+        #[command(flatten)]
+        options: Options,
+    }
+
+    /// The master's answer on a cluster with an agent without root, and so many old ones.
+    fn tried(is_separate: bool, old_agents: u32) -> v1::TaskUsers {
+        v1::TaskUsers { is_separate, old_agents, obstacles: vec!["not root: n1".to_owned()], ..Default::default() }
+    }
+
+    fn decide(line: &str, old_agents: u32) -> Result<bool> {
+        let Line { options } = Line::try_parse_from(["task-users"].into_iter().chain(line.split(' '))).unwrap();
+        goes_ahead(&options, &tried(options.setting == Some(Setting::Separate), old_agents))
+    }
+
+    #[test]
+    fn old_agents_stop_the_switch_to_separate_ids_unless_it_is_forced() {
+        let refusal = decide("separate", 1).unwrap_err().to_string();
+        assert_eq!(refusal, "nothing is changed; upgrade the old agents first, or add --force");
+        for (line, old_agents) in [("separate --force", 1), ("separate", 0), ("shared", 1)] {
+            assert!(decide(line, old_agents).unwrap(), "{line}");
+        }
+    }
+
+    #[test]
+    fn a_dry_run_neither_fails_nor_switches() {
+        for line in ["separate --dry-run", "separate --dry-run --force"] {
+            assert!(!decide(line, 1).unwrap(), "{line}");
+        }
+    }
+
+    #[test]
+    fn only_the_switch_to_separate_ids_warns_of_agents() {
+        assert_eq!(warnings(&tried(true, 0)), ["not root: n1"]);
+        assert!(warnings(&tried(false, 0)).is_empty());
     }
 }

@@ -5,10 +5,10 @@ use access::{
     Forbidden, Identity, Kind, OWNER, Owner,
     directory::{Directory, UnixUser},
 };
-use master_core::effect::{AgentState, AgentView};
+use master_core::effect::AgentState;
 use proto_types::{
     FrameworkInfo, TaskInfo, TaskOptions,
-    capabilities::Capability,
+    capabilities::{Capabilities, Capability},
     scheduling::Accept,
     task::{Command, ExecutorInfo},
 };
@@ -118,22 +118,23 @@ impl AccessStore {
     pub(crate) fn limited_agents(&self) -> LimitedAgents {
         let (snapshot, mut limited) = (self.model.snapshot(), LimitedAgents::default());
         for agent in snapshot.agents.values().filter(|agent| agent.state == AgentState::Connected) {
-            if let Some(list) = limited.list_of(agent) {
-                list.push(agent.info.hostname.clone());
-            }
+            limited.note(&agent.info.hostname, agent.capabilities);
         }
         limited
     }
 }
 
 impl LimitedAgents {
-    fn list_of(&mut self, agent: &AgentView) -> Option<&mut Vec<String>> {
+    /// Lists an agent under the gravest thing that it lacks, if any.
+    pub(super) fn note(&mut self, hostname: &str, capabilities: Capabilities) {
         let lists = [
             (Capability::UnixIds, &mut self.old),
             (Capability::SwitchesUsers, &mut self.without_root),
             (Capability::PrivateTmp, &mut self.without_private_tmp),
         ];
-        lists.into_iter().find(|(needed, _)| !agent.capabilities.contains(*needed)).map(|(_, list)| list)
+        if let Some((_, list)) = lists.into_iter().find(|(needed, _)| !capabilities.contains(*needed)) {
+            list.push(hostname.to_owned());
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! What an operator should do something about.
 
-use super::AccessStore;
+use super::{AccessStore, task_users::LimitedAgents};
 use access::{
     Kind,
     directory::{Directory, StoredToken},
@@ -188,7 +188,7 @@ impl AccessStore {
 
     /// What keeps agents from separating owners, as sentences.
     pub(crate) fn obstacles(&self) -> Vec<String> {
-        self.of_limited_agents(true).into_iter().flatten().map(|finding| finding.message).collect()
+        obstacles(self.limited_agents())
     }
 
     /// The warnings about owners whose tasks are not kept apart, each with its remedy.
@@ -202,19 +202,10 @@ impl AccessStore {
     fn of_task_users(&self) -> [Option<Finding>; 3] {
         let directory = self.directory();
         if directory.task_users.is_separate {
-            return self.of_limited_agents(directory.unix_users().nth(1).is_some());
+            return of_limited_agents(self.limited_agents(), directory.unix_users().nth(1).is_some());
         }
         let sharing = directory.sharing_nobody();
         [SHARED_USER.about(sharing.iter().cloned()).filter(|_| self.is_secured() && sharing.len() > 1), None, None]
-    }
-
-    fn of_limited_agents(&self, has_several_owners: bool) -> [Option<Finding>; 3] {
-        let agents = self.limited_agents();
-        [
-            OLD_AGENTS.about(agents.old.into_iter()),
-            WITHOUT_ROOT.about(agents.without_root.into_iter()).filter(|_| has_several_owners),
-            SHARED_TMP.about(agents.without_private_tmp.into_iter()).filter(|_| has_several_owners),
-        ]
     }
 
     fn of_open_access(&self) -> [Option<Finding>; 2] {
@@ -242,6 +233,18 @@ impl AccessStore {
             own.into_iter().chain(others).filter(|(_, expires)| *expires < datetime::now() + CERTIFICATE_NOTICE_MS);
         OPERATOR_CERTIFICATE.about(soon.map(|(name, expires)| dated(&name, expires)))
     }
+}
+
+fn obstacles(agents: LimitedAgents) -> Vec<String> {
+    of_limited_agents(agents, true).into_iter().flatten().map(|finding| finding.message).collect()
+}
+
+fn of_limited_agents(agents: LimitedAgents, has_several_owners: bool) -> [Option<Finding>; 3] {
+    [
+        OLD_AGENTS.about(agents.old.into_iter()),
+        WITHOUT_ROOT.about(agents.without_root.into_iter()).filter(|_| has_several_owners),
+        SHARED_TMP.about(agents.without_private_tmp.into_iter()).filter(|_| has_several_owners),
+    ]
 }
 
 /// Whether a user's token expires soon and has not been replaced. One that is created for a week or less is meant to end.
@@ -288,6 +291,7 @@ fn of_expiry(directory: &Directory, now_ms: u64) -> [Option<Finding>; 5] {
 mod tests {
     use super::*;
     use access::directory::{Account, Admission};
+    use proto_types::capabilities::{Capabilities, Capability};
 
     #[test]
     fn a_certificate_is_named_when_its_renewal_is_overdue() {
@@ -320,5 +324,16 @@ mod tests {
         assert_eq!(named, [false, false, true, false, true, false]);
         directory.tokens.insert("new".to_owned(), token(84, 180));
         assert!(!needs_successor(&directory, &token(0, 90), 85 * DAY_MS));
+    }
+
+    #[test]
+    fn the_obstacles_to_separate_ids_name_each_limited_agent_once() {
+        let (mut agents, root) = (LimitedAgents::default(), Capabilities::AGENT.with(Capability::SwitchesUsers));
+        agents.note("n1", Capabilities::default());
+        agents.note("n2", Capabilities::AGENT);
+        agents.note("n3", root);
+        agents.note("n4", root.with(Capability::PrivateTmp));
+        let expected = [(OLD_AGENTS, "n1"), (WITHOUT_ROOT, "n2"), (SHARED_TMP, "n3")];
+        assert_eq!(obstacles(agents), expected.map(|(kind, agent)| format!("{}: {agent}", kind.what)));
     }
 }

@@ -1,9 +1,12 @@
 use super::world::{World, custom, framework, status, task};
 use crate::Input;
 use proto_types::{
+    Role,
     TaskState::{Finished, Killed, Running},
+    capabilities::Capabilities,
     executor_messages::NumberedStatus,
-    link::ToAgent,
+    link::{AgentLaunch, ToAgent},
+    task::{ExecutorInfo, Launch},
 };
 use std::time::Duration;
 
@@ -321,4 +324,38 @@ fn an_executor_that_knows_no_unix_ids_is_replaced_before_it_gets_such_a_task() {
     world.attach("built-in", &[], vec![]);
     let done = world.done().join("; ");
     assert!(done.contains("kill") && !done.contains("executor: launch"), "{done}");
+}
+
+/// Launches a task that names no user, for a framework with this one.
+fn launch_as(world: &mut World, user: &str, executor: Option<ExecutorInfo>, name: &str) {
+    let launch = Launch { executor, tasks: vec![task(name, "cpus:1")], group: false };
+    let launch = AgentLaunch { framework: framework(), user: Some(user.to_owned()), role: Role::any(), launch };
+    world.master(ToAgent::Launch(Box::new(launch)));
+}
+
+#[test]
+fn an_old_executor_serves_accounts_and_its_successor_takes_over_for_a_unix_id() {
+    let mut world = World::new();
+    world.executor_capabilities = Capabilities::default();
+    launch_as(&mut world, "nobody", None, "a");
+    let connection = world.attach("built-in", &[], vec![]);
+    assert_eq!(world.done(), ["machine: start built-in", "executor: subscribed", "executor: launch a"]);
+    world.report(connection, 1, status("a", Running));
+    world.done();
+    launch_as(&mut world, "user-ann=70000", None, "b");
+    assert_eq!(world.done(), ["executor: closed, Superseded", "machine: kill built-in"]);
+    world.exit("built-in");
+    world.executor_capabilities = Capabilities::EXECUTOR;
+    world.attach("built-in", &[], vec![]);
+    assert_eq!(world.done(), ["machine: start built-in", "executor: subscribed", "executor: launch a (adopt) b"]);
+}
+
+/// The agent starts it under the id, so it need not know such ids itself.
+#[test]
+fn a_custom_executor_is_not_replaced_for_a_unix_id() {
+    let mut world = World::new();
+    world.executor_capabilities = Capabilities::default();
+    launch_as(&mut world, "user-ann=70000", Some(custom("mine", "cpus:1")), "a");
+    world.attach("mine", &[], vec![]);
+    assert_eq!(world.done(), ["machine: start mine", "executor: subscribed", "executor: launch a"]);
 }

@@ -1,10 +1,10 @@
-use super::harness::{AgentHandle, World, launch, task, task_id};
+use super::harness::{AgentHandle, World, framework, launch, task, task_id};
 use crate::LinkId;
 use proto_types::{
-    AgentId, AgentInfo, Epoch, ExecutorId, Filters, KillPolicy, RejectionKind, RequestId, TaskState,
+    AgentId, AgentInfo, Epoch, ExecutorId, Filters, FrameworkInfo, KillPolicy, RejectionKind, RequestId, TaskState,
     container::{Container, Docker, EngineOption},
     link::{FromAgent, Registration, ToAgent},
-    scheduling::{Accept, Acceptance, Call, Event, Refusal, TaskPosition},
+    scheduling::{Accept, Acceptance, Call, Event, Refusal, TaskPosition, Wants},
     task::{Command, Directory, DirectorySource, ExecutorInfo, Launch},
     verdict::TaskVerdict,
 };
@@ -40,11 +40,7 @@ fn each_task_gets_its_verdict() {
     assert_eq!(launched.collect::<Vec<_>>(), [2]);
 }
 
-/// They pass over a launch that they cannot read, and with it all of its tasks.
-#[test]
-fn agents_of_earlier_versions_get_only_tasks_that_they_can_read() {
-    let mut world = World::new();
-    let scheduler = world.scheduler("f", &["*"]);
+fn register_old_agent(world: &mut World) {
     let agent = AgentHandle { id: AgentId::new("A1-1").unwrap(), link: LinkId(world.number()) };
     let info = AgentInfo { hostname: "old".to_owned(), resources: "cpus:4".parse().unwrap(), ..AgentInfo::default() };
     let registration = Registration {
@@ -60,6 +56,14 @@ fn agents_of_earlier_versions_get_only_tasks_that_they_can_read() {
         volumes: Vec::new(),
     };
     world.say(&agent, FromAgent::Register(Box::new(registration)));
+}
+
+/// They pass over a launch that they cannot read, and with it all of its tasks.
+#[test]
+fn agents_of_earlier_versions_get_only_tasks_that_they_can_read() {
+    let mut world = World::new();
+    let scheduler = world.scheduler("f", &["*"]);
+    register_old_agent(&mut world);
     world.allocate();
     let (mut outside, mut linked) = (task("outside", "cpus:1"), task("linked", "cpus:1"));
     let source = DirectorySource::Host("/srv".to_owned());
@@ -75,6 +79,45 @@ fn agents_of_earlier_versions_get_only_tasks_that_they_can_read() {
     let expected = "agent A1-1 runs an earlier version of Proffer that does not support the directory /srv outside the sandbox; upgrade the agent";
     assert!(message(&verdicts[0]).ends_with(expected), "{}", message(&verdicts[0]));
     assert!(message(&verdicts[1]).contains("the option link of containers"), "{}", message(&verdicts[1]));
+}
+
+/// Launches a task, with a custom executor if that has a user. Returns why it is refused.
+fn refusal_with_users(world: &mut World, [of_framework, of_task, of_executor]: [Option<&str>; 3]) -> Option<String> {
+    let info = FrameworkInfo { user: of_framework.map(str::to_owned), ..framework("f", &["*"]) };
+    let scheduler = world.subscribe(info, 1, Wants::default(), None);
+    world.allocate();
+    let mut task = task("t", "cpus:1");
+    Arc::make_mut(&mut task).command.user = of_task.map(str::to_owned);
+    let executor = of_executor.map(|user| ExecutorInfo {
+        id: ExecutorId::new("mine").unwrap(),
+        name: "mine".to_owned(),
+        command: Command { value: "./mine".to_owned(), user: Some(user.to_owned()), ..Command::default() },
+        resources: "cpus:1".parse().unwrap(),
+        data: Vec::new(),
+    });
+    let offers = world.offers(&scheduler);
+    let verdict = world.accept(&scheduler, &offers, vec![Launch { executor, ..launch(&[task]) }]).remove(0);
+    verdict.result.err().map(|rejection| rejection.message)
+}
+
+#[test]
+fn agents_of_earlier_versions_get_no_task_with_an_owners_unix_id() {
+    let (id, account) = (Some("user-ann=70000"), Some("nobody"));
+    let refusal = "agent old is too old to run a task under its owner's Unix id; upgrade the agent";
+    for (users, expected) in [
+        ([id, None, None], Some(refusal)),
+        ([account, id, None], Some(refusal)),
+        ([account, None, id], Some(refusal)),
+        ([id, account, None], None),
+        ([id, None, account], None),
+        ([None, None, None], None),
+    ] {
+        let (mut old, mut current) = (World::new(), World::new());
+        register_old_agent(&mut old);
+        current.agent("cpus:4");
+        assert_eq!(refusal_with_users(&mut old, users).as_deref(), expected, "{users:?}");
+        assert_eq!(refusal_with_users(&mut current, users), None, "{users:?}");
+    }
 }
 
 #[test]
