@@ -1,4 +1,4 @@
-"""One team plants markers in all that it owns, and no work of another team finds any."""
+"""One team plants markers in all that it owns, and no work of another team finds any. Pools have a budget."""
 
 import contextlib
 import json
@@ -55,6 +55,7 @@ def plant(cluster, token):
     job = cluster.run("job", "submit", "--parsable", *SMALL, *script, token=token).strip()
     until("the job runs", lambda: "RUNNING" in cluster.run("job", "show", job).upper())
     until("the job has printed", lambda: "marker" in cluster.run("job", "logs", job))
+    return job
 
 
 def read(path):
@@ -77,6 +78,20 @@ def places(cluster):
     return paths, tokens
 
 
+def check_that_a_pool_and_a_job_share_a_budget(cluster, ann, job):
+    """The job has 0.1 CPUs, so the second worker only fits without it."""
+    policy = cluster.directory / "policy.toml"
+    policy.write_text("users.ann.limits = { cpus = 1 }")
+    cluster.run("job", "policy", "apply", policy)
+    until("the master has the budget", lambda: "set budgets" in cluster.run("audit"))
+    with proffer.Pool(2, cpus=0.5, mem=128, name="limited", master=cluster.master, token=ann) as pool:
+        until("a worker takes calls", lambda: pool.stats().workers)
+        why = cluster.run("why", "limited", token=ann)
+        assert "ann may hold cpus:1 in all frameworks together, and has cpus:0.4 of that left" in why
+        cluster.run("job", "cancel", job, token=ann)
+        until("both workers take calls", lambda: pool.stats().workers == 2)
+
+
 @pytest.mark.slow
 @pytest.mark.requires("root", "dockerd", "docker", "/bin/busybox")
 def test_another_team_finds_no_marker(engine, start_cluster):
@@ -88,7 +103,7 @@ def test_another_team_finds_no_marker(engine, start_cluster):
         cluster.run("user", "add", name, "--may", f"view,jobs,deploy:/{team},framework:{team}", "--quiet").strip()
         for name, team in [("ann", "shop"), ("bob", "lab")]
     )
-    plant(cluster, ann)
+    anns_job = plant(cluster, ann)
     paths, tokens = places(cluster)
     search = f"cat {' '.join(paths)} 2>/dev/null; echo searched"
 
@@ -116,3 +131,4 @@ def test_another_team_finds_no_marker(engine, start_cluster):
         "container": lambda: in_job("--docker", IMAGE),
     }
     assert {kind: found(run()) for kind, run in searches.items()} == {kind: set() for kind in searches}
+    check_that_a_pool_and_a_job_share_a_budget(cluster, ann, anns_job)

@@ -3,8 +3,9 @@
 use anyhow::{Result, ensure};
 use e2e::{
     cluster::{Security, running::Running},
-    docker::{Client, PoolPlan, TEST_HOST},
+    docker::{Client, Pool, PoolPlan, TEST_HOST},
 };
+use proffer_proto::v1::{Budget, SetBudgetsRequest, owner_service_client::OwnerServiceClient};
 
 const NAMES: &str = "docker ps --all --format '{{.Names}}' | sort | xargs";
 const NEEDS_PRIVILEGED: &str = "lacks the permission privileged";
@@ -70,7 +71,24 @@ async fn users_prune_only_their_own_volumes_and_use_only_the_memory_that_they_cl
     e2e::require_pool!();
     let plan = PoolPlan { agents: 1, security: Security::Secured, ..PoolPlan::default() };
     let mut pool = PoolPlan { front: "--mem-limit claim --wait 10s", ..plan }.start().await?;
-    let (ann, admin, engine) = (pool.user("ann", "docker").await?, pool.docker.clone(), pool.engine(0));
+    let (ann, joe) = (pool.user("ann", "docker").await?, pool.user("joe", "docker").await?);
+    // Side by side, because a container without room is only refused after the front's wait.
+    tokio::try_join!(volumes_and_memory_are_limited(&pool, &ann), containers_count_for_the_budget(&pool, &joe))?;
+    Ok(())
+}
+
+async fn containers_count_for_the_budget(pool: &Pool, joe: &Client) -> Result<()> {
+    // As the batch framework does for its policy.
+    let users = [("joe".to_owned(), Budget { mem_milli: Some(300_000), ..Budget::default() })].into();
+    let request = SetBudgetsRequest { framework: "batch".to_owned(), others: None, users };
+    OwnerServiceClient::new(pool.cluster.auth.channel(&pool.cluster.address).await?).set_budgets(request).await?;
+    joe.run("docker run -d --memory 200m $IMAGE sleep 600").await?;
+    let why = "joe may hold mem:300 in all frameworks together, and has mem:100 of that left";
+    joe.fails("docker run --memory 200m $IMAGE true", 125, why).await.map(drop)
+}
+
+async fn volumes_and_memory_are_limited(pool: &Pool, ann: &Client) -> Result<()> {
+    let (admin, engine) = (&pool.docker, pool.engine(0));
     let limit = "docker inspect -f '{{.HostConfig.Memory}}' made";
     ann.prints(&format!("docker create --name made -v /a $IMAGE true >&2; {limit}"), "268435456").await?;
     ann.fails("docker update --memory 1g --memory-swap 1g --memory-reservation 64m made", 1, "cannot raise").await?;
