@@ -99,6 +99,12 @@ async fn a_removed_users_work_stops_and_a_new_user_with_the_name_gets_none_of_it
     Ok(())
 }
 
+async fn console_lists(cluster: &Cluster, page: &str, payers: &[&str]) -> Result<()> {
+    let page = cluster.administrator.browse("GET", &cluster.at(Role::Batch, page), String::new()).await?.text().await?;
+    ensure!(payers.iter().all(|payer| page.contains(&format!(">{payer}<"))), "{page}");
+    Ok(())
+}
+
 #[harness::test]
 async fn one_limit_and_one_bill_cover_jobs_and_other_work() -> Result<()> {
     e2e::require!(Root);
@@ -125,6 +131,9 @@ async fn one_limit_and_one_bill_cover_jobs_and_other_work() -> Result<()> {
     };
     let sums = cluster.administrator.get(&page).await?;
     assert!(is_billed(&sums, "ann") && is_billed(&sums, "group:shop"), "{sums}");
+    for page in ["/ui/usage", "/ui/shares"] {
+        eventually(|| console_lists(&cluster, page, &["ann", "group:shop"])).await?;
+    }
     site.run("slurm link bin").await?;
     for (program, arguments) in
         [("sshare", "-a"), ("sreport", "-t seconds user TopUsage start=now-2hours end=now+2hours")]
