@@ -62,10 +62,14 @@ pub(crate) async fn demand_line(dry_runs: &DryRunContext, term: &Term, call: &Ca
 }
 
 fn render(id: &PathId, explanation: &Explanation, is_loop: bool) -> Value {
-    let Explanation { summary, reasons, deployments, scaling, runs: ended, restarts: restarted } = explanation;
+    let Explanation { summary, reasons, deployments, scaling, is_scaling_up, runs: ended, restarts: restarted } =
+        explanation;
     let mut out = json!({"id": id.as_str(), "summary": summary, "reasons": reasons, "deployments": deployments});
     if !scaling.is_empty() {
         out["scaling"] = json!(scaling);
+    }
+    if *is_scaling_up {
+        out["isScalingUp"] = true.into();
     }
     if let Some(ended) = *ended {
         out["runs"] = runs(ended);

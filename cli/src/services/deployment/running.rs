@@ -50,7 +50,8 @@ pub(super) async fn check(marathon: &Marathon, apps: &[String]) -> Result<()> {
         sleep(RECHECK_DELAY).await;
         for (app, was_well) in std::mem::take(&mut open) {
             let one = get(marathon, &format!("explain/{app}")).await?;
-            let is_well = one["reasons"].as_array().is_none_or(Vec::is_empty);
+            // Instances that autoscaling adds are no part of the user's change, and may wait for room for a long time.
+            let is_well = one["reasons"].as_array().is_none_or(Vec::is_empty) || one["isScalingUp"] == true;
             let summary = one["summary"].as_str().unwrap_or_default();
             if one["failedRelease"].is_string() {
                 bail!("{app} does not run as it is defined: {summary}");

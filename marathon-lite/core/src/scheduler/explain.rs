@@ -25,6 +25,8 @@ pub struct Explanation {
     pub deployments: Vec<String>,
     /// How its number of instances is chosen, and whether they are being moved.
     pub scaling: Vec<String>,
+    /// Whether it only lacks instances that autoscaling has added above its minimum.
+    pub is_scaling_up: bool,
     /// Of an app that runs to its end: how many runs succeeded, and how many failed for the last time.
     pub runs: Option<(u32, u32)>,
     /// How often its instances had to be started again; none: never since its configuration changed.
@@ -44,7 +46,8 @@ impl View {
         let last = last.max_by_key(|failure| failure.timestamp);
         let failure = last.map(|last| failed(last, now));
         // What is delayed waits because of its last failure.
-        let cause = failure.clone().filter(|_| waiting.is_some_and(|item| !item.delay(now).is_zero()));
+        let is_delayed = waiting.is_some_and(|item| !item.delay(now).is_zero());
+        let cause = failure.clone().filter(|_| is_delayed);
         let volume = self
             .awaited_volume(&spec)
             .map(|problem| format!("{}. {}", problem.title, problem.reason.trim_end_matches('.')));
@@ -115,6 +118,7 @@ impl View {
             reasons,
             deployments: deployments.collect(),
             scaling: self.explain_scaling(id, now),
+            is_scaling_up: !is_loop && !is_delayed && self.lacks_only_autoscaled_instances(id, &all, serving),
             runs,
             restarts,
         })
@@ -122,6 +126,11 @@ impl View {
 }
 
 impl View {
+    fn lacks_only_autoscaled_instances(&self, id: &PathId, all: &[&Instance], serving: u32) -> bool {
+        let range = self.root.app(id).and_then(|app| Some(app.autoscale.as_ref()?.min_instances..app.instances));
+        range.is_some_and(|range| range.contains(&serving)) && !all.iter().any(|one| one.runs() && is_failing(one))
+    }
+
     fn awaited_promotion(&self, id: &PathId) -> Option<String> {
         let deployment = &self.deployment_of(id).filter(|one| one.awaits_promotion(id))?.id;
         Some(format!("the canary is in service, and waits for `proffer deployment promote {deployment}`"))

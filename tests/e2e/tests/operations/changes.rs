@@ -46,8 +46,7 @@ impl Cluster {
         for (target, instances) in [(1, 3), (1000, 1)] {
             let rule =
                 json!({"minInstances": 1, "maxInstances": 3, "requestsPerSecond": target, "scaleDownDelaySeconds": 1});
-            // The command would give an instance that the rule adds only ten seconds to find room and become healthy.
-            self.user.run(&format!("proffer app update /web 'autoscale={rule}' --no-wait")).await?;
+            self.user.run(&format!("proffer app update /web 'autoscale={rule}'")).await?;
             self.instances = instances;
             self.wait_for_site().await?;
         }

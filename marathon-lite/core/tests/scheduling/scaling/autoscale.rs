@@ -4,6 +4,7 @@ use super::{SIZE, apply, caller, change, instances, problems, refusal, serve, we
 use crate::world::{World, path};
 use access::Kind;
 use marathon_lite_core::{
+    app::Timestamp,
     health::ProbeResult,
     scheduler::{Answer, Command, Edit, Input, Refused, Traffic},
 };
@@ -68,6 +69,29 @@ fn it_grows_at_once_and_shrinks_after_the_delay_within_its_bounds() {
             "/web was scaled from 12 to 2 (requests per second: 0 in total, which needs 0 instances at 10 each)",
         ]
     );
+}
+
+#[test]
+fn it_is_only_scaling_up_while_its_minimum_serves_and_nothing_fails() {
+    let is_scaling_up = |world: &World| {
+        world.view().explain(&path("/web"), Timestamp::from_millis(world.now.wall.0)).unwrap().is_scaling_up
+    };
+    let with_minimum = |minimum: u32| {
+        let autoscale = json!({"minInstances": minimum, "maxInstances": 9, "requestsPerSecond": 10});
+        let mut world = World::new(&[("a", SIZE)]);
+        apply(&mut world, &web(json!({"instances": minimum, "cpus": 10, "autoscale": autoscale})));
+        serve(&mut world, 3);
+        assert!(!is_scaling_up(&world));
+        load(&mut world, 95.0, 3);
+        assert_eq!(world.running().len(), 3, "the agent is full");
+        world
+    };
+    assert!(!is_scaling_up(&with_minimum(4)));
+    let mut world = with_minimum(2);
+    assert!(is_scaling_up(&world));
+    world.pass(60);
+    world.answer_health(|_| ProbeResult::Failed("status 500".to_owned()));
+    assert!(!is_scaling_up(&world));
 }
 
 #[test]
