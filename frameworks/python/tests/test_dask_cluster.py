@@ -104,3 +104,14 @@ def test_what_cannot_start_raises_and_leaves_no_framework(open_cluster):
     assert "dask broken" not in open_cluster.run("frameworks")
     with proffer.dask.Cluster(1, cpus=99, **open_cluster.arguments) as cluster, pytest.raises(proffer.Unschedulable):
         cluster.wait_for_workers(1)
+
+
+def test_the_late_removal_of_an_unlisted_worker_does_not_end_the_watch(open_cluster):
+    with proffer.dask.Cluster(1, **SMALL, **open_cluster.arguments) as cluster:
+        cluster.wait_for_workers(1)
+        watch = cluster._watch_worker_status_task
+        cluster.scheduler_info["workers"].clear()
+        cluster.sync(cluster.scheduler_comm.retire_workers, names=list(cluster.plan), close_workers=True)
+        cluster.scale(2)
+        until("Dask reports two new workers", lambda: watch.done() or len(cluster.observed) == 2)
+        assert not watch.done()

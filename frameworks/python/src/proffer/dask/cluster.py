@@ -229,7 +229,9 @@ class Cluster(DaskCluster):  # type: ignore[misc]
         if op == "add":
             for worker in msg["workers"].values():
                 self._framework.on_joined(worker["name"])
-        super()._update_worker_status(op, msg)
+        # Dask's `wait_for_workers` replaces the list, which may then lack a worker before its removal is reported.
+        if op != "remove" or msg in self.scheduler_info["workers"]:
+            super()._update_worker_status(op, msg)
 
     async def _wait_for_workers(self, n_workers: int = 0, timeout: float | None = None) -> None:
         waiting = asyncio.ensure_future(super()._wait_for_workers(n_workers, timeout))
