@@ -84,6 +84,8 @@ class Placement:
                 yield self._launched, own[0]
             if tasks:
                 used.add(agent)
+                # An explanation that is on its way is outdated now.
+                self._explain_at = None
                 self._scheduler.launch(own, tasks)
             else:
                 self._scheduler.decline(own, refuse=avoid_for if avoid_for > 0 else 5.0)
