@@ -52,6 +52,7 @@ impl Job {
         if let Some(user) = self.spec.run_as.as_ref().filter(|_| self.submitter.is_some()) {
             identity.require(&Permission::RunAs(user.clone()))?;
         }
+        self.spec.require_file_paths(identity)?;
         self.spec.sources().try_for_each(|source| identity.require(&Permission::Deploy(source.path().to_owned())))
     }
 }

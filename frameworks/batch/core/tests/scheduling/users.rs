@@ -52,6 +52,18 @@ fn nothing_new_starts_for_a_user_who_is_removed_or_has_lost_the_permission() {
 }
 
 #[test]
+fn a_job_with_a_file_over_one_of_the_system_waits_while_its_user_lacks_privileged() {
+    let mut world = World::new(&[]);
+    let spec = r#"{"command": ["a"], "secret_files": {"/etc/passwd": "secret:/shop/pw@1"}}"#;
+    ask(&mut world, &user("ann", "jobs,deploy:/shop,privileged"), submit("anonymous", spec)).unwrap();
+    for (permissions, is_stopped) in [("jobs,deploy:/shop", true), ("jobs,deploy:/shop,privileged", false)] {
+        say_of_ann(&mut world, present("ann", permissions));
+        let why = world.view().why(JobId(1), world.now).unwrap();
+        assert_eq!(why.contains("lacks the permission privileged"), is_stopped, "{why}");
+    }
+}
+
+#[test]
 fn a_new_leader_waits_for_the_masters_answer() {
     let mut world = with_jobs_of_ann();
     world.config.awaits_users = true;
