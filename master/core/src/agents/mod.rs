@@ -10,6 +10,7 @@ pub(crate) mod notices;
 pub(crate) mod register;
 pub(crate) mod reservations;
 mod unreserved_volumes;
+pub(crate) mod volume_access;
 mod volume_transfers;
 pub(crate) mod volumes;
 

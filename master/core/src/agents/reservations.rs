@@ -5,7 +5,7 @@
 
 use crate::{
     LogIndex, Master,
-    agents::{Agent, Reserved, maintenance::PILOT_ENDS, unused},
+    agents::{Agent, Reserved, maintenance::PILOT_ENDS, unused, volume_access::OF_SERVICE},
     effect::AgentState,
 };
 use proto_types::{
@@ -38,10 +38,11 @@ impl Master {
             return Err(Refusal::Invalid { field: "reservation.resources".to_owned(), message });
         }
         let agent = self.reservable(agent_id)?;
-        let old = agent.reservations.get(&info.id).map(|reserved| &reserved.info);
+        let old = agent.reservations.get(&info.id);
         if let Some(old) = old {
-            self.check_own(framework, &old.role, "reservation.id")?;
+            self.check_change(framework, old, "reservation.id")?;
         }
+        let old = old.map(|reserved| &reserved.info);
         if old.is_some_and(|old| **old == info) {
             return Ok(agent.written);
         }
@@ -112,7 +113,7 @@ impl Master {
         self.forget_lost_reservation(framework, principal, agent_id, id);
         let agent = self.reservable(agent_id)?;
         let Some(old) = agent.reservations.get(id) else { return Ok(agent.written) };
-        self.check_own(framework, &old.info.role, "reservation_id")?;
+        self.check_change(framework, old, "reservation_id")?;
         let total = agent.total_with(id, None);
         let offers = self.conflicting_offers(agent_id, agent, &total, framework)?;
         let fact = Fact::AgentUnreserved { agent: agent_id.clone(), reservation: id.clone() };
@@ -151,6 +152,14 @@ impl Master {
         }
         let message = format!("role {role} is not among the framework's roles");
         Err(Refusal::Invalid { field: field.to_owned(), message })
+    }
+
+    fn check_change(&self, framework: Option<&FrameworkId>, old: &Reserved, field: &str) -> Result<(), Refusal> {
+        self.check_own(framework, &old.info.role, field)?;
+        if !self.is_closed_reservation(framework, old) {
+            return Ok(());
+        }
+        Err(Refusal::Invalid { field: field.to_owned(), message: format!("reservation {} {OF_SERVICE}", old.info.id) })
     }
 
     /// An agent of which it is known what runs there.

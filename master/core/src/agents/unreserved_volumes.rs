@@ -5,8 +5,8 @@
 
 use crate::{LogIndex, Master, agents::Agent, effect::AgentState};
 use proto_types::{
-    AgentId, FrameworkId, Principal, ReservationId, ReservationInfo, Resources, VolumeId, VolumeInfo, registry::Fact,
-    scheduling::Refusal,
+    AgentId, FrameworkId, Principal, ReservationId, ReservationInfo, Resources, Role, VolumeId, VolumeInfo,
+    registry::Fact, scheduling::Refusal,
 };
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -79,7 +79,8 @@ impl Master {
         reservation: &ReservationId,
     ) {
         let Some(agent) = self.agents.get(id).filter(|agent| agent.state == AgentState::Gone) else { return };
-        let is_meant = |lost: &ReservationInfo| lost.id == *reservation && self.may_reserve_for(framework, &lost.role);
+        let is_open = |role: &Role| self.may_reserve_for(framework, role) && !self.is_closed_role(framework, role);
+        let is_meant = |lost: &ReservationInfo| lost.id == *reservation && is_open(&lost.role);
         let Some(lost) = agent.lost_reservations().into_iter().find(is_meant) else { return };
         for volume in lost.volumes.keys() {
             self.forget_lost_volume(principal, id, volume);
@@ -129,6 +130,13 @@ impl Master {
             let Some(volume) = agent.unreserved.get(id) else { continue };
             if volume.role.as_ref().is_some_and(|role| !self.may_reserve_for(framework, role)) {
                 let message = format!("the agent has a volume {id} with data of another role; use another id");
+                return Err(Refusal::Invalid { field: format!("reservation.volumes[{index}].id"), message });
+            }
+            if self.is_closed_unreserved_volume(framework, volume) {
+                let message = format!(
+                    "the agent has a volume {id} with data that may be an app's; use another id, or ask an operator to \
+                     reserve it for you"
+                );
                 return Err(Refusal::Invalid { field: format!("reservation.volumes[{index}].id"), message });
             }
             // Under another reservation it would look free, and a second task could get it.

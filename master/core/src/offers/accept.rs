@@ -4,7 +4,7 @@
 use super::plan::{FieldPath, Plan, Savepoint, Step};
 use crate::{
     CallId, Master,
-    agents::{is_plain_disk, volumes::check_mounts},
+    agents::{is_plain_disk, volume_access::OF_SERVICE, volumes::check_mounts},
     roles::ancestors,
     state::{accounting::Charges, ids::epoch_of},
     tasks::{Task, successors::ChainHeads, validate::validate_task},
@@ -240,6 +240,9 @@ impl Master {
         if let Some(foreign) = need.iter().find(|resource| !resource.kind.usable_by(&step.role)) {
             let message = format!("{foreign} is reserved for a role other than {}", step.role);
             return Err(reject(RejectionKind::Invalid, field(), message));
+        }
+        if let Some(volume) = self.closed_volume(id, &step.agent, &need) {
+            return Err(reject(RejectionKind::Invalid, field(), format!("volume {volume} {OF_SERVICE}")));
         }
         if self.agents.get(&step.agent).is_some_and(|agent| agent.disk_full) && need.iter().any(is_plain_disk) {
             let message = format!("the disk of agent {} is full; launch tasks that need disk elsewhere", step.agent);

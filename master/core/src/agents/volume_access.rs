@@ -1,0 +1,56 @@
+//! Keeps the volumes of apps from users' frameworks.
+//!
+//! A reservation is open to all frameworks of its role. But all teams' apps share the role of their service, and a user
+//! may have that role without the permission to deploy any of them.
+
+use crate::{
+    Master,
+    agents::Reserved,
+    roles::owners::{may_name_owners, user_of},
+};
+use proto_types::{AgentId, FrameworkId, Principal, Resources, Role, VolumeId, VolumeInfo};
+
+/// The end of each refusal.
+pub(crate) const OF_SERVICE: &str = "belongs to a service such as marathon-lite, so a user's framework cannot have it";
+
+impl Master {
+    /// None: it is an operator, a service, or a framework without a credential.
+    fn user_behind(&self, framework: Option<&FrameworkId>) -> Option<&Principal> {
+        Some(&self.frameworks.get(framework?)?.principal).filter(|principal| user_of(principal).is_some())
+    }
+
+    fn is_role_of_service(&self, role: &Role) -> bool {
+        self.frameworks.iter().any(|(_, one)| may_name_owners(&one.principal) && one.info.roles.contains(role))
+    }
+
+    /// The role counts too, because an app's reservation may be older than the cluster's security, or may have been
+    /// changed by an operator.
+    pub(super) fn is_closed_reservation(&self, framework: Option<&FrameworkId>, reserved: &Reserved) -> bool {
+        self.user_behind(framework).is_some_and(|user| {
+            *user != reserved.by && (may_name_owners(&reserved.by) || self.is_role_of_service(&reserved.info.role))
+        })
+    }
+
+    /// A volume without a role may be an app's too.
+    pub(super) fn is_closed_unreserved_volume(&self, framework: Option<&FrameworkId>, volume: &VolumeInfo) -> bool {
+        self.user_behind(framework).is_some() && (volume.app.is_some() || volume.role.is_none())
+    }
+
+    pub(super) fn is_closed_role(&self, framework: Option<&FrameworkId>, role: &Role) -> bool {
+        self.user_behind(framework).is_some() && self.is_role_of_service(role)
+    }
+
+    /// The first volume among a task's resources that its framework may not use.
+    pub(crate) fn closed_volume<'a>(
+        &self,
+        framework: &FrameworkId,
+        agent: &AgentId,
+        resources: &'a Resources,
+    ) -> Option<&'a VolumeId> {
+        resources.iter().find_map(|resource| {
+            let (volume, reservation) = (resource.kind.volume.as_ref()?, resource.kind.reservation.as_ref()?);
+            let reserved = self.agents.get(agent)?.reservations.get(reservation.id.as_ref()?)?;
+            self.is_closed_reservation(Some(framework), reserved).then_some(volume)
+        })
+    }
+}
