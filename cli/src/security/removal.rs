@@ -60,7 +60,12 @@ pub(super) async fn run(Options { name, purge, hand_over, master }: Options) -> 
         return Ok(ExitCode::SUCCESS);
     }
     let mut left = Leftovers { operator, id, purge, count: 0 };
-    let results = [left.frameworks().await, Box::pin(left.jobs()).await, Box::pin(left.docker()).await];
+    let results = [
+        left.frameworks().await,
+        Box::pin(left.jobs()).await,
+        Box::pin(left.docker()).await,
+        left.persistent_volumes().await,
+    ];
     let failures: Vec<String> = results.into_iter().filter_map(|one| Some(format!("{:#}", one.err()?))).collect();
     let user = left.name();
     match hand_over {
@@ -103,6 +108,20 @@ impl Leftovers {
                 "framework",
                 &format!("{} ({})", framework.id, framework.info.as_ref().map_or("", |info| &info.name)),
             )?;
+        }
+        Ok(())
+    }
+
+    /// These stay even with `--purge`, because the other frameworks of their role may need the data.
+    async fn persistent_volumes(&mut self) -> Result<()> {
+        let mut volumes = self.operator.volumes().await.context("cannot list their persistent volumes")?;
+        volumes.retain(|volume| access::Owner::user(&volume.reserved_by) == Some(&self.id));
+        for v1::VolumeRecord { id, hostname, role, .. } in &volumes {
+            let [id, hostname, role] = [id, hostname, role].map(|text| printable::line(text, NAME_CHARACTERS_MAX));
+            output::text(&format!("left: persistent volume {id} on {hostname}, of role {role}"))?;
+        }
+        if !volumes.is_empty() {
+            eprintln!("Persistent volumes stay open to their role until you remove them with `proffer volume rm`");
         }
         Ok(())
     }

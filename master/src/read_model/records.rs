@@ -44,6 +44,7 @@ pub(crate) fn volume_record(agent_id: &AgentId, agent: &AgentView, volume: Volum
         agent_state: agent_state(agent.state).into(),
         in_use: volume.in_use,
         app_id,
+        reserved_by: volume.reserved_by.map(|principal| principal.to_string()).unwrap_or_default(),
     }
 }
 

@@ -78,7 +78,7 @@ fn reserved_volumes(agent: &v1::AgentRecord) -> Vec<v1::VolumeRecord> {
             state: v1::VolumeState::Reserved.into(),
             agent_state: agent.state,
             in_use: agent.used.iter().any(|resource| resource.volume_id() == volume.id),
-            app_id: String::new(),
+            ..v1::VolumeRecord::default()
         }));
     }
     records

@@ -246,6 +246,7 @@ impl Agent {
     }
 
     pub(crate) fn view(&self) -> AgentView {
+        let with_volumes = self.reservations.iter().filter(|(_, reserved)| !reserved.info.volumes.is_empty());
         AgentView {
             info: Arc::clone(&self.info),
             state: self.state,
@@ -255,6 +256,7 @@ impl Agent {
                 unreserved: self.unreserved.values().cloned().collect(),
                 removing: self.discarded.iter().cloned().collect(),
                 borrowed: self.borrowed.ids().cloned().collect(),
+                reserved_by: with_volumes.map(|(id, reserved)| (id.clone(), reserved.by.clone())).collect(),
             },
             duty: self.duty,
             disk_full: self.disk_full,

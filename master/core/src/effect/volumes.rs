@@ -1,8 +1,11 @@
 //! The persistent volumes in the view of an agent.
 
 use super::{AgentState, AgentView};
-use proto_types::{VolumeId, VolumeInfo};
-use std::{collections::BTreeSet, sync::Arc};
+use proto_types::{Principal, ReservationId, VolumeId, VolumeInfo};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 /// The facts about an agent's volumes that its reservations and resources don't show.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -11,6 +14,8 @@ pub struct VolumeDetails {
     pub removing: Vec<VolumeId>,
     /// Mounted by tasks that don't have them among their resources.
     pub borrowed: Vec<VolumeId>,
+    /// Who has made or last changed each reservation that has volumes.
+    pub reserved_by: BTreeMap<ReservationId, Principal>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -29,15 +34,20 @@ pub struct VolumeView {
     pub info: VolumeInfo,
     pub state: VolumeState,
     pub in_use: bool,
+    pub reserved_by: Option<Principal>,
 }
 
 impl AgentView {
     /// All its volumes, by id.
     pub fn volumes(&self) -> impl Iterator<Item = VolumeView> + use<> {
-        let VolumeDetails { unreserved, removing, borrowed } = &self.volume_details;
+        let VolumeDetails { unreserved, removing, borrowed, reserved_by } = &self.volume_details;
         let used: BTreeSet<&VolumeId> =
             self.used.iter().filter_map(|resource| resource.kind.volume.as_ref()).chain(borrowed).collect();
-        let view = |info: VolumeInfo, state| VolumeView { in_use: used.contains(&info.id), info, state };
+        let view = |info: VolumeInfo, state| {
+            let reservation = info.reservation.as_ref().filter(|_| state == VolumeState::Reserved);
+            let reserved_by = reservation.and_then(|id| reserved_by.get(id)).cloned();
+            VolumeView { in_use: used.contains(&info.id), info, state, reserved_by }
+        };
         let reserved = self.reservations.iter().flat_map(|info| VolumeInfo::of_reservation(info));
         let mut all: Vec<VolumeView> = reserved.map(|info| view(info, VolumeState::Reserved)).collect();
         let state = if self.state == AgentState::Gone { VolumeState::Lost } else { VolumeState::Unreserved };

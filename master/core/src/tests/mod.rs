@@ -27,4 +27,5 @@ mod stuck;
 mod successors;
 mod superseding;
 mod updating;
+mod volume_access;
 mod volumes;

@@ -99,6 +99,22 @@ async fn a_removed_users_work_stops_and_a_new_user_with_the_name_gets_none_of_it
     Ok(())
 }
 
+#[harness::test]
+async fn the_persistent_volumes_of_a_removed_user_are_listed_and_stay() -> Result<()> {
+    let cluster = start(&[Role::Agent]).await?;
+    let site = &cluster.site;
+    let agents = site.eventually("agent list --json", |listed| listed.contains("hostname")).await?;
+    let agents: serde_json::Value = serde_json::from_str(&agents)?;
+    for name in ["ann", "bob"] {
+        let (token, agent) = (cluster.add_user(name, "--may operate").await?, agents[0]["id"].as_str().unwrap());
+        cluster.run_as(&token, &format!("agent reserve {agent} {name} --role db --volume of-{name}:1")).await?;
+    }
+    let left = site.run("user remove ann --purge").await?;
+    assert!(left.contains("left: persistent volume of-ann on") && !left.contains("of-bob"), "{left}");
+    assert!(site.run("volume list").await?.contains("of-ann"));
+    Ok(())
+}
+
 async fn console_lists(cluster: &Cluster, page: &str, payers: &[&str]) -> Result<()> {
     let page = cluster.administrator.browse("GET", &cluster.at(Role::Batch, page), String::new()).await?.text().await?;
     ensure!(payers.iter().all(|payer| page.contains(&format!(">{payer}<"))), "{page}");
