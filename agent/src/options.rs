@@ -86,6 +86,10 @@ pub struct Options {
     /// Range of the stable addresses for --network, as marathon-lite has it. The resolver gets its first address.
     #[arg(long, value_name = "RANGE", default_value = "198.18.0.0/16", value_parser = proffer_server::listen::stable_range)]
     pub stable_addresses: ipnet::Ipv4Net,
+    /// Ports that the proxy of --network leaves to other servers of this machine, even while those do not run, separated
+    /// by commas. `proffer setup` adds those of a control machine and of a load balancer. Default: none.
+    #[arg(long, value_name = "PORTS", value_delimiter = ',')]
+    pub excluded_stable_ports: Vec<u16>,
     /// Name servers to which the resolver of --network forwards other names: addresses separated by commas, `system` for
     /// those of /etc/resolv.conf, or `none`.
     #[arg(long, value_name = "SERVERS", default_value = "system", value_parser = crate::network::name_servers)]

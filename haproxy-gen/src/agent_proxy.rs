@@ -35,6 +35,7 @@ impl AgentProxy {
     pub async fn open(
         directory: &Path,
         range: Ipv4Net,
+        excluded_ports: &[u16],
         snapshots: watch::Receiver<Arc<Snapshot>>,
     ) -> Result<Self, Error> {
         let matches = Options::augment_args(Command::new(PROXY_ROLE)).try_get_matches_from([PROXY_ROLE]);
@@ -43,6 +44,7 @@ impl AgentProxy {
         let account = User::from_name(ACCOUNT).ok().flatten().filter(|_| Uid::effective().is_root());
         options.account = account.map(|user| (user.uid.as_raw(), user.gid.as_raw()));
         (options.dir, options.stable_addresses, options.stats) = (directory.to_owned(), Some(range), None);
+        options.excluded_stable_ports.extend(excluded_ports);
         options.restrict_to_stable_addresses();
         let program = Program(options.haproxy.clone());
         program.version().await.map_err(|error| Error::Program(error.into()))?;

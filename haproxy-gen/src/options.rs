@@ -60,6 +60,10 @@ pub struct Options {
     /// balancer.
     #[arg(long, env = "PROFFER_HAPROXY_STABLE_ADDRESSES", value_name = "RANGE", value_parser = proffer_server::listen::stable_range)]
     pub(crate) stable_addresses: Option<Ipv4Net>,
+    /// Ports that --stable-addresses leaves to other servers of this machine, even while those do not run, separated by
+    /// commas. Default: none.
+    #[arg(long, env = "PROFFER_HAPROXY_EXCLUDED_STABLE_PORTS", value_name = "PORTS", value_delimiter = ',')]
+    pub(crate) excluded_stable_ports: Vec<u16>,
     /// Write the files once and exit.
     #[arg(long, conflicts_with = "dry_run")]
     pub(crate) once: bool,
@@ -233,6 +237,7 @@ impl Options {
             false => OverrideLabels::Refuse,
         };
         let ports = [traffic.http_port, traffic.https_port, traffic.appid_port, self.stats_port(), own.port()];
+        let excluded_ports = self.excluded_stable_ports.iter().copied().collect();
         model::Options {
             groups: services.group.iter().cloned().collect(),
             strict: services.strict_mode,
@@ -240,7 +245,7 @@ impl Options {
             policy: Policy { certificate_roots: services.certificate_root.clone(), overrides },
             address: traffic.bind,
             reserved_ports: ports.into_iter().filter(|_| self.stable_addresses.is_none()).filter_map(chosen).collect(),
-            stable: self.stable_addresses.map(model::StableOptions::new),
+            stable: self.stable_addresses.map(|range| model::StableOptions::new(range, excluded_ports)),
             service_ports: services.service_ports.clone(),
             beside_agent: services.beside_agent,
             ..model::Options::default()

@@ -37,6 +37,8 @@ pub struct Options {
     master: Masters,
     #[arg(long, value_parser = proffer_server::listen::stable_range)]
     stable_addresses: Ipv4Net,
+    #[arg(long)]
+    excluded_stable_ports: Vec<u16>,
     /// Goes into the state, so that the agent knows what runs.
     #[arg(long)]
     settings_version: String,
@@ -94,7 +96,13 @@ pub async fn run(options: Options, stop: CancellationToken) -> Result<(), Error>
         announcer,
     };
     let service = NameService::new(inputs, &mut registry);
-    let mut proxy = AgentProxy::open(&directory.join("proxy"), options.stable_addresses, snapshots.clone()).await;
+    let mut proxy = AgentProxy::open(
+        &directory.join("proxy"),
+        options.stable_addresses,
+        &options.excluded_stable_ports,
+        snapshots.clone(),
+    )
+    .await;
     let report = Report {
         directory: &directory,
         version: options.settings_version,

@@ -50,6 +50,8 @@ impl NetworkProcess {
     ) -> io::Result<Self> {
         let mut arguments: Vec<OsString> = vec!["agent-network".into(), "--dir".into(), root.into()];
         arguments.push(format!("--stable-addresses={}", options.stable_addresses).into());
+        let excluded = options.excluded_stable_ports.iter();
+        arguments.extend(excluded.map(|port| format!("--excluded-stable-ports={port}").into()));
         arguments.push(format!("--forward={}", options.forward).into());
         let own = &options.membership;
         for (flag, path) in [("--certificate", &own.certificate), ("--key", &own.key), ("--ca", &own.ca)] {

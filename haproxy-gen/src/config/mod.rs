@@ -122,7 +122,10 @@ impl Generator {
             stable.bridges = crate::stable::bridges();
             let addresses = apps.values().flat_map(|app| app.stable_addresses()).map(|one| (one.address, one.port));
             let own = addresses.filter(|(address, _)| stable.range.contains(address));
-            stable.shadowed = own.filter(|(address, port)| crate::stable::is_shadowed(*address, *port)).collect();
+            let is_excluded = |port: &u16| stable.excluded_ports.contains(port);
+            stable.shadowed = own
+                .filter(|(address, port)| is_excluded(port) || crate::stable::is_shadowed(*address, *port))
+                .collect();
         }
         self.options.taken_ipv6_ports.retain(|port| is_taken(ALL_IPV6, *port));
         self.options.hosts = self.hosts.addresses(&hosts_named(apps)).await;

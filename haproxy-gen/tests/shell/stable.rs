@@ -115,6 +115,28 @@ async fn another_program_has_a_port(haproxy: PathBuf) {
     balancer.stop().await;
 }
 
+#[harness::test]
+fn an_excluded_port_stays_free_for_a_server_that_starts_later() {
+    harness::require!(NetworkNamespaces, Program("ip"));
+    let haproxy = haproxies().remove(0);
+    isolated_runtime().block_on(Box::pin(a_server_starts_after_the_proxy(haproxy)));
+}
+
+async fn a_server_starts_after_the_proxy(haproxy: PathBuf) {
+    let (directory, api) = (harness::directory("files").unwrap(), FakeApi::start().await);
+    api.has(&[
+        stable_app("web", &[server("web").await], "web:80 198.18.0.1 0"),
+        stable_app("db", &[server("db").await], "db:81 198.18.0.2 0"),
+    ]);
+    let flags = ["--stable-addresses", "198.18.0.0/16", "--excluded-stable-ports", "80,443"];
+    let balancer = Balancer::start(&haproxy, directory.path(), &api.address, &flags).await;
+    serves("198.18.0.2:81", "db").await;
+    balancer.mentions("/status", "leaves port 80 to another server").await;
+    let _server = TcpListener::bind("0.0.0.0:80").await.unwrap();
+    assert_eq!(TcpStream::connect("198.18.0.1:80").await.unwrap_err().kind(), ErrorKind::PermissionDenied);
+    balancer.stop().await;
+}
+
 async fn serves(address: &str, expected: &str) {
     let client = reqwest::Client::builder().no_proxy().build().unwrap();
     let answer = async || client.get(format!("http://{address}/")).send().await.ok()?.text().await.ok();

@@ -25,12 +25,14 @@ pub struct StableOptions {
     pub bridges: BTreeSet<Ipv4Net>,
     /// The addresses at which another process would get the connections of a port, each with that port.
     pub shadowed: BTreeMap<Ipv4Addr, u16>,
+    /// The ports that are left to other servers of this machine, also while those do not run.
+    pub excluded_ports: BTreeSet<u16>,
 }
 
 impl StableOptions {
     #[must_use]
-    pub fn new(range: Ipv4Net) -> Self {
-        Self { range, bridges: BTreeSet::new(), shadowed: BTreeMap::new() }
+    pub fn new(range: Ipv4Net, excluded_ports: BTreeSet<u16>) -> Self {
+        Self { range, bridges: BTreeSet::new(), shadowed: BTreeMap::new(), excluded_ports }
     }
 
     /// These go into a map, because containers' networks come and go too often for a reload.
@@ -45,6 +47,10 @@ impl StableOptions {
             return Some((format!("its address {address} is not in {}", self.range), remedy));
         }
         let port = self.shadowed.get(&address)?;
+        if self.excluded_ports.contains(port) {
+            let why = format!("this machine leaves port {port} to another server, with excluded-stable-ports");
+            return Some((why, "choose another port in the VIP label"));
+        }
         let why = format!("another process on this machine listens on port {port} of {address}, or of all addresses");
         Some((why, "let that process listen on single addresses, or choose another port in the VIP label"))
     }
@@ -117,7 +123,7 @@ mod tests {
         cache.merge(read_apps(apps.to_string().as_bytes()).unwrap());
         let (range, bridge) = ("198.18.0.0/16".parse().unwrap(), "172.17.0.0/16".parse().unwrap());
         let shadowed = [(Ipv4Addr::new(198, 18, 0, 3), 80)].into();
-        let stable = Some(StableOptions { range, bridges: [bridge].into(), shadowed });
+        let stable = Some(StableOptions { range, bridges: [bridge].into(), shadowed, excluded_ports: BTreeSet::new() });
         let built = build(cache.apps(), &Options { stable, reserved_ports: BTreeSet::new(), ..Options::default() });
         let mut shown = Vec::new();
         for service in built.model.services.values() {
