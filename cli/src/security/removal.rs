@@ -28,7 +28,7 @@ const TOKEN_VALID_MS: u64 = 3_600_000;
 pub(crate) struct Options {
     /// The user's name. If it was given out again, NAME~1 means the first user with this name, NAME~2 the second.
     name: String,
-    /// End their frameworks and jobs, and remove their schedules, containers, networks and volumes with all data.
+    /// End their frameworks and jobs, and remove their schedules, containers, networks and Docker volumes with all data.
     #[arg(long)]
     purge: bool,
     /// Give their waiting jobs, schedules, containers, networks and volumes to this user.

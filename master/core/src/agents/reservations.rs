@@ -99,7 +99,8 @@ impl Master {
             return self.unreserve(None, principal, agent_id, &rest.id);
         }
         let offers = self.conflicting_offers(agent_id, agent, &agent.total_with(&rest.id, Some(&rest)), None)?;
-        Ok(Some(self.store_reservation(principal, agent_id, rest, offers)))
+        // The rest stays with whoever has reserved it, because that decides who may use it.
+        Ok(Some(self.store_reservation(&reserved.by.clone(), agent_id, rest, offers)))
     }
 
     /// Has reserved resources be for everybody again, if nothing uses them.

@@ -135,7 +135,7 @@ impl Master {
             if self.is_closed_unreserved_volume(framework, volume) {
                 let message = format!(
                     "the agent has a volume {id} with data that may be an app's; use another id, or ask an operator to \
-                     reserve it for you"
+                     reserve it for a role that no service has"
                 );
                 return Err(Refusal::Invalid { field: format!("reservation.volumes[{index}].id"), message });
             }

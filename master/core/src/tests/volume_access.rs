@@ -78,6 +78,16 @@ fn users_keep_their_own_volumes_and_share_those_of_a_role_without_a_service() {
 }
 
 #[test]
+fn a_user_keeps_a_reservation_from_which_an_operator_has_removed_a_volume() {
+    let mut world = World::new();
+    let agent = world.agent(AGENT);
+    let [service, bob] = ["service:marathon", "user:bob"].map(|by| scheduler(&mut world, by));
+    reserve_own(&mut world, &bob, &agent, reservation("r", "a", "", &[("v", 100), ("w", 100)])).unwrap();
+    world.operate(OperatorCall::RemoveVolume(agent.id.clone(), "w".parse().unwrap())).unwrap();
+    assert_eq!(try_launch(&mut world, &bob, &service), None);
+}
+
+#[test]
 fn a_user_cannot_reserve_unreserved_data_that_may_be_an_apps() {
     let of_role = VolumeInfo::of_reservation(&database()).next().unwrap();
     let of_app = VolumeInfo { app: Some("/shop/db".to_owned()), ..of_role.clone() };
