@@ -19,7 +19,7 @@ pub use ensemble::{Listed, list, set_paused};
 pub use join::{Prepared, own_address, prepare};
 pub use options::{DIRECTORY, Options};
 pub use removal::remove;
-pub use roles::{balancer_defaults, balancer_ports, ports};
+pub use roles::{balancer_defaults, balancer_ports, balancer_ports_on_all_addresses, ports, ports_on_all_addresses};
 pub use state::State;
 pub use supervise::supervise;
 

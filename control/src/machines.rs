@@ -37,7 +37,7 @@ impl Machines {
         if let Some(known) = self.members.iter().find(|member| member.address == address) {
             let why = format!(
                 "{address} is still a control machine of this cluster; first run `proffer control remove {address}` on \
-                 another one"
+                 another one, and then the command that it prints"
             );
             return if known.key == key { Ok(known.id) } else { Err(Error::Usage(why)) };
         }

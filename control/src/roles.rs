@@ -158,14 +158,33 @@ pub fn ports(options: &Options, runs_zookeeper: bool) -> Vec<(String, u16)> {
 /// The same for a load balancer alone.
 #[must_use]
 pub fn balancer_ports(files: Option<&Path>) -> Vec<(String, u16)> {
-    let role = Role::LoadBalancer;
-    let of_haproxy = [("http-port", 80), ("https-port", 443), ("appid-port", 9091)];
-    let of_haproxy =
-        of_haproxy.map(|(name, usual)| role.setting(files, name).and_then(|port| port.parse().ok()).unwrap_or(usual));
-    of_haproxy
-        .into_iter()
-        .chain([role.port(files)])
-        .filter(|port| *port > 0)
-        .map(|port| (role.to_string(), port))
-        .collect()
+    let own = Some(Role::LoadBalancer.port(files)).filter(|port| *port > 0);
+    haproxy_ports(files).into_iter().chain(own).map(|port| (Role::LoadBalancer.to_string(), port)).collect()
+}
+
+/// The ports on which the roles listen at all addresses.
+#[must_use]
+pub fn ports_on_all_addresses(options: &Options, runs_zookeeper: bool) -> Vec<u16> {
+    let files = options.config_dir.as_deref();
+    let is_on_all = |role: &Role| {
+        let given = role.setting(files, "listen").and_then(|listen| listen.parse::<SocketAddr>().ok());
+        given.is_none_or(|listen| listen.ip().is_unspecified())
+    };
+    let mut ports: Vec<u16> = Role::WITH_STATE.into_iter().filter(is_on_all).map(|role| role.port(files)).collect();
+    ports.extend(zookeeper::PORTS.into_iter().filter(|_| runs_zookeeper));
+    ports.extend(balancer_ports_on_all_addresses(files).into_iter().filter(|_| options.load_balancer));
+    ports
+}
+
+/// The same for a load balancer alone.
+#[must_use]
+pub fn balancer_ports_on_all_addresses(files: Option<&Path>) -> Vec<u16> {
+    let given = Role::LoadBalancer.setting(files, "bind").and_then(|bind| bind.parse::<IpAddr>().ok());
+    if given.is_none_or(|bind| bind.is_unspecified()) { haproxy_ports(files) } else { Vec::new() }
+}
+
+fn haproxy_ports(files: Option<&Path>) -> Vec<u16> {
+    let given = |name| Role::LoadBalancer.setting(files, name).and_then(|port| port.parse().ok());
+    let usual = [("http-port", 80), ("https-port", 443), ("appid-port", 9091)];
+    usual.into_iter().map(|(name, usual)| given(name).unwrap_or(usual)).filter(|port| *port > 0).collect()
 }

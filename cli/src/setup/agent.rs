@@ -4,6 +4,7 @@ use super::{
     Joining, check_token,
     checks::Checks,
     load_balancer::{self, LoadBalancer},
+    stable_ports,
     unit::Unit,
     wait,
 };
@@ -40,6 +41,8 @@ pub(super) async fn run(Options { joining, load_balancer }: Options) -> Result<(
     let mut unit = Unit::find("agent", "proffer agent --network").await?;
     let directory = PathBuf::from(unit.settings.set_default("dir", DIRECTORY)?);
     check_token(&joining.join, Kind::Agent, "agent", &directory)?;
+    unit.settings.set("master", joining.master.reveal())?;
+    let joining = joining.with_present_masters(&directory).await;
     let address = control::own_address(joining.machine.address, Some(&joining.master))?;
     let mut checks = Checks::default();
     checks.haproxy().await;
@@ -47,6 +50,7 @@ pub(super) async fn run(Options { joining, load_balancer }: Options) -> Result<(
     let listen = unit.settings.parsed("listen")?.unwrap_or(LISTEN);
     if !unit.is_active().await? {
         checks.ports(&[("agent".to_owned(), listen.port())]);
+        checks.resolver_port();
     }
     checks.report(joining.machine.ignore_checks)?;
     let balancer = match load_balancer {
@@ -60,11 +64,15 @@ pub(super) async fn run(Options { joining, load_balancer }: Options) -> Result<(
     } else if !leads_here(&own_name) {
         unit.settings.set_default("hostname", &address.to_string())?;
     }
-    unit.settings.set("master", joining.master.reveal())?;
     unit.settings.set("network", true)?;
     fs::create_dir_all(&directory).with_context(|| directory.display().to_string())?;
     if Box::pin(membership::join_ahead(Kind::Agent, &directory, &joining.join, &joining.master, address)).await? {
         unit.mark_changed()?;
+    }
+    // Nothing starts unless the cluster accepts both tokens.
+    if let Some(balancer) = &balancer {
+        Box::pin(balancer.join()).await?;
+        stable_ports::exclude(&mut unit.settings, &balancer.ports_on_all_addresses())?;
     }
     let has_started = unit.start().await?;
     let hostname = unit.settings.text("hostname").unwrap_or(own_name);
@@ -75,7 +83,7 @@ pub(super) async fn run(Options { joining, load_balancer }: Options) -> Result<(
     }
     match balancer {
         Some(balancer) => Box::pin(balancer.start_beside_agent()).await,
-        None => load_balancer::note_agent().await,
+        None => load_balancer::note_agent(&unit).await,
     }
 }
 

@@ -12,7 +12,7 @@ use proffer_client::{
 };
 use std::{
     io::ErrorKind,
-    net::{Ipv4Addr, TcpListener},
+    net::{Ipv4Addr, TcpListener, UdpSocket},
     time::Duration,
 };
 
@@ -20,6 +20,9 @@ use std::{
 const CLOCK_DIFFERENCE_MAX_S: u64 = 3;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Only a name server that listens on all addresses takes this unusual one.
+const UNUSED_DNS_ADDRESS: (Ipv4Addr, u16) = (Ipv4Addr::new(127, 198, 18, 1), 53);
 
 #[derive(Debug, Default)]
 pub(crate) struct Checks {
@@ -70,6 +73,18 @@ impl Checks {
         }
     }
 
+    /// The agent's resolver cannot start beside a name server that listens on all addresses.
+    pub(super) fn resolver_port(&mut self) {
+        let binds = [UdpSocket::bind(UNUSED_DNS_ADDRESS).err(), TcpListener::bind(UNUSED_DNS_ADDRESS).err()];
+        if binds.into_iter().flatten().any(|error| error.kind() == ErrorKind::AddrInUse) {
+            self.findings.push(
+                "port 53 is in use on all addresses, so tasks could not look up the cluster's names; let the program that \
+                 `ss -ltunp sport = :53` shows listen on single addresses, for example with `bind-interfaces` in dnsmasq"
+                    .to_owned(),
+            );
+        }
+    }
+
     /// Compares this machine's clock with a master's. It fails if none answers.
     pub(super) async fn clock(&mut self, masters: &Masters) -> Result<()> {
         let Masters::Listed(addresses) = masters else { return Ok(()) };
@@ -88,6 +103,11 @@ impl Checks {
             false => Err(usage("nothing was changed; to go on all the same, add --ignore-checks")),
         }
     }
+}
+
+/// Whether any of these servers answers.
+pub(super) async fn answers(servers: &[String]) -> bool {
+    select_ok(servers.iter().map(|server| Box::pin(get_health(server)))).await.is_ok()
 }
 
 /// It asks without TLS, because a wrong clock makes certificates invalid. Use the answer only for advice.

@@ -5,6 +5,7 @@ use super::{
     checks::Checks,
     owner::{self, AsOwner},
     settings::{self, Settings},
+    stable_ports,
     unit::Unit,
     wait,
 };
@@ -102,12 +103,14 @@ pub(super) async fn run(options: Options) -> Result<()> {
         unit.mark_changed()?;
     }
     set_acme(&options.acme, ca, &machine, &unit)?;
+    stable_ports::tell_agent(&unit, &control::ports_on_all_addresses(&machine, state.runs_zookeeper())).await?;
     let now_ms = proffer_client::datetime::now();
     let has_started = unit.start().await?;
     let waited = unit.wait_for(wait_for_roles(&machine, if has_started { now_ms } else { 0 })).await;
     if State::read(&machine.dir).is_ok_and(|state| !state.is_member()) {
         return Err(usage(
-            "this machine had been removed from the cluster; run the command again to add it as a new one",
+            "this machine had been removed from the cluster; to add it as a new one, run the command again, with a token \
+             that was created after the removal",
         ));
     }
     let change =

@@ -4,6 +4,7 @@ use super::{
     Joining, check_token,
     checks::Checks,
     owner::{self, AsOwner},
+    stable_ports,
     unit::Unit,
     wait,
 };
@@ -16,18 +17,15 @@ use std::{
     path::{Path, PathBuf},
 };
 
+const ROLE: &str = "haproxy-gen";
 const DIRECTORY: &str = "/var/lib/proffer/haproxy";
 
 /// The setting that leaves the fixed host ports of instances free.
 const BESIDE_AGENT: &str = "beside-agent";
 
-async fn unit() -> Result<Unit> {
-    Unit::find("haproxy-gen", "proffer haproxy-gen").await
-}
-
 /// Tells this machine's present or later load balancer of the agent. That of a control machine reads the same file.
-pub(super) async fn note_agent() -> Result<()> {
-    let mut unit = unit().await?;
+pub(super) async fn note_agent(agent: &Unit) -> Result<()> {
+    let mut unit = agent.of_other_role(ROLE).await?;
     unit.settings.set(BESIDE_AGENT, true)?;
     if !unit.settings.is_changed() {
         return Ok(());
@@ -46,6 +44,13 @@ fn has_run(directory: &Path) -> bool {
     directory.join("haproxy.cfg").exists()
 }
 
+pub(super) async fn run(joining: Joining) -> Result<()> {
+    let balancer = LoadBalancer::check(joining).await?;
+    Box::pin(balancer.join()).await?;
+    stable_ports::tell_agent(&balancer.unit, &balancer.ports_on_all_addresses()).await?;
+    Box::pin(balancer.start()).await
+}
+
 /// A machine that has passed the checks for a load balancer.
 pub(super) struct LoadBalancer {
     joining: Joining,
@@ -56,12 +61,13 @@ pub(super) struct LoadBalancer {
 
 impl LoadBalancer {
     pub(super) async fn check(joining: Joining) -> Result<Self> {
-        let mut unit = unit().await?;
+        let mut unit = Unit::find(ROLE, "proffer haproxy-gen").await?;
         let directory = PathBuf::from(unit.settings.set_default("dir", DIRECTORY)?);
         if control::State::find(directory.parent().unwrap_or(&directory))?.is_some_and(|state| state.is_member()) {
             return Err(crate::usage("this is a control machine; run `proffer setup control --load-balancer` instead"));
         }
         check_token(&joining.join, Kind::Service, "load-balancer", &directory)?;
+        let joining = joining.with_present_masters(&directory).await;
         let address = control::own_address(joining.machine.address, Some(&joining.master))?;
         let mut checks = Checks::default();
         checks.haproxy().await;
@@ -74,24 +80,31 @@ impl LoadBalancer {
         Ok(Self { joining, unit, directory, address })
     }
 
-    pub(super) async fn start_beside_agent(mut self) -> Result<()> {
-        self.unit.settings.set(BESIDE_AGENT, true)?;
-        Box::pin(self.start()).await
+    pub(super) fn ports_on_all_addresses(&self) -> Vec<u16> {
+        control::balancer_ports_on_all_addresses(self.unit.settings.path.parent())
     }
 
-    pub(super) async fn start(mut self) -> Result<()> {
-        let (Joining { join, master, .. }, settings) = (&self.joining, &mut self.unit.settings);
-        settings.set("master", master.reveal())?;
-        for (key, value) in control::balancer_defaults(self.address) {
-            settings.set_default(key, &value)?;
-        }
+    pub(super) async fn join(&self) -> Result<()> {
+        let Joining { join, master, .. } = &self.joining;
         owner::create(&self.directory)?;
         let has_joined = {
             let _owner = AsOwner::of(&self.directory)?;
             Box::pin(membership::join_ahead(Kind::Service, &self.directory, join, master, self.address)).await?
         };
-        if has_joined {
-            self.unit.mark_changed()?;
+        if has_joined { self.unit.mark_changed() } else { Ok(()) }
+    }
+
+    pub(super) async fn start_beside_agent(mut self) -> Result<()> {
+        self.unit.settings.set(BESIDE_AGENT, true)?;
+        Box::pin(self.start()).await
+    }
+
+    async fn start(mut self) -> Result<()> {
+        let settings = &mut self.unit.settings;
+        // A new load balancer has no stored masters, so this must name one that runs.
+        settings.set("master", self.joining.master.reveal())?;
+        for (key, value) in control::balancer_defaults(self.address) {
+            settings.set_default(key, &value)?;
         }
         let has_started = self.unit.start().await?;
         self.unit.wait_for(wait(|| self.check_reported())).await?;
@@ -111,7 +124,7 @@ impl LoadBalancer {
         let is_own = |server: proffer_framework::operator::v1::ServerRecord| {
             server.down.is_empty()
                 && server.machine.parse() == Ok(self.address)
-                && server.announcement.is_some_and(|said| said.role == "haproxy-gen")
+                && server.announcement.is_some_and(|said| said.role == ROLE)
         };
         ensure!(servers.any(is_own), "haproxy-gen has not reported to the masters");
         Ok(())

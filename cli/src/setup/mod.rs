@@ -8,6 +8,7 @@ pub(crate) mod control;
 mod load_balancer;
 pub(crate) mod owner;
 mod settings;
+mod stable_ports;
 mod unit;
 
 use crate::usage;
@@ -19,7 +20,8 @@ use nix::{
     sys::stat::{Mode, umask},
     unistd::Uid,
 };
-use std::{net::IpAddr, path::Path, process::ExitCode, time::Duration};
+use proffer_client::discovery::Store;
+use std::{collections::BTreeSet, net::IpAddr, path::Path, process::ExitCode, time::Duration};
 use tokio::time::{sleep, timeout};
 
 /// How long a unit's roles may take to appear in the cluster.
@@ -50,6 +52,19 @@ pub(crate) struct Joining {
     machine: Machine,
 }
 
+impl Joining {
+    /// An old command may name only masters that have been replaced since. The role in `directory` knows the others.
+    async fn with_present_masters(self, directory: &Path) -> Self {
+        let Masters::Listed(given) = &self.master else { return self };
+        let store = Store::of_server(directory);
+        let stored: BTreeSet<String> = given.iter().flat_map(|address| store.masters_of_cluster_at(address)).collect();
+        if stored.iter().all(|address| given.contains(address)) || checks::answers(given).await {
+            return self;
+        }
+        Self { master: Masters::Listed(stored.into_iter().collect()), ..self }
+    }
+}
+
 #[derive(Debug, Clone, Args)]
 struct Machine {
     /// IP address at which other machines reach this one. Default: the address from which this machine reaches
@@ -70,7 +85,7 @@ pub(crate) async fn run(action: Action) -> Result<ExitCode> {
     match action {
         Action::Control(options) => Box::pin(control::run(options)).await?,
         Action::Agent(options) => Box::pin(agent::run(options)).await?,
-        Action::LoadBalancer(joining) => Box::pin(load_balancer::LoadBalancer::check(joining).await?.start()).await?,
+        Action::LoadBalancer(joining) => Box::pin(load_balancer::run(joining)).await?,
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -21,14 +21,20 @@ async fn systemctl(arguments: &[&str]) -> Result<Output> {
 impl Unit {
     /// `foreground` is the command that does without systemd.
     pub(super) async fn find(role: &str, foreground: &str) -> Result<Self> {
-        let name = format!("proffer-{role}.service");
-        let shown = systemctl(&["cat", &name]).await.ok().filter(|shown| shown.status.success());
-        let config = shown.and_then(|shown| config_file(&String::from_utf8_lossy(&shown.stdout))).ok_or_else(|| {
+        let name = unit_name(role);
+        let config = installed_config_file(&name).await.ok_or_else(|| {
             usage(format!(
                 "systemd does not run here, or has no {name}; install Proffer's package, or run `{foreground}` in the \
                  foreground, with the same flags"
             ))
         })?;
+        Ok(Self { name, settings: Settings::read(config)? })
+    }
+
+    /// The unit of another role, which need not be installed. Its file is then beside this unit's.
+    pub(super) async fn of_other_role(&self, role: &str) -> Result<Self> {
+        let (name, beside) = (unit_name(role), self.settings.path.with_file_name(format!("{role}.toml")));
+        let config = installed_config_file(&name).await.unwrap_or(beside);
         Ok(Self { name, settings: Settings::read(config)? })
     }
 
@@ -85,6 +91,16 @@ impl Unit {
         };
         waited.with_context(|| format!("{0} does not work; read `journalctl -u {0}`", self.name))
     }
+}
+
+fn unit_name(role: &str) -> String {
+    format!("proffer-{role}.service")
+}
+
+/// None: systemd does not run here, or has no such unit.
+async fn installed_config_file(name: &str) -> Option<PathBuf> {
+    let shown = systemctl(&["cat", name]).await.ok().filter(|shown| shown.status.success())?;
+    config_file(&String::from_utf8_lossy(&shown.stdout))
 }
 
 /// The file that the unit's last `ExecStart` names with `--config`.

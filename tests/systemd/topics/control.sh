@@ -21,6 +21,7 @@ once "all its files belong to its user" test -z "$(find /var/lib/proffer -mindep
 once "its log has no token" sh -c "! grep -F -- \"$(cut -d ' ' -f 5 /tmp/commands)\" /tmp/control.log"
 join="$(grep 'setup agent' /tmp/commands) --address 10.0.0.5"
 check "the agent joins" $join
+once "the load balancer's settings name it" grep -x 'beside-agent = true' /etc/proffer/haproxy-gen.toml
 once "a second run changes nothing" prints 'nothing was changed' $join
 
 serve='echo served >index.html; exec httpd -f -p $PORT0'
@@ -42,3 +43,6 @@ once "the agent's network keeps running" kill -0 $network
 once "it still knows the names" prints '198\.18\.' sh -c 'nslookup -type=a web.vip.proffer 198.18.0.0 | grep -A 1 ^Name'
 systemctl start proffer-control
 check "the cluster works again" proffer run --cpus 0.1 --mem 32 -- true
+
+check "an app asks for a port of the control machine" proffer app add /late cmd="$serve" instances=0 labels.VIP_0=/late:8080
+check "the agent leaves that port alone" prints 'leaves port 8080 to another server' proffer status

@@ -23,7 +23,7 @@ pub struct StableOptions {
     pub range: Ipv4Net,
     /// The networks of this machine's containers.
     pub bridges: BTreeSet<Ipv4Net>,
-    /// The addresses at which another process would get the connections of a port, each with that port.
+    /// The addresses with a port that is excluded, or that another process has. Each has that port beside it.
     pub shadowed: BTreeMap<Ipv4Addr, u16>,
     /// The ports that are left to other servers of this machine, also while those do not run.
     pub excluded_ports: BTreeSet<u16>,

@@ -65,6 +65,12 @@ impl Store {
         Self(Arc::new(Inner { file: None, is_of_server: self.0.is_of_server, clusters }))
     }
 
+    /// The stored masters of the cluster to which a master's address belongs, or once belonged.
+    #[must_use]
+    pub fn masters_of_cluster_at(&self, address: &str) -> Vec<String> {
+        self.find(|known| known.has_master(&address.to_owned())).map(|known| known.masters).unwrap_or_default()
+    }
+
     /// Makes this the store of all clients in this process.
     pub fn adopt(self) {
         *lock(&OWN) = Some(self);

@@ -53,7 +53,7 @@ pub(crate) struct Cluster {
 }
 
 /// Puts `proffer`, its units and the suite's programs where tasks of every Unix user can read them.
-fn install_programs(directory: &Path) -> Result<PathBuf> {
+pub(super) fn install_programs(directory: &Path) -> Result<PathBuf> {
     let programs = directory.join("bin");
     fs::create_dir(&programs)?;
     let sources = ["tests/operations/programs", "../../packaging/systemd"]

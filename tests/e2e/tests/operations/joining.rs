@@ -8,14 +8,14 @@ use serde_json::{Value, json};
 /// What a supervisor says when a role ends by itself.
 const RESTART: &str = "; restarting it";
 
-async fn refusal(machine: &Machine, line: &str, expected: &str) -> Result<()> {
+pub(super) async fn refusal(machine: &Machine, line: &str, expected: &str) -> Result<()> {
     let ran = machine.shell.attempt(line).await?;
     ensure!(ran.code != Some(0) && ran.errors.contains(expected), "`{line}` should say {expected:?}: {ran:?}");
     Ok(())
 }
 
-fn token(machine: &Machine) -> &str {
-    machine.setup.split(' ').nth(4).unwrap_or_default()
+pub(super) fn token_in(setup: &str) -> &str {
+    setup.split(' ').nth(4).unwrap_or_default()
 }
 
 impl Cluster {
@@ -30,7 +30,8 @@ impl Cluster {
             ensure!(again.code == Some(0) && again.errors.contains("nothing was changed"), "{again:?}");
         }
         let new = self.manual.new_machine("10.0.0.20").await?;
-        refusal(&new, &control.setup.replace(token(control), token(agent)), "this token's kind is agent").await?;
+        let with_wrong_token = control.setup.replace(token_in(&control.setup), token_in(&agent.setup));
+        refusal(&new, &with_wrong_token, "this token's kind is agent").await?;
         refusal(&new, &agent.setup.replace(":5050", ":5059"), "no master answers at").await?;
         let taken =
             "busybox httpd -p 8080 && mount --bind /dev/null /usr/sbin/haproxy && mount -t tmpfs none /usr/share/java";
@@ -102,14 +103,21 @@ impl Cluster {
         Ok(())
     }
 
-    pub(crate) async fn make_agent_a_load_balancer(&self) -> Result<()> {
-        let agent = self.machines.iter().find(|machine| machine.runs("agent")).context("no agent")?;
+    /// One agent gets the load balancer's own command. Another one gets the flag on its old command, whose only master
+    /// has been replaced.
+    pub(crate) async fn make_agents_load_balancers(&self) -> Result<()> {
+        let agents: Vec<&Machine> = self.machines.iter().filter(|machine| machine.runs("agent")).collect();
         let printed = self.user.run("proffer token create load-balancer").await?;
-        let setup = printed.lines().find(|line| line.contains("setup load-balancer")).context("no command")?;
-        agent.shell.run(setup).await?;
-        agent.shell.run("grep -x 'beside-agent = true' etc/haproxy-gen.toml").await?;
-        let visit = format!("curl -q --noproxy '*' --fail -H 'Host: stream.test' http://{}/", agent.address);
-        eventually(async || self.user.run(&visit).await).await.map(drop)
+        let own_command = printed.lines().find(|line| line.contains("setup load-balancer")).context("no command")?;
+        let with_flag = format!("{} --load-balancer {}", agents[1].setup, token_in(own_command));
+        for (agent, setup) in agents.iter().zip([own_command, &with_flag]) {
+            agent.shell.run(setup).await?;
+            agent.shell.run("grep -x 'beside-agent = true' etc/haproxy-gen.toml").await?;
+            agent.shell.run(r"grep '^excluded-stable-ports = \[80, 443' etc/agent.toml").await?;
+            let visit = format!("curl -q --noproxy '*' --fail -H 'Host: stream.test' http://{}/", agent.address);
+            eventually(async || self.user.run(&visit).await).await?;
+        }
+        Ok(())
     }
 
     /// The shop's web tier gets an instance on the new agent at once, which needs the database's name and address.

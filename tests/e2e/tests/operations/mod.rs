@@ -14,6 +14,7 @@ mod machine;
 mod memory;
 mod planned;
 mod record;
+mod refused_joins;
 mod setup;
 mod shell;
 mod shop;
@@ -159,7 +160,7 @@ async fn run(directory: &Path, seed: u64, duration: Duration) -> Result<()> {
     ensure!(violations.is_empty(), "{}", violations.join("\n"));
     let elements = cluster.jobs.check(&record)?;
     println!("{} requests, {} failed during faults; {elements} elements", record.requests, record.failures.len());
-    cluster.make_agent_a_load_balancer().await
+    cluster.make_agents_load_balancers().await
 }
 
 #[harness::test]
