@@ -7,7 +7,7 @@ use std::fmt::Write;
 const COLUMNS: usize = 100;
 
 /// Values for settings without a default. Settings that are missing here show the placeholder of their value.
-const EXAMPLES: [(&str, &str); 50] = [
+const EXAMPLES: [(&str, &str); 51] = [
     ("access-control-allow-origin", "https://dashboard.example.com"),
     ("acme-ca", "/etc/proffer/acme-ca.pem"),
     ("acme-eab-key", "c2VjcmV0"),
@@ -30,6 +30,7 @@ const EXAMPLES: [(&str, &str); 50] = [
     ("epilog", "/etc/proffer/epilog"),
     ("events-keep", "30days"),
     ("events-size", "512MiB"),
+    ("excluded-stable-ports", "80,443"),
     ("gpu-devices", "0,1"),
     ("hard-stop-after", "30m"),
     ("history", "postgres://proffer@db.example.com/proffer"),
