@@ -53,6 +53,7 @@ pub(super) async fn run(Options { joining, load_balancer }: Options) -> Result<(
         checks.resolver_port();
     }
     checks.report(joining.machine.ignore_checks)?;
+    Box::pin(membership::check_join(&directory, &joining.join, &joining.master)).await?;
     let balancer = match load_balancer {
         Some(join) => Some(LoadBalancer::check(Joining { join, ..joining.clone() }).await?),
         None => None,
@@ -69,7 +70,6 @@ pub(super) async fn run(Options { joining, load_balancer }: Options) -> Result<(
     if Box::pin(membership::join_ahead(Kind::Agent, &directory, &joining.join, &joining.master, address)).await? {
         unit.mark_changed()?;
     }
-    // Nothing starts unless the cluster accepts both tokens.
     if let Some(balancer) = &balancer {
         Box::pin(balancer.join()).await?;
         stable_ports::exclude(&mut unit.settings, &balancer.ports_on_all_addresses())?;

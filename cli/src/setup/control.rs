@@ -95,6 +95,9 @@ pub(super) async fn run(options: Options) -> Result<()> {
         checks.haproxy().await;
     }
     checks.report(options.machine.ignore_checks)?;
+    if let Some((token, masters)) = options.join.as_ref().zip(options.master.as_ref()) {
+        Box::pin(membership::check_join(&machine.dir.join("master"), token, masters)).await?;
+    }
 
     DIRECTORIES.iter().try_for_each(|name| owner::create(&machine.dir.join(name)))?;
     let (Prepared { state, is_new }, has_new_certificate) = Box::pin(prepare(&machine)).await?;

@@ -77,6 +77,7 @@ impl LoadBalancer {
             checks.ports(&control::balancer_ports(unit.settings.path.parent()));
         }
         checks.report(joining.machine.ignore_checks)?;
+        Box::pin(membership::check_join(&directory, &joining.join, &joining.master)).await?;
         Ok(Self { joining, unit, directory, address })
     }
 

@@ -1,14 +1,25 @@
 //! Joins on behalf of a role before it starts, so that its token is not stored and a refusal reaches the operator.
 
-use crate::{Error, Member, Options, Setup, certificate::files::Files};
+use crate::{
+    Error, Member, Options, Setup,
+    certificate::{
+        enrol_and_renew::{Failure, until_decided},
+        files::Files,
+    },
+    leader::Leader,
+};
 use access::{Kind, token::Token};
 use coordination::Masters;
+use proffer_client::{credentials::Credential, discovery::Store, secrets, tls::Keyring};
+use proffer_proto::v1::EnrolRequest;
 use proffer_server::origin_check::HostOptions;
 use std::{
     net::{IpAddr, SocketAddr},
     path::Path,
+    sync::Arc,
     time::Duration,
 };
+use tonic::Code;
 
 /// Longer than the election of a leader takes.
 const TIMEOUT: Duration = Duration::from_secs(40);
@@ -17,6 +28,26 @@ const TIMEOUT: Duration = Duration::from_secs(40);
 pub fn is_of_other_cluster(directory: &Path, token: &Token) -> Result<bool, Error> {
     let trusted = Files::below(directory).state()?.fingerprints;
     Ok(!trusted.is_empty() && !token.fingerprints.iter().any(|fingerprint| trusted.contains(fingerprint)))
+}
+
+/// Fails if the cluster would refuse [`join_ahead`]. It writes no file, and does not use up the token.
+pub async fn check_join(directory: &Path, token: &Token, masters: &Masters) -> Result<(), Error> {
+    if Files::below(directory).state().is_ok_and(|state| state.token_hash == secrets::hash(&token.secret)) {
+        return Ok(());
+    }
+    let keyring = Arc::new(Keyring::trusting(token.fingerprints.clone()));
+    let credential = Credential::of_keyring(keyring, "with the token of --join");
+    let leader = Leader::new(Some(masters.clone()), Store::of_server(directory).read_only(), credential);
+    let request =
+        || EnrolRequest { kind: token.kind.to_string(), token: token.reveal(), dry_run: true, ..Default::default() };
+    let attempt = || async {
+        match leader.call(|mut client| async move { client.enrol(request()).await }).await {
+            // An earlier master misses the signing request, but only after it has accepted the token.
+            Err(status) if status.code() != Code::InvalidArgument => Err(Failure::of(&status)),
+            _ => Ok(()),
+        }
+    };
+    until_decided(TIMEOUT, attempt).await
 }
 
 /// Gets the certificate of the role in this directory. False: it has joined with this token before.
@@ -41,5 +72,5 @@ pub async fn join_ahead(
     if member.new_token().is_none() {
         return Ok(false);
     }
-    member.join_with(token, TIMEOUT).await.map(|()| true)
+    until_decided(TIMEOUT, || member.enrol(Some(token))).await.map(|()| true)
 }

@@ -16,7 +16,7 @@ mod server_id;
 mod verifier;
 pub mod wire;
 
-pub use admission::{is_of_other_cluster, join_ahead};
+pub use admission::{check_join, is_of_other_cluster, join_ahead};
 pub use borrowed::borrow;
 pub use certificate::files::{DIRECTORY, credential_in};
 pub use certificate::hosts::is_shared_host;

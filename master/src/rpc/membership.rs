@@ -96,6 +96,9 @@ impl MembershipService for MembershipHandler {
         let with = hash.map(|hash| format!(" with token {}", access::directory::token_id(&hash))).unwrap_or_default();
         caller.set_audit_object(format_args!("{}{with}", request.kind));
         let enrolment = access.enrol(&request, &caller).await?;
+        if request.dry_run {
+            caller.changes_nothing();
+        }
         caller.set_audit_object(format_args!("{}{with}", enrolment.principal));
         Ok(Response::new(enrolment))
     }

@@ -43,6 +43,9 @@ impl AccessStore {
         self.key()?;
         // Once without waiting, so that strangers do not hold up those who change something.
         self.directory().admit(&applicant, datetime::now()).map_err(refused)?;
+        if request.dry_run {
+            return Ok(Enrolment::default());
+        }
         let turn = self.turn().await;
         let admission = self.directory().admit(&applicant, datetime::now()).map_err(refused)?;
         self.issue(turn, admission, request, certified).await.map(|(enrolment, _)| enrolment)

@@ -13,7 +13,7 @@ use proto_types::retry::Backoff;
 use rcgen::{CertificateParams, KeyPair};
 use std::{sync::Arc, time::Duration};
 use tokio::time::{sleep, timeout};
-use tonic::Code;
+use tonic::{Code, Status};
 use tracing::{info, warn};
 
 /// The file with the key to the secrets in the registry.
@@ -33,7 +33,7 @@ const START_TIMEOUT: Duration = Duration::from_secs(5);
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Why there is no new certificate.
-enum Failure {
+pub(crate) enum Failure {
     Transient(String),
     Final(Error),
 }
@@ -58,6 +58,25 @@ impl Retry {
     }
 }
 
+/// Repeats `attempt` until the cluster accepts or refuses it, and gives up after `limit`.
+pub(crate) async fn until_decided<F>(limit: Duration, attempt: impl Fn() -> F) -> Result<(), Error>
+where
+    F: Future<Output = Result<(), Failure>>,
+{
+    let (mut retry, mut last) = (Retry::new(), "the master does not answer".to_owned());
+    let trying = async {
+        loop {
+            match attempt().await {
+                Ok(()) => return Ok(()),
+                Err(Failure::Final(error)) => return Err(error),
+                Err(Failure::Transient(why)) => last = why,
+            }
+            retry.pause("waiting for a certificate", last.clone()).await;
+        }
+    };
+    timeout(limit, Box::pin(trying)).await.unwrap_or(Err(Error::Refused(last)))
+}
+
 impl Member {
     /// Gets a certificate at the start, if one is due. It only insists if the role cannot work without.
     ///
@@ -79,22 +98,6 @@ impl Member {
             }
         }
         Ok(())
-    }
-
-    /// Enrols with this token only, and gives up after `limit`.
-    pub(crate) async fn join_with(&self, token: &Token, limit: Duration) -> Result<(), Error> {
-        let (mut retry, mut last) = (Retry::new(), "the master does not answer".to_owned());
-        let joining = async {
-            loop {
-                match self.enrol(Some(token)).await {
-                    Ok(()) => return Ok(()),
-                    Err(Failure::Final(error)) => return Err(error),
-                    Err(Failure::Transient(why)) => last = why,
-                }
-                retry.pause("waiting for a certificate", last.clone()).await;
-            }
-        };
-        timeout(limit, Box::pin(joining)).await.unwrap_or(Err(Error::Refused(last)))
     }
 
     pub(crate) async fn keep_renewing(&self) {
@@ -167,7 +170,7 @@ impl Member {
         }
     }
 
-    async fn enrol(&self, token: Option<&Token>) -> Result<(), Failure> {
+    pub(crate) async fn enrol(&self, token: Option<&Token>) -> Result<(), Failure> {
         let (mut request, key) = self.certificate_request().map_err(Failure::Final)?;
         let credential = match token {
             None => self.credential(),
@@ -184,12 +187,7 @@ impl Member {
             let request = request.clone();
             async move { client.enrol(request).await }
         });
-        let enrolment = enrolment.await.map_err(|status| match status.code() {
-            Code::Unauthenticated | Code::PermissionDenied | Code::InvalidArgument | Code::Unimplemented => {
-                Failure::Final(Error::Refused(status.message().to_owned()))
-            }
-            _ => Failure::Transient(status.message().to_owned()),
-        })?;
+        let enrolment = enrolment.await.map_err(|status| Failure::of(&status))?;
         self.install(&enrolment, &key, token).map_err(Failure::Final)
     }
 
@@ -294,6 +292,15 @@ impl Member {
 }
 
 impl Failure {
+    pub(crate) fn of(status: &Status) -> Self {
+        match status.code() {
+            Code::Unauthenticated | Code::PermissionDenied | Code::InvalidArgument | Code::Unimplemented => {
+                Self::Final(Error::Refused(status.message().to_owned()))
+            }
+            _ => Self::Transient(status.message().to_owned()),
+        }
+    }
+
     fn to_text(&self) -> String {
         match self {
             Self::Transient(why) | Self::Final(Error::Refused(why)) => why.clone(),

@@ -34,8 +34,13 @@ async fn enrol_one(
 ) -> Result<AgentCertificate> {
     let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).context("make a key")?;
     let signing_request = CertificateParams::default().serialize_request(&key)?.pem()?;
-    let request =
-        EnrolRequest { kind: "agent".to_owned(), token, signing_request, hosts: vec![format!("simulated{index}")] };
+    let request = EnrolRequest {
+        kind: "agent".to_owned(),
+        token,
+        signing_request,
+        hosts: vec![format!("simulated{index}")],
+        dry_run: false,
+    };
     let enrolment = client.enrol(request).await.context("enrol an agent")?.into_inner();
     Ok((enrolment.standing.unwrap_or_default().fingerprints, enrolment.chain + &key.serialize_pem()))
 }

@@ -34,7 +34,8 @@ async fn interrupt(machine: &Machine, setup: &str) -> Result<()> {
     Ok(())
 }
 
-async fn refuse_wrong_tokens(first: &Machine, new: &Machine, agent: &str) -> Result<()> {
+/// Returns the token of another cluster.
+async fn refuse_wrong_tokens(first: &Machine, new: &Machine, agent: &str) -> Result<String> {
     let other = "proffer master --secure --dir other --listen 127.0.0.1:5999 </dev/null >other.log 2>&1 & echo $!";
     let other = new.shell.run(other).await?;
     let create = "PROFFER_TOKEN_FILE=other/security/administrator.token PROFFER_MASTER=127.0.0.1:5999 \
@@ -43,11 +44,19 @@ async fn refuse_wrong_tokens(first: &Machine, new: &Machine, agent: &str) -> Res
     new.shell.run(&format!("kill {other}")).await?;
     refusal(new, &agent.replace(token_in(agent), &foreign), "another cluster").await?;
 
-    let withdrawn = first.shell.run("proffer token create load-balancer --quiet").await?;
-    first.shell.run(&format!("proffer token withdraw {withdrawn}")).await?;
-    refusal(new, &format!("{agent} --load-balancer {withdrawn}"), "withdrawn").await?;
-    new.shell.run("! ls *.enabled").await.context("a unit is enabled")?;
-    refusal(new, &agent.replace(token_in(agent), &foreign), "is of another cluster than").await
+    let machines = async || first.shell.run("proffer token list --machines | wc -l").await;
+    let before = machines().await?;
+    for kind in ["control", "agent", "load-balancer"] {
+        let setup = printed_by(first, &format!("proffer token create {kind}")).await?;
+        first.shell.run(&format!("proffer token withdraw {}", token_in(&setup))).await?;
+        refusal(new, &setup, "withdrawn").await?;
+        if kind == "load-balancer" {
+            refusal(new, &format!("{agent} --load-balancer {}", token_in(&setup)), "withdrawn").await?;
+        }
+    }
+    let left = new.shell.run("find /var/lib/proffer etc *.enabled -type f 2>/dev/null; true").await?;
+    ensure!(left.is_empty() && machines().await? == before, "a refusal has left a certificate or files: {left}");
+    Ok(foreign)
 }
 
 async fn join_beside_name_server(first: &Machine, new: &Machine, agent: &str) -> Result<()> {
@@ -100,8 +109,10 @@ async fn a_refused_or_interrupted_join_works_after_its_remedy() -> Result<()> {
     let (mut first, mut new) = (Machine::new("10.0.0.5", &user, network)?, Machine::new("10.0.0.6", &user, network)?);
     tokio::try_join!(first.boot(), new.boot())?;
     first.shell.run("proffer setup control").await?;
-    let agent = printed_by(&first, "proffer token create agent").await?;
-    refuse_wrong_tokens(&first, &new, &agent).await?;
+    // Neither a check of the token nor a refusal may use it up.
+    let agent = printed_by(&first, "proffer token create agent --uses 1").await?;
+    let foreign = refuse_wrong_tokens(&first, &new, &agent).await?;
     join_beside_name_server(&first, &new, &agent).await?;
+    refusal(&new, &agent.replace(token_in(&agent), &foreign), "is of another cluster than").await?;
     join_after_reinstallation(&first, &new).await
 }

@@ -126,16 +126,18 @@ class CreatedToken(_message.Message):
     def __init__(self, token: _Optional[str] = ..., record: _Optional[_Union[TokenRecord, _Mapping]] = ..., masters: _Optional[_Iterable[str]] = ..., administrator_token: _Optional[str] = ..., zookeeper: _Optional[str] = ..., notes: _Optional[_Iterable[str]] = ..., has_control_machines: bool = ...) -> None: ...
 
 class EnrolRequest(_message.Message):
-    __slots__ = ["hosts", "kind", "signing_request", "token"]
+    __slots__ = ["dry_run", "hosts", "kind", "signing_request", "token"]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
     HOSTS_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     SIGNING_REQUEST_FIELD_NUMBER: _ClassVar[int]
     TOKEN_FIELD_NUMBER: _ClassVar[int]
+    dry_run: bool
     hosts: _containers.RepeatedScalarFieldContainer[str]
     kind: str
     signing_request: str
     token: str
-    def __init__(self, kind: _Optional[str] = ..., token: _Optional[str] = ..., signing_request: _Optional[str] = ..., hosts: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, kind: _Optional[str] = ..., token: _Optional[str] = ..., signing_request: _Optional[str] = ..., hosts: _Optional[_Iterable[str]] = ..., dry_run: bool = ...) -> None: ...
 
 class Enrolment(_message.Message):
     __slots__ = ["chain", "framework_key", "master_key", "principal", "renew_ms", "standing"]
