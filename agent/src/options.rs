@@ -90,6 +90,10 @@ pub struct Options {
     /// by commas. `proffer setup` adds those of a control machine and of a load balancer. Default: none.
     #[arg(long, value_name = "PORTS", value_delimiter = ',')]
     pub excluded_stable_ports: Vec<u16>,
+    /// The --dir of this machine's load balancer. The proxy of --network leaves it the service ports that it had first,
+    /// even while it does not run. `proffer setup` sets this. Default: none.
+    #[arg(long, value_name = "DIRECTORY")]
+    pub other_haproxy_dir: Option<PathBuf>,
     /// Name servers to which the resolver of --network forwards other names: addresses separated by commas, `system` for
     /// those of /etc/resolv.conf, or `none`.
     #[arg(long, value_name = "SERVERS", default_value = "system", value_parser = crate::network::name_servers)]

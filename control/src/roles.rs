@@ -12,6 +12,9 @@ use std::{
 /// How long instances behind a load balancer may finish their requests, in a new cluster.
 const DRAIN: &str = "30s";
 
+/// The setting with the ports on which the load balancer serves no app.
+const EXCLUDED_PORTS: &str = "excluded-ports";
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Role {
     ZooKeeper,
@@ -131,11 +134,21 @@ impl Role {
                 command.arg("--secure").arg("--zk-file").arg(state.directory.join(VOTERS));
                 command.env("PROFFER_ZK", state.zookeeper().reveal())
             }
-            Self::LoadBalancer => &mut command,
+            Self::LoadBalancer => command.env(self.variable(EXCLUDED_PORTS), excluded_ports(files, state)),
             _ => command.env(self.variable("zk"), state.zookeeper().of_framework(&self.to_string()).reveal()),
         };
         Ok(command)
     }
+}
+
+/// The operator's excluded ports, and those of the other roles. An app's service port must not take one of these while
+/// its role restarts.
+fn excluded_ports(files: Option<&Path>, state: &State) -> String {
+    let given = Role::LoadBalancer.setting(files, EXCLUDED_PORTS).unwrap_or_default();
+    // The file may have a list, a text or one number. haproxy-gen checks the words.
+    let given = given.split([',', '[', ']', '"', ' ']).filter(|port| !port.is_empty()).map(str::to_owned);
+    let own = server_ports(files, state.runs_zookeeper()).into_iter().map(|(_, port)| port.to_string());
+    given.chain(own).collect::<Vec<_>>().join(",")
 }
 
 /// The settings with which the load balancer at this address works beside others.
@@ -149,10 +162,15 @@ pub fn balancer_defaults(address: IpAddr) -> [(&'static str, String); 3] {
 #[must_use]
 pub fn ports(options: &Options, runs_zookeeper: bool) -> Vec<(String, u16)> {
     let files = options.config_dir.as_deref();
+    let ports = server_ports(files, runs_zookeeper).into_iter().map(|(role, port)| (role.to_string(), port));
+    ports.chain(balancer_ports(files).into_iter().filter(|_| options.load_balancer)).collect()
+}
+
+/// The ports of all roles but the load balancer.
+fn server_ports(files: Option<&Path>, runs_zookeeper: bool) -> Vec<(Role, u16)> {
     let mut ports: Vec<(Role, u16)> = Role::WITH_STATE.map(|role| (role, role.port(files))).into();
     ports.extend(zookeeper::PORTS.into_iter().filter(|_| runs_zookeeper).map(|port| (Role::ZooKeeper, port)));
-    let ports = ports.into_iter().map(|(role, port)| (role.to_string(), port));
-    ports.chain(balancer_ports(files).into_iter().filter(|_| options.load_balancer)).collect()
+    ports
 }
 
 /// The same for a load balancer alone.
@@ -187,4 +205,21 @@ fn haproxy_ports(files: Option<&Path>) -> Vec<u16> {
     let given = |name| Role::LoadBalancer.setting(files, name).and_then(|port| port.parse().ok());
     let usual = [("http-port", 80), ("https-port", 443), ("appid-port", 9091)];
     usual.into_iter().map(|(name, usual)| given(name).unwrap_or(usual)).filter(|port| *port > 0).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_load_balancer_leaves_the_ports_of_the_other_roles_and_of_the_operator() {
+        let directory = tempfile::tempdir().unwrap();
+        let state =
+            State::new(directory.path(), [10, 0, 0, 5].into(), "zk://zk1:2181/proffer".parse().unwrap()).unwrap();
+        fs::write(directory.path().join("batch.toml"), "listen = '0.0.0.0:9000'").unwrap();
+        for written in ["[22, 53]", "'22,53'", "['22', '53']"] {
+            fs::write(directory.path().join("haproxy-gen.toml"), format!("excluded_ports = {written}")).unwrap();
+            assert_eq!(excluded_ports(Some(directory.path()), &state), "22,53,5050,8080,9000,8082");
+        }
+    }
 }

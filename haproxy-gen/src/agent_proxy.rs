@@ -36,6 +36,7 @@ impl AgentProxy {
         directory: &Path,
         range: Ipv4Net,
         excluded_ports: &[u16],
+        load_balancer_dir: Option<&Path>,
         snapshots: watch::Receiver<Arc<Snapshot>>,
     ) -> Result<Self, Error> {
         let matches = Options::augment_args(Command::new(PROXY_ROLE)).try_get_matches_from([PROXY_ROLE]);
@@ -45,6 +46,7 @@ impl AgentProxy {
         options.account = account.map(|user| (user.uid.as_raw(), user.gid.as_raw()));
         (options.dir, options.stable_addresses, options.stats) = (directory.to_owned(), Some(range), None);
         options.excluded_stable_ports.extend(excluded_ports);
+        options.other_haproxy_dir = load_balancer_dir.map(Path::to_owned);
         options.restrict_to_stable_addresses();
         let program = Program(options.haproxy.clone());
         program.version().await.map_err(|error| Error::Program(error.into()))?;

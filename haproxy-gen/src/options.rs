@@ -64,6 +64,10 @@ pub struct Options {
     /// commas. Default: none.
     #[arg(long, env = "PROFFER_HAPROXY_EXCLUDED_STABLE_PORTS", value_name = "PORTS", value_delimiter = ',')]
     pub(crate) excluded_stable_ports: Vec<u16>,
+    /// The --dir of the other HAProxy on a machine with both a load balancer and a proxy for stable addresses. The ports
+    /// that it had first stay free, even while it does not run. An agent's is network/proxy in its --dir. Default: none.
+    #[arg(long, value_name = "DIRECTORY")]
+    pub(crate) other_haproxy_dir: Option<PathBuf>,
     /// Write the files once and exit.
     #[arg(long, conflicts_with = "dry_run")]
     pub(crate) once: bool,
@@ -121,6 +125,10 @@ struct ServiceOptions {
     /// Range of ports to assign to services that have no service port.
     #[arg(long, default_value = "10050-10999", value_name = "FIRST-LAST", value_parser = ports)]
     service_ports: RangeInclusive<u16>,
+    /// Ports that the load balancer leaves to other servers of this machine, even while those do not run, separated by
+    /// commas. Default: none.
+    #[arg(long, env = "PROFFER_HAPROXY_EXCLUDED_PORTS", value_name = "PORTS", value_delimiter = ',')]
+    excluded_ports: Vec<u16>,
     /// An agent runs on this machine. HAProxy then does not listen on a service port that the app's own instances
     /// need as a fixed host port.
     #[arg(long)]
@@ -237,7 +245,8 @@ impl Options {
             false => OverrideLabels::Refuse,
         };
         let ports = [traffic.http_port, traffic.https_port, traffic.appid_port, self.stats_port(), own.port()];
-        let excluded_ports = self.excluded_stable_ports.iter().copied().collect();
+        let excluded =
+            if self.stable_addresses.is_some() { &self.excluded_stable_ports } else { &services.excluded_ports };
         model::Options {
             groups: services.group.iter().cloned().collect(),
             strict: services.strict_mode,
@@ -245,7 +254,8 @@ impl Options {
             policy: Policy { certificate_roots: services.certificate_root.clone(), overrides },
             address: traffic.bind,
             reserved_ports: ports.into_iter().filter(|_| self.stable_addresses.is_none()).filter_map(chosen).collect(),
-            stable: self.stable_addresses.map(|range| model::StableOptions::new(range, excluded_ports)),
+            stable: self.stable_addresses.map(model::StableOptions::new),
+            excluded_ports: excluded.iter().copied().collect(),
             service_ports: services.service_ports.clone(),
             beside_agent: services.beside_agent,
             ..model::Options::default()

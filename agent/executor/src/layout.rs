@@ -79,6 +79,12 @@ impl Layout {
         self.root.join("network")
     }
 
+    /// The directory of the proxy's HAProxy.
+    #[must_use]
+    pub fn proxy(&self) -> PathBuf {
+        self.network().join("proxy")
+    }
+
     /// The file with the address of the name server for containers. Missing: they get the engine's.
     #[must_use]
     pub fn resolver(&self) -> PathBuf {

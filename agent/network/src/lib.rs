@@ -39,6 +39,8 @@ pub struct Options {
     stable_addresses: Ipv4Net,
     #[arg(long)]
     excluded_stable_ports: Vec<u16>,
+    #[arg(long)]
+    other_haproxy_dir: Option<PathBuf>,
     /// Goes into the state, so that the agent knows what runs.
     #[arg(long)]
     settings_version: String,
@@ -97,9 +99,10 @@ pub async fn run(options: Options, stop: CancellationToken) -> Result<(), Error>
     };
     let service = NameService::new(inputs, &mut registry);
     let mut proxy = AgentProxy::open(
-        &directory.join("proxy"),
+        &Layout::new(&options.dir).proxy(),
         options.stable_addresses,
         &options.excluded_stable_ports,
+        options.other_haproxy_dir.as_deref(),
         snapshots.clone(),
     )
     .await;

@@ -54,7 +54,8 @@ impl NetworkProcess {
         arguments.extend(excluded.map(|port| format!("--excluded-stable-ports={port}").into()));
         arguments.push(format!("--forward={}", options.forward).into());
         let own = &options.membership;
-        for (flag, path) in [("--certificate", &own.certificate), ("--key", &own.key), ("--ca", &own.ca)] {
+        let files = [("--certificate", &own.certificate), ("--key", &own.key), ("--ca", &own.ca)];
+        for (flag, path) in files.into_iter().chain([("--other-haproxy-dir", &options.other_haproxy_dir)]) {
             if let Some(path) = path {
                 arguments.extend([flag.into(), std::path::absolute(path)?.into()]);
             }

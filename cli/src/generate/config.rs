@@ -7,7 +7,7 @@ use std::fmt::Write;
 const COLUMNS: usize = 100;
 
 /// Values for settings without a default. Settings that are missing here show the placeholder of their value.
-const EXAMPLES: [(&str, &str); 51] = [
+const EXAMPLES: [(&str, &str); 53] = [
     ("access-control-allow-origin", "https://dashboard.example.com"),
     ("acme-ca", "/etc/proffer/acme-ca.pem"),
     ("acme-eab-key", "c2VjcmV0"),
@@ -30,6 +30,7 @@ const EXAMPLES: [(&str, &str); 51] = [
     ("epilog", "/etc/proffer/epilog"),
     ("events-keep", "30days"),
     ("events-size", "512MiB"),
+    ("excluded-ports", "22,5432"),
     ("excluded-stable-ports", "80,443"),
     ("gpu-devices", "0,1"),
     ("hard-stop-after", "30m"),
@@ -44,6 +45,7 @@ const EXAMPLES: [(&str, &str); 51] = [
     ("master-socket", "/run/haproxy.sock"),
     ("max-age", "1day"),
     ("maxconn", "10000"),
+    ("other-haproxy-dir", "/var/lib/proffer/other-haproxy"),
     ("own-certificate", "/etc/proffer/own-certificate.pem"),
     ("prolog", "/etc/proffer/prolog"),
     ("region", "europe"),

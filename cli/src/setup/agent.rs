@@ -4,7 +4,7 @@ use super::{
     Joining, check_token,
     checks::Checks,
     load_balancer::{self, LoadBalancer},
-    stable_ports,
+    shared_ports::Agent,
     unit::Unit,
     wait,
 };
@@ -72,18 +72,19 @@ pub(super) async fn run(Options { joining, load_balancer }: Options) -> Result<(
     }
     if let Some(balancer) = &balancer {
         Box::pin(balancer.join()).await?;
-        stable_ports::exclude(&mut unit.settings, &balancer.ports_on_all_addresses())?;
+        balancer.servers().add_to(&mut unit.settings)?;
     }
     let has_started = unit.start().await?;
     let hostname = unit.settings.text("hostname").unwrap_or(own_name);
     unit.wait_for(wait(|| check_registered(&joining, &directory, &hostname, listen))).await?;
     eprintln!("# {hostname} is an agent{}.", if has_started { "" } else { " already, and nothing was changed" });
-    for problem in agent::network::state::State::read(&Layout::new(&directory).network()).problems {
+    let own = Agent { layout: Layout::new(&directory), port: listen.port() };
+    for problem in agent::network::state::State::read(&own.layout.network()).problems {
         eprintln!("proffer: the agent {}. {}", problem.state, problem.reason);
     }
     match balancer {
-        Some(balancer) => Box::pin(balancer.start_beside_agent()).await,
-        None => load_balancer::note_agent(&unit).await,
+        Some(balancer) => Box::pin(balancer.start_beside_agent(&own)).await,
+        None => load_balancer::note_agent(&unit, &own).await,
     }
 }
 

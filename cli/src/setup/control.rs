@@ -5,7 +5,7 @@ use super::{
     checks::Checks,
     owner::{self, AsOwner},
     settings::{self, Settings},
-    stable_ports,
+    shared_ports::Servers,
     unit::Unit,
     wait,
 };
@@ -106,7 +106,9 @@ pub(super) async fn run(options: Options) -> Result<()> {
         unit.mark_changed()?;
     }
     set_acme(&options.acme, ca, &machine, &unit)?;
-    stable_ports::tell_agent(&unit, &control::ports_on_all_addresses(&machine, state.runs_zookeeper())).await?;
+    let (ports, balancer) =
+        (control::ports_on_all_addresses(&machine, state.runs_zookeeper()), machine.dir.join("haproxy"));
+    Servers { ports, load_balancer: machine.load_balancer.then_some(&balancer) }.tell_agent(&unit).await?;
     let now_ms = proffer_client::datetime::now();
     let has_started = unit.start().await?;
     let waited = unit.wait_for(wait_for_roles(&machine, if has_started { now_ms } else { 0 })).await;

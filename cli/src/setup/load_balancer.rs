@@ -4,7 +4,7 @@ use super::{
     Joining, check_token,
     checks::Checks,
     owner::{self, AsOwner},
-    stable_ports,
+    shared_ports::{Agent, Servers},
     unit::Unit,
     wait,
 };
@@ -20,13 +20,10 @@ use std::{
 const ROLE: &str = "haproxy-gen";
 const DIRECTORY: &str = "/var/lib/proffer/haproxy";
 
-/// The setting that leaves the fixed host ports of instances free.
-const BESIDE_AGENT: &str = "beside-agent";
-
 /// Tells this machine's present or later load balancer of the agent. That of a control machine reads the same file.
-pub(super) async fn note_agent(agent: &Unit) -> Result<()> {
-    let mut unit = agent.of_other_role(ROLE).await?;
-    unit.settings.set(BESIDE_AGENT, true)?;
+pub(super) async fn note_agent(agent_unit: &Unit, agent: &Agent) -> Result<()> {
+    let mut unit = agent_unit.of_other_role(ROLE).await?;
+    agent.add_to(&mut unit.settings)?;
     if !unit.settings.is_changed() {
         return Ok(());
     }
@@ -34,7 +31,7 @@ pub(super) async fn note_agent(agent: &Unit) -> Result<()> {
         unit.mark_changed()?;
         eprintln!(
             "# Restart proffer-haproxy-gen, or proffer-control on a control machine, so that the load balancer leaves \
-             the instances' fixed ports free."
+             the agent's ports free."
         );
     }
     unit.settings.save()
@@ -47,7 +44,7 @@ fn has_run(directory: &Path) -> bool {
 pub(super) async fn run(joining: Joining) -> Result<()> {
     let balancer = LoadBalancer::check(joining).await?;
     Box::pin(balancer.join()).await?;
-    stable_ports::tell_agent(&balancer.unit, &balancer.ports_on_all_addresses()).await?;
+    balancer.servers().tell_agent(&balancer.unit).await?;
     Box::pin(balancer.start()).await
 }
 
@@ -81,8 +78,9 @@ impl LoadBalancer {
         Ok(Self { joining, unit, directory, address })
     }
 
-    pub(super) fn ports_on_all_addresses(&self) -> Vec<u16> {
-        control::balancer_ports_on_all_addresses(self.unit.settings.path.parent())
+    pub(super) fn servers(&self) -> Servers<'_> {
+        let ports = control::balancer_ports_on_all_addresses(self.unit.settings.path.parent());
+        Servers { ports, load_balancer: Some(&self.directory) }
     }
 
     pub(super) async fn join(&self) -> Result<()> {
@@ -95,8 +93,8 @@ impl LoadBalancer {
         if has_joined { self.unit.mark_changed() } else { Ok(()) }
     }
 
-    pub(super) async fn start_beside_agent(mut self) -> Result<()> {
-        self.unit.settings.set(BESIDE_AGENT, true)?;
+    pub(super) async fn start_beside_agent(mut self, agent: &Agent) -> Result<()> {
+        agent.add_to(&mut self.unit.settings)?;
         Box::pin(self.start()).await
     }
 

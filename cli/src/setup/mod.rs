@@ -8,7 +8,7 @@ pub(crate) mod control;
 mod load_balancer;
 pub(crate) mod owner;
 mod settings;
-mod stable_ports;
+mod shared_ports;
 mod unit;
 
 use crate::usage;

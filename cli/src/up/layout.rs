@@ -270,7 +270,8 @@ impl Layout {
                 let http = self.http.unwrap_or(HTTP_PORT).to_string();
                 let own = ["haproxy-gen", "--marathon", marathon, "--dir", &home, "--listen", "127.0.0.1:0"];
                 let ports = ["--stats", "127.0.0.1:0", "--appid-port", "0", "--http-port", &http, "--stop-haproxy"];
-                [words(&own), words(&ports), words(&["--beside-agent"]), self.sites.of_haproxy_gen()].concat()
+                let others = words(&["--beside-agent", "--excluded-ports", &self.ports_of_servers()]);
+                [words(&own), words(&ports), others, self.sites.of_haproxy_gen()].concat()
             }
             Role::VipProxy => {
                 let own = ["haproxy-gen", "--marathon", marathon, "--dir", &home, "--listen", "127.0.0.1:0"];
@@ -292,6 +293,13 @@ impl Layout {
             arguments.extend(words(&["--master", self.address.as_str()]));
         }
         Ok((this_program()?, arguments))
+    }
+
+    /// An app's service port must not take one of these while its server restarts.
+    fn ports_of_servers(&self) -> String {
+        let dns = local(self.dns);
+        let servers = self.masters.iter().chain([&self.marathon, &self.batch, &dns]).chain(&self.docker);
+        servers.filter_map(|server| server.rsplit(':').next()).collect::<Vec<_>>().join(",")
     }
 
     /// The address of the election, if there is one, is in the environment: other users of the machine may read arguments,

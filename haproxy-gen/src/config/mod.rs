@@ -3,6 +3,7 @@
 
 mod acme;
 mod certificates;
+mod shared_ports;
 mod templates;
 
 pub(crate) use acme::AcmeDirectory;
@@ -12,7 +13,11 @@ pub(crate) use templates::{Error, Texts};
 use crate::{
     Options,
     driver::Binds,
-    haproxy::{control::RUNTIME_SOCKET, files::Files, program::Program},
+    haproxy::{
+        control::RUNTIME_SOCKET,
+        files::{self, Files},
+        program::Program,
+    },
     hosts::Hosts,
     saved_state::SavedState,
     source::{Source, fetch_certificates},
@@ -27,6 +32,7 @@ use haproxy_gen_core::{
     source::{App, AppId, Digest},
 };
 use proffer_server::shutdown::CancellationToken;
+use shared_ports::SharedPorts;
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
@@ -58,6 +64,7 @@ pub(crate) struct Generator {
     params: Params,
     templates: Templates,
     hosts: Hosts,
+    shared_ports: SharedPorts,
     certificates: Certificates,
     acme: AcmeDirectory,
     /// None until HAProxy has a configuration for the current apps.
@@ -76,6 +83,7 @@ impl Generator {
             params: options.params(own, &files.directory().display().to_string(), RUNTIME_SOCKET),
             templates: Templates::new(options.templates(), files.clone(), program.clone(), saved.templates.clone()),
             hosts: Hosts::new(saved.hosts.clone()),
+            shared_ports: SharedPorts::new(files, options.other_haproxy_dir.as_deref()),
             certificates: Certificates::new(files.clone(), program.clone(), saved.certificates.clone()),
             acme: AcmeDirectory::below(&options.dir),
             loaded_acme: watch::Sender::new(None),
@@ -118,11 +126,14 @@ impl Generator {
         self.options.refused = self.refusals.iter().map(refused).collect();
         let is_stable = self.options.stable.is_some();
         self.options.taken_ports.retain(|(port, address)| is_taken_for(is_stable, *address, *port));
+        self.options.other_haproxy_ports = self.shared_ports.of_other();
         if let Some(stable) = &mut self.options.stable {
             stable.bridges = crate::stable::bridges();
             let addresses = apps.values().flat_map(|app| app.stable_addresses()).map(|one| (one.address, one.port));
             let own = addresses.filter(|(address, _)| stable.range.contains(address));
-            let is_excluded = |port: &u16| stable.excluded_ports.contains(port);
+            let is_excluded = |port: &u16| {
+                self.options.excluded_ports.contains(port) || self.options.other_haproxy_ports.contains(port)
+            };
             stable.shadowed = own
                 .filter(|(address, port)| is_excluded(port) || crate::stable::is_shadowed(*address, *port))
                 .collect();
@@ -225,6 +236,13 @@ impl Generator {
         let ipv6_ports: Vec<u16> = ipv6_ports.collect();
         self.options.taken_ipv6_ports.extend(&ipv6_ports);
         !taken.is_empty() || !ipv6_ports.is_empty()
+    }
+
+    /// Lists the ports that the machine's other HAProxy has to leave free.
+    pub(crate) fn list_ports(&mut self, binds: &Binds) -> Result<(), files::Error> {
+        let is_stable = self.options.stable.is_some();
+        let shared = binds.iter().filter(|(_, address)| is_stable || address.is_all_of_ipv4());
+        self.shared_ports.list_own(shared.map(|(port, _)| *port).collect())
     }
 
     /// What the files without a copy are now: if that changes, HAProxy has to read them anew.

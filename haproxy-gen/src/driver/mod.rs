@@ -234,6 +234,8 @@ impl Driver {
             route.update(is_needed)?;
             // HAProxy starts with the first stable address.
             if !is_needed && self.parts.haproxy.is_missing() {
+                self.loaded = None;
+                self.parts.generator.list_ports(&Binds::new())?;
                 return Ok(POLL_MAX);
             }
         }
@@ -419,7 +421,8 @@ impl Driver {
             saved.note(apps, &self.stopping_tasks);
             generator.remember(saved);
         }
-        Ok(saved.write(files)?)
+        saved.write(files)?;
+        Ok(self.loaded.as_ref().map_or(Ok(()), |loaded| generator.list_ports(&loaded.binds))?)
     }
 
     /// Where HAProxy itself listens for services.

@@ -4,7 +4,7 @@ use haproxy_gen_core::render::{Map, Rendered, with_distinct_names};
 use std::{
     fs::{self, File, OpenOptions},
     io::{self, Write},
-    os::unix::fs::OpenOptionsExt,
+    os::unix::fs::{OpenOptionsExt, PermissionsExt},
     path::{Path, PathBuf},
 };
 
@@ -133,12 +133,21 @@ impl Files {
 
     /// Replaces a file unless it says the same already.
     pub(crate) fn write(&self, name: &str, text: &str) -> Result<(), Error> {
+        self.replace(name, text, |_| Ok(()))
+    }
+
+    /// The same for a file that every user may read.
+    pub(crate) fn write_for_all(&self, name: &str, text: &str) -> Result<(), Error> {
+        self.replace(name, text, |path| fs::set_permissions(path, PermissionsExt::from_mode(0o644)))
+    }
+
+    fn replace(&self, name: &str, text: &str, finish: fn(&Path) -> io::Result<()>) -> Result<(), Error> {
         if self.read(name)?.as_deref() == Some(text) {
             return Ok(());
         }
         let next = format!("{name}.new");
         let path = self.path(&next);
-        fill(&path, text).map_err(|source| Error { path, source })?;
+        fill(&path, text).and_then(|()| finish(&path)).map_err(|source| Error { path, source })?;
         self.rename(&next, name)
     }
 

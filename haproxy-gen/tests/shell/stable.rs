@@ -12,7 +12,10 @@ use harness::{
     wait::{WAIT_TIMEOUT, until},
 };
 use serde_json::{Value, json};
-use std::{io::ErrorKind, path::PathBuf};
+use std::{
+    io::ErrorKind,
+    path::{Path, PathBuf},
+};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
@@ -135,6 +138,56 @@ async fn a_server_starts_after_the_proxy(haproxy: PathBuf) {
     let _server = TcpListener::bind("0.0.0.0:80").await.unwrap();
     assert_eq!(TcpStream::connect("198.18.0.1:80").await.unwrap_err().kind(), ErrorKind::PermissionDenied);
     balancer.stop().await;
+}
+
+#[harness::test]
+fn a_service_port_and_a_stable_address_keep_their_ports_whichever_haproxy_starts_first() {
+    harness::require!(NetworkNamespaces, Program("ip"));
+    let haproxy = haproxies().remove(0);
+    isolated_runtime().block_on(Box::pin(two_teams_want_each_others_ports(haproxy)));
+}
+
+/// Only one HAProxy runs at a time, so no listener tells it of the other's ports.
+async fn two_teams_want_each_others_ports(haproxy: PathBuf) {
+    let (directory, api) = (harness::directory("files").unwrap(), FakeApi::start().await);
+    let [of_balancer, of_proxy] = ["balancer", "proxy"].map(|name| directory.path().join(name));
+    let start = async |own: &Path, other: &Path, flags: [&str; 2]| {
+        let flags = [flags, ["--other-haproxy-dir", other.to_str().unwrap()]].concat();
+        Balancer::start(&haproxy, own, &api.address, &flags).await
+    };
+    let start_balancer = || start(&of_balancer, &of_proxy, ["--bind", "*"]);
+    let start_proxy = || start(&of_proxy, &of_balancer, ["--stable-addresses", "198.18.0.0/16"]);
+    let on_port = |port: &str| json!({"HAPROXY_0_PORT": port, "HAPROXY_0_BIND_ADDR": "*"});
+    let mut apps = vec![
+        app("shop", &[server("shop").await], on_port("81")),
+        stable_app("db", &[server("db").await], "db:82 198.18.0.1 0"),
+    ];
+    api.has(&apps);
+    for first in [start_balancer().await, start_proxy().await] {
+        first.loads().await;
+        first.looks_again().await;
+        first.stop().await;
+    }
+
+    apps.push(app("late-shop", &[server("late-shop").await], on_port("82")));
+    apps.push(stable_app("late-db", &[server("late-db").await], "late-db:81 198.18.0.2 0"));
+    api.has(&apps);
+    let proxy = start_proxy().await;
+    proxy.mentions("/status", "the load balancer of this machine had port 81 first").await;
+    serves("198.18.0.1:82", "db").await;
+    drop(TcpListener::bind("0.0.0.0:81").await.unwrap());
+    proxy.stop().await;
+    let balancer = start_balancer().await;
+    balancer.mentions("/status", "a stable address had port 82 first").await;
+    serves("127.0.0.1:81", "shop").await;
+    drop(TcpListener::bind("0.0.0.0:82").await.unwrap());
+    balancer.stop().await;
+
+    api.has(&apps[2..]);
+    let (balancer, proxy) = (start_balancer().await, start_proxy().await);
+    serves("127.0.0.1:82", "late-shop").await;
+    serves("198.18.0.2:81", "late-db").await;
+    tokio::join!(balancer.stop(), proxy.stop());
 }
 
 async fn serves(address: &str, expected: &str) {

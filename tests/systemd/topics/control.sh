@@ -46,3 +46,8 @@ check "the cluster works again" proffer run --cpus 0.1 --mem 32 -- true
 
 check "an app asks for a port of the control machine" proffer app add /late cmd="$serve" instances=0 labels.VIP_0=/late:8080
 check "the agent leaves that port alone" prints 'leaves port 8080 to another server' proffer status
+
+check "an app has a port of the control machine and a stable address's as service ports" proffer app add /ports \
+    cmd="$serve" instances=0 'portDefinitions=[{"port": 8081}, {"port": 81}]'
+check "the load balancer leaves the first alone" prints 'leaves port 8081 to another server' proffer status
+check "it knows who has the second" prints 'a stable address had port 81 first' proffer status

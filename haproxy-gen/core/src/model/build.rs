@@ -18,8 +18,9 @@ use crate::{
     source::{App, Apps},
 };
 use std::{
+    cell::LazyCell,
     collections::{BTreeMap, BTreeSet},
-    net::Ipv4Addr,
+    net::{IpAddr, Ipv4Addr},
     sync::Arc,
 };
 
@@ -48,13 +49,16 @@ pub struct Built {
 pub fn build(apps: &Apps, options: &Options) -> Built {
     let mut built = Built::default();
     let candidates = if let Some(stable) = &options.stable {
-        super::stable::candidates(apps, stable, &mut built.reports)
+        super::stable::candidates(apps, stable, options, &mut built.reports)
     } else {
         let labelled = apps.values().filter_map(|app| read_labels(app, options, &mut built.reports)).collect();
         join(labelled, &mut built.reports)
     };
     let unlabelled = PortLabels::default();
-    let chosen = choose(&candidates, &unlabelled, options);
+    let mut chosen = choose(&candidates, &unlabelled, options);
+    if options.stable.is_none() {
+        remove_at_stable_addresses(&mut chosen, apps, &mut built.reports);
+    }
     let named: BTreeSet<u16> = chosen.iter().filter_map(|choice| choice.port).collect();
     let wanting: Vec<PortKey> = chosen.iter().filter(|choice| choice.port.is_none()).map(SelectedPort::key).collect();
     let assigned = assign(&wanting, &named, options);
@@ -223,6 +227,23 @@ fn choose<'a>(candidates: &'a [Candidate], unlabelled: &'a PortLabels, options: 
     chosen
 }
 
+/// A load balancer that listened at a stable address would get the connections of that address's app.
+fn remove_at_stable_addresses(chosen: &mut Vec<SelectedPort<'_>>, apps: &Apps, reports: &mut Vec<Report>) {
+    let stable = LazyCell::new(|| {
+        let addresses = apps.values().flat_map(|app| app.stable_addresses());
+        addresses.map(|stable| IpAddr::from(stable.address)).collect::<BTreeSet<_>>()
+    });
+    chosen.retain(|choice| match choice.labels.bind_address {
+        Some(BindAddress::One(address)) if stable.contains(&address.to_canonical()) => {
+            let (label, why) =
+                (format!("HAPROXY_{}_BIND_ADDR", choice.index), format!("{address} is a stable address"));
+            reports.push(choice.report(&label, why, "write an IP address of the load balancer, or *"));
+            false
+        }
+        _ => true,
+    });
+}
+
 /// The port that clients use: the label's, else the former app's, so that it stays while a deployment goes on.
 fn port_of(candidate: &Candidate, index: u32, labels: &PortLabels) -> Option<u16> {
     let former = candidate.former.iter().find_map(|former| {
@@ -258,6 +279,14 @@ fn conflict(
         let why =
             format!("the app's instances need port {port} themselves, and may run on the load balancer's machine");
         return Some((why, "set the port's PORT label to another port, or its ENABLED label to false"));
+    }
+    if options.excluded_ports.contains(&port) {
+        let why = format!("the load balancer leaves port {port} to another server of its machine, with excluded-ports");
+        return Some((why, "choose another service port"));
+    }
+    if options.other_haproxy_ports.contains(&port) && address.is_all_of_ipv4() {
+        let why = format!("a stable address had port {port} first on the load balancer's machine");
+        return Some((why, "choose another service port, or let the load balancer listen on one address"));
     }
     if options.taken_ports.contains(&(port, address)) {
         let why = format!("another process on the load balancer's machine listens on port {port}");

@@ -42,6 +42,10 @@ pub struct Options {
     pub taken_ports: BTreeSet<(u16, BindAddress)>,
     /// Ports that other processes have only for IPv6. Services that listen at all addresses keep them for IPv4.
     pub taken_ipv6_ports: BTreeSet<u16>,
+    /// Ports that are left to other servers of this machine, also while those do not run.
+    pub excluded_ports: BTreeSet<u16>,
+    /// Ports that the machine's other HAProxy had first: the load balancer for a proxy, or the proxy for a load balancer.
+    pub other_haproxy_ports: BTreeSet<u16>,
     /// Whether an agent runs on this machine. Its instances then need their fixed host ports here.
     pub beside_agent: bool,
     /// The ports for services that have none.
@@ -74,6 +78,8 @@ impl Default for Options {
             reserved_ports: BTreeSet::from([80, 443, 9090, 9091]),
             taken_ports: BTreeSet::new(),
             taken_ipv6_ports: BTreeSet::new(),
+            excluded_ports: BTreeSet::new(),
+            other_haproxy_ports: BTreeSet::new(),
             beside_agent: false,
             service_ports: 10_050..=10_999,
             assigned: BTreeMap::new(),

@@ -1,7 +1,7 @@
 //! The services of a proxy that only serves stable addresses.
 
 use super::{
-    Report,
+    Options, Report,
     deployment::{Candidate, LabelledApp},
 };
 use crate::{
@@ -25,14 +25,12 @@ pub struct StableOptions {
     pub bridges: BTreeSet<Ipv4Net>,
     /// The addresses with a port that is excluded, or that another process has. Each has that port beside it.
     pub shadowed: BTreeMap<Ipv4Addr, u16>,
-    /// The ports that are left to other servers of this machine, also while those do not run.
-    pub excluded_ports: BTreeSet<u16>,
 }
 
 impl StableOptions {
     #[must_use]
-    pub fn new(range: Ipv4Net, excluded_ports: BTreeSet<u16>) -> Self {
-        Self { range, bridges: BTreeSet::new(), shadowed: BTreeMap::new(), excluded_ports }
+    pub fn new(range: Ipv4Net) -> Self {
+        Self { range, bridges: BTreeSet::new(), shadowed: BTreeMap::new() }
     }
 
     /// These go into a map, because containers' networks come and go too often for a reload.
@@ -41,15 +39,19 @@ impl StableOptions {
     }
 
     /// Why an address is not served, and the remedy.
-    fn fault(&self, address: Ipv4Addr) -> Option<(String, &'static str)> {
+    fn fault(&self, address: Ipv4Addr, options: &Options) -> Option<(String, &'static str)> {
         if !self.range.contains(&address) {
             let remedy = "give marathon-lite and the proxies the same --stable-addresses, then change the app";
             return Some((format!("its address {address} is not in {}", self.range), remedy));
         }
         let port = self.shadowed.get(&address)?;
-        if self.excluded_ports.contains(port) {
+        if options.excluded_ports.contains(port) {
             let why = format!("this machine leaves port {port} to another server, with excluded-stable-ports");
             return Some((why, "choose another port in the VIP label"));
+        }
+        if options.other_haproxy_ports.contains(port) {
+            let why = format!("the load balancer of this machine had port {port} first, as a service port");
+            return Some((why, "choose another port in the VIP label, or let the load balancer listen on one address"));
         }
         let why = format!("another process on this machine listens on port {port} of {address}, or of all addresses");
         Some((why, "let that process listen on single addresses, or choose another port in the VIP label"))
@@ -57,13 +59,18 @@ impl StableOptions {
 }
 
 /// One candidate for each stable address. The `HAPROXY_*` labels are for load balancers, and mean nothing here.
-pub(super) fn candidates(apps: &Apps, options: &StableOptions, reports: &mut Vec<Report>) -> Vec<Candidate> {
+pub(super) fn candidates(
+    apps: &Apps,
+    proxy: &StableOptions,
+    options: &Options,
+    reports: &mut Vec<Report>,
+) -> Vec<Candidate> {
     // A process that connects to an address of a local route has that address as its source.
-    let clients = [options.range, LOOPBACK].map(Prefix::from);
+    let clients = [proxy.range, LOOPBACK].map(Prefix::from);
     let mut candidates = Vec::new();
     for app in apps.values() {
         for stable in app.stable_addresses() {
-            let Some((why, remedy)) = options.fault(stable.address) else {
+            let Some((why, remedy)) = proxy.fault(stable.address, options) else {
                 candidates.push(candidate(app, stable, clients.to_vec()));
                 continue;
             };
@@ -101,7 +108,7 @@ fn candidate(app: &Arc<App>, stable: StableAddress<'_>, allowed: Vec<Prefix>) ->
 mod tests {
     use super::*;
     use crate::{
-        model::{Options, build},
+        model::build,
         source::{AppCache, read_apps},
     };
     use serde_json::json;
@@ -123,7 +130,7 @@ mod tests {
         cache.merge(read_apps(apps.to_string().as_bytes()).unwrap());
         let (range, bridge) = ("198.18.0.0/16".parse().unwrap(), "172.17.0.0/16".parse().unwrap());
         let shadowed = [(Ipv4Addr::new(198, 18, 0, 3), 80)].into();
-        let stable = Some(StableOptions { range, bridges: [bridge].into(), shadowed, excluded_ports: BTreeSet::new() });
+        let stable = Some(StableOptions { range, bridges: [bridge].into(), shadowed });
         let built = build(cache.apps(), &Options { stable, reserved_ports: BTreeSet::new(), ..Options::default() });
         let mut shown = Vec::new();
         for service in built.model.services.values() {

@@ -288,6 +288,33 @@ fn beside_an_agent_instances_keep_their_fixed_host_ports() {
 }
 
 #[test]
+fn the_ports_of_other_servers_stay_free_and_host_names_still_work() {
+    let apps = [
+        app("/a", &[1], json!({})),
+        app("/b", &[2], json!({"HAPROXY_0_VHOST": "b.org"})),
+        app("/c", &[3], json!({})),
+        app("/d", &[4], json!({"HAPROXY_0_BIND_ADDR": "10.0.0.5"})),
+    ];
+    let options = Options { excluded_ports: [1, 2].into(), other_haproxy_ports: [3, 4].into(), ..Options::default() };
+    let built = built(&apps, &options);
+    let listeners = built.model.services.values().map(|service| (service.name.as_str(), service.listens));
+    assert_eq!(listeners.collect::<Vec<_>>(), [("b_2", false), ("d_4", true)]);
+    assert!(built.reports[0].why.contains("leaves port 1 to another server"), "{}", built.reports[0]);
+}
+
+#[test]
+fn a_load_balancer_does_not_listen_at_the_stable_address_of_an_app() {
+    let apps = [
+        app("/db", &[1], json!({"PROFFER_STABLE_ADDRESSES": "db:5432 198.18.0.1 0"})),
+        app("/other", &[5432], json!({"HAPROXY_0_BIND_ADDR": "198.18.0.1"})),
+        app("/third", &[2], json!({"HAPROXY_0_BIND_ADDR": "::ffff:198.18.0.1"})),
+    ];
+    let built = built(&apps, &Options::default());
+    assert_eq!(names(&built), ["db_1"]);
+    assert_eq!(built.reports[0].why, "198.18.0.1 is a stable address");
+}
+
+#[test]
 fn a_port_that_is_taken_for_ipv6_is_still_served_over_ipv4() {
     let taken = Options { taken_ipv6_ports: [10_050].into(), ..Options::default() };
     let built = built(&[app("/a", &[10_050], json!({}))], &taken);

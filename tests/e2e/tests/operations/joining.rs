@@ -114,8 +114,12 @@ impl Cluster {
             agent.shell.run(setup).await?;
             agent.shell.run("grep -x 'beside-agent = true' etc/haproxy-gen.toml").await?;
             agent.shell.run(r"grep '^excluded-stable-ports = \[80, 443' etc/agent.toml").await?;
+            agent.shell.run(r"grep -x 'excluded-ports = \[53, 5051\]' etc/haproxy-gen.toml").await?;
             let visit = format!("curl -q --noproxy '*' --fail -H 'Host: stream.test' http://{}/", agent.address);
             eventually(async || self.user.run(&visit).await).await?;
+            let lists = r#"sed -n 's|^other-haproxy-dir = "\(.*\)"|\1/ports|p' etc/agent.toml etc/haproxy-gen.toml"#;
+            eventually(async || agent.shell.run(&format!("set -- $({lists}); test -s $1 -a -s $2 -a $1 != $2")).await)
+                .await?;
         }
         Ok(())
     }
