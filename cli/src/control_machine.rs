@@ -105,8 +105,10 @@ async fn act(action: Action) -> Result<()> {
         Action::List { own, json } => Output::new(json).list(&control::list(&State::read(&own.dir)?).await?)?,
         Action::Remove { address, own } => {
             let state = State::read(&own.dir)?;
-            Box::pin(control::remove(&state, address)).await?;
-            eprintln!("# {address} is removed, and its certificates are revoked.");
+            match Box::pin(control::remove(&state, address)).await? {
+                true => eprintln!("# {address} is removed, and its certificates are revoked."),
+                false => eprintln!("# {address} is removed. It had not joined."),
+            }
             join_commands::print_as(&[Cluster::of(&state)?.token_for_machines("master").await?], Start::Unit)?;
         }
         Action::Pause(own) => {
@@ -126,6 +128,7 @@ impl Listed for control::Listed {
 
     fn cells(&self) -> Vec<String> {
         let zookeeper = self.votes.map_or("external", |votes| if votes { "voter" } else { "spare" });
+        let zookeeper = if self.has_joined { zookeeper } else { "none" };
         vec![self.address.to_string(), zookeeper.to_owned(), self.fault.clone().unwrap_or_default()]
     }
 

@@ -27,6 +27,8 @@ pub struct Listed {
     pub fault: Option<String>,
     /// Whether that server is about to vote.
     pub is_next_voter: bool,
+    /// False: `--ensemble` has only named it.
+    pub has_joined: bool,
 }
 
 /// A session at the list of machines.
@@ -93,8 +95,16 @@ pub async fn list(state: &State) -> Result<Vec<Listed>, Error> {
         votes: state.runs_zookeeper().then(|| state.voters.contains(&member.id)),
         fault,
         is_next_voter: next.contains(&member.id),
+        has_joined: true,
     });
-    Ok(listed.collect())
+    let awaited = state.machines.awaited.iter().map(|address| Listed {
+        address: *address,
+        votes: Some(false),
+        fault: Some("has not joined yet".to_owned()),
+        is_next_voter: false,
+        has_joined: false,
+    });
+    Ok(listed.chain(awaited).collect())
 }
 
 /// Has all control machines stop their masters and frameworks, or start them again. Returns whether they were paused.

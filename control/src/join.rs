@@ -3,9 +3,9 @@
 use crate::{Cluster, Error, Options, State, ensemble, roles::Role, state::random_word, zookeeper::PORTS};
 use access::{Kind, token::Token};
 use coordination::{Address, IdFile, Masters};
-use proffer_client::own_address::{is_here, outward_address};
+use proffer_client::own_address::is_here;
 use proto_types::server::FRAMEWORK_ROLES;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket};
+use std::net::{IpAddr, SocketAddr};
 
 /// A machine that can start its roles.
 #[derive(Debug)]
@@ -51,37 +51,8 @@ pub async fn prepare(options: &Options) -> Result<Prepared, Error> {
     }
 }
 
-/// The address at which other machines reach this one: the given one, or that on its way to the masters.
-pub fn own_address(given: Option<IpAddr>, masters: Option<&Masters>) -> Result<IpAddr, Error> {
-    if let Some(given) = given {
-        let is_own = is_here(given) && !given.is_unspecified();
-        return is_own
-            .then_some(given)
-            .ok_or_else(|| Error::Usage(format!("--address: this machine does not have {given}")));
-    }
-    let servers = match masters {
-        Some(Masters::Listed(masters)) => masters.as_slice(),
-        Some(Masters::Elected(address)) => address.servers(),
-        None => &[],
-    };
-    let towards = |server: SocketAddr| {
-        let socket = UdpSocket::bind((any_address(server.ip()), 0)).ok()?;
-        socket.connect(server).and_then(|()| socket.local_addr()).ok().map(|own| own.ip())
-    };
-    let mut found = servers.iter().filter_map(|server| server.to_socket_addrs().ok()).flatten().filter_map(towards);
-    let outward =
-        || outward_address(Ipv4Addr::UNSPECIFIED.into()).or_else(|| outward_address(Ipv6Addr::UNSPECIFIED.into()));
-    let why = "this machine has no default route; name the address at which others reach it with --address";
-    found.find(|address| !address.is_loopback()).or_else(outward).ok_or_else(|| Error::Usage(why.to_owned()))
-}
-
-/// All addresses of the family that this one has.
-pub(crate) fn any_address(like: IpAddr) -> IpAddr {
-    if like.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() }
-}
-
 async fn start_cluster(options: &Options) -> Result<State, Error> {
-    let (address, master) = (own_address(options.address, None)?, Role::Master.directory(&options.dir));
+    let (address, master) = (options.own_address()?, Role::Master.directory(&options.dir));
     let has_master = IdFile::of_master(&master).path().exists() || membership::credential_in(&master)?.is_some();
     if has_master && options.zk.is_none() && !options.paused {
         return Err(Error::Usage(format!(
@@ -99,13 +70,14 @@ async fn start_cluster(options: &Options) -> Result<State, Error> {
         ensemble::open(&state).await?.close().await;
         return register(state).await;
     }
+    state.machines.awaited.extend(&options.ensemble);
     let id = state.machines.add(&state.key, address)?;
     (state.id, state.voters) = (Some(id), [id].into());
     state.save().map(|()| state)
 }
 
 async fn join(options: &Options, token: &Token, masters: &Masters, earlier: Option<State>) -> Result<State, Error> {
-    let address = own_address(options.address, Some(masters))?;
+    let address = options.own_address()?;
     membership::join_ahead(Kind::Master, &Role::Master.directory(&options.dir), token, masters, address).await?;
     let mut cluster = Cluster::to_join(options)?;
     let zookeeper = cluster.token_for_role(Role::Marathon).await?.zookeeper;
@@ -119,7 +91,19 @@ async fn join(options: &Options, token: &Token, masters: &Masters, earlier: Opti
     if let Some(interrupted) = earlier.filter(|earlier| !earlier.is_removed) {
         state.key = interrupted.key;
     }
+    if options.address.is_none() {
+        state.address = address_in_list(&state).await?.unwrap_or(address);
+    }
     register(state).await
+}
+
+/// The address that `--ensemble` has named for this machine, or with which it was added before.
+async fn address_in_list(state: &State) -> Result<Option<IpAddr>, Error> {
+    let session = ensemble::open(state).await?;
+    let machines = ensemble::update(&session, state, |_| Ok(())).await?;
+    session.close().await;
+    let added = machines.members.iter().map(|member| member.address);
+    Ok(added.chain(machines.awaited.iter().copied()).find(|address| is_here(*address)))
 }
 
 /// With another path than the running instances have, this machine would start a second, empty framework.

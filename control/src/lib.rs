@@ -3,6 +3,7 @@
 //! The list of control machines is a node in ZooKeeper. A new machine adds itself, and its server follows the voters
 //! until they can grow to the next odd number. Each role is the process that an operator could start by hand.
 
+mod address;
 mod cluster;
 mod ensemble;
 mod join;
@@ -14,9 +15,10 @@ mod state;
 mod supervise;
 pub mod zookeeper;
 
+pub use address::own_address;
 pub use cluster::{BALANCER_PERMISSIONS, Cluster};
 pub use ensemble::{Listed, list, set_paused};
-pub use join::{Prepared, own_address, prepare};
+pub use join::{Prepared, prepare};
 pub use options::{DIRECTORY, Options};
 pub use removal::remove;
 pub use roles::{balancer_defaults, balancer_ports, balancer_ports_on_all_addresses, ports, ports_on_all_addresses};

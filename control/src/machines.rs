@@ -15,6 +15,9 @@ const ID_MAX: u32 = 254;
 #[serde(default)]
 pub(crate) struct Machines {
     pub(crate) members: Vec<Machine>,
+    /// The machines of `--ensemble` that have not joined yet.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) awaited: BTreeSet<IpAddr>,
     last_id: u32,
     /// Whether they run ZooKeeper.
     pub(crate) has_ensemble: bool,
@@ -45,6 +48,7 @@ impl Machines {
         let id = ids.find(|id| self.members.iter().all(|member| member.id != *id));
         let id = id.ok_or_else(|| Error::Usage(format!("a cluster has at most {ID_MAX} control machines")))?;
         self.members.push(Machine { id, key: key.to_owned(), address });
+        self.awaited.remove(&address);
         self.last_id = id;
         Ok(id)
     }

@@ -22,8 +22,12 @@ pub struct Options {
     /// learn it. Default: each control machine runs a ZooKeeper server.
     #[arg(long, value_name = "ADDRESS", hide_env_values = true)]
     pub zk: Option<Address>,
-    /// IP address at which other machines reach this one. It cannot change later. Default: the address from which this
-    /// machine reaches --master, or else that of its default route.
+    /// IP addresses of the three or five control machines of a new cluster, separated by commas. Each then joins with
+    /// its address in this list. Default: any machines may follow later.
+    #[arg(long, value_name = "IPS", value_delimiter = ',', conflicts_with_all = ["join", "zk"])]
+    pub ensemble: Vec<IpAddr>,
+    /// IP address at which other machines reach this one. It cannot change later. Default: its address in the cluster's
+    /// --ensemble, else the address from which it reaches --master, or else that of its default route.
     #[arg(long, value_name = "IP")]
     pub address: Option<IpAddr>,
     /// Also run a load balancer. It needs HAProxy.

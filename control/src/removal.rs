@@ -1,13 +1,21 @@
 //! Removes a control machine that will not return. Its entry goes last, so an interrupted removal can be repeated.
 
-use crate::{Cluster, Error, State, ensemble, machines::Machine, state::is_at};
+use crate::{
+    Cluster, Error, State, ensemble,
+    machines::{Machine, Machines},
+    state::is_at,
+};
 use proffer_framework::operator::v1::{self, status_service_client::StatusServiceClient};
 use std::net::IpAddr;
 
-/// Takes the machine out of the ensemble, revokes its certificates, and lets the masters forget its servers.
-pub async fn remove(state: &State, address: IpAddr) -> Result<(), Error> {
+/// Takes the machine out of the ensemble, revokes its certificates, and lets the masters forget its servers. False:
+/// `--ensemble` had only named it.
+pub async fn remove(state: &State, address: IpAddr) -> Result<bool, Error> {
     let session = ensemble::open(state).await?;
     let (state, voters) = ensemble::current(&session, state).await?;
+    if state.machines.awaited.contains(&address) {
+        return forget(&state, |machines| machines.awaited.retain(|awaited| *awaited != address)).await.map(|()| false);
+    }
     let Some(machine) = state.machines.members.iter().find(|member| member.address == address) else {
         return Err(Error::Usage(format!("{address} is no control machine; `proffer control list` shows them")));
     };
@@ -33,13 +41,17 @@ pub async fn remove(state: &State, address: IpAddr) -> Result<(), Error> {
             .call(|channel| async move { StatusServiceClient::new(channel).remove_server(request()).await })
             .await?;
     }
-    // A change of the voters may have ended the first session.
-    let session = ensemble::open(&state).await?;
-    let forget = |machines: &mut crate::machines::Machines| {
-        machines.members.retain(|member| member.key != machine.key);
+    forget(&state, |machines| machines.members.retain(|member| member.key != machine.key)).await.map(|()| true)
+}
+
+/// It opens its own session, because a change of the voters may have ended an earlier one.
+async fn forget(state: &State, remove_entry: impl Fn(&mut Machines)) -> Result<(), Error> {
+    let session = ensemble::open(state).await?;
+    let change = |machines: &mut Machines| {
+        remove_entry(machines);
         Ok(())
     };
-    ensemble::update(&session, &state, forget).await?;
+    ensemble::update(&session, state, change).await?;
     session.close().await;
     Ok(())
 }

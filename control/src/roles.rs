@@ -1,6 +1,6 @@
 //! The processes of a control machine, and the commands that start them.
 
-use crate::{Error, Options, State, join::any_address, state::VOTERS, zookeeper};
+use crate::{Error, Options, State, address::any_address, state::VOTERS, zookeeper};
 use coordination::IdFile;
 use std::{
     fmt, fs,

@@ -114,6 +114,12 @@ impl State {
         is_at(server, self.address)
     }
 
+    /// Whether a control machine has this address, or `--ensemble` has named it.
+    #[must_use]
+    pub fn lists(&self, address: IpAddr) -> bool {
+        self.machines.awaited.contains(&address) || self.machines.members.iter().any(|one| one.address == address)
+    }
+
     #[must_use]
     pub const fn is_paused(&self) -> bool {
         self.machines.is_paused

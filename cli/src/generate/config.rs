@@ -7,7 +7,7 @@ use std::fmt::Write;
 const COLUMNS: usize = 100;
 
 /// Values for settings without a default. Settings that are missing here show the placeholder of their value.
-const EXAMPLES: [(&str, &str); 53] = [
+const EXAMPLES: [(&str, &str); 54] = [
     ("access-control-allow-origin", "https://dashboard.example.com"),
     ("acme-ca", "/etc/proffer/acme-ca.pem"),
     ("acme-eab-key", "c2VjcmV0"),
@@ -26,6 +26,7 @@ const EXAMPLES: [(&str, &str); 53] = [
     ("default-network-name", "apps"),
     ("docker-config", "/etc/proffer/docker.json"),
     ("drain", "30s"),
+    ("ensemble", "10.0.0.5,10.0.0.6,10.0.0.7"),
     ("env-vars-prefix", "APP_"),
     ("epilog", "/etc/proffer/epilog"),
     ("events-keep", "30days"),

@@ -33,7 +33,7 @@ impl Checks {
     /// For the first start. A machine that joins is told only afterwards whether the cluster has its own ZooKeeper.
     pub(crate) async fn of_control_machine(options: &control::Options) -> Result<Self> {
         let (mut checks, runs_zookeeper) = (Self::default(), options.zk.is_none());
-        control::own_address(options.address, options.master.as_ref())?;
+        options.own_address()?;
         checks
             .findings
             .extend(Installation::find().err().filter(|_| runs_zookeeper).map(|missing| missing.to_string()));

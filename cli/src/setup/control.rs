@@ -22,6 +22,7 @@ use proffer_client::credentials::logins::{self, Addresses, Login};
 use proto_types::{server::FRAMEWORK_ROLES, wording::count};
 use std::{
     fs,
+    net::IpAddr,
     path::{Path, PathBuf},
 };
 
@@ -41,6 +42,10 @@ pub(crate) struct Options {
     /// ZooKeeper server.
     #[arg(long, value_name = "ADDRESS", env = "PROFFER_SETUP_ZK", hide_env_values = true)]
     zk: Option<Address>,
+    /// IP addresses of the three or five control machines of a new cluster, separated by commas. Each then joins with
+    /// its address in this list. Default: any machines may follow later.
+    #[arg(long, value_name = "IPS", value_delimiter = ',', conflicts_with_all = ["join", "zk"])]
+    ensemble: Vec<IpAddr>,
     /// Also run a load balancer. It needs HAProxy.
     #[arg(long)]
     load_balancer: bool,
@@ -82,13 +87,7 @@ pub(super) async fn run(options: Options) -> Result<()> {
         check_token(token, Kind::Master, "control", &machine.dir.join("master"))?;
     }
     let earlier = State::find(&machine.dir)?.filter(State::is_member);
-    if earlier.is_some() && options.join.is_some() && membership::credential_in(&machine.dir.join("master"))?.is_none()
-    {
-        return Err(usage("this machine has started a cluster of its own, so nothing was changed"));
-    }
-    if options.paused && earlier.as_ref().is_some_and(|earlier| !earlier.is_paused()) {
-        return Err(usage("--paused only applies to a new cluster; pause this one with `proffer control pause`"));
-    }
+    earlier.iter().try_for_each(|earlier| check_second_run(&options, earlier))?;
     let mut checks = if earlier.is_some() { Checks::default() } else { Checks::of_control_machine(&machine).await? };
     if earlier.is_some() && options.load_balancer && !had_balancer {
         checks.ports(&control::balancer_ports(machine.config_dir.as_deref()));
@@ -125,12 +124,28 @@ pub(super) async fn run(options: Options) -> Result<()> {
     let is_of_cluster = |login: &Login| {
         membership::is_of_other_cluster(&machine.dir.join("master"), &login.token).is_ok_and(|other| !other)
     };
-    if options.join.is_none()
-        && (is_new || !logins::all().iter().any(is_of_cluster) && control::list(&state).await?.len() == 1)
-    {
+    let is_alone = async || anyhow::Ok(control::list(&state).await?.iter().filter(|one| one.has_joined).count() == 1);
+    if options.join.is_none() && (is_new || !logins::all().iter().any(is_of_cluster) && is_alone().await?) {
         welcome(&state, Start::Unit).await?;
     }
     Ok(())
+}
+
+/// Refuses the flags that cannot apply to a machine which is a control machine already.
+fn check_second_run(options: &Options, earlier: &State) -> Result<()> {
+    if options.join.is_some() && membership::credential_in(&earlier.directory.join("master"))?.is_none() {
+        return Err(usage("this machine has started a cluster of its own, so nothing was changed"));
+    }
+    if options.paused && !earlier.is_paused() {
+        return Err(usage("--paused only applies to a new cluster; pause this one with `proffer control pause`"));
+    }
+    match options.ensemble.iter().find(|address| !earlier.lists(**address)) {
+        Some(address) => Err(usage(format!(
+            "--ensemble only applies to a new cluster, so nothing was changed; add {address} with the command that \
+             `proffer token create control` prints"
+        ))),
+        None => Ok(()),
+    }
 }
 
 fn machine_options(options: &Options, had_balancer: bool, settings: &mut Settings) -> Result<control::Options> {
@@ -142,6 +157,7 @@ fn machine_options(options: &Options, had_balancer: bool, settings: &mut Setting
         join: options.join.clone(),
         master: options.master.clone(),
         zk: options.zk.clone().or(settings.parsed("zk")?),
+        ensemble: options.ensemble.clone(),
         address: options.machine.address.or(settings.parsed("address")?),
         load_balancer: options.load_balancer || had_balancer,
         paused: options.paused,
@@ -192,7 +208,7 @@ pub(crate) async fn wait_for_roles(machine: &control::Options, since_ms: u64) ->
             return Ok("The masters and frameworks are paused.".to_owned());
         }
         check_servers(&state, has_balancer, since_ms).await?;
-        Ok(survived_failures(&machines))
+        Ok(survived_failures(&machines) + &awaited(&machines))
     })
     .await
 }
@@ -207,6 +223,12 @@ fn survived_failures(machines: &[Listed]) -> String {
         0 => "With two, the cluster survives the loss of one.".to_owned(),
         survived => format!("The cluster survives the loss of {}.", count(survived as u64, "control machine")),
     }
+}
+
+fn awaited(machines: &[Listed]) -> String {
+    let awaited: Vec<String> =
+        machines.iter().filter(|one| !one.has_joined).map(|one| one.address.to_string()).collect();
+    if awaited.is_empty() { String::new() } else { format!(" Still to join: {}.", awaited.join(", ")) }
 }
 
 async fn check_servers(state: &State, has_balancer: bool, since_ms: u64) -> Result<()> {

@@ -12,6 +12,7 @@ mod jobs;
 mod joining;
 mod machine;
 mod memory;
+mod named_ensemble;
 mod planned;
 mod record;
 mod refused_joins;

@@ -19,7 +19,7 @@ PATH=${PATH#*:} exec systemctl "$@"
 "#;
 
 /// The command of `proffer setup` that a line prints.
-async fn printed_by(machine: &Machine, line: &str) -> Result<String> {
+pub(super) async fn printed_by(machine: &Machine, line: &str) -> Result<String> {
     let printed = machine.shell.run(line).await?;
     Ok(printed.lines().find(|line| line.starts_with("proffer setup")).context("no command")?.to_owned())
 }
