@@ -13,6 +13,8 @@ pub const KEY: &str = "proffer.container";
 pub const TASK: &str = "proffer.task";
 /// What the container claims and uses, with a signature. Images can have any labels, so only this one is trusted.
 pub const RECORD: &str = "proffer.record";
+/// `true` on a container that only a user with `privileged` could create.
+pub const PRIVILEGED: &str = "proffer.privileged";
 /// Of a copy's volume: the path on the user's machine.
 pub const COPY_OF: &str = "proffer.copy-of";
 /// Of a copy's volume: its Compose project. With Compose's own label, `down --volumes` could remove it.

@@ -2,7 +2,7 @@
 
 use super::Failure;
 use crate::term::Term;
-use access::Permission;
+use access::{Forbidden, Permission};
 use axum::{extract::Request, http::Uri};
 use bytes::Bytes;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -44,6 +44,15 @@ impl Call {
 
     pub(crate) fn is_privileged(&self) -> bool {
         self.caller.may(&Permission::Privileged)
+    }
+
+    /// Refuses the use of an object that needs `privileged`. Its owner may have lost that since its creation.
+    pub(crate) fn check_privileged_object(&self, kind: &str, name: &str) -> Result<(), Failure> {
+        if self.is_privileged() {
+            return Ok(());
+        }
+        let lacks = self.caller.lacks(&Permission::Privileged);
+        Err(Forbidden(format!("{kind} {name} may give access to the agent's machine: {lacks}")).into())
     }
 
     /// The first value of a parameter, as engines read it. An empty one counts as missing.

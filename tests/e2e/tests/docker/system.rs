@@ -6,7 +6,7 @@ use e2e::{
     docker::{Client, Pool, PoolPlan, TEST_HOST, start_front},
     external::zookeeper::Ensemble,
     process::Process,
-    wait::until,
+    wait::{eventually, until},
 };
 use nix::sys::signal::Signal;
 use reqwest::Method;
@@ -191,4 +191,34 @@ async fn a_lost_permission_ends_streams_ports_and_the_socket() -> Result<()> {
     has_printed(&of_joe, "container destroy other").await?;
     let audit = "proffer audit | grep -c 'user:ann.*create container.*container secret'";
     pool.docker.eventually(audit, "1").await
+}
+
+#[harness::test]
+async fn a_user_who_loses_privileged_can_only_stop_and_remove_what_needed_it() -> Result<()> {
+    e2e::require_pool!();
+    let mut pool = PoolPlan { agents: 1, security: Security::Secured, ..PoolPlan::default() }.start().await?;
+    let ann = pool.user("ann", "docker,privileged").await?;
+    ann.run("docker volume create -o type=tmpfs -o device=tmpfs device").await?;
+    ann.run("docker network create --subnet 10.231.7.0/24 subnet").await?;
+    ann.run("docker run -d --name capable --cap-add SYS_NICE $IMAGE sleep 999").await?;
+    let inheriting = [("one", "-v device:/x"), ("two", "--network subnet"), ("three", "--pid container:capable")];
+    for (name, option) in inheriting.into_iter().chain([("plain", "-v data:/x")]) {
+        ann.run(&format!("docker create --name {name} {option} $IMAGE sleep 999")).await?;
+    }
+
+    pool.docker.run("proffer user change ann --may-not privileged").await?;
+    let why = "may give access to the agent's machine: user:ann lacks the permission privileged";
+    eventually(async || ann.fails("docker exec capable true", 1, why).await).await?;
+    for line in ["cp capable:/etc/hosts -", "restart capable", "network connect subnet plain"] {
+        ann.fails(&format!("docker {line}"), 1, why).await?;
+    }
+    ann.fails("docker attach capable", 1, "403").await?;
+    for (name, option) in inheriting {
+        ann.fails(&format!("docker start {name}"), 1, why).await?;
+        ann.fails(&format!("docker create {option} $IMAGE true"), 1, why).await?;
+    }
+    ann.run("docker start plain && docker exec plain true && docker logs capable && docker kill capable").await?;
+    ann.run("docker rm -f one two three capable plain && docker volume rm device && docker network rm subnet")
+        .await
+        .map(drop)
 }

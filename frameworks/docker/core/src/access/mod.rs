@@ -14,7 +14,7 @@ pub use build::build;
 pub use check::RESERVED_LABELS;
 pub use containers::is_engine_socket;
 
-use ::access::{Forbidden, Identity, Permission};
+use ::access::{Forbidden, Identity, Kind, Permission};
 use serde_json::Value;
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -57,4 +57,9 @@ pub fn connect(caller: &Identity, body: &[u8]) -> Result<Value, Denied> {
 /// Checks the body of `POST /volumes/create`.
 pub fn volume(caller: &Identity, body: &[u8]) -> Result<Value, Denied> {
     check::body(caller, body, containers::VOLUME)
+}
+
+/// Whether a body that has passed `check`, such as [`volume`], would fail it without `privileged`.
+pub fn needs_privileged(check: fn(&Identity, &[u8]) -> Result<Value, Denied>, body: &Value) -> bool {
+    matches!(check(&Identity::new(Kind::User, "anybody"), body.to_string().as_bytes()), Err(Denied::Forbidden(_)))
 }

@@ -16,7 +16,8 @@ fn as_joe(check: Checked, body: &Value) -> Result<Value, Denied> {
 #[track_caller]
 fn assert_needs_privileged(check: Checked, body: &Value) {
     assert!(matches!(as_joe(check, body), Err(Denied::Forbidden(_))), "{body}");
-    assert!(check(&Identity::unchecked(), body.to_string().as_bytes()).is_ok(), "{body}");
+    let checked = check(&Identity::unchecked(), body.to_string().as_bytes()).unwrap();
+    assert!(needs_privileged(check, &checked), "{body}");
 }
 
 #[test]

@@ -4,7 +4,7 @@
 //! volume of a file as a whole, and only one regular file is ever written to it.
 
 use super::{
-    describe, find, items, success,
+    describe, find, items, privileged, success,
     temporary::{self, Temporary},
     text,
 };
@@ -110,6 +110,7 @@ pub(crate) async fn list_copies(call: Call, _: Request) -> Result<Response, Fail
 /// Unpacks an archive into the copy that the parameter `volume` names.
 pub(crate) async fn fill_copy(call: Call, request: Request) -> Result<Response, Failure> {
     let (container, name) = (find(&call, &call.name)?, call.param("volume").unwrap_or_default());
+    privileged::check_use(&call, &container).await?;
     let kind = copies::kind_of(name).filter(|_| container.volumes.contains(name));
     let kind = kind.ok_or_else(|| Failure::invalid(format!("container {} has no copy {name}", container.name)))?;
     let (agent, described) = (&container.agent, describe(&call, &container).await?);
@@ -130,6 +131,7 @@ pub(crate) async fn fill_copy(call: Call, request: Request) -> Result<Response, 
 /// Deletes paths in the copy of a directory, which the parameter `volume` names. The body lists them in JSON.
 pub(crate) async fn delete_copied(call: Call, request: Request) -> Result<Response, Failure> {
     let (container, name) = (find(&call, &call.name)?, call.param("volume").unwrap_or_default());
+    privileged::check_use(&call, &container).await?;
     if copies::kind_of(name) != Some(DIRECTORY) || !container.volumes.contains(name) {
         return Err(Failure::invalid(format!("container {} has no copy {name} of a directory", container.name)));
     }

@@ -1,8 +1,8 @@
 //! Creates a container: the core chooses the agent, and that agent's engine gets the client's body.
 
 use super::{
-    anonymous, ask_agents, copies, directories, is_id, is_limited_to_claim, items, mounts, ports, references, success,
-    text,
+    anonymous, ask_agents, copies, directories, is_id, is_limited_to_claim, items, mounts, ports, privileged,
+    references, success, text,
 };
 use crate::api::{self, Call, Failure, images, networks, volumes};
 use axum::{
@@ -11,7 +11,7 @@ use axum::{
     http::{Method, StatusCode},
     response::{IntoResponse, Response},
 };
-use docker_front_core::{Amounts, Answer, Command, Conditions, Placed, Placement, access};
+use docker_front_core::{Amounts, Answer, Command, Conditions, Placed, Placement, access, labels};
 use futures::future::try_join_all;
 use proto_types::attributes::RESOLVER;
 use serde_json::{Value, json};
@@ -136,8 +136,17 @@ async fn create_at_engine(
     };
     let networks: Vec<_> = placed.networks.iter().map(|(_, network)| networks::ensure(call, network, agent)).collect();
     let volumes: Vec<_> = placed.volumes.iter().map(|volume| volumes::ensure(call, volume, agent)).collect();
-    let (socket, reference, ..) =
-        tokio::try_join!(socket, images::ensure(call, image, agent), try_join_all(networks), try_join_all(volumes))?;
+    let (socket, reference, _, privileged_volumes, inherits_privileged) = tokio::try_join!(
+        socket,
+        images::ensure(call, image, agent),
+        try_join_all(networks),
+        try_join_all(volumes),
+        privileged::is_inherited(call, placed)
+    )?;
+    let needs_privileged = call.is_privileged()
+        && (inherits_privileged
+            || privileged_volumes.contains(&true)
+            || access::needs_privileged(access::create, &body));
 
     body["Image"] = reference.into();
     // A container inherits its image's labels, and an agent could take it for one of its own tasks.
@@ -147,6 +156,9 @@ async fn create_at_engine(
     }
     for (key, value) in &placed.labels {
         body["Labels"][key] = value.clone().into();
+    }
+    if needs_privileged {
+        body["Labels"][labels::PRIVILEGED] = "true".into();
     }
     references::resolve(&mut body, placed)?;
     anonymous::label(call, agent, &mut body, &image.details["Config"]).await?;

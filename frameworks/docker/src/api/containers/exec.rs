@@ -3,7 +3,7 @@
 //! When a command's stream ends for any reason, clients ask for its exit code, and take a missing one for 0. So the front
 //! reports success only if it has passed on the whole output.
 
-use super::{MERGE_TIMEOUT, find, is_id, respond, success, text};
+use super::{MERGE_TIMEOUT, find, is_id, privileged, respond, success, text};
 use crate::api::{self, Call, Failure};
 use axum::{
     Json,
@@ -107,6 +107,7 @@ impl Exec {
 
 pub(crate) async fn exec(call: Call, request: Request) -> Result<Response, Failure> {
     let container = find(&call, &call.name)?;
+    privileged::check_use(&call, &container).await?;
     let body = access::exec(&call.caller, &api::body(request).await?)?;
     let path = call.path(&["containers", &container.id, "exec"]);
     let reply = call.term.engines.call(&container.agent, Method::POST, &path, Some(&body)).await?;
@@ -129,6 +130,9 @@ pub(crate) async fn pass_exec(call: Call, request: Request) -> Result<Response, 
         let program = request.headers().get(header::USER_AGENT).map_or(&[][..], |name| name.as_bytes());
         let is_cli = program.starts_with(b"Docker-Client/") || program.starts_with(b"compose/");
         return inspect(&call, &container.agent, is_cli).await;
+    }
+    if call.action == "start" {
+        privileged::check_use(&call, container).await?;
     }
     let request = call.retarget(request, &["exec", &call.name, call.action]);
     let (sender, complete) = oneshot::channel();

@@ -1,7 +1,8 @@
 //! Starts, changes and removes containers, and keeps the core's records and claims in step.
 
 use super::{
-    ask_agents, create::has_restart_policy, describe, find, is_limited_to_claim, items, respond, success, text,
+    ask_agents, create::has_restart_policy, describe, find, is_limited_to_claim, items, privileged, respond, success,
+    text,
 };
 use crate::{
     api::{self, Call, Failure},
@@ -21,6 +22,7 @@ use serde_json::{Value, json};
 /// container's `HostConfig`.
 pub(crate) async fn start(mut call: Call, _: Request) -> Result<Response, Failure> {
     let container = find(&call, &call.name)?;
+    privileged::check_use(&call, &container).await?;
     // The other parameters restore a checkpoint from a directory of the machine.
     call.query.retain(|(name, _)| ["detachKeys", "t", "signal"].contains(&name.as_str()));
     let started = match claim_and_publish(&call, &container).await {

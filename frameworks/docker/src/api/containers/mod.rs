@@ -10,6 +10,7 @@ mod lifecycle;
 mod list;
 mod mounts;
 mod ports;
+mod privileged;
 mod references;
 pub(super) mod temporary;
 
@@ -52,6 +53,9 @@ pub(crate) fn find(call: &Call, reference: &str) -> Result<Arc<Container>, Failu
 /// Passes a request on to the container's engine, and streams the answer.
 pub(crate) async fn pass(call: Call, mut request: Request) -> Result<Response, Failure> {
     let container = find(&call, &call.name)?;
+    if ["attach", "archive", "unpause"].contains(&call.action) {
+        privileged::check_use(&call, &container).await?;
+    }
     if container.resumes && ["stop", "kill"].contains(&call.action) {
         call.term.ask(Command::StayStopped(container.key.clone())).await?;
     }

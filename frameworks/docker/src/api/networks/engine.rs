@@ -6,7 +6,7 @@ use crate::api::{
     records::{self, success, text},
 };
 use axum::http::Method;
-use docker_front_core::{Command, Conditions, Network};
+use docker_front_core::{Command, Conditions, Network, access};
 use futures::future::join_all;
 use proto_types::AgentId;
 use serde_json::{Map, Value};
@@ -15,6 +15,9 @@ const COMPOSE_LABEL: &str = "com.docker.compose.network";
 
 /// Makes the caller's network usable for containers on this agent.
 pub(crate) async fn ensure(call: &Call, network: &Network, agent: &AgentId) -> Result<(), Failure> {
+    if access::needs_privileged(access::network, &network.body) {
+        call.check_privileged_object("network", &network.name)?;
+    }
     if !network.is_overlay {
         return create(call, network, agent).await;
     }

@@ -22,8 +22,12 @@ const SHARED_TYPES: [&str; 5] = ["nfs", "nfs4", "cifs", "ceph", "glusterfs"];
 
 const PRUNE_FILTERS: [&str; 3] = ["label", "label!", "all"];
 
-/// Creates the caller's volume at an agent's engine, unless it is there.
-pub(crate) async fn ensure(call: &Call, volume: &Volume, agent: &AgentId) -> Result<(), Failure> {
+/// Creates the caller's volume at an agent's engine, unless it is there. Returns whether it needs `privileged`.
+pub(crate) async fn ensure(call: &Call, volume: &Volume, agent: &AgentId) -> Result<bool, Failure> {
+    let needs_privileged = access::needs_privileged(access::volume, &volume.body);
+    if needs_privileged {
+        call.check_privileged_object("volume", &volume.name)?;
+    }
     // An engine answers with the existing volume, if it has one of that name.
     let mut body = records::labelled(call, &volume.name, &volume.body);
     if copies::kind_of(&volume.name).is_some() {
@@ -32,7 +36,7 @@ pub(crate) async fn ensure(call: &Call, volume: &Volume, agent: &AgentId) -> Res
     let reply = call.term.engines.call(agent, Method::POST, "/volumes/create", Some(&body)).await?;
     let details = success(reply).map_err(records::never_not_found)?;
     if may_use(call, &details) {
-        return Ok(());
+        return Ok(needs_privileged || !records::is_own(call, &details));
     }
     Err(records::name_is_taken(call, "volume", &volume.name, agent))
 }
