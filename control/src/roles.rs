@@ -82,7 +82,7 @@ impl Role {
         let in_file = || {
             let table: toml::Table = fs::read_to_string(self.config(files)?).ok()?.parse().ok()?;
             let value = table.get(name).or_else(|| table.get(&name.replace('-', "_")))?;
-            Some(value.as_str().map_or_else(|| value.to_string(), str::to_owned))
+            Some(words_of_setting(value).join(","))
         };
         std::env::var(self.variable(name)).ok().filter(|value| !value.is_empty()).or_else(in_file)
     }
@@ -144,11 +144,22 @@ impl Role {
 /// The operator's excluded ports, and those of the other roles. An app's service port must not take one of these while
 /// its role restarts.
 fn excluded_ports(files: Option<&Path>, state: &State) -> String {
-    let given = Role::LoadBalancer.setting(files, EXCLUDED_PORTS).unwrap_or_default();
-    // The file may have a list, a text or one number. haproxy-gen checks the words.
-    let given = given.split([',', '[', ']', '"', ' ']).filter(|port| !port.is_empty()).map(str::to_owned);
-    let own = server_ports(files, state.runs_zookeeper()).into_iter().map(|(_, port)| port.to_string());
-    given.chain(own).collect::<Vec<_>>().join(",")
+    let listener = |(role, port): (Role, u16)| role.setting(files, "listen").unwrap_or_else(|| port.to_string());
+    let own = server_ports(files, state.runs_zookeeper()).into_iter().map(listener);
+    let given = Role::LoadBalancer.setting(files, EXCLUDED_PORTS).filter(|given| !given.is_empty());
+    given.into_iter().chain(own).collect::<Vec<_>>().join(",")
+}
+
+/// The items of a setting that is a list, a text with commas, or one value.
+#[must_use]
+pub fn words_of_setting(value: &toml::Value) -> Vec<String> {
+    match value {
+        toml::Value::Array(items) => items.iter().flat_map(words_of_setting).collect(),
+        toml::Value::String(text) => {
+            text.split(',').map(str::trim).filter(|word| !word.is_empty()).map(String::from).collect()
+        }
+        other => vec![other.to_string()],
+    }
 }
 
 /// The settings with which the load balancer at this address works beside others.
@@ -216,10 +227,10 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let state =
             State::new(directory.path(), [10, 0, 0, 5].into(), "zk://zk1:2181/proffer".parse().unwrap()).unwrap();
-        fs::write(directory.path().join("batch.toml"), "listen = '0.0.0.0:9000'").unwrap();
+        fs::write(directory.path().join("batch.toml"), "listen = '10.0.0.5:9000'").unwrap();
         for written in ["[22, 53]", "'22,53'", "['22', '53']"] {
             fs::write(directory.path().join("haproxy-gen.toml"), format!("excluded_ports = {written}")).unwrap();
-            assert_eq!(excluded_ports(Some(directory.path()), &state), "22,53,5050,8080,9000,8082");
+            assert_eq!(excluded_ports(Some(directory.path()), &state), "22,53,5050,8080,10.0.0.5:9000,8082");
         }
     }
 }

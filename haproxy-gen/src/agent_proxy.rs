@@ -46,7 +46,7 @@ impl AgentProxy {
         options.account = account.map(|user| (user.uid.as_raw(), user.gid.as_raw()));
         (options.dir, options.stable_addresses, options.stats) = (directory.to_owned(), Some(range), None);
         options.excluded_stable_ports.extend(excluded_ports);
-        options.other_haproxy_dir = load_balancer_dir.map(Path::to_owned);
+        options.other_haproxy_dir = load_balancer_dir.map(Path::to_owned).or(options.other_haproxy_dir);
         options.restrict_to_stable_addresses();
         let program = Program(options.haproxy.clone());
         program.version().await.map_err(|error| Error::Program(error.into()))?;

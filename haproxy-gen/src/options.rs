@@ -126,9 +126,9 @@ struct ServiceOptions {
     #[arg(long, default_value = "10050-10999", value_name = "FIRST-LAST", value_parser = ports)]
     service_ports: RangeInclusive<u16>,
     /// Ports that the load balancer leaves to other servers of this machine, even while those do not run, separated by
-    /// commas. Default: none.
-    #[arg(long, env = "PROFFER_HAPROXY_EXCLUDED_PORTS", value_name = "PORTS", value_delimiter = ',')]
-    excluded_ports: Vec<u16>,
+    /// commas. Write ADDRESS:PORT for a server on one address. Default: none.
+    #[arg(long, env = "PROFFER_HAPROXY_EXCLUDED_PORTS", value_name = "PORTS", value_delimiter = ',', value_parser = model::parse_listener)]
+    excluded_ports: Vec<model::Listener>,
     /// An agent runs on this machine. HAProxy then does not listen on a service port that the app's own instances
     /// need as a fixed host port.
     #[arg(long)]
@@ -245,8 +245,10 @@ impl Options {
             false => OverrideLabels::Refuse,
         };
         let ports = [traffic.http_port, traffic.https_port, traffic.appid_port, self.stats_port(), own.port()];
-        let excluded =
-            if self.stable_addresses.is_some() { &self.excluded_stable_ports } else { &services.excluded_ports };
+        let excluded_ports = match self.stable_addresses {
+            Some(_) => self.excluded_stable_ports.iter().map(|port| (*port, BindAddress::Any)).collect(),
+            None => services.excluded_ports.iter().copied().collect(),
+        };
         model::Options {
             groups: services.group.iter().cloned().collect(),
             strict: services.strict_mode,
@@ -255,7 +257,7 @@ impl Options {
             address: traffic.bind,
             reserved_ports: ports.into_iter().filter(|_| self.stable_addresses.is_none()).filter_map(chosen).collect(),
             stable: self.stable_addresses.map(model::StableOptions::new),
-            excluded_ports: excluded.iter().copied().collect(),
+            excluded_ports,
             service_ports: services.service_ports.clone(),
             beside_agent: services.beside_agent,
             ..model::Options::default()

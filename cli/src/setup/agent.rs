@@ -25,6 +25,7 @@ use std::{
 
 const DIRECTORY: &str = "/var/lib/proffer/agent";
 const LISTEN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 5051);
+const RESOLVER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(198, 18, 0, 0)), 53);
 
 /// What `setup agent` takes.
 #[derive(Debug, Args)]
@@ -48,6 +49,8 @@ pub(super) async fn run(Options { joining, load_balancer }: Options) -> Result<(
     checks.haproxy().await;
     checks.clock(&joining.master).await?;
     let listen = unit.settings.parsed("listen")?.unwrap_or(LISTEN);
+    let range: Option<ipnet::Ipv4Net> = unit.settings.parsed("stable-addresses")?;
+    let resolver = range.map_or(RESOLVER, |range| SocketAddr::new(range.network().into(), RESOLVER.port()));
     if !unit.is_active().await? {
         checks.ports(&[("agent".to_owned(), listen.port())]);
         checks.resolver_port();
@@ -78,7 +81,7 @@ pub(super) async fn run(Options { joining, load_balancer }: Options) -> Result<(
     let hostname = unit.settings.text("hostname").unwrap_or(own_name);
     unit.wait_for(wait(|| check_registered(&joining, &directory, &hostname, listen))).await?;
     eprintln!("# {hostname} is an agent{}.", if has_started { "" } else { " already, and nothing was changed" });
-    let own = Agent { layout: Layout::new(&directory), port: listen.port() };
+    let own = Agent { layout: Layout::new(&directory), listen, resolver };
     for problem in agent::network::state::State::read(&own.layout.network()).problems {
         eprintln!("proffer: the agent {}. {}", problem.state, problem.reason);
     }

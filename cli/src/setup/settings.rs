@@ -42,6 +42,11 @@ impl Settings {
         self.get(key)?.as_str().map(str::to_owned)
     }
 
+    /// The items of a list. A missing one is empty.
+    pub(super) fn words(&self, key: &str) -> Vec<String> {
+        self.get(key).map(|value| control::words_of_setting(&value)).unwrap_or_default()
+    }
+
     pub(super) fn parsed<T: std::str::FromStr<Err: std::fmt::Display>>(&self, key: &str) -> Result<Option<T>> {
         self.text(key)
             .map(|text| text.parse().map_err(|why| usage(format!("{}: {key}: {why}", self.path.display()))))

@@ -6,14 +6,13 @@
 use super::{settings::Settings, unit::Unit};
 use agent_executor::layout::Layout;
 use anyhow::Result;
-use std::{collections::BTreeSet, path::Path};
+use std::{net::SocketAddr, path::Path};
+use toml::Value;
 
 const EXCLUDED_STABLE_PORTS: &str = "excluded-stable-ports";
 
 /// The setting with which an agent's proxy and a load balancer leave each other's ports free.
 const OTHER_HAPROXY: &str = "other-haproxy-dir";
-
-const RESOLVER_PORT: u16 = 53;
 
 /// The servers that share a machine with its agent.
 pub(super) struct Servers<'a> {
@@ -49,7 +48,8 @@ impl Servers<'_> {
 /// An agent, as the load balancer of its machine sees it.
 pub(super) struct Agent {
     pub(super) layout: Layout,
-    pub(super) port: u16,
+    pub(super) listen: SocketAddr,
+    pub(super) resolver: SocketAddr,
 }
 
 impl Agent {
@@ -57,22 +57,19 @@ impl Agent {
     pub(super) fn add_to(&self, balancer: &mut Settings) -> Result<()> {
         balancer.set("beside-agent", true)?;
         balancer.set(OTHER_HAPROXY, self.layout.proxy().display().to_string())?;
-        exclude(balancer, "excluded-ports", &[RESOLVER_PORT, self.port]).map(drop)
+        exclude(balancer, "excluded-ports", &[self.resolver, self.listen]).map(drop)
     }
 }
 
 /// Adds ports to the list with this key. False: it had them all.
-fn exclude(settings: &mut Settings, key: &str, ports: &[u16]) -> Result<bool> {
-    // The operator may have written a list, a text or one number.
-    let written = settings.get(key).map(|value| value.to_string()).unwrap_or_default();
-    let mut all: BTreeSet<u16> =
-        written.split(|one: char| !one.is_ascii_digit()).filter_map(|port| port.parse().ok()).collect();
-    let before = all.len();
-    all.extend(ports.iter().filter(|port| **port > 0));
-    if all.len() == before {
+fn exclude(settings: &mut Settings, key: &str, ports: &[impl ToString]) -> Result<bool> {
+    let written = settings.words(key);
+    let added: Vec<String> = ports.iter().map(ToString::to_string).filter(|port| !written.contains(port)).collect();
+    if added.is_empty() {
         return Ok(false);
     }
-    settings.set(key, all.into_iter().map(i64::from).collect::<Vec<_>>()).map(|()| true)
+    let value = |word: String| word.parse().map_or(Value::String(word), Value::Integer);
+    settings.set(key, written.into_iter().chain(added).map(value).collect::<Vec<_>>()).map(|()| true)
 }
 
 #[cfg(test)]

@@ -299,7 +299,7 @@ impl Layout {
     fn ports_of_servers(&self) -> String {
         let dns = local(self.dns);
         let servers = self.masters.iter().chain([&self.marathon, &self.batch, &dns]).chain(&self.docker);
-        servers.filter_map(|server| server.rsplit(':').next()).collect::<Vec<_>>().join(",")
+        servers.map(String::as_str).collect::<Vec<_>>().join(",")
     }
 
     /// The address of the election, if there is one, is in the environment: other users of the machine may read arguments,

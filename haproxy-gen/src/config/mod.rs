@@ -27,7 +27,7 @@ use haproxy_gen_core::{
     availability::Unreachable,
     certificates::Certificate,
     labels::{BindAddress, FileKind},
-    model::{self, Built, Model, Service, build, certificates_named, hosts_named},
+    model::{self, Built, Model, Service, build, certificates_named, hosts_named, is_in_use},
     render::{Params, Rendered},
     source::{App, AppId, Digest},
 };
@@ -124,19 +124,19 @@ impl Generator {
         self.refusals.retain(|_, refusal| is_as_before(refusal));
         let refused = |(name, refusal): (&String, &Refusal)| (name.clone(), refusal.complaint.clone());
         self.options.refused = self.refusals.iter().map(refused).collect();
-        let is_stable = self.options.stable.is_some();
-        self.options.taken_ports.retain(|(port, address)| is_taken_for(is_stable, *address, *port));
+        let own_address = self.own_address();
+        self.options.taken_ports.retain(|(port, address)| is_taken_for(own_address, *address, *port));
         self.options.other_haproxy_ports = self.shared_ports.of_other();
         if let Some(stable) = &mut self.options.stable {
             stable.bridges = crate::stable::bridges();
             let addresses = apps.values().flat_map(|app| app.stable_addresses()).map(|one| (one.address, one.port));
             let own = addresses.filter(|(address, _)| stable.range.contains(address));
-            let is_excluded = |port: &u16| {
-                self.options.excluded_ports.contains(port) || self.options.other_haproxy_ports.contains(port)
+            let of_others = [&self.options.excluded_ports, &self.options.other_haproxy_ports];
+            let is_shadowed = |&(address, port): &(Ipv4Addr, u16)| {
+                of_others.iter().any(|listeners| is_in_use(listeners, (port, BindAddress::One(address.into()))))
+                    || crate::stable::is_shadowed(address, port)
             };
-            stable.shadowed = own
-                .filter(|(address, port)| is_excluded(port) || crate::stable::is_shadowed(*address, *port))
-                .collect();
+            stable.shadowed = own.filter(is_shadowed).collect();
         }
         self.options.taken_ipv6_ports.retain(|port| is_taken(ALL_IPV6, *port));
         self.options.hosts = self.hosts.addresses(&hosts_named(apps)).await;
@@ -216,14 +216,10 @@ impl Generator {
     /// Leaves out services whose ports others hold, until these are free. With one of them HAProxy would not start, and
     /// while it tries to, nothing would be served at all. True if there are any that were not known.
     pub(crate) fn avoid_taken_ports(&mut self, model: &Model, held: &Binds) -> bool {
-        let is_held = |service: &&Service| {
-            let addresses =
-                held.range((service.port, BindAddress::Any)..).take_while(|(port, _)| *port == service.port);
-            addresses.into_iter().any(|(_, address)| address.overlaps(service.address))
-        };
+        let is_held = |service: &&Service| is_in_use(held, (service.port, service.address));
         let services = model.services.values().filter(|service| service.listens && !is_held(service));
         let taken = services
-            .filter(|service| is_taken_for(self.options.stable.is_some(), service.address, service.port))
+            .filter(|service| is_taken_for(self.own_address(), service.address, service.port))
             .map(|service| (service.port, service.address));
         let taken: BTreeSet<(u16, BindAddress)> = taken.collect();
         self.options.taken_ports.extend(&taken);
@@ -238,11 +234,14 @@ impl Generator {
         !taken.is_empty() || !ipv6_ports.is_empty()
     }
 
+    /// The `--bind` of a load balancer.
+    fn own_address(&self) -> Option<BindAddress> {
+        self.options.stable.is_none().then_some(self.options.address)
+    }
+
     /// Lists the ports that the machine's other HAProxy has to leave free.
     pub(crate) fn list_ports(&mut self, binds: &Binds) -> Result<(), files::Error> {
-        let is_stable = self.options.stable.is_some();
-        let shared = binds.iter().filter(|(_, address)| is_stable || address.is_all_of_ipv4());
-        self.shared_ports.list_own(shared.map(|(port, _)| *port).collect())
+        self.shared_ports.list_own(binds)
     }
 
     /// What the files without a copy are now: if that changes, HAProxy has to read them anew.
@@ -286,9 +285,11 @@ pub(crate) fn is_taken_only_for_ipv6(port: u16) -> bool {
     is_taken(ALL_IPV6, port) && !is_taken(BindAddress::Any, port)
 }
 
-fn is_taken_for(is_stable: bool, address: BindAddress, port: u16) -> bool {
+/// Two HAProxies of one user can share an address without an error. At any other address than `own`, the second one
+/// could so get the connections of a stable address.
+fn is_taken_for(own: Option<BindAddress>, address: BindAddress, port: u16) -> bool {
     is_taken(address, port)
-        || matches!(address, BindAddress::One(IpAddr::V4(one)) if is_stable && crate::stable::has_listener(one, port))
+        || matches!(address, BindAddress::One(IpAddr::V4(one)) if own != Some(address) && crate::stable::has_listener(one, port))
 }
 
 fn is_taken(address: BindAddress, port: u16) -> bool {

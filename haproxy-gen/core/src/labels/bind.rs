@@ -43,15 +43,6 @@ impl BindAddress {
             _ => true,
         }
     }
-
-    /// Whether it includes every address of IPv4, and so the stable addresses.
-    #[must_use]
-    pub fn is_all_of_ipv4(self) -> bool {
-        match self {
-            Self::Any => true,
-            Self::One(address) => address.is_unspecified(),
-        }
-    }
 }
 
 impl From<IpAddr> for BindAddress {

@@ -9,6 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) fn assign(wanting: &[PortKey], named: &BTreeSet<u16>, options: &Options) -> BTreeMap<PortKey, Option<u16>> {
     let mut taken = options.reserved_ports.clone();
     taken.extend(options.taken_ports.iter().map(|(port, _)| port));
+    let of_others = options.excluded_ports.iter().chain(&options.other_haproxy_ports);
+    taken.extend(of_others.filter(|(_, address)| address.overlaps(options.address)).map(|(port, _)| port));
     let mut assigned = BTreeMap::new();
     for key in wanting {
         let before = options.assigned.get(key).filter(|port| options.service_ports.contains(port));

@@ -7,7 +7,7 @@ use super::{
     certificates::{certificates_of, copies_of, first_fault, with_copies},
     deployment::{Candidate, LabelledApp, join},
     health::{CheckPort, check_of, mode_of, upstream_of},
-    host_names,
+    host_names, is_in_use,
     owners::Claimant,
     routes::route,
     selection::is_selected,
@@ -280,12 +280,14 @@ fn conflict(
             format!("the app's instances need port {port} themselves, and may run on the load balancer's machine");
         return Some((why, "set the port's PORT label to another port, or its ENABLED label to false"));
     }
-    if options.excluded_ports.contains(&port) {
+    if is_in_use(&options.excluded_ports, (port, address)) {
         let why = format!("the load balancer leaves port {port} to another server of its machine, with excluded-ports");
         return Some((why, "choose another service port"));
     }
-    if options.other_haproxy_ports.contains(&port) && address.is_all_of_ipv4() {
-        let why = format!("a stable address had port {port} first on the load balancer's machine");
+    if is_in_use(&options.other_haproxy_ports, (port, address)) {
+        let why = format!(
+            "a stable address had port {port} first on the load balancer's machine, as --other-haproxy-dir shows"
+        );
         return Some((why, "choose another service port, or let the load balancer listen on one address"));
     }
     if options.taken_ports.contains(&(port, address)) {

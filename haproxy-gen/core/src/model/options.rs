@@ -1,6 +1,6 @@
 //! What the operator wants, and what the driver found out about this machine.
 
-use super::Owners;
+use super::{Listener, Owners};
 use crate::{
     labels::{BindAddress, Policy},
     source::AppId,
@@ -43,9 +43,9 @@ pub struct Options {
     /// Ports that other processes have only for IPv6. Services that listen at all addresses keep them for IPv4.
     pub taken_ipv6_ports: BTreeSet<u16>,
     /// Ports that are left to other servers of this machine, also while those do not run.
-    pub excluded_ports: BTreeSet<u16>,
+    pub excluded_ports: BTreeSet<Listener>,
     /// Ports that the machine's other HAProxy had first: the load balancer for a proxy, or the proxy for a load balancer.
-    pub other_haproxy_ports: BTreeSet<u16>,
+    pub other_haproxy_ports: BTreeSet<Listener>,
     /// Whether an agent runs on this machine. Its instances then need their fixed host ports here.
     pub beside_agent: bool,
     /// The ports for services that have none.

@@ -3,6 +3,7 @@
 use super::{
     Options, Report,
     deployment::{Candidate, LabelledApp},
+    is_in_use,
 };
 use crate::{
     labels::{BindAddress, Effect, Labels, Mode, PortLabels, Prefix},
@@ -45,12 +46,13 @@ impl StableOptions {
             return Some((format!("its address {address} is not in {}", self.range), remedy));
         }
         let port = self.shadowed.get(&address)?;
-        if options.excluded_ports.contains(port) {
+        let listener = (*port, BindAddress::One(address.into()));
+        if is_in_use(&options.excluded_ports, listener) {
             let why = format!("this machine leaves port {port} to another server, with excluded-stable-ports");
             return Some((why, "choose another port in the VIP label"));
         }
-        if options.other_haproxy_ports.contains(port) {
-            let why = format!("the load balancer of this machine had port {port} first, as a service port");
+        if is_in_use(&options.other_haproxy_ports, listener) {
+            let why = format!("the load balancer of this machine had port {port} first, as --other-haproxy-dir shows");
             return Some((why, "choose another port in the VIP label, or let the load balancer listen on one address"));
         }
         let why = format!("another process on this machine listens on port {port} of {address}, or of all addresses");

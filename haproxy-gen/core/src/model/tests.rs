@@ -294,11 +294,19 @@ fn the_ports_of_other_servers_stay_free_and_host_names_still_work() {
         app("/b", &[2], json!({"HAPROXY_0_VHOST": "b.org"})),
         app("/c", &[3], json!({})),
         app("/d", &[4], json!({"HAPROXY_0_BIND_ADDR": "10.0.0.5"})),
+        app("/e", &[0], json!({})),
     ];
-    let options = Options { excluded_ports: [1, 2].into(), other_haproxy_ports: [3, 4].into(), ..Options::default() };
+    let ports = |texts: [&str; 3]| texts.map(|text| super::parse_listener(text).unwrap()).into();
+    let options = Options {
+        excluded_ports: ports(["1", "2", "11"]),
+        other_haproxy_ports: ports(["198.18.0.1:3", "198.18.0.1:4", "198.18.0.1:12"]),
+        service_ports: 11..=13,
+        assigned: [((crate::source::AppId::new("/e").unwrap(), 0), 12)].into(),
+        ..Options::default()
+    };
     let built = built(&apps, &options);
     let listeners = built.model.services.values().map(|service| (service.name.as_str(), service.listens));
-    assert_eq!(listeners.collect::<Vec<_>>(), [("b_2", false), ("d_4", true)]);
+    assert_eq!(listeners.collect::<Vec<_>>(), [("b_2", false), ("d_4", true), ("e_13", true)]);
     assert!(built.reports[0].why.contains("leaves port 1 to another server"), "{}", built.reports[0]);
 }
 

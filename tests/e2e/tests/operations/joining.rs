@@ -73,8 +73,10 @@ impl Cluster {
     }
 
     async fn expect_voters(&self, addresses: &[&str]) -> Result<()> {
-        let expected: Value =
-            addresses.iter().map(|address| json!({"address": address, "votes": true, "fault": null})).collect();
+        let expected: Value = addresses
+            .iter()
+            .map(|address| json!({"address": address, "votes": true, "fault": null}))
+            .collect();
         eventually(async || {
             let listed = self.machines[1].shell.run("proffer control list --json").await?;
             ensure!(serde_json::from_str::<Value>(&listed)? == expected, "{listed}");
@@ -114,7 +116,7 @@ impl Cluster {
             agent.shell.run(setup).await?;
             agent.shell.run("grep -x 'beside-agent = true' etc/haproxy-gen.toml").await?;
             agent.shell.run(r"grep '^excluded-stable-ports = \[80, 443' etc/agent.toml").await?;
-            agent.shell.run(r"grep -x 'excluded-ports = \[53, 5051\]' etc/haproxy-gen.toml").await?;
+            agent.shell.run("grep '^excluded-ports = .*198.18.0.0:53.*127.0.0.1:5051' etc/haproxy-gen.toml").await?;
             let visit = format!("curl -q --noproxy '*' --fail -H 'Host: stream.test' http://{}/", agent.address);
             eventually(async || self.user.run(&visit).await).await?;
             let lists = r#"sed -n 's|^other-haproxy-dir = "\(.*\)"|\1/ports|p' etc/agent.toml etc/haproxy-gen.toml"#;
