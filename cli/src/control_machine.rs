@@ -8,7 +8,7 @@ use crate::{
 };
 use anyhow::Result;
 use clap::{Args, Subcommand};
-use control::{Cluster, State};
+use control::{Cluster, Removed, State};
 use proffer_client::exit::chain;
 use proffer_server::telemetry::LogOptions;
 use serde_json::{Value, json};
@@ -105,10 +105,11 @@ async fn act(action: Action) -> Result<()> {
         Action::List { own, json } => Output::new(json).list(&control::list(&State::read(&own.dir)?).await?)?,
         Action::Remove { address, own } => {
             let state = State::read(&own.dir)?;
-            match Box::pin(control::remove(&state, address)).await? {
-                true => eprintln!("# {address} is removed, and its certificates are revoked."),
-                false => eprintln!("# {address} is removed. It had not joined."),
+            if Box::pin(control::remove(&state, address)).await? == Removed::Awaited {
+                eprintln!("# {address} is removed. It had not joined.");
+                return Ok(());
             }
+            eprintln!("# {address} is removed, and its certificates are revoked.");
             join_commands::print_as(&[Cluster::of(&state)?.token_for_machines("master").await?], Start::Unit)?;
         }
         Action::Pause(own) => {
@@ -133,6 +134,6 @@ impl Listed for control::Listed {
     }
 
     fn json(&self) -> Value {
-        json!({"address": self.address, "votes": self.votes, "fault": self.fault})
+        json!({"address": self.address, "joined": self.has_joined, "votes": self.votes, "fault": self.fault})
     }
 }

@@ -11,7 +11,7 @@ use std::{
 impl Options {
     /// The address of a machine that is no control machine yet.
     pub fn own_address(&self) -> Result<IpAddr, Error> {
-        let named = || own_in_ensemble(&self.ensemble, self.address, is_here).map(Some);
+        let named = || own_in_ensemble(&self.ensemble, self.address, is_of_interface).map(Some);
         own_address(if self.ensemble.is_empty() { self.address } else { named()? }, self.master.as_ref())
     }
 }
@@ -30,6 +30,11 @@ fn own_in_ensemble(named: &[IpAddr], given: Option<IpAddr>, is_own: impl Fn(IpAd
         ([own], Some(given)) if given != *own => {
             invalid(&format!("it names this machine {own}, but --address is {given}"))
         }
+        // Otherwise the same command on each machine would start a cluster on each.
+        ([own], _) if *own != named[0] => invalid(&format!(
+            "only the first machine of the list starts the cluster; run this on {}, and here the command that it prints",
+            named[0]
+        )),
         ([own], _) => Ok(*own),
         ([one, other, ..], _) => invalid(&format!("{one} and {other} are both this machine; name each machine once")),
     }
@@ -59,6 +64,15 @@ pub fn own_address(given: Option<IpAddr>, masters: Option<&Masters>) -> Result<I
     found.find(|address| !address.is_loopback()).or_else(outward).ok_or_else(|| Error::Usage(why.to_owned()))
 }
 
+/// Unlike a bind, this is also right with `ip_nonlocal_bind`, which keepalived's users often set.
+pub(crate) fn is_of_interface(address: IpAddr) -> bool {
+    let mut own = nix::ifaddrs::getifaddrs().into_iter().flatten().filter_map(|interface| interface.address);
+    own.any(|own| match address {
+        IpAddr::V4(address) => own.as_sockaddr_in().is_some_and(|own| own.ip() == address),
+        IpAddr::V6(address) => own.as_sockaddr_in6().is_some_and(|own| own.ip() == address),
+    })
+}
+
 /// All addresses of the family that this one has.
 pub(crate) fn any_address(like: IpAddr) -> IpAddr {
     if like.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() }
@@ -76,11 +90,12 @@ mod tests {
             let found = own_in_ensemble(&named, given.map(|given| given.parse().unwrap()), is_own);
             found.map_or_else(|error| error.to_string(), |address| address.to_string())
         };
-        assert_eq!([own("4,5,6", None), own("2,3,4,5,6", Some("::5"))], ["::5", "::5"]);
+        assert_eq!([own("5,4,6", None), own("5,2,3,4,6", Some("::5"))], ["::5", "::5"]);
         for (named, given, why) in [
             ("5,6", None, "three or five"),
             ("5,6,6", None, "different addresses"),
             ("1,5,6", None, "cannot reach ::1"),
+            ("4,5,6", None, "run this on ::4"),
             ("6,7,8", None, "has none"),
             ("5,6,9", None, "both this machine"),
             ("5,6,7", Some("::9"), "but --address is ::9"),

@@ -1,6 +1,13 @@
 //! Makes a machine the first control machine of a new cluster, or a further one. Each step can be repeated.
 
-use crate::{Cluster, Error, Options, State, ensemble, roles::Role, state::random_word, zookeeper::PORTS};
+use crate::{
+    Cluster, Error, Options, State,
+    address::{any_address, is_of_interface},
+    ensemble,
+    roles::Role,
+    state::random_word,
+    zookeeper::PORTS,
+};
 use access::{Kind, token::Token};
 use coordination::{Address, IdFile, Masters};
 use proffer_client::own_address::is_here;
@@ -52,6 +59,11 @@ pub async fn prepare(options: &Options) -> Result<Prepared, Error> {
 }
 
 async fn start_cluster(options: &Options) -> Result<State, Error> {
+    if options.zk.is_some() && !options.ensemble.is_empty() {
+        return Err(Error::Usage(
+            "--ensemble names machines that run ZooKeeper; leave out either it or --zk".to_owned(),
+        ));
+    }
     let (address, master) = (options.own_address()?, Role::Master.directory(&options.dir));
     let has_master = IdFile::of_master(&master).path().exists() || membership::credential_in(&master)?.is_some();
     if has_master && options.zk.is_none() && !options.paused {
@@ -78,7 +90,9 @@ async fn start_cluster(options: &Options) -> Result<State, Error> {
 
 async fn join(options: &Options, token: &Token, masters: &Masters, earlier: Option<State>) -> Result<State, Error> {
     let address = options.own_address()?;
-    membership::join_ahead(Kind::Master, &Role::Master.directory(&options.dir), token, masters, address).await?;
+    // A removal finds the certificate by the machine's address, which may still become any of its addresses.
+    let certified = options.address.unwrap_or_else(|| any_address(address));
+    membership::join_ahead(Kind::Master, &Role::Master.directory(&options.dir), token, masters, certified).await?;
     let mut cluster = Cluster::to_join(options)?;
     let zookeeper = cluster.token_for_role(Role::Marathon).await?.zookeeper;
     if zookeeper.is_empty() {
@@ -102,8 +116,8 @@ async fn address_in_list(state: &State) -> Result<Option<IpAddr>, Error> {
     let session = ensemble::open(state).await?;
     let machines = ensemble::update(&session, state, |_| Ok(())).await?;
     session.close().await;
-    let added = machines.members.iter().map(|member| member.address);
-    Ok(added.chain(machines.awaited.iter().copied()).find(|address| is_here(*address)))
+    let listed = machines.members.iter().map(|member| member.address).chain(machines.awaited.iter().copied());
+    Ok(listed.filter(|address| is_of_interface(*address)).min_by_key(|address| *address != state.address))
 }
 
 /// With another path than the running instances have, this machine would start a second, empty framework.

@@ -20,7 +20,7 @@ pub use cluster::{BALANCER_PERMISSIONS, Cluster};
 pub use ensemble::{Listed, list, set_paused};
 pub use join::{Prepared, prepare};
 pub use options::{DIRECTORY, Options};
-pub use removal::remove;
+pub use removal::{Removed, remove};
 pub use roles::{
     balancer_defaults, balancer_ports, balancer_ports_on_all_addresses, ports, ports_on_all_addresses, words_of_setting,
 };

@@ -22,8 +22,8 @@ pub struct Options {
     /// learn it. Default: each control machine runs a ZooKeeper server.
     #[arg(long, value_name = "ADDRESS", hide_env_values = true)]
     pub zk: Option<Address>,
-    /// IP addresses of the three or five control machines of a new cluster, separated by commas. Each then joins with
-    /// its address in this list. Default: any machines may follow later.
+    /// IP addresses of the three or five control machines of a new cluster, separated by commas, with this one
+    /// first. The others use --join, and take their address from this list. Default: none are named in advance.
     #[arg(long, value_name = "IPS", value_delimiter = ',', conflicts_with_all = ["join", "zk"])]
     pub ensemble: Vec<IpAddr>,
     /// IP address at which other machines reach this one. It cannot change later. Default: its address in the cluster's

@@ -8,14 +8,27 @@ use crate::{
 use proffer_framework::operator::v1::{self, status_service_client::StatusServiceClient};
 use std::net::IpAddr;
 
-/// Takes the machine out of the ensemble, revokes its certificates, and lets the masters forget its servers. False:
-/// `--ensemble` had only named it.
-pub async fn remove(state: &State, address: IpAddr) -> Result<bool, Error> {
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Removed {
+    Member,
+    /// `--ensemble` had only named it.
+    Awaited,
+}
+
+/// Takes the machine out of the ensemble, revokes its certificates, and lets the masters forget its servers.
+pub async fn remove(state: &State, address: IpAddr) -> Result<Removed, Error> {
     let session = ensemble::open(state).await?;
-    let (state, voters) = ensemble::current(&session, state).await?;
-    if state.machines.awaited.contains(&address) {
-        return forget(&state, |machines| machines.awaited.retain(|awaited| *awaited != address)).await.map(|()| false);
+    let mut was_awaited = false;
+    let stop_waiting = |machines: &mut Machines| {
+        was_awaited = machines.awaited.remove(&address);
+        Ok(())
+    };
+    ensemble::update(&session, state, stop_waiting).await?;
+    if was_awaited {
+        session.close().await;
+        return Ok(Removed::Awaited);
     }
+    let (state, voters) = ensemble::current(&session, state).await?;
     let Some(machine) = state.machines.members.iter().find(|member| member.address == address) else {
         return Err(Error::Usage(format!("{address} is no control machine; `proffer control list` shows them")));
     };
@@ -41,14 +54,14 @@ pub async fn remove(state: &State, address: IpAddr) -> Result<bool, Error> {
             .call(|channel| async move { StatusServiceClient::new(channel).remove_server(request()).await })
             .await?;
     }
-    forget(&state, |machines| machines.members.retain(|member| member.key != machine.key)).await.map(|()| true)
+    forget(&state, machine).await.map(|()| Removed::Member)
 }
 
 /// It opens its own session, because a change of the voters may have ended an earlier one.
-async fn forget(state: &State, remove_entry: impl Fn(&mut Machines)) -> Result<(), Error> {
+async fn forget(state: &State, machine: &Machine) -> Result<(), Error> {
     let session = ensemble::open(state).await?;
     let change = |machines: &mut Machines| {
-        remove_entry(machines);
+        machines.members.retain(|member| member.key != machine.key);
         Ok(())
     };
     ensemble::update(&session, state, change).await?;

@@ -42,8 +42,8 @@ pub(crate) struct Options {
     /// ZooKeeper server.
     #[arg(long, value_name = "ADDRESS", env = "PROFFER_SETUP_ZK", hide_env_values = true)]
     zk: Option<Address>,
-    /// IP addresses of the three or five control machines of a new cluster, separated by commas. Each then joins with
-    /// its address in this list. Default: any machines may follow later.
+    /// IP addresses of the three or five control machines of a new cluster, separated by commas, with this one
+    /// first. The others use --join, and take their address from this list. Default: none are named in advance.
     #[arg(long, value_name = "IPS", value_delimiter = ',', conflicts_with_all = ["join", "zk"])]
     ensemble: Vec<IpAddr>,
     /// Also run a load balancer. It needs HAProxy.
@@ -139,13 +139,10 @@ fn check_second_run(options: &Options, earlier: &State) -> Result<()> {
     if options.paused && !earlier.is_paused() {
         return Err(usage("--paused only applies to a new cluster; pause this one with `proffer control pause`"));
     }
-    match options.ensemble.iter().find(|address| !earlier.lists(**address)) {
-        Some(address) => Err(usage(format!(
-            "--ensemble only applies to a new cluster, so nothing was changed; add {address} with the command that \
-             `proffer token create control` prints"
-        ))),
-        None => Ok(()),
+    if let Some(address) = options.ensemble.iter().find(|address| !earlier.lists(**address)) {
+        eprintln!("# --ensemble only applies to a new cluster. {address} is no control machine of this one.");
     }
+    Ok(())
 }
 
 fn machine_options(options: &Options, had_balancer: bool, settings: &mut Settings) -> Result<control::Options> {
@@ -157,7 +154,11 @@ fn machine_options(options: &Options, had_balancer: bool, settings: &mut Setting
         join: options.join.clone(),
         master: options.master.clone(),
         zk: options.zk.clone().or(settings.parsed("zk")?),
-        ensemble: options.ensemble.clone(),
+        ensemble: if options.ensemble.is_empty() && options.join.is_none() {
+            named_in(settings)?
+        } else {
+            options.ensemble.clone()
+        },
         address: options.machine.address.or(settings.parsed("address")?),
         load_balancer: options.load_balancer || had_balancer,
         paused: options.paused,
@@ -165,6 +166,11 @@ fn machine_options(options: &Options, had_balancer: bool, settings: &mut Setting
         config_dir: Some(settings.set_default("config-dir", &beside)?.into()),
         config: None,
     })
+}
+
+fn named_in(settings: &Settings) -> Result<Vec<IpAddr>> {
+    let invalid = |word: &str| usage(format!("{}: ensemble: {word} is no IP address", settings.path.display()));
+    settings.words("ensemble").iter().map(|word| word.parse().map_err(|_| invalid(word))).collect()
 }
 
 /// Also returns whether a machine that had joined before got a certificate with a new token.

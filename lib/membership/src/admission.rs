@@ -42,7 +42,7 @@ pub async fn check_join(directory: &Path, token: &Token, masters: &Masters) -> R
         || EnrolRequest { kind: token.kind.to_string(), token: token.reveal(), dry_run: true, ..Default::default() };
     let attempt = || async {
         match leader.call(|mut client| async move { client.enrol(request()).await }).await {
-            // An earlier master misses the signing request, but only after it has accepted the token.
+            // A master of an earlier release refuses the empty signing request, but only after it has accepted the token.
             Err(status) if status.code() != Code::InvalidArgument => Err(Failure::of(&status)),
             _ => Ok(()),
         }

@@ -71,7 +71,7 @@ where
                 Err(Failure::Final(error)) => return Err(error),
                 Err(Failure::Transient(why)) => last = why,
             }
-            retry.pause("waiting for a certificate", last.clone()).await;
+            retry.pause("waiting for the leading master", last.clone()).await;
         }
     };
     timeout(limit, Box::pin(trying)).await.unwrap_or(Err(Error::Refused(last)))

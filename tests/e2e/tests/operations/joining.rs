@@ -75,7 +75,7 @@ impl Cluster {
     async fn expect_voters(&self, addresses: &[&str]) -> Result<()> {
         let expected: Value = addresses
             .iter()
-            .map(|address| json!({"address": address, "votes": true, "fault": null}))
+            .map(|address| json!({"address": address, "joined": true, "votes": true, "fault": null}))
             .collect();
         eventually(async || {
             let listed = self.machines[1].shell.run("proffer control list --json").await?;

@@ -24,7 +24,7 @@ async fn start_first(first: &Machine) -> Result<()> {
     first.shell.run("! test -e /var/lib/proffer").await?;
     says(first, SETUP, "Still to join: 10.0.0.7, 10.0.0.8, 10.0.0.9, 10.0.0.16.").await?;
     says(first, SETUP, "nothing was changed").await?;
-    refusal(first, &SETUP.replace("10.0.0.9", "10.0.0.4"), "only applies to a new cluster").await?;
+    says(first, &SETUP.replace("10.0.0.9", "10.0.0.4"), "only applies to a new cluster").await?;
     says(first, "proffer control remove 10.0.0.8", "It had not joined").await
 }
 
@@ -41,13 +41,16 @@ async fn named_machines_are_listed_until_they_join_and_take_their_named_addresse
     let (mut first, mut second, mut third) = (machine("10.0.0.5")?, machine("10.0.0.6")?, machine("10.0.0.7")?);
     tokio::try_join!(first.boot(), second.boot(), third.boot())?;
     second.shell.run("ip address add 10.0.0.16/24 dev eth0").await?;
+    // With this setting, a machine can bind to the addresses of the others too.
+    third.shell.run("echo 1 >/proc/sys/net/ipv4/ip_nonlocal_bind").await?;
+    refusal(&third, SETUP, "run this on 10.0.0.5").await?;
     start_first(&first).await?;
 
     let join = printed_by(&first, "proffer token create control").await?;
     says(&second, &join, "10.0.0.16 is a control machine").await?;
     says(&third, &join, "survives the loss of 1 control machine. Still to join: 10.0.0.9.").await?;
-    let voter = |address| json!({"address": address, "votes": true, "fault": null});
-    let awaited = json!({"address": "10.0.0.9", "votes": false, "fault": "has not joined yet"});
+    let voter = |address| json!({"address": address, "joined": true, "votes": true, "fault": null});
+    let awaited = json!({"address": "10.0.0.9", "joined": false, "votes": false, "fault": "has not joined yet"});
     let expected = json!([voter("10.0.0.5"), voter("10.0.0.16"), voter("10.0.0.7"), awaited]);
     eventually(async || {
         let listed = second.shell.run("proffer control list --json").await?;
