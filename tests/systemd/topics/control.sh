@@ -50,4 +50,4 @@ check "the agent leaves that port alone" prints 'leaves port 8080 to another ser
 check "an app has a port of the control machine and a stable address's as service ports" proffer app add /ports \
     cmd="$serve" instances=0 'portDefinitions=[{"port": 8081}, {"port": 81}]'
 check "the load balancer leaves the first alone" prints 'leaves port 8081 to another server' proffer status
-check "it knows who has the second" prints 'a stable address had port 81 first' proffer status
+check "it knows who has the second" grep 'a stable address had port 81 first' /tmp/control.log
