@@ -2,7 +2,7 @@
 
 use crate::{Error, Options};
 use coordination::Masters;
-use proffer_client::own_address::{is_here, outward_address};
+use proffer_client::own_address::{interface_addresses, is_here, outward_address};
 use std::{
     collections::BTreeSet,
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket},
@@ -64,13 +64,8 @@ pub fn own_address(given: Option<IpAddr>, masters: Option<&Masters>) -> Result<I
     found.find(|address| !address.is_loopback()).or_else(outward).ok_or_else(|| Error::Usage(why.to_owned()))
 }
 
-/// Unlike a bind, this is also right with `ip_nonlocal_bind`, which keepalived's users often set.
 pub(crate) fn is_of_interface(address: IpAddr) -> bool {
-    let mut own = nix::ifaddrs::getifaddrs().into_iter().flatten().filter_map(|interface| interface.address);
-    own.any(|own| match address {
-        IpAddr::V4(address) => own.as_sockaddr_in().is_some_and(|own| own.ip() == address),
-        IpAddr::V6(address) => own.as_sockaddr_in6().is_some_and(|own| own.ip() == address),
-    })
+    interface_addresses().any(|own| own == address)
 }
 
 /// All addresses of the family that this one has.

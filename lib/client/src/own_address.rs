@@ -7,6 +7,16 @@ pub fn is_here(address: IpAddr) -> bool {
     std::net::UdpSocket::bind((address, 0)).is_ok()
 }
 
+/// Unlike [`is_here`], this is also right with `ip_nonlocal_bind`, which keepalived's users often set.
+#[cfg(feature = "full")]
+pub fn interface_addresses() -> impl Iterator<Item = IpAddr> {
+    nix::ifaddrs::getifaddrs().into_iter().flatten().filter_map(|interface| {
+        let address = interface.address?;
+        let four = address.as_sockaddr_in().map(|four| four.ip().into());
+        four.or_else(|| address.as_sockaddr_in6().map(|six| six.ip().into()))
+    })
+}
+
 /// Where others reach who listens on all addresses of this machine: at that from which it would reach them. None if it has
 /// no way to them.
 #[must_use]

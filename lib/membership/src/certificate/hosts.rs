@@ -2,6 +2,7 @@
 
 use crate::Setup;
 use access::Kind;
+use proffer_client::own_address::interface_addresses;
 use proffer_server::origin_check::{host_of, own_names};
 use std::net::IpAddr;
 
@@ -44,10 +45,6 @@ fn dns_names(setup: &Setup<'_>) -> Vec<String> {
 }
 
 fn interfaces() -> Vec<IpAddr> {
-    let address = |interface: nix::ifaddrs::InterfaceAddress| {
-        let address = interface.address?;
-        let six = || address.as_sockaddr_in6().map(|six| six.ip()).filter(|ip| !ip.is_unicast_link_local());
-        address.as_sockaddr_in().map(|four| four.ip().into()).or_else(|| six().map(IpAddr::from))
-    };
-    nix::ifaddrs::getifaddrs().into_iter().flatten().filter_map(address).take(ADDRESSES_MAX).collect()
+    let is_link_local = |address: &IpAddr| matches!(address, IpAddr::V6(six) if six.is_unicast_link_local());
+    interface_addresses().filter(|address| !is_link_local(address)).take(ADDRESSES_MAX).collect()
 }
