@@ -84,7 +84,7 @@ pub struct Options {
     #[arg(long)]
     pub network: bool,
     /// Range of the stable addresses for --network, as marathon-lite has it. The resolver gets its first address.
-    #[arg(long, value_name = "RANGE", default_value = "198.18.0.0/16", value_parser = proffer_server::listen::stable_range)]
+    #[arg(long, value_name = "RANGE", default_value_t = crate::network::STABLE_ADDRESSES, value_parser = proffer_server::listen::stable_range)]
     pub stable_addresses: ipnet::Ipv4Net,
     /// Ports that the proxy of --network leaves to other servers of this machine, even while those do not run, separated
     /// by commas. `proffer setup` adds those of a control machine and of a load balancer. Default: none.

@@ -6,7 +6,7 @@ mod report;
 mod takeover;
 
 use access::Kind;
-use agent::network::state::State;
+use agent::network::{RESOLVER_PORT, state::State};
 use agent_executor::layout::Layout;
 use clap::Args;
 use coordination::Masters;
@@ -91,7 +91,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> Result<(), Error>
         names,
         ttl_s: TTL_S,
         forward: &options.forward,
-        own: (address, takeover::PORT).into(),
+        own: (address, RESOLVER_PORT).into(),
         directory: &directory,
         snapshots: snapshots.clone(),
         clusters: haproxy_gen_dns::follow_for_agent(discovery.clone()),

@@ -1,6 +1,9 @@
 //! Takes the place of an earlier network process. The new sockets exist before the old ones close, so queries only wait.
 
-use agent::network::state::{Lock, State};
+use agent::network::{
+    RESOLVER_PORT,
+    state::{Lock, State},
+};
 use nix::sys::{
     signal::{Signal, kill},
     socket::{AddressFamily, SockFlag, SockType, SockaddrIn, bind, setsockopt, socket, sockopt},
@@ -17,8 +20,6 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-pub(crate) const PORT: u16 = 53;
-
 /// Tells a process to end, and to leave HAProxy and the routes to its successor.
 pub(crate) const HAND_OVER: Signal = Signal::SIGUSR1;
 
@@ -30,7 +31,7 @@ const BACKLOG: u32 = 128;
 
 pub(crate) fn listen(directory: &Path, address: Ipv4Addr) -> io::Result<(UdpSocket, TcpListener)> {
     haproxy_gen::add_address(address)?;
-    let own = SocketAddrV4::new(address, PORT);
+    let own = SocketAddrV4::new(address, RESOLVER_PORT);
     // The port is only shared with the earlier process, and not with the resolver of another agent on this machine.
     if Lock::holder(directory).is_none() || State::read(directory).resolver != Some(address) {
         std::net::UdpSocket::bind(own)?;

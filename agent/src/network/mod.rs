@@ -8,6 +8,7 @@ use agent_executor::{
     host::{resolver::ResolverFiles, users},
     layout::Layout,
 };
+use ipnet::Ipv4Net;
 use process::NetworkProcess;
 use proffer_proto::v1::AgentProblem;
 use state::{Problem, State};
@@ -20,6 +21,12 @@ use tokio::{
     sync::watch,
     time::{Instant, sleep},
 };
+
+/// The default of `--stable-addresses`, which is also marathon-lite's.
+pub const STABLE_ADDRESSES: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(198, 18, 0, 0), 16);
+
+/// Tasks name their resolver in `resolv.conf`, which has no ports.
+pub const RESOLVER_PORT: u16 = 53;
 
 /// How long a start waits for the network, so that the first tasks can use it.
 const START_TIMEOUT: Duration = Duration::from_secs(15);

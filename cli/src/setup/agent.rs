@@ -9,6 +9,7 @@ use super::{
     wait,
 };
 use access::{Kind, token::Token};
+use agent::network::{RESOLVER_PORT, STABLE_ADDRESSES};
 use agent_executor::layout::Layout;
 use anyhow::{Context, Result, ensure};
 use clap::Args;
@@ -25,7 +26,6 @@ use std::{
 
 const DIRECTORY: &str = "/var/lib/proffer/agent";
 const LISTEN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 5051);
-const RESOLVER: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(198, 18, 0, 0)), 53);
 
 /// What `setup agent` takes.
 #[derive(Debug, Args)]
@@ -49,8 +49,8 @@ pub(super) async fn run(Options { joining, load_balancer }: Options) -> Result<(
     checks.haproxy().await;
     checks.clock(&joining.master).await?;
     let listen = unit.settings.parsed("listen")?.unwrap_or(LISTEN);
-    let range: Option<ipnet::Ipv4Net> = unit.settings.parsed("stable-addresses")?;
-    let resolver = range.map_or(RESOLVER, |range| SocketAddr::new(range.network().into(), RESOLVER.port()));
+    let range = unit.settings.parsed("stable-addresses")?.unwrap_or(STABLE_ADDRESSES);
+    let resolver = SocketAddr::new(range.network().into(), RESOLVER_PORT);
     if !unit.is_active().await? {
         checks.ports(&[("agent".to_owned(), listen.port())]);
         checks.resolver_port();

@@ -1,10 +1,9 @@
 //! The address at which the tasks of this cluster reach its name server.
 
 use super::layout::stable_addresses;
+use agent::network::RESOLVER_PORT;
 use nix::unistd::Uid;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
-
-const PORT: u16 = 53;
 
 /// An address in the range of stable addresses. It is local until this is dropped.
 #[derive(Debug)]
@@ -23,7 +22,7 @@ impl Resolver {
     }
 
     pub(super) fn socket(&self) -> SocketAddr {
-        (self.0, PORT).into()
+        (self.0, RESOLVER_PORT).into()
     }
 }
 
