@@ -79,6 +79,7 @@ async fn generate(
         return Err(Error::Away(snapshot.away.clone().unwrap_or_default()));
     };
     let mut generator = Generator::of(options, options.listen, files, program, saved);
+    generator.set_stable_range(snapshot.stable_range);
     let generated =
         validate(&mut generator, files, program, apps, None).await.map_err(|error| Error::Nothing(error.into()))?;
     if let Some(fault) = generator.fault() {

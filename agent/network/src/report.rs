@@ -105,7 +105,7 @@ mod tests {
     fn problems(resolver: Result<Ipv4Addr, Problem>, apps: &[&str]) -> Vec<Problem> {
         let mut cache = AppCache::default();
         cache.merge(read_apps(format!(r#"{{"apps": [{}]}}"#, apps.join(",")).as_bytes()).unwrap());
-        let snapshot = Arc::new(Snapshot { apps: Some(cache.apps().clone()), unread: Vec::new(), away: None });
+        let snapshot = Arc::new(Snapshot { apps: Some(cache.apps().clone()), ..Snapshot::default() });
         let report = Report {
             directory: Path::new("network"),
             version: String::new(),

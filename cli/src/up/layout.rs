@@ -10,6 +10,7 @@ use super::{
     zookeeper::Ensemble,
 };
 use crate::{security::login::LOGIN, setup::control::Acme, usage};
+use agent::network::STABLE_ADDRESSES;
 use anyhow::{Context, Result};
 use nix::unistd::Uid;
 use proffer_framework::MasterAddress;
@@ -228,7 +229,8 @@ impl Layout {
 
     /// The program and the arguments that start a process.
     pub(super) fn command(&self, role: Role) -> Result<(PathBuf, Vec<String>)> {
-        let home = self.directory.join(role.to_string()).display().to_string();
+        let home_of = |role: Role| self.directory.join(role.to_string()).display().to_string();
+        let home = home_of(role);
         let marathon = &self.marathon;
         let mut arguments = match role {
             Role::ZooKeeper(index) => {
@@ -271,11 +273,13 @@ impl Layout {
                 let own = ["haproxy-gen", "--marathon", marathon, "--dir", &home, "--listen", "127.0.0.1:0"];
                 let ports = ["--stats", "127.0.0.1:0", "--appid-port", "0", "--http-port", &http, "--stop-haproxy"];
                 let others = words(&["--beside-agent", "--excluded-ports", &self.ports_of_servers()]);
-                [words(&own), words(&ports), others, self.sites.of_haproxy_gen()].concat()
+                let proxy = words(&["--other-haproxy-dir", &home_of(Role::VipProxy)]);
+                [words(&own), words(&ports), others, proxy, self.sites.of_haproxy_gen()].concat()
             }
             Role::VipProxy => {
                 let own = ["haproxy-gen", "--marathon", marathon, "--dir", &home, "--listen", "127.0.0.1:0"];
-                words(&[&own[..], &["--stable-addresses", &stable_addresses(), "--stop-haproxy"]].concat())
+                let balancer = ["--other-haproxy-dir", &home_of(Role::HaproxyGen)];
+                words(&[&own[..], &balancer, &["--stable-addresses", &stable_addresses(), "--stop-haproxy"]].concat())
             }
             Role::Dns => {
                 let listen = local(self.dns);
@@ -325,8 +329,8 @@ impl Layout {
 
 /// The range of stable addresses. One on the loopback interface needs no route, but bridge networks cannot reach it.
 pub(super) fn stable_addresses() -> String {
-    let usual = if haproxy_gen::may_add_routes() { "198.18.0.0/16" } else { "127.18.0.0/16" };
-    std::env::var("PROFFER_MARATHON_STABLE_ADDRESSES").unwrap_or_else(|_| usual.to_owned())
+    let usual = if haproxy_gen::may_add_routes() { STABLE_ADDRESSES.to_string() } else { "127.18.0.0/16".to_owned() };
+    std::env::var("PROFFER_MARATHON_STABLE_ADDRESSES").unwrap_or(usual)
 }
 
 fn local(port: u16) -> String {

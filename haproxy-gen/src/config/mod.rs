@@ -31,6 +31,8 @@ use haproxy_gen_core::{
     render::{Params, Rendered},
     source::{App, AppId, Digest},
 };
+use ipnet::Ipv4Net;
+use proffer_client::own_address::interface_addresses;
 use proffer_server::shutdown::CancellationToken;
 use shared_ports::SharedPorts;
 use std::{
@@ -107,6 +109,11 @@ impl Generator {
         }
     }
 
+    /// Keeps a load balancer's services out of this range.
+    pub(crate) fn set_stable_range(&mut self, range: Option<Ipv4Net>) {
+        self.options.stable_range = range;
+    }
+
     /// The configuration for these apps.
     ///
     /// # Errors
@@ -137,6 +144,8 @@ impl Generator {
                     || crate::stable::is_shadowed(address, port)
             };
             stable.shadowed = own.filter(is_shadowed).collect();
+        } else {
+            self.options.interface_addresses = interface_addresses().collect();
         }
         self.options.taken_ipv6_ports.retain(|port| is_taken(ALL_IPV6, *port));
         self.options.hosts = self.hosts.addresses(&hosts_named(apps)).await;
@@ -286,7 +295,7 @@ pub(crate) fn is_taken_only_for_ipv6(port: u16) -> bool {
 }
 
 /// Two HAProxies of one user can share an address without an error. At any other address than `own`, the second one
-/// could so get the connections of a stable address.
+/// could so get the connections of a stable address outside the known range, such as one of another cluster.
 fn is_taken_for(own: Option<BindAddress>, address: BindAddress, port: u16) -> bool {
     is_taken(address, port)
         || matches!(address, BindAddress::One(IpAddr::V4(one)) if own != Some(address) && crate::stable::has_listener(one, port))

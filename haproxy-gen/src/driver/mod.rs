@@ -226,6 +226,7 @@ impl Driver {
         let Some(apps) = &snapshot.apps else {
             return failed.map_or(Ok(POLL_MAX), |error| Err(error.into()));
         };
+        self.parts.generator.set_stable_range(snapshot.stable_range);
         let generated = self.parts.generator.generate(apps).await?;
         self.status.note(&generated.built);
         if let Some(route) = &self.parts.route {

@@ -8,6 +8,7 @@ use super::{
 };
 use futures::future::BoxFuture;
 use haproxy_gen_core::source::{AppCache, AppId, Event, Merge, Next, ParsedApps, SkippedPart, TaskId};
+use ipnet::Ipv4Net;
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem,
@@ -208,6 +209,7 @@ impl Follower {
         let merge = match answer {
             Err(error) => return self.fail(request, &error),
             Ok(Answer::All(listing)) => {
+                self.is_news |= self.stable_range() != listing.reading.stable_range;
                 self.listing = Some(Arc::clone(&listing));
                 self.take_all(listing.reading.clone())
             }
@@ -293,7 +295,12 @@ impl Follower {
         self.metrics.apps.set(i64::try_from(self.known.apps().len()).unwrap_or(i64::MAX));
         let apps = self.known.is_answered().then(|| self.known.apps().clone());
         let away = self.known.away().map(str::to_owned);
-        self.snapshots.send_replace(Arc::new(Snapshot { apps, unread: self.unread.clone(), away }));
+        let (stable_range, unread) = (self.stable_range(), self.unread.clone());
+        self.snapshots.send_replace(Arc::new(Snapshot { apps, stable_range, unread, away }));
+    }
+
+    fn stable_range(&self) -> Option<Ipv4Net> {
+        self.listing.as_ref()?.reading.stable_range
     }
 }
 

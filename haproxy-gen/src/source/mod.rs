@@ -36,6 +36,7 @@ use haproxy_gen_core::{
     problems::Findings,
     source::{Apps, SkippedPart, TaskId},
 };
+use ipnet::Ipv4Net;
 use proffer_client::{
     api_address::ApiAddress,
     discovery::{Discovery, Instances, Wanted},
@@ -132,6 +133,8 @@ pub struct Snapshot {
     /// All apps with their tasks; none until the source has told them for the first time. An app that did not change is the
     /// same `Arc` as in the snapshot before.
     pub apps: Option<Apps>,
+    /// The range of stable addresses. A Marathon has none.
+    pub stable_range: Option<Ipv4Net>,
     /// What of the source's answers could not be read. Such apps and tasks stay as they were.
     pub unread: Vec<SkippedPart>,
     /// Why the source cannot be reached, while it cannot.

@@ -7,7 +7,8 @@ pub fn is_here(address: IpAddr) -> bool {
     std::net::UdpSocket::bind((address, 0)).is_ok()
 }
 
-/// Unlike [`is_here`], this is also right with `ip_nonlocal_bind`, which keepalived's users often set.
+/// The addresses of this machine's interfaces. Unlike [`is_here`], they do not depend on `ip_nonlocal_bind`, which
+/// keepalived's users often set.
 #[cfg(feature = "full")]
 pub fn interface_addresses() -> impl Iterator<Item = IpAddr> {
     nix::ifaddrs::getifaddrs().into_iter().flatten().filter_map(|interface| {

@@ -46,8 +46,9 @@ impl BindAddress {
 }
 
 impl From<IpAddr> for BindAddress {
+    /// `::ffff:10.0.0.5` gets the connections to 10.0.0.5, so the two must count as one address.
     fn from(address: IpAddr) -> Self {
-        Self::One(address)
+        Self::One(address.to_canonical())
     }
 }
 

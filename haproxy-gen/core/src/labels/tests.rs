@@ -163,6 +163,7 @@ fn choices() {
     assert_eq!(port("BIND_ADDR", "0.0.0.0").bind_address, Some(BindAddress::One([0, 0, 0, 0].into())));
     assert_eq!(port("BIND_ADDR", "::1").bind_address.unwrap().to_string(), "::1");
     assert_eq!(port("BIND_ADDR", "ipv6@[::1]").bind_address.unwrap().to_string(), "::1");
+    assert_eq!(port("BIND_ADDR", "::ffff:0.0.0.0").bind_address, port("BIND_ADDR", "0.0.0.0").bind_address);
     assert_eq!(port("BIND_ADDR", "localhost").bind_address.unwrap().to_string(), "127.0.0.1");
     refused("BIND_ADDR", "example.com");
 }

@@ -17,10 +17,10 @@ use crate::{
     labels::{Balance, BindAddress, Effect, Mode, PortLabels, parse, shown},
     source::{App, Apps},
 };
+use ipnet::IpNet;
 use std::{
-    cell::LazyCell,
     collections::{BTreeMap, BTreeSet},
-    net::{IpAddr, Ipv4Addr},
+    net::Ipv4Addr,
     sync::Arc,
 };
 
@@ -57,7 +57,7 @@ pub fn build(apps: &Apps, options: &Options) -> Built {
     let unlabelled = PortLabels::default();
     let mut chosen = choose(&candidates, &unlabelled, options);
     if options.stable.is_none() {
-        remove_at_stable_addresses(&mut chosen, apps, &mut built.reports);
+        remove_in_stable_range(&mut chosen, options, &mut built.reports);
     }
     let named: BTreeSet<u16> = chosen.iter().filter_map(|choice| choice.port).collect();
     let wanting: Vec<PortKey> = chosen.iter().filter(|choice| choice.port.is_none()).map(SelectedPort::key).collect();
@@ -227,16 +227,15 @@ fn choose<'a>(candidates: &'a [Candidate], unlabelled: &'a PortLabels, options: 
     chosen
 }
 
-/// A load balancer that listened at a stable address would get the connections of that address's app.
-fn remove_at_stable_addresses(chosen: &mut Vec<SelectedPort<'_>>, apps: &Apps, reports: &mut Vec<Report>) {
-    let stable = LazyCell::new(|| {
-        let addresses = apps.values().flat_map(|app| app.stable_addresses());
-        addresses.map(|stable| IpAddr::from(stable.address)).collect::<BTreeSet<_>>()
-    });
+/// A load balancer that listened at a stable address would get the connections of that address's app or pod.
+fn remove_in_stable_range(chosen: &mut Vec<SelectedPort<'_>>, options: &Options, reports: &mut Vec<Report>) {
+    let Some(range) = options.stable_range else { return };
+    // A cluster without stable addresses may have its machines in the default range.
+    let is_stable = |address| IpNet::V4(range).contains(&address) && !options.interface_addresses.contains(&address);
     chosen.retain(|choice| match choice.labels.bind_address {
-        Some(BindAddress::One(address)) if stable.contains(&address.to_canonical()) => {
-            let (label, why) =
-                (format!("HAPROXY_{}_BIND_ADDR", choice.index), format!("{address} is a stable address"));
+        Some(BindAddress::One(address)) if is_stable(address) => {
+            let label = format!("HAPROXY_{}_BIND_ADDR", choice.index);
+            let why = format!("{address} is in {range}, the range of marathon-lite's --stable-addresses");
             reports.push(choice.report(&label, why, "write an IP address of the load balancer, or *"));
             false
         }

@@ -15,7 +15,7 @@ pub type Listener = (u16, BindAddress);
 pub fn parse_listener(text: &str) -> Result<Listener, &'static str> {
     let (address, port) = text.trim().rsplit_once(':').unwrap_or(("*", text.trim()));
     let one = || address.parse::<IpAddr>().ok().or_else(|| Some(text.trim().parse::<SocketAddr>().ok()?.ip()));
-    let address = if address == "*" { Some(BindAddress::Any) } else { one().map(BindAddress::One) };
+    let address = if address == "*" { Some(BindAddress::Any) } else { one().map(BindAddress::from) };
     port.parse().ok().zip(address).ok_or("write a port, or an IP address and a port such as 10.0.0.5:8080")
 }
 
@@ -41,6 +41,7 @@ mod tests {
             [in_use("*"), in_use("10.0.0.5"), in_use("::1")],
             [vec![1, 2, 3, 4, 5], vec![1, 2, 3], vec![1, 2, 4, 5]]
         );
+        assert_eq!(in_use("::ffff:10.0.0.5"), in_use("10.0.0.5"));
         for wrong in ["", "1-2", "65536", "host:1", ":1", "10.0.0.5"] {
             assert!(parse_listener(wrong).is_err(), "{wrong}");
         }

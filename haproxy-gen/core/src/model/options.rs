@@ -5,6 +5,7 @@ use crate::{
     labels::{BindAddress, Policy},
     source::AppId,
 };
+use ipnet::Ipv4Net;
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,
@@ -46,6 +47,10 @@ pub struct Options {
     pub excluded_ports: BTreeSet<Listener>,
     /// Ports that the machine's other HAProxy had first: the load balancer for a proxy, or the proxy for a load balancer.
     pub other_haproxy_ports: BTreeSet<Listener>,
+    /// The range of stable addresses, as marathon-lite tells it.
+    pub stable_range: Option<Ipv4Net>,
+    /// The addresses of this machine's interfaces.
+    pub interface_addresses: BTreeSet<IpAddr>,
     /// Whether an agent runs on this machine. Its instances then need their fixed host ports here.
     pub beside_agent: bool,
     /// The ports for services that have none.
@@ -80,6 +85,8 @@ impl Default for Options {
             taken_ipv6_ports: BTreeSet::new(),
             excluded_ports: BTreeSet::new(),
             other_haproxy_ports: BTreeSet::new(),
+            stable_range: None,
+            interface_addresses: BTreeSet::new(),
             beside_agent: false,
             service_ports: 10_050..=10_999,
             assigned: BTreeMap::new(),

@@ -311,15 +311,21 @@ fn the_ports_of_other_servers_stay_free_and_host_names_still_work() {
 }
 
 #[test]
-fn a_load_balancer_does_not_listen_at_the_stable_address_of_an_app() {
+fn a_load_balancer_does_not_listen_in_the_range_of_stable_addresses() {
     let apps = [
-        app("/db", &[1], json!({"PROFFER_STABLE_ADDRESSES": "db:5432 198.18.0.1 0"})),
-        app("/other", &[5432], json!({"HAPROXY_0_BIND_ADDR": "198.18.0.1"})),
-        app("/third", &[2], json!({"HAPROXY_0_BIND_ADDR": "::ffff:198.18.0.1"})),
+        app("/in", &[1], json!({"HAPROXY_0_BIND_ADDR": "198.18.0.1"})),
+        app("/mapped", &[2], json!({"HAPROXY_0_BIND_ADDR": "::ffff:198.18.0.1"})),
+        app("/outside", &[3], json!({"HAPROXY_0_BIND_ADDR": "198.19.0.1"})),
+        app("/own", &[4], json!({"HAPROXY_0_BIND_ADDR": "198.18.0.7"})),
     ];
-    let built = built(&apps, &Options::default());
-    assert_eq!(names(&built), ["db_1"]);
-    assert_eq!(built.reports[0].why, "198.18.0.1 is a stable address");
+    let options = Options {
+        stable_range: "198.18.0.0/16".parse().ok(),
+        interface_addresses: [[198, 18, 0, 7].into()].into(),
+        ..Options::default()
+    };
+    let built = built(&apps, &options);
+    assert_eq!(names(&built), ["outside_3", "own_4"]);
+    assert!(built.reports[0].why.starts_with("198.18.0.1 is in 198.18.0.0/16"), "{}", built.reports[0]);
 }
 
 #[test]

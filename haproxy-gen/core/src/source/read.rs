@@ -1,6 +1,7 @@
 //! Answers of Marathon's API, read piece by piece: what is wrong with one app takes out that app alone.
 
 use super::{App, AppId, json::JsonNode, json::Malformed, read_app::app_at};
+use ipnet::Ipv4Net;
 use serde_json::Value;
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -26,6 +27,8 @@ pub struct SkippedPart {
 pub struct ParsedApps {
     pub apps: BTreeMap<AppId, ParsedApp>,
     pub refused: Vec<SkippedPart>,
+    /// The range of stable addresses. Only marathon-lite's list of all apps has it.
+    pub stable_range: Option<Ipv4Net>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -43,7 +46,8 @@ pub fn read_apps(text: &[u8]) -> Result<ParsedApps, InvalidResponse> {
     let value: Value = serde_json::from_slice(text).map_err(|error| InvalidResponse::NotJson(error.to_string()))?;
     let root = JsonNode::root(&value);
     let apps = root.need("apps")?;
-    let mut reading = ParsedApps::default();
+    let stable_range = root.get("stableRange").map(|place| range_at(&place)).transpose()?;
+    let mut reading = ParsedApps { stable_range, ..ParsedApps::default() };
     for (index, value) in root.list("apps")? {
         read_one(&apps.element(index, value), &mut reading);
     }
@@ -60,6 +64,10 @@ pub fn read_app(text: &[u8]) -> Result<ParsedApps, InvalidResponse> {
     let mut reading = ParsedApps::default();
     read_one(&root.need("app")?, &mut reading);
     Ok(reading)
+}
+
+fn range_at(place: &JsonNode<'_>) -> Result<Ipv4Net, Malformed> {
+    place.as_text()?.parse().map_err(|_| place.wrong("is not a range of IPv4 addresses".to_owned()))
 }
 
 fn read_one(place: &JsonNode<'_>, reading: &mut ParsedApps) {

@@ -22,12 +22,13 @@ use crate::leader::driver::Notice;
 use axum::http::{Method, StatusCode, header};
 use embeds::AppEmbed;
 use info::{AppInfo, all};
+use ipnet::Ipv4Net;
 use marathon_lite_core::{
     app::{AppDefinition, LabelSelector, PathId},
     instances::TaskInfo,
     scheduler::{Answer, Command, Edit, View},
 };
-use serde::{Serialize, Serializer};
+use serde::{Serialize, Serializer, ser::SerializeMap};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -87,6 +88,8 @@ pub(crate) async fn answer(api: &Api, term: &Arc<Term>, call: &Call) -> Answered
 struct Apps<'a> {
     name: &'static str,
     apps: Vec<Entry<'a>>,
+    /// Only for clients that ask for it, because some fail on unknown keys.
+    stable_range: Option<Ipv4Net>,
 }
 
 enum Entry<'a> {
@@ -105,7 +108,12 @@ impl Serialize for Entry<'_> {
 
 impl Serialize for Apps<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_map([(self.name, &self.apps)])
+        let mut object = serializer.serialize_map(None)?;
+        object.serialize_entry(self.name, &self.apps)?;
+        if let Some(range) = self.stable_range {
+            object.serialize_entry("stableRange", &range.to_string())?;
+        }
+        object.end()
     }
 }
 
@@ -142,12 +150,13 @@ async fn list(api: &Api, term: &Term, call: &Call) -> Answered {
     let (filter, embed) = (Filter::of(call)?, AppEmbed::LIST.asked(&call.query));
     let view = call.view(term);
     let known = call.headers.get(header::IF_NONE_MATCH).cloned();
+    let stable_range = call.query.flag("stableRange", false).then_some(term.settings.stable_addresses);
     api.write(move || {
         let apps = view.root.apps().filter(|app| filter.matches(app));
         let info = |app| AppInfo { app, view: &view, embed };
         let pods = view.root.pods().take_while(|_| embed.stable_pods).filter_map(|pod| stable_pods::as_app(pod, &view));
         let apps = apps.map(|app| Entry::App(info(app))).chain(pods.map(Entry::Pod)).collect();
-        ok_unless_known(known.as_ref(), &Apps { name: "apps", apps })
+        ok_unless_known(known.as_ref(), &Apps { name: "apps", apps, stable_range })
     })
     .await
 }
@@ -157,7 +166,8 @@ async fn below_group(api: &Api, term: &Term, call: &Call, group: PathId) -> Answ
     let view = call.view(term);
     api.write(move || {
         let info = |app| AppInfo { app, view: &view, embed };
-        ok(&Apps { name: "*", apps: view.root.apps_below(&group).map(|app| Entry::App(info(app))).collect() })
+        let apps = view.root.apps_below(&group).map(|app| Entry::App(info(app))).collect();
+        ok(&Apps { name: "*", apps, stable_range: None })
     })
     .await
 }

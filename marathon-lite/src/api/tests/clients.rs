@@ -53,6 +53,13 @@ async fn a_list_that_a_client_has_already_is_not_sent_again() {
 }
 
 #[tokio::test]
+async fn only_a_client_that_asks_gets_the_range_of_stable_addresses() {
+    let world = World::new();
+    assert_eq!(world.get("/v2/apps?stableRange=true").await.json()["stableRange"], "198.18.0.0/16");
+    assert_eq!(world.get("/v2/apps").await.json().get("stableRange"), None);
+}
+
+#[tokio::test]
 async fn slashes_bodies_and_booleans_are_taken_as_clients_write_them() {
     let world = World::answering(deployed(None));
     for (method, uri, body) in [

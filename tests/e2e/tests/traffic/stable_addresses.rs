@@ -166,6 +166,19 @@ async fn stable_addresses_are_on_loopback_without_the_capability() -> Result<()>
     let address = shell.reach("app").await?;
     assert!(address.starts_with("127.18.") && !shell.has_route().await?, "{address}");
 
+    // A load balancer does not know the pods, and must leave their addresses alone all the same.
+    let of_pod = shell.reach("pod").await?;
+    let labels = format!("labels.HAPROXY_0_BIND_ADDR={of_pod} labels.HAPROXY_0_PORT=81");
+    shell.run(&format!("\"$PROFFER\" app add /thief cmd='sleep 999' cpus=0.1 mem=32 {labels}")).await?;
+    shell.eventually(&format!("\"$PROFFER\" status | grep -F '{of_pod} is in 127.18.0.0/16'")).await?;
+
+    // On all addresses, it would get the connections while the proxy does not listen.
+    let labels = "labels.HAPROXY_0_BIND_ADDR=::ffff:0.0.0.0 labels.HAPROXY_0_PORT=81";
+    shell.run("\"$PROFFER\" app add /first cmd='sleep 999' cpus=0.1 mem=32 labels.VIP_0=/first:81").await?;
+    shell.eventually("grep :81 cluster/vip-proxy/ports").await?;
+    shell.run(&format!("\"$PROFFER\" app add /late cmd='sleep 999' cpus=0.1 mem=32 {labels}")).await?;
+    shell.eventually("\"$PROFFER\" status | grep 'a stable address had port 81 first'").await?;
+
     // A second proxy must not share the address unnoticed.
     let flags = "--stable-addresses 127.18.0.0/16 --dir second --listen 127.0.0.1:0 --stop-haproxy";
     let _second = shell.start(&format!("exec {without} \"$PROFFER\" haproxy-gen {flags}"))?;
