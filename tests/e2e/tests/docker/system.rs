@@ -205,11 +205,12 @@ async fn a_user_who_loses_privileged_can_only_stop_and_remove_what_needed_it() -
     for (name, option) in inheriting.into_iter().chain([("plain", "-v data:/x")]) {
         ann.run(&format!("docker create --name {name} {option} $IMAGE sleep 999")).await?;
     }
+    ann.run("docker create --name connected $IMAGE sleep 999 && docker network connect subnet connected").await?;
 
     pool.docker.run("proffer user change ann --may-not privileged").await?;
     let why = "may give access to the agent's machine: user:ann lacks the permission privileged";
     eventually(async || ann.fails("docker exec capable true", 1, why).await).await?;
-    for line in ["cp capable:/etc/hosts -", "restart capable", "network connect subnet plain"] {
+    for line in ["cp capable:/etc/hosts -", "restart capable", "start connected", "network connect subnet plain"] {
         ann.fails(&format!("docker {line}"), 1, why).await?;
     }
     ann.fails("docker attach capable", 1, "403").await?;
@@ -218,7 +219,7 @@ async fn a_user_who_loses_privileged_can_only_stop_and_remove_what_needed_it() -
         ann.fails(&format!("docker create {option} $IMAGE true"), 1, why).await?;
     }
     ann.run("docker start plain && docker exec plain true && docker logs capable && docker kill capable").await?;
-    ann.run("docker rm -f one two three capable plain && docker volume rm device && docker network rm subnet")
+    ann.run("docker rm -f one two three capable connected plain && docker volume rm device && docker network rm subnet")
         .await
         .map(drop)
 }

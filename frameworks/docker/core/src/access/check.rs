@@ -147,7 +147,7 @@ pub(super) fn is_allowed_option(name: &str, value: &Value) -> bool {
     is_harmless(&EngineOption { name: name.to_owned(), value: value.as_str().unwrap_or_default().to_owned() })
 }
 
-fn is_unset(value: &Value) -> bool {
+pub(super) fn is_unset(value: &Value) -> bool {
     match value {
         Value::Null => true,
         Value::Bool(is_set) => !is_set,

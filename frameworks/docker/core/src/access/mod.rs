@@ -6,6 +6,7 @@
 mod build;
 mod check;
 mod containers;
+mod existing;
 mod networks;
 #[cfg(test)]
 mod tests;
@@ -13,6 +14,7 @@ mod tests;
 pub use build::build;
 pub use check::RESERVED_LABELS;
 pub use containers::is_engine_socket;
+pub use existing::existing_needs_privileged;
 
 use ::access::{Forbidden, Identity, Kind, Permission};
 use serde_json::Value;

@@ -1,8 +1,9 @@
 //! Keeps users who have lost `privileged` out of their containers that needed it.
 
+use super::references;
 use crate::api::{Call, Failure, records};
-use docker_front_core::{Container, Placed, access, labels};
-use serde_json::Value;
+use docker_front_core::{Container, Placed, View, access};
+use std::{collections::BTreeSet, sync::Arc};
 
 /// Refuses to start or enter such a container.
 pub(super) async fn check_use(call: &Call, container: &Container) -> Result<(), Failure> {
@@ -22,11 +23,25 @@ pub(super) async fn is_inherited(call: &Call, placed: &Placed) -> Result<bool, F
     Ok(placed.networks.iter().any(|(_, network)| access::needs_privileged(access::network, &network.body)))
 }
 
+/// Also looks at the containers whose namespaces or volumes this one has.
 async fn needs_privileged(call: &Call, container: &Container) -> Result<bool, Failure> {
-    let details = records::inspect(call, &container.agent, &call.path(&["containers", &container.id, "json"])).await?;
-    // The containers of earlier releases have no label.
-    let needs = |details: Value| {
-        details["Config"]["Labels"][labels::PRIVILEGED] == "true" || details["HostConfig"]["Privileged"] == true
-    };
-    Ok(details.is_some_and(needs))
+    let view = call.term.view();
+    let (mut waiting, mut seen) = (vec![container], BTreeSet::new());
+    while let Some(one) = waiting.pop() {
+        let details = records::inspect(call, &one.agent, &call.path(&["containers", &one.id, "json"])).await?;
+        let details = details.unwrap_or_default();
+        if access::existing_needs_privileged(&details) || has_privileged_network_or_volume(&view, one) {
+            return Ok(true);
+        }
+        let named = references::containers(&details["HostConfig"]).into_iter().filter(|id| seen.insert(id.clone()));
+        waiting.extend(named.filter_map(|id| view.container_by_id(&id)).map(Arc::as_ref));
+    }
+    Ok(false)
+}
+
+fn has_privileged_network_or_volume(view: &View, container: &Container) -> bool {
+    let mut networks = container.networks.iter().filter_map(|id| view.networks.get(id));
+    let mut volumes = container.volumes.iter().filter_map(|name| view.volumes.get(name));
+    networks.any(|network| access::needs_privileged(access::network, &network.body))
+        || volumes.any(|volume| access::needs_privileged(access::volume, &volume.body))
 }
