@@ -103,6 +103,8 @@ pub(crate) enum RequestKind {
     LastEntry,
     Lease,
     Election,
+    /// The watch on the candidate before this one.
+    Predecessor,
     List,
     Entry(u64),
     Write(u64),
@@ -296,7 +298,10 @@ impl Candidacy {
                 _ => self.stalled = true,
             },
             RequestKind::Lease => self.on_lease(&answer),
-            RequestKind::Election => {
+            RequestKind::Predecessor if matches!(answer, Answer::Missing) => {
+                self.election.on_predecessor_missing(&self.paths, &mut self.pending);
+            }
+            RequestKind::Election | RequestKind::Predecessor => {
                 let step = self.election.on_answer(answer, &self.paths, &mut self.pending);
                 self.on_election(step);
             }

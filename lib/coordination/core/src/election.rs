@@ -89,11 +89,6 @@ impl Election {
                 Step::Stalled
             }
             (State::Watching(_), Answer::Found) => Step::Nothing,
-            // It went between the list and the watch.
-            (State::Watching(_), Answer::Missing) => {
-                self.list(paths, pending);
-                Step::Nothing
-            }
             (_, Answer::Missing) => Step::Ended(End::NodeMissing { path: paths.election() }),
             (State::CreationUnknown | State::Listing, Answer::Names(names)) => {
                 self.find_position(names, paths, pending)
@@ -101,6 +96,13 @@ impl Election {
             (_, Answer::Lost) => Step::Stalled,
             // The answer to what was asked before something else became more urgent.
             _ => Step::Nothing,
+        }
+    }
+
+    /// The candidate before this one went between the list and the watch. An event may have told that already.
+    pub(crate) fn on_predecessor_missing(&mut self, paths: &Paths, pending: &mut PendingRequests<RequestKind>) {
+        if matches!(self.state, State::Watching(_)) {
+            self.list(paths, pending);
         }
     }
 
@@ -139,7 +141,7 @@ impl Election {
             return Step::Elected;
         }
         let before = names.swap_remove(place - 1);
-        pending.ask(RequestKind::Election, Request::Watch { path: paths.candidate(&before) });
+        pending.ask(RequestKind::Predecessor, Request::Watch { path: paths.candidate(&before) });
         self.state = State::Watching(before);
         Step::Nothing
     }

@@ -171,6 +171,24 @@ fn the_first_in_line_leads_and_the_next_follows_when_it_goes() {
 }
 
 #[test]
+fn a_candidate_keeps_its_place_if_an_event_overtakes_the_answer_to_its_watch() {
+    let (mut tree, mut first, mut second) = (Tree::default(), Member::new(1), Member::new(2));
+    first.lead(&mut tree, 1);
+    second.give(Input::Connected);
+    let watched = loop {
+        if let Some((_, Request::Watch { path })) = second.asked.front() {
+            break path.clone();
+        }
+        assert!(second.step(&mut tree, true));
+    };
+    tree.expire(first.session);
+    second.give(Input::Changed(watched));
+    second.settle(&mut tree);
+    assert_eq!(second.ended(), None);
+    assert!(second.told.contains(&Effect::Read), "{:?}", second.told);
+}
+
+#[test]
 fn a_lost_answer_to_its_own_creation_makes_no_second_candidate() {
     let (mut tree, mut member) = (Tree::default(), Member::new(1));
     member.give(Input::Connected);
