@@ -22,7 +22,7 @@ use serde_json::Value;
 use std::{
     cell::RefCell,
     fs,
-    os::unix::fs::{PermissionsExt, symlink},
+    os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
     rc::Rc,
 };
@@ -52,27 +52,12 @@ pub(crate) struct Cluster {
     pub(crate) rows: usize,
 }
 
-/// Puts `proffer`, its units and the suite's programs where tasks of every Unix user can read them.
-pub(super) fn install_programs(directory: &Path) -> Result<PathBuf> {
-    let programs = directory.join("bin");
-    fs::create_dir(&programs)?;
-    let sources = ["tests/operations/programs", "../../packaging/systemd"]
-        .map(|path| Path::new(env!("CARGO_MANIFEST_DIR")).join(path));
-    for source in fs::read_dir(&sources[0])?.chain(fs::read_dir(&sources[1])?) {
-        let source = source?;
-        fs::copy(source.path(), programs.join(source.file_name()))?;
-        fs::set_permissions(programs.join(source.file_name()), PermissionsExt::from_mode(0o755))?;
-    }
-    symlink(e2e::binary::proffer(e2e::binary::Profile::Dev)?, programs.join("proffer"))?;
-    Ok(programs)
-}
-
 impl Cluster {
     /// Sets it up in this directory, and deploys the manual's shop, the site, the stream and the database.
     pub(crate) async fn start(directory: &Path) -> Result<Self> {
-        let user = Shell { home: directory.join("user"), programs: install_programs(directory)?, machine: None };
+        let user = Shell::of_user(directory)?;
         let evidence = directory.join("evidence");
-        for (path, mode) in [(directory, 0o755), (&user.home, 0o755), (&evidence, 0o777)] {
+        for (path, mode) in [(&user.home, 0o755), (&evidence, 0o777)] {
             fs::create_dir_all(path)?;
             fs::set_permissions(path, PermissionsExt::from_mode(mode))?;
         }

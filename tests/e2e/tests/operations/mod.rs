@@ -13,6 +13,7 @@ mod joining;
 mod machine;
 mod memory;
 mod named_ensemble;
+mod own_zookeeper;
 mod planned;
 mod record;
 mod refused_joins;

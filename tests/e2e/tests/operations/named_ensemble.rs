@@ -1,14 +1,12 @@
 //! A cluster whose control machines are named at its start.
 
 use crate::operations::{
-    cluster::install_programs, joining::refusal, machine::Machine, memory::InMemory, refused_joins::printed_by,
-    shell::Shell,
+    joining::refusal, machine::Machine, memory::InMemory, refused_joins::printed_by, shell::Shell,
 };
 use anyhow::{Result, ensure};
 use e2e::process::machine::Network;
 use harness::wait::eventually;
 use serde_json::{Value, json};
-use std::{fs, os::unix::fs::PermissionsExt};
 
 /// The second machine has 10.0.0.16 besides the address from which it reaches the first. The last two never come.
 const SETUP: &str = "proffer setup control --ensemble 10.0.0.5,10.0.0.16,10.0.0.7,10.0.0.8,10.0.0.9";
@@ -33,9 +31,7 @@ async fn named_machines_are_listed_until_they_join_and_take_their_named_addresse
     e2e::require!(Root, NetworkNamespaces, Mounts, File("/usr/share/java/zookeeper.jar"));
     let _files = InMemory::mount()?;
     let directory = harness::directory("ensemble")?;
-    fs::set_permissions(directory.path(), PermissionsExt::from_mode(0o755))?;
-    let user =
-        Shell { home: directory.path().join("user"), programs: install_programs(directory.path())?, machine: None };
+    let user = Shell::of_user(directory.path())?;
     let network = Network::enter()?;
     let machine = |address| Machine::new(address, &user, network);
     let (mut first, mut second, mut third) = (machine("10.0.0.5")?, machine("10.0.0.6")?, machine("10.0.0.7")?);

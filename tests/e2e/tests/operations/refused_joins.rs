@@ -1,7 +1,6 @@
 //! A join that is refused or interrupted starts nothing, and works after its remedy.
 
 use crate::operations::{
-    cluster::install_programs,
     joining::{refusal, token_in},
     machine::Machine,
     memory::InMemory,
@@ -102,9 +101,7 @@ async fn a_refused_or_interrupted_join_works_after_its_remedy() -> Result<()> {
     );
     let _files = InMemory::mount()?;
     let directory = harness::directory("joins")?;
-    fs::set_permissions(directory.path(), PermissionsExt::from_mode(0o755))?;
-    let user =
-        Shell { home: directory.path().join("user"), programs: install_programs(directory.path())?, machine: None };
+    let user = Shell::of_user(directory.path())?;
     let network = Network::enter()?;
     let (mut first, mut new) = (Machine::new("10.0.0.5", &user, network)?, Machine::new("10.0.0.6", &user, network)?);
     tokio::try_join!(first.boot(), new.boot())?;

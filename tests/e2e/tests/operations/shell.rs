@@ -3,7 +3,9 @@
 use anyhow::{Context, Result, ensure};
 use e2e::{cluster::manual::CommandOutput, process::machine::Machine, wait::WAIT_TIMEOUT};
 use std::{
-    path::PathBuf,
+    fs,
+    os::unix::fs::{PermissionsExt, symlink},
+    path::{Path, PathBuf},
     process::{Command, Stdio},
 };
 
@@ -20,7 +22,28 @@ pub(crate) struct Shell {
     pub(crate) machine: Option<Machine>,
 }
 
+/// Puts `proffer`, its units and the suite's programs where tasks of every Unix user can read them.
+fn install_programs(directory: &Path) -> Result<PathBuf> {
+    let programs = directory.join("bin");
+    fs::create_dir(&programs)?;
+    let sources = ["tests/operations/programs", "../../packaging/systemd"]
+        .map(|path| Path::new(env!("CARGO_MANIFEST_DIR")).join(path));
+    for source in fs::read_dir(&sources[0])?.chain(fs::read_dir(&sources[1])?) {
+        let source = source?;
+        fs::copy(source.path(), programs.join(source.file_name()))?;
+        fs::set_permissions(programs.join(source.file_name()), PermissionsExt::from_mode(0o755))?;
+    }
+    symlink(e2e::binary::proffer(e2e::binary::Profile::Dev)?, programs.join("proffer"))?;
+    Ok(programs)
+}
+
 impl Shell {
+    /// The shell at the bridge. Its home and the programs are in this directory.
+    pub(crate) fn of_user(directory: &Path) -> Result<Self> {
+        fs::set_permissions(directory, PermissionsExt::from_mode(0o755))?;
+        Ok(Self { home: directory.join("user"), programs: install_programs(directory)?, machine: None })
+    }
+
     pub(crate) fn command(&self, line: &str) -> Command {
         let mut command =
             self.machine.as_ref().map_or_else(|| Command::new("env"), |machine| machine.command(&self.home));
