@@ -210,9 +210,10 @@ async fn a_user_who_loses_privileged_can_only_stop_and_remove_what_needed_it() -
     pool.docker.run("proffer user change ann --may-not privileged").await?;
     let why = "may give access to the agent's machine: user:ann lacks the permission privileged";
     eventually(async || ann.fails("docker exec capable true", 1, why).await).await?;
-    for line in ["cp capable:/etc/hosts -", "restart capable", "start connected", "network connect subnet plain"] {
+    for line in ["cp capable:/etc/hosts -", "restart capable", "network connect subnet plain"] {
         ann.fails(&format!("docker {line}"), 1, why).await?;
     }
+    ann.fails("docker start connected", 1, &format!("network subnet {why}")).await?;
     ann.fails("docker attach capable", 1, "403").await?;
     for (name, option) in inheriting {
         ann.fails(&format!("docker start {name}"), 1, why).await?;

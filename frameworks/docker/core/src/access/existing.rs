@@ -12,7 +12,8 @@ const PRIVILEGED_FIELDS: [&str; 6] =
 
 const MODES: [&str; 5] = ["NetworkMode", "PidMode", "IpcMode", "UTSMode", "UsernsMode"];
 
-/// Reads the answer to `GET /containers/{id}/json`. The containers of earlier releases have no label.
+/// Whether the answer to `GET /containers/{id}/json` shows access to the machine. The settings count too, because the
+/// containers of earlier releases lack [`labels::PRIVILEGED`].
 #[must_use]
 pub fn existing_needs_privileged(details: &Value) -> bool {
     let host_config = &details["HostConfig"];
@@ -30,14 +31,17 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
-/// With SELinux, the engine adds other labels by itself to containers that share a namespace.
+/// When containers share a namespace, the engine itself adds the SELinux options of an ordinary container.
 fn changes_confinement(option: &str) -> bool {
-    option.starts_with("seccomp") || option.starts_with("apparmor") || option.ends_with("disable")
+    let harmless = ["no-new-privileges", "label=user:", "label=role:", "label=level:"];
+    let is_usual_type = ["label=type:container_t", "label=type:svirt_lxc_net_t"].contains(&option);
+    !is_usual_type && !harmless.iter().any(|start| option.starts_with(start))
 }
 
 fn is_path_of_machine(mount: &Value) -> bool {
     let source = mount["Source"].as_str().unwrap_or_default();
-    let is_copy = source.split('/').any(|part| copies::kind_of(part) == Some(copies::FILE));
+    let volume = source.strip_suffix("/_data/file").and_then(|path| path.rsplit('/').next());
+    let is_copy = volume.and_then(copies::kind_of) == Some(copies::FILE);
     mount["Type"] == "bind" && !is_copy && !is_pool_socket(source)
 }
 
@@ -59,7 +63,7 @@ mod tests {
             "HostConfig": {
                 "Privileged": false, "CapAdd": null, "Devices": [], "CgroupParent": "", "CgroupnsMode": "host",
                 "IpcMode": "private", "MaskedPaths": ["/proc/kcore"], "LogConfig": {"Type": "journald"},
-                "SecurityOpt": ["no-new-privileges", "label=level:s0:c1,c2"],
+                "SecurityOpt": ["no-new-privileges", "label=type:container_t", "label=level:s0:c1,c2"],
                 "Mounts": [{"Type": "volume", "VolumeOptions": {"NoCopy": true, "DriverConfig": {}}}],
             },
             "Mounts": [
@@ -80,7 +84,8 @@ mod tests {
             json!({"HostConfig": {"SecurityOpt": ["seccomp=unconfined"]}}),
             json!({"HostConfig": {"SecurityOpt": ["label=disable"]}}),
             json!({"HostConfig": {"Mounts": [{"VolumeOptions": {"DriverConfig": {"Options": {"device": "/"}}}}]}}),
-            json!({"Mounts": [{"Type": "bind", "Source": "/etc"}]}),
+            json!({"HostConfig": {"SecurityOpt": ["label=type:spc_t"]}}),
+            json!({"Mounts": [{"Type": "bind", "Source": "/srv/proffer-file-server"}]}),
             json!({"Mounts": [{"Type": "bind", "Source": "/run/containerd/containerd.sock"}]}),
         ] {
             assert!(existing_needs_privileged(&details), "{details}");

@@ -13,11 +13,17 @@ use serde_json::{Map, Value};
 
 const COMPOSE_LABEL: &str = "com.docker.compose.network";
 
-/// Makes the caller's network usable for containers on this agent.
-pub(crate) async fn ensure(call: &Call, network: &Network, agent: &AgentId) -> Result<(), Failure> {
+/// Refuses a network that needs `privileged`, if the caller has lost that.
+pub(super) fn check_permission(call: &Call, network: &Network) -> Result<(), Failure> {
     if access::needs_privileged(access::network, &network.body) {
         call.check_privileged_object("network", &network.name)?;
     }
+    Ok(())
+}
+
+/// Makes the caller's network usable for containers on this agent.
+pub(crate) async fn ensure(call: &Call, network: &Network, agent: &AgentId) -> Result<(), Failure> {
+    check_permission(call, network)?;
     if !network.is_overlay {
         return create(call, network, agent).await;
     }

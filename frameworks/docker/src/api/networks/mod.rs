@@ -103,6 +103,8 @@ pub(crate) async fn connect(call: Call, request: Request) -> Result<Response, Fa
             return send(&call, text(&details, "Name").unwrap_or_default(), &container, &body).await;
         }
     };
+    // The record of such a network would lock the caller out of the container.
+    engine::check_permission(&call, &network)?;
     let (id, key) = (network.id.clone(), container.key.clone());
     call.term.ask(Command::ConnectNetwork { id: id.clone(), key: key.clone() }).await?;
     let connected = match ensure(&call, &network, &container.agent).await {
