@@ -295,7 +295,7 @@ pub(crate) fn is_taken_only_for_ipv6(port: u16) -> bool {
 }
 
 /// Two HAProxies of one user can share an address without an error. At any other address than `own`, the second one
-/// could so get the connections of a stable address outside the known range, such as one of another cluster.
+/// could then get the connections of a stable address outside the known range, such as one of another cluster.
 fn is_taken_for(own: Option<BindAddress>, address: BindAddress, port: u16) -> bool {
     is_taken(address, port)
         || matches!(address, BindAddress::One(IpAddr::V4(one)) if own != Some(address) && crate::stable::has_listener(one, port))

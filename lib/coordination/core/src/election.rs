@@ -99,7 +99,7 @@ impl Election {
         }
     }
 
-    /// The candidate before this one went between the list and the watch. An event may have told that already.
+    /// The predecessor was gone when the watch was set. If an event reported that first, a new list is on its way.
     pub(crate) fn on_predecessor_missing(&mut self, paths: &Paths, pending: &mut PendingRequests<RequestKind>) {
         if matches!(self.state, State::Watching(_)) {
             self.list(paths, pending);
