@@ -273,13 +273,17 @@ impl Layout {
                 let own = ["haproxy-gen", "--marathon", marathon, "--dir", &home, "--listen", "127.0.0.1:0"];
                 let ports = ["--stats", "127.0.0.1:0", "--appid-port", "0", "--http-port", &http, "--stop-haproxy"];
                 let others = words(&["--beside-agent", "--excluded-ports", &self.ports_of_servers()]);
-                // The proxy needs no such flag: it has the same user, so it can share a port and wins at its addresses.
                 let proxy = words(&["--other-haproxy-dir", &home_of(Role::VipProxy)]);
                 [words(&own), words(&ports), others, proxy, self.sites.of_haproxy_gen()].concat()
             }
             Role::VipProxy => {
                 let own = ["haproxy-gen", "--marathon", marathon, "--dir", &home, "--listen", "127.0.0.1:0"];
-                words(&[&own[..], &["--stable-addresses", &stable_addresses(), "--stop-haproxy"]].concat())
+                let mut flags = words(&["--stable-addresses", &stable_addresses(), "--stop-haproxy"]);
+                // A proxy that cannot block an address shares the port instead, so that it still gets its connections.
+                if haproxy_gen::may_add_routes() {
+                    flags.extend(words(&["--other-haproxy-dir", &home_of(Role::HaproxyGen)]));
+                }
+                [words(&own), flags].concat()
             }
             Role::Dns => {
                 let listen = local(self.dns);

@@ -136,6 +136,15 @@ async fn stable_addresses_serve_processes_and_containers_of_their_machine() -> R
     shell.eventually(&format!("\"$PROFFER\" status | grep -F 'port 8099 of {late}'")).await?;
     shell.run(&format!("! curl -fsm 5 --noproxy '*' {late}:8099 && \"$PROFFER\" app rm /late")).await?;
 
+    // The same holds for an earlier service of the load balancer, although the proxy could share its port.
+    let labels = "labels.HAPROXY_0_BIND_ADDR=0.0.0.0 labels.HAPROXY_0_PORT=82";
+    shell.run(&format!("\"$PROFFER\" app add /service cmd=true instances=0 {labels}")).await?;
+    shell.eventually("grep :82 cluster/haproxy-gen/ports").await?;
+    shell.run("\"$PROFFER\" app add /later cmd=true instances=0 labels.VIP_0=/later:82").await?;
+    let later = shell.eventually("dig @127.0.0.1 -p 18053 +short later.vip.proffer").await?;
+    shell.eventually(&format!("ip route show table all | grep -Fw 'prohibit {later}'")).await?;
+    shell.run("\"$PROFFER\" app rm /later").await?;
+
     let neighbour = Shell { machine: &other, home };
     neighbour.run(&format!("ip route add {address} via {}", machine.address)).await?;
     let code = neighbour.run(&format!("curl -sm 60 --noproxy '*' {address}; echo $?")).await?;
@@ -169,14 +178,14 @@ async fn stable_addresses_are_on_loopback_without_the_capability() -> Result<()>
     // A load balancer does not know the pods, and must leave their addresses alone all the same.
     let of_pod = shell.reach("pod").await?;
     let labels = format!("labels.HAPROXY_0_BIND_ADDR={of_pod} labels.HAPROXY_0_PORT=81");
-    shell.run(&format!("\"$PROFFER\" app add /thief cmd='sleep 999' cpus=0.1 mem=32 {labels}")).await?;
+    shell.run(&format!("\"$PROFFER\" app add /thief cmd=true instances=0 {labels}")).await?;
     shell.eventually(&format!("\"$PROFFER\" status | grep -F '{of_pod} is in 127.18.0.0/16'")).await?;
 
-    // On all addresses, it would get the connections while the proxy does not listen.
+    // A service on all addresses would get the stable address's connections whenever the proxy is down.
     let labels = "labels.HAPROXY_0_BIND_ADDR=::ffff:0.0.0.0 labels.HAPROXY_0_PORT=81";
-    shell.run("\"$PROFFER\" app add /first cmd='sleep 999' cpus=0.1 mem=32 labels.VIP_0=/first:81").await?;
+    shell.run("\"$PROFFER\" app add /first cmd=true instances=0 labels.VIP_0=/first:81").await?;
     shell.eventually("grep :81 cluster/vip-proxy/ports").await?;
-    shell.run(&format!("\"$PROFFER\" app add /late cmd='sleep 999' cpus=0.1 mem=32 {labels}")).await?;
+    shell.run(&format!("\"$PROFFER\" app add /late cmd=true instances=0 {labels}")).await?;
     shell.eventually("\"$PROFFER\" status | grep 'a stable address had port 81 first'").await?;
 
     // A second proxy must not share the address unnoticed.
