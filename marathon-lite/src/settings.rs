@@ -21,7 +21,7 @@ pub struct Settings {
     pub local_port_max: u16,
     /// Range of the addresses for labels such as VIP_0=/db:5432. Your network must not use it. The proxies on the
     /// agents need the same range.
-    #[arg(long, env = "PROFFER_MARATHON_STABLE_ADDRESSES", default_value_t = STABLE_ADDRESSES, value_name = "RANGE", value_parser = address_range)]
+    #[arg(long, env = "PROFFER_MARATHON_STABLE_ADDRESSES", default_value_t = STABLE_ADDRESSES, value_name = "RANGE", value_parser = proffer_server::listen::stable_range)]
     pub stable_addresses: Ipv4Net,
     /// Default network of apps in container networks.
     #[arg(long, env = "PROFFER_MARATHON_DEFAULT_NETWORK_NAME", value_name = "NAME")]
@@ -86,11 +86,6 @@ impl Settings {
         let command = Self::augment_args(clap::Command::new("marathon")).no_binary_name(true);
         clap::FromArgMatches::from_arg_matches(&command.try_get_matches_from(flags)?)
     }
-}
-
-fn address_range(text: &str) -> Result<Ipv4Net, &'static str> {
-    let range = text.parse::<Ipv4Net>().ok().filter(|range| (8..=30).contains(&range.prefix_len()));
-    range.map(|range| range.trunc()).ok_or("write an IPv4 range from /8 to /30, such as 198.18.0.0/16")
 }
 
 /// Ages are counted in minutes, and a warning must come before the removal.

@@ -160,7 +160,7 @@ impl Listener {
     }
 }
 
-/// Reads `--stable-addresses`: the range in which a proxy listens.
+/// Reads `--stable-addresses`: the range from which marathon-lite assigns addresses, and in which proxies listen.
 pub fn stable_range(text: &str) -> Result<ipnet::Ipv4Net, &'static str> {
     let range = text.parse::<ipnet::Ipv4Net>().ok().filter(|range| (8..=30).contains(&range.prefix_len()));
     range.map(|range| range.trunc()).ok_or("write an IPv4 range from /8 to /30, such as 198.18.0.0/16")
