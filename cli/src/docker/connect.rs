@@ -12,8 +12,8 @@ use clap::Args;
 use proffer_client::{
     api_address::ApiAddress,
     credentials::is_loopback,
-    discovery::{Instances, Wanted},
-    framework_api::{Answer, Servers},
+    discovery::{Instances, RESTART_TIME, Retry, Wanted},
+    framework_api::{Answer, Servers, Unanswered},
 };
 use proffer_framework::{MasterAddress, operator::Operator};
 use reqwest::{Method, StatusCode};
@@ -40,6 +40,7 @@ pub(crate) struct Options {
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let front = options.instances()?;
+    Box::pin(wait_for(&front)).await?;
     let ping = Box::pin(ping(&front)).await?;
     let address = front.find().await.map_err(|missing| anyhow!("{missing}"))?;
     let mut interrupts = Interrupts::listen()?;
@@ -71,16 +72,36 @@ impl Options {
     }
 }
 
+/// Waits even if nothing shows that there is a front, because one that has just started is not listed yet.
+async fn wait_for(front: &Instances) -> Result<()> {
+    let mut retry = Retry::new(Some(print_wait));
+    while let Err(missing) = front.find().await {
+        let retry_for = missing.retry_for.max(RESTART_TIME);
+        let why = Unanswered::from(missing);
+        if !retry.pause(retry_for, &why.to_string()).await {
+            return Err(no_front(&why));
+        }
+    }
+    Ok(())
+}
+
+fn print_wait(why: &str) {
+    eprintln!("proffer: waiting for `proffer docker`: {why}");
+}
+
+fn no_front(why: &Unanswered) -> anyhow::Error {
+    anyhow!("{why}; start `proffer docker`, or name its address with --front")
+}
+
 /// Fails now if every client would: there is no front, or it refuses the user.
 async fn ping(front: &Instances) -> Result<Answer> {
-    let servers = Servers::of(front.clone()).on_wait(|why| eprintln!("proffer: waiting for `proffer docker`: {why}"));
+    let servers = Servers::of(front.clone()).on_wait(print_wait);
     let route = |server: &ApiAddress| {
         let mut url = server.url().clone();
         url.set_path("/_ping");
         url
     };
-    let answer = servers.ask(&Method::GET, route, None).await;
-    let answer = answer.map_err(|why| anyhow!("{why}; start `proffer docker`, or name its address with --front"))?;
+    let answer = servers.ask(&Method::GET, route, None).await.map_err(|why| no_front(&why))?;
     match answer.status {
         StatusCode::OK if answer.headers.contains_key("api-version") => Ok(answer),
         StatusCode::OK | StatusCode::NOT_FOUND => bail!("the server at this address is not `proffer docker`"),

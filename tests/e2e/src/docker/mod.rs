@@ -156,6 +156,8 @@ impl PoolPlan {
         }
         pool.front_answers().await?;
         if pool.plan.security == Security::Secured {
+            // The front answers before it has reported to the master, where clients look for it.
+            pool.docker.eventually(&format!("proffer server list | grep -cF {}", pool.address), "1").await?;
             pool.docker = pool.connect(pool.docker.clone()).await?;
         }
         // The front answers without an engine that is late.

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, ensure};
 use e2e::{
-    cluster::{Security, free_port, running::Running},
+    cluster::{Security, free_port, manual::ManualCluster, running::Running},
     docker::{Client, PoolPlan, TEST_HOST},
     process::Process,
     wait::until,
@@ -26,6 +26,17 @@ async fn interrupt(mut process: Process, client: &Client) -> Result<()> {
     process.signal(Signal::SIGINT)?;
     ensure!(process.ended().await?.success(), "{}", process.printed());
     ensure!(!Path::new(client.host.trim_start_matches("unix://")).exists(), "{} is left", client.host);
+    Ok(())
+}
+
+#[harness::test]
+async fn connect_waits_before_it_says_that_there_is_no_front() -> Result<()> {
+    let site = ManualCluster::new()?;
+    let _master = site.found("").await?;
+    let ran = site.run_as("", "docker connect").await?;
+    let (notice, failure) = ran.errors.split_once('\n').with_context(|| format!("{ran:?}"))?;
+    assert!(notice.contains("waiting for `proffer docker`") && notice.contains("lists no instance"), "{ran:?}");
+    assert!(ran.code == Some(1) && failure.contains("start `proffer docker`"), "{ran:?}");
     Ok(())
 }
 
