@@ -8,7 +8,7 @@ use super::{
     start::{log_tail, logged},
     tokens::{Tokens, credential},
 };
-use crate::{docker::socket::Socket, interrupts::Interrupts, usage};
+use crate::{docker::socket::Socket, inspect::status::has_server, interrupts::Interrupts, usage};
 use anyhow::{Context, Result, bail};
 use nix::sys::signal::Signal;
 use proffer_client::discovery::Instances;
@@ -65,7 +65,7 @@ impl Cluster {
         self.socket.as_ref().map(Socket::host)
     }
 
-    /// Starts all processes and waits until all agents are registered, services can run and the batch framework answers.
+    /// Starts all processes and waits until all agents are registered, services can run and clients find both frameworks.
     pub(crate) async fn start(&mut self) -> Result<()> {
         let is_first = |role: &Role| matches!(role, Role::ZooKeeper(_) | Role::Master(0));
         let (first, others): (Vec<Role>, Vec<Role>) = self.layout.roles().into_iter().partition(is_first);
@@ -124,9 +124,11 @@ impl Cluster {
             // marathon-lite has an id once it is subscribed.
             let (problem, role) = if registered < agents {
                 (format!("only {registered} of {agents} agents registered in time"), Role::Master(0))
-            } else if !marathon.ask().await.is_some_and(|info| info.json()["frameworkId"].is_string()) {
+            } else if !marathon.ask().await.is_some_and(|info| info.json()["frameworkId"].is_string())
+                || !is_listed(&mut operator, "marathon").await
+            {
                 ("marathon-lite did not start in time".to_owned(), Role::Marathon)
-            } else if batch.ask().await.is_none() {
+            } else if batch.ask().await.is_none() || !is_listed(&mut operator, "batch").await {
                 ("the batch framework did not start in time".to_owned(), Role::Batch)
             } else {
                 return Ok(());
@@ -226,4 +228,9 @@ impl Cluster {
     fn log_tail(&self, role: Role) -> String {
         log_tail(&role.to_string(), &self.layout.directory)
     }
+}
+
+/// Whether clients that only know the master find this framework. It answers a moment before that.
+async fn is_listed(operator: &mut Operator, role: &str) -> bool {
+    has_server(operator, role).await.unwrap_or_default()
 }

@@ -18,6 +18,16 @@ use std::{
 };
 
 #[harness::test]
+fn the_master_lists_both_frameworks_as_soon_as_the_cluster_is_up() {
+    let cluster = LocalCluster::up(1);
+    let servers = cluster.json(&["server", "list", "--json"]);
+    for address in [&cluster.marathon, &cluster.batch] {
+        assert!(servers.as_array().unwrap().iter().any(|server| server["address"] == *address), "{address}: {servers}");
+    }
+    cluster.down();
+}
+
+#[harness::test]
 fn addresses_of_other_servers_are_noticed() {
     let cluster = LocalCluster::up(1);
     let (master, marathon) = (cluster.address.as_str(), cluster.marathon.as_str());
