@@ -1,6 +1,7 @@
 //! The one task that owns HAProxy: compares what is wanted with what HAProxy says of itself, again and again, and does what
 //! leads from the one to the other.
 
+mod commands;
 mod error;
 mod load;
 mod old_workers;
@@ -25,7 +26,7 @@ use crate::{
     status::{PublishedStatus, Status},
 };
 use haproxy_gen_core::{
-    apply::{Applied, Batch, Drains, Plan, Process, Reason, Running, StoppingTasks, busy_servers, plan, reload_pause},
+    apply::{Applied, Drains, Plan, Process, Reason, Running, StoppingTasks, busy_servers, plan, reload_pause},
     availability::{Availability, Unreachable, avoiding},
     labels::BindAddress,
     load::LoadMeter,
@@ -260,7 +261,7 @@ impl Driver {
         self.watch_servers(apps, &generated, &running, unreachable);
         let model = avoiding(&generated.built.model, unreachable);
         let Plan { batches, reload } = self.plan(&running, &model, &generated.rendered);
-        let is_early = self.execute(&batches).await?;
+        let is_early = self.execute(batches).await?;
         self.redirect_old_workers(&model, &generated.rendered, &running).await?;
         let look = self.report_drained(&generated.built.model, &stopping, &running).await;
         self.report_load(apps, &generated.built.model, &running, read_at).await;
@@ -382,24 +383,6 @@ impl Driver {
             plan.reload.push(Reason::Files);
         }
         plan
-    }
-
-    /// Whether some commands came too early.
-    async fn execute(&mut self, batches: &[Batch]) -> Result<bool, UpdateError> {
-        let mut is_early = false;
-        for batch in batches {
-            let failed = self.parts.haproxy.execute(batch).await?;
-            self.parts.metrics.on_commands(batch.commands.len(), failed.iter().filter(|failed| !failed.early).count());
-            for failed in &failed {
-                is_early |= failed.early;
-                if failed.early {
-                    tracing::debug!(%failed, "retrying");
-                } else {
-                    tracing::warn!("{failed}");
-                }
-            }
-        }
-        Ok(is_early)
     }
 
     /// A haproxy-gen before this one may have left HAProxy as it is wanted.

@@ -7,8 +7,12 @@ use super::{
     program::Program,
     socket::{self, Socket},
 };
-use haproxy_gen_core::apply::{Batch, Failed, Running, ServerKey, Unreadable, answers, state_question};
-use std::{collections::BTreeMap, path::PathBuf, time::Duration};
+use haproxy_gen_core::apply::{Batch, Failed, Running, ServerKey, Unreadable, answers, servers_in_use, state_question};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
+    time::Duration,
+};
 use tokio::time::{Instant, sleep};
 
 pub(crate) const RUNTIME_SOCKET: &str = "haproxy.sock";
@@ -119,6 +123,11 @@ impl Haproxy {
             }
         }
         Ok(finishing)
+    }
+
+    /// The servers that the sessions of the current worker refer to.
+    pub(crate) async fn servers_in_use(&self) -> Result<BTreeSet<ServerKey>, Error> {
+        Ok(servers_in_use(&self.runtime.ask("show sess").await?))
     }
 
     /// Has it do some commands; those that it did not do.

@@ -3,9 +3,9 @@
 use crate::{
     api::FakeApi,
     balancer::{Balancer, server},
-    steering::{app, update, with_all_versions},
+    steering::{app, ask_haproxy, update, with_all_versions},
 };
-use harness::ports::own_port;
+use harness::{ports::own_port, wait::until};
 use serde_json::json;
 use std::path::PathBuf;
 
@@ -44,5 +44,35 @@ async fn outages(haproxy: PathBuf) {
     }
     stream.send_event(Some("1-1"), &update("down", one, "TASK_RUNNING"));
     balancer.mentions("/metrics", "proffer_haproxy_gen_services_down 2\n").await;
+    balancer.stop().await;
+}
+
+#[harness::test(multi_thread)]
+async fn a_server_is_not_deleted_while_a_request_waits_to_retry_it() {
+    with_all_versions(deletion_during_retry).await;
+}
+
+async fn deletion_during_retry(haproxy: PathBuf) {
+    let directory = harness::directory("files").unwrap();
+    let (api, dead) = (FakeApi::start().await, own_port().unwrap());
+    api.has(&[app("web", &[dead], json!({}))]);
+    let balancer = Balancer::start(&haproxy, directory.path(), &api.address, &[]).await;
+    let stream = api.stream().await;
+    balancer.loads().await;
+    let (socket, server) = (directory.path().join("haproxy.sock"), format!("127_0_0_1_{dead}"));
+    let ask = |line| ask_haproxy(&socket, line).unwrap();
+    // In state 3, a session pauses between two attempts to connect.
+    let has_retry = || ask("show sess").contains(" scb=[3,");
+    let remove = async {
+        until("a request waits to retry", || async { has_retry().then_some(()) }).await.unwrap();
+        stream.send_event(Some("1-1"), &update("web", dead, "TASK_KILLED"));
+        let is_deleted = || async { (!ask("show servers state").contains(&server)).then_some(()) };
+        until("the server is deleted", is_deleted).await.unwrap();
+        assert!(!has_retry(), "a request still waits to retry the deleted server");
+    };
+    tokio::select! {
+        () = remove => {}
+        () = async { loop { balancer.get("web.org").await; } } => {}
+    }
     balancer.stop().await;
 }

@@ -1,7 +1,7 @@
 //! Packs commands into batches that go to HAProxy in one line.
 
 use super::{
-    Command,
+    Command, ServerKey,
     response::{MARK, marked},
 };
 use std::fmt;
@@ -34,6 +34,27 @@ impl Batch {
             }
         }
         batches
+    }
+
+    /// Takes the deletions of servers out of these batches, and returns their servers.
+    pub fn take_deletions(batches: &mut Vec<Self>) -> Vec<ServerKey> {
+        let mut servers = Vec::new();
+        for batch in batches.iter_mut() {
+            for command in std::mem::take(&mut batch.commands) {
+                match command {
+                    Command::DeleteServer(server) => servers.push(server),
+                    other => batch.commands.push(other),
+                }
+            }
+        }
+        batches.retain(|batch| !batch.commands.is_empty());
+        servers
+    }
+
+    /// The batches that delete these servers.
+    #[must_use]
+    pub fn deletions(servers: Vec<ServerKey>) -> Vec<Self> {
+        Self::pack(servers.into_iter().map(|server| vec![Command::DeleteServer(server)]).collect())
     }
 
     /// The line that is sent. [`super::answers`] reads the answer.

@@ -11,16 +11,18 @@ mod plan;
 mod processes;
 mod response;
 mod servers;
+mod sessions;
 mod state;
 mod stopping_tasks;
 
 pub use batch::{Batch, LONGEST as BATCH_LONGEST};
 pub use command::{Command, ServerKey};
 pub use drain::Drains;
-pub use old_workers::{OldWorker, Redirect, TOO_MANY, reload_pause, shutdown_commands};
+pub use old_workers::{OldWorker, Redirect, TOO_MANY, reload_pause};
 pub use plan::{Applied, Plan, Reason, plan};
 pub use processes::{Process, Processes, parse_processes};
 pub use response::{Failed, answers};
+pub use sessions::{servers_in_use, shutdown_commands};
 pub use state::{
     BackendSessions, Responses, Running, RunningServer, Stats, Unreadable, parse_map_dump, parse_servers, parse_stats,
     state_question,

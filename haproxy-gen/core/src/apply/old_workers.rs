@@ -33,20 +33,6 @@ pub fn reload_pause(old_workers: usize) -> Duration {
     }
 }
 
-/// The commands that end the sessions with these servers. `sessions` is the answer to `show sess`. An old worker refuses
-/// the command that takes a server.
-#[must_use]
-pub fn shutdown_commands(sessions: &str, servers: &BTreeSet<ServerKey>) -> Vec<String> {
-    let command = |line: &str| {
-        let field = |name| line.split(' ').find_map(|word| word.strip_prefix(name)).map(str::to_owned);
-        let id = line.split_once(": ")?.0;
-        let is_id = id.strip_prefix("0x").is_some_and(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()));
-        let key = ServerKey { backend: field("be=")?, server: field("srv=")? };
-        (is_id && servers.contains(&key)).then(|| format!("shutdown session {id}"))
-    };
-    sessions.lines().filter_map(command).collect()
-}
-
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct OldWorker {
     /// The states of its servers, by backend and name.
