@@ -176,7 +176,9 @@ impl Driver {
             let Parts { snapshots, haproxy, route, .. } = &mut self.parts;
             tokio::select! {
                 changed = snapshots.changed() => if changed.is_err() { return },
-                () = haproxy.ended() => tracing::warn!("HAProxy exited; restarting it"),
+                status = haproxy.ended() => {
+                    tracing::warn!(status = status.map(tracing::field::display), "HAProxy exited; restarting it");
+                }
                 Ok(()) = self.probes.unreachable.changed() => {}
                 () = crate::stable::networks_changed(route.as_ref()) => {}
                 _ = hangup.recv() => self.forget_loaded(),

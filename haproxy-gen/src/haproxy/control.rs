@@ -11,6 +11,7 @@ use haproxy_gen_core::apply::{Batch, Failed, Running, ServerKey, Unreadable, ans
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::PathBuf,
+    process::ExitStatus,
     time::Duration,
 };
 use tokio::time::{Instant, sleep};
@@ -163,7 +164,7 @@ impl Haproxy {
     }
 
     /// Waits until it has ended; for ever if it does not run here.
-    pub(crate) async fn ended(&mut self) {
+    pub(crate) async fn ended(&mut self) -> Option<ExitStatus> {
         match &mut self.process {
             Some(process) => process.ended().await,
             None => std::future::pending().await,

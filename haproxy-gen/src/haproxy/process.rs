@@ -12,7 +12,7 @@ use std::{
     fs::{File, OpenOptions},
     io::{self, Read, Seek, SeekFrom},
     path::PathBuf,
-    process::Stdio,
+    process::{ExitStatus, Stdio},
     time::Duration,
 };
 use tokio::{
@@ -110,7 +110,10 @@ impl Process {
         let master = self.master.clone();
         tokio::select! {
             worker = master.started() => Ok(worker),
-            () = self.ended() => Err(Error::Ended(self.output_since(mark))),
+            status = self.ended() => {
+                tracing::debug!(?status, "HAProxy exited");
+                Err(Error::Ended(self.output_since(mark)))
+            }
         }
     }
 
@@ -124,23 +127,22 @@ impl Process {
         command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).process_group(0).spawn()
     }
 
-    /// Waits until it has ended; for ever if it does not run.
-    pub(crate) async fn ended(&mut self) {
-        match &mut self.running {
+    /// Waits until HAProxy has ended, or for ever if it does not run. One that was taken over has no exit status.
+    pub(crate) async fn ended(&mut self) -> Option<ExitStatus> {
+        let status = match &mut self.running {
             None => std::future::pending().await,
-            Some(Running::Child(child)) => {
-                let status = child.wait().await;
-                tracing::debug!(?status, "HAProxy exited");
-            }
+            Some(Running::Child(child)) => child.wait().await.ok(),
             Some(Running::Found(pid)) => {
                 while kill(*pid, None) != Err(Errno::ESRCH) {
                     sleep(POLL).await;
                 }
+                None
             }
-        }
+        };
         self.running = None;
         // If it stays, its process is no HAProxy any more.
         let _ = std::fs::remove_file(self.files.directory().join(PID_FILE));
+        status
     }
 
     /// Ends it: what it has is finished if that does not take long.
