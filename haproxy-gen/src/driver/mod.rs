@@ -115,6 +115,8 @@ pub(crate) struct Driver {
     loaded: Option<Loaded>,
     /// Before this moment there is no reload.
     reload_at: Instant,
+    /// When the sessions may be listed again.
+    next_listing: Instant,
     rejected: Option<Rejected>,
     old_workers: OldWorkers,
     availability: Availability,
@@ -135,6 +137,7 @@ impl Driver {
             used: (BTreeSet::new(), start),
             loaded: None,
             reload_at: start,
+            next_listing: start,
             rejected: None,
             old_workers: OldWorkers::default(),
             availability: Availability::default(),

@@ -7,7 +7,9 @@ use super::{
     program::Program,
     socket::{self, Socket},
 };
-use haproxy_gen_core::apply::{Batch, Failed, Running, ServerKey, Unreadable, answers, servers_in_use, state_question};
+use haproxy_gen_core::apply::{
+    Batch, Failed, Running, ServerKey, Unreadable, answers, servers_in_use, sessions_question, state_question,
+};
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::PathBuf,
@@ -128,7 +130,7 @@ impl Haproxy {
 
     /// The servers that the sessions of the current worker refer to.
     pub(crate) async fn servers_in_use(&self) -> Result<BTreeSet<ServerKey>, Error> {
-        Ok(servers_in_use(&self.runtime.ask("show sess").await?))
+        Ok(servers_in_use(&self.runtime.ask(&sessions_question()).await?)?)
     }
 
     /// Has it do some commands; those that it did not do.

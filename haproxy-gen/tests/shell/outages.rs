@@ -5,7 +5,7 @@ use crate::{
     balancer::{Balancer, server},
     steering::{app, ask_haproxy, update, with_all_versions},
 };
-use harness::{ports::own_port, wait::until};
+use harness::{ports::own_port, wait::until_true};
 use serde_json::json;
 use std::path::PathBuf;
 
@@ -60,14 +60,13 @@ async fn deletion_during_retry(haproxy: PathBuf) {
     let stream = api.stream().await;
     balancer.loads().await;
     let (socket, server) = (directory.path().join("haproxy.sock"), format!("127_0_0_1_{dead}"));
-    let ask = |line| ask_haproxy(&socket, line).unwrap();
+    let ask = |line| ask_haproxy(&socket, line).expect("HAProxy has not crashed");
     // In state 3, a session pauses between two attempts to connect.
     let has_retry = || ask("show sess").contains(" scb=[3,");
     let remove = async {
-        until("a request waits to retry", || async { has_retry().then_some(()) }).await.unwrap();
+        until_true("a request waits to retry", has_retry).await;
         stream.send_event(Some("1-1"), &update("web", dead, "TASK_KILLED"));
-        let is_deleted = || async { (!ask("show servers state").contains(&server)).then_some(()) };
-        until("the server is deleted", is_deleted).await.unwrap();
+        until_true("the server is deleted", || !ask("show servers state").contains(&server)).await;
         assert!(!has_retry(), "a request still waits to retry the deleted server");
     };
     tokio::select! {

@@ -50,7 +50,7 @@ impl Drains {
         if server.sessions > 0 {
             commands.push(Command::ShutdownSessions(key.clone()));
         }
-        // HAProxy refuses while an idle connection is kept for later; the next plan tries again.
+        // The server stays while it has an idle connection or a session refers to it; the next plan tries again.
         commands.push(Command::DeleteServer(key.clone()));
         commands
     }

@@ -22,7 +22,7 @@ pub use old_workers::{OldWorker, Redirect, TOO_MANY, reload_pause};
 pub use plan::{Applied, Plan, Reason, plan};
 pub use processes::{Process, Processes, parse_processes};
 pub use response::{Failed, answers};
-pub use sessions::{servers_in_use, shutdown_commands};
+pub use sessions::{servers_in_use, sessions_question, shutdown_commands};
 pub use state::{
     BackendSessions, Responses, Running, RunningServer, Stats, Unreadable, parse_map_dump, parse_servers, parse_stats,
     state_question,

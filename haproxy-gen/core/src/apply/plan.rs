@@ -12,7 +12,8 @@ use std::{fmt, time::Duration};
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Plan {
     /// These exchanges bring the servers there, in order, and the maps too if no reload is needed. The file is to be written
-    /// as well, so that a restart agrees.
+    /// as well, so that a restart agrees. Send deletions last, and only for servers that no session uses: see
+    /// [`Batch::take_deletions`] and [`super::servers_in_use`].
     pub batches: Vec<Batch>,
     /// Why the file is to be written and read anew; none if commands suffice. Servers of services that HAProxy has already
     /// do not wait for it.

@@ -1,15 +1,30 @@
 //! Reads the answer to `show sess`, which has one line for each session.
 
-use super::ServerKey;
+use super::{
+    ServerKey, Unreadable,
+    response::{divide, marked},
+};
 use std::collections::BTreeSet;
 
-/// The servers that sessions refer to. This includes sessions that wait to retry, which `show stat` does not count.
+const COMMAND: &str = "show sess";
+
+/// The question to which [`servers_in_use`] reads the answer.
 #[must_use]
-pub fn servers_in_use(sessions: &str) -> BTreeSet<ServerKey> {
-    sessions.lines().filter_map(parse_session).map(|(_, server)| server).collect()
+pub fn sessions_question() -> String {
+    marked([COMMAND.to_owned()])
 }
 
-/// The commands that end the sessions with these servers. An old worker refuses the command that takes a server.
+/// The servers that sessions refer to. This includes sessions that wait to retry, which `show stat` does not count.
+///
+/// # Errors
+/// If the answer is cut off.
+pub fn servers_in_use(answer: &str) -> Result<BTreeSet<ServerKey>, Unreadable> {
+    let sessions =
+        divide(answer).next().ok_or_else(|| Unreadable { command: COMMAND, why: "it is cut off".to_owned() })?;
+    Ok(sessions.lines().filter_map(parse_session).map(|(_, server)| server).collect())
+}
+
+/// The commands that end the sessions with these servers. An old worker refuses `shutdown sessions server`.
 #[must_use]
 pub fn shutdown_commands(sessions: &str, servers: &BTreeSet<ServerKey>) -> Vec<String> {
     let sessions = sessions.lines().filter_map(parse_session);

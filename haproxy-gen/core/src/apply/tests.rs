@@ -545,6 +545,22 @@ fn an_old_worker_sends_its_last_requests_to_a_current_server() {
 }
 
 #[test]
+fn deletions_are_taken_out_and_the_rest_keeps_its_order() {
+    let state = |number| Command::SetState(key(number), ServerState::Maintenance);
+    let mixed = Batch { commands: vec![state(1), Command::DeleteServer(key(1)), state(2)] };
+    let mut batches = [vec![mixed], Batch::deletions(vec![key(2)])].concat();
+    assert_eq!(Batch::take_deletions(&mut batches), [key(1), key(2)]);
+    assert_eq!(batches, [Batch { commands: vec![state(1), state(2)] }]);
+}
+
+#[test]
+fn only_a_complete_list_of_sessions_tells_which_servers_are_in_use() {
+    let session = "0x7f1: proto=tcpv4 fe=web be=web_10000 srv=10_0_0_1_31000 ts=00\n";
+    assert_eq!(super::servers_in_use(&format!("{session}\nadmin\n")), Ok([key(1)].into()));
+    assert!(super::servers_in_use(session).is_err() && super::servers_in_use("").is_err());
+}
+
+#[test]
 fn an_old_worker_ends_its_sessions_with_a_server_that_is_gone() {
     let ready =
         RunningServer { id: 1, address: None, port: 31000, weight: 100, state: ServerState::Ready, sessions: 1 };
