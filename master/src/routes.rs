@@ -29,8 +29,9 @@ const SCHEDULERS: [Route; 15] = [
     call!("Scheduler", "Explain", Framework),
 ];
 
-const MACHINES: [Route; 8] = [
+const MACHINES: [Route; 9] = [
     call!("Discovery", "ListMachines", Machine),
+    call!("Discovery", "LookUpHost", Machine),
     call!("Agent", "Link", Agent).stream(),
     call!("Agent", "Data", Agent).stream(),
     call!("Membership", "Enrol", Nothing).changes("issue certificate"),
@@ -108,16 +109,16 @@ const MONITORING: [Route; 20] = [
     call!("DryRun", "DryRunWithout", View),
     call!("DryRun", "ListFreeResources", View),
     call!("DryRun", "ExplainDemand", View),
-    call!("Exec", "Exec", Caller).changes("run command in task").stream(),
-    call!("Exec", "Copy", Caller).changes("copy files of task").stream(),
+    call!("Exec", "Exec", Caller).changes("run command in task").relayed(),
+    call!("Exec", "Copy", Caller).changes("copy files of task").relayed(),
     // The names of these four in 0.2.
     call!("Rehearsal", "RehearseWithout", View),
     call!("Rehearsal", "ListVacancies", View),
-    call!("Terminal", "Exec", Caller).changes("run command in task").stream(),
-    call!("Terminal", "Copy", Caller).changes("copy files of task").stream(),
+    call!("Terminal", "Exec", Caller).changes("run command in task").relayed(),
+    call!("Terminal", "Copy", Caller).changes("copy files of task").relayed(),
     // The handler checks `operate`, so that the audit log names the volume of a refusal.
-    call!("Exec", "ExportVolume", Caller).changes("export volume").stream(),
-    call!("Exec", "ImportVolume", Caller).changes("import volume").stream(),
+    call!("Exec", "ExportVolume", Caller).changes("export volume").relayed(),
+    call!("Exec", "ImportVolume", Caller).changes("import volume").relayed(),
 ];
 
 const OTHERS: [Route; 12] = [

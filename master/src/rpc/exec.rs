@@ -11,7 +11,7 @@ use crate::{
     transfers::{self, Transfers},
 };
 use access::{Forbidden, Identity, Permission, Permissions, directory::Directory, tasks};
-use futures::{StreamExt, stream, stream::BoxStream};
+use futures::{FutureExt, StreamExt, stream, stream::BoxStream};
 use proffer_proto::{
     convert::Invalid,
     v1::{
@@ -23,7 +23,8 @@ use proffer_proto::{
 };
 use proffer_server::gate::Caller;
 use proto_types::{Principal, TaskKey, TaskState, unix_id::UnixId};
-use std::{sync::Arc, time::Duration};
+use std::{sync::Arc, task::Poll, time::Duration};
+use tokio::sync::oneshot;
 use tonic::{Code, Request, Response, Status, Streaming, service::Routes};
 
 /// How long a caller may take to say what it wants.
@@ -115,20 +116,20 @@ impl ExecHandler {
 
     async fn open(&self, request: Request<Streaming<v1::ExecInput>>, check: Check) -> Result<Outputs, Status> {
         let (caller, principal) = caller(&request)?;
-        let (Some(Input::Start(start)), rest) = split_first(request.into_inner()).await? else {
+        let (Some(Input::Start(start)), rest, failure) = split_first(request.into_inner()).await? else {
             return Err(invalid("start", "must be the first message").into());
         };
-        self.start(&caller, principal, start, rest, check).await
+        Ok(failure.ending(self.start(&caller, principal, start, rest, check).await?))
     }
 
     async fn open_volume(&self, request: Request<Streaming<v1::ExecInput>>, imports: bool) -> Result<Outputs, Status> {
         let caller = caller(&request)?;
-        let (Some(Input::Volume(mut transfer)), rest) = split_first(request.into_inner()).await? else {
+        let (Some(Input::Volume(mut transfer)), rest, failure) = split_first(request.into_inner()).await? else {
             return Err(invalid("volume", "must be the first message").into());
         };
         // The audit log names the method, so the method decides the direction.
         transfer.import_options = imports.then_some(transfer.import_options.unwrap_or_default());
-        self.transfers.volume(&self.handle, caller, transfer, rest).await
+        Ok(failure.ending(self.transfers.volume(&self.handle, caller, transfer, rest).await?))
     }
 
     async fn start(
@@ -159,10 +160,33 @@ impl ExecHandler {
     }
 }
 
-async fn split_first(mut inputs: Streaming<v1::ExecInput>) -> Result<(Option<Input>, Inputs), Status> {
+async fn split_first(mut inputs: Streaming<v1::ExecInput>) -> Result<(Option<Input>, Inputs, InputFailure), Status> {
     let late = |_| Status::deadline_exceeded("start: no message arrived");
     let first = tokio::time::timeout(START_TIMEOUT, inputs.message()).await.map_err(late)??;
-    Ok((first.and_then(|first| first.input), inputs.scan((), |(), input| async { input.ok() }).boxed()))
+    let (report, failure) = oneshot::channel();
+    let rest = stream::unfold((inputs, report), async |(mut inputs, report)| match inputs.message().await {
+        Ok(input) => Some((input?, (inputs, report))),
+        Err(status) => {
+            let _ = report.send(status);
+            None
+        }
+    });
+    Ok((first.and_then(|first| first.input), rest.boxed(), InputFailure(failure)))
+}
+
+/// The error at which a caller's inputs have stopped, if any.
+struct InputFailure(oneshot::Receiver<Status>);
+
+impl InputFailure {
+    /// Ends the session with that error. Otherwise, the command would wait for its input for ever.
+    fn ending(self, mut outputs: Outputs) -> Outputs {
+        let mut failure = self.0.fuse();
+        stream::poll_fn(move |context| match failure.poll_unpin(context) {
+            Poll::Ready(Ok(status)) => Poll::Ready(Some(Err(status))),
+            Poll::Ready(Err(_)) | Poll::Pending => outputs.poll_next_unpin(context),
+        })
+        .boxed()
+    }
 }
 
 fn invalid(field: &str, message: &str) -> Invalid {

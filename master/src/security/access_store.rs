@@ -16,7 +16,7 @@ use arc_swap::{ArcSwap, Guard};
 use imbl::OrdMap;
 use master_core::{OperatorCall, effect::AgentState};
 use membership::Member;
-use proffer_client::datetime;
+use proffer_client::{credentials::login_node::Claim, datetime};
 use proffer_proto::v1;
 use proffer_server::{
     gate::{Denial, Proof, Verified},
@@ -292,7 +292,7 @@ impl AccessStore {
         let directory = self.directory();
         let (mut identity, expires_ms) = match proof {
             Proof::Token(token) if token.kind == Kind::Task => (self.identify_task(token)?, None),
-            Proof::Token(token) if let Some(claim) = proffer_client::credentials::login_node::Claim::of(token) => {
+            Proof::Token(token) if let Some(claim) = Claim::of(token) => {
                 super::login_nodes::identify(&directory, token, &claim, datetime::now()).map_err(denied)?
             }
             Proof::Token(token) => {
@@ -313,6 +313,10 @@ impl AccessStore {
             }
             Proof::Certified(asked) if let Some(id) = asked.strip_prefix(access::RESPONSIBLE_FOR) => {
                 (directory.identify_responsible(id, datetime::now()).map_err(|why| denied_user(asked, why))?, None)
+            }
+            Proof::Certified(asked) if let Some((signer, user)) = Claim::parse_session(asked) => {
+                let node = directory.login_node(signer, datetime::now()).map_err(denied)?;
+                (directory.identify_unix_user(node, user).map_err(denied)?, node.expires_ms)
             }
             Proof::Certified(principal) => (directory.identify_machine(principal).map_err(denied)?, None),
         };

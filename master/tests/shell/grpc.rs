@@ -213,10 +213,8 @@ async fn a_file_that_ends_without_the_promised_confirmation_is_incomplete() {
     master.stop().await;
 }
 
-#[tokio::test]
-async fn an_agent_that_knows_no_sessions_is_called_too_old() {
-    let directory = tempfile::tempdir().unwrap();
-    let master = Running::start(directory.path()).await;
+/// Runs a task, and returns the first message of a session in it.
+async fn task_for_session(master: &Running) -> (Agent, Scheduler, v1::ExecInput) {
     let mut agent = Agent::register(&master.channel, "", "one", 2).await;
     let mut scheduler = Scheduler::subscribe(&master.channel, framework("", "test")).await.unwrap();
     let offers = scheduler.offered().await;
@@ -230,7 +228,32 @@ async fn an_agent_that_knows_no_sessions_is_called_too_old() {
     agent.until_received().await;
     let action = Some(v1::exec_start::Action::CopyOut("stdout".to_owned()));
     let start = v1::ExecStart { framework_id: String::new(), task_id: "t".to_owned(), action };
-    let inputs = tokio_stream::once(v1::ExecInput { input: Some(v1::exec_input::Input::Start(start)) });
+    (agent, scheduler, v1::ExecInput { input: Some(v1::exec_input::Input::Start(start)) })
+}
+
+#[tokio::test]
+async fn an_error_in_the_input_ends_a_session_for_both_sides() {
+    let directory = tempfile::tempdir().unwrap();
+    let master = Running::start(directory.path()).await;
+    let (mut agent, _scheduler, start) = task_for_session(&master).await;
+    let too_large = v1::ExecInput { input: Some(v1::exec_input::Input::Data(vec![0; 2 << 20])) };
+    let mut client = v1::exec_service_client::ExecServiceClient::new(master.channel.clone());
+    let inputs = tokio_stream::iter([start, too_large]);
+    let asking = tokio::spawn(async move { client.copy(inputs).await?.into_inner().message().await });
+    let Some(ToAgent::OpenData(open)) = agent.receive().await.unwrap() else { panic!("no request") };
+    let header = v1::DataHeader { token: open.token, session: true, ..Default::default() };
+    let (_outputs, mut passed_on) = agent.data([Data::Header(header)]).await.unwrap();
+    assert_eq!(asking.await.unwrap().unwrap_err().code(), Code::OutOfRange);
+    while let Ok(Some(_)) = passed_on.message().await {}
+    master.stop().await;
+}
+
+#[tokio::test]
+async fn an_agent_that_knows_no_sessions_is_called_too_old() {
+    let directory = tempfile::tempdir().unwrap();
+    let master = Running::start(directory.path()).await;
+    let (mut agent, _scheduler, start) = task_for_session(&master).await;
+    let inputs = tokio_stream::once(start);
     let mut client = v1::terminal_service_client::TerminalServiceClient::new(master.channel.clone());
     let asking = tokio::spawn(async move { client.copy(inputs).await });
     let Some(ToAgent::OpenData(open)) = agent.receive().await.unwrap() else { panic!("no request") };

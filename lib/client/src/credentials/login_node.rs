@@ -18,6 +18,8 @@ pub const SOCKET_VARIABLE: &str = "PROFFER_LOGIN_NODE_SOCKET";
 const TIMEOUT: Duration = Duration::from_secs(5);
 const ANSWER_BYTES_MAX: u64 = 64 * 1024;
 
+const SESSION_PREFIX: &str = "login-session:";
+
 /// What a login node says about the holder of a token.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Claim {
@@ -36,6 +38,18 @@ impl Claim {
         let text = String::from_utf8(hex::decode(digits).ok()?).ok()?;
         let [signer, expires_ms, user] = text.splitn(3, '/').collect::<Vec<_>>()[..] else { return None };
         Some(Self { signer: signer.to_owned(), user: user.to_owned(), expires_ms: expires_ms.parse().ok()? })
+    }
+
+    /// The name by which a server asks the master about this user, after it has accepted the token. It has no expiry.
+    #[must_use]
+    pub fn session(&self) -> String {
+        format!("{SESSION_PREFIX}{}/{}", self.signer, self.user)
+    }
+
+    /// The signer and the user in such a name.
+    #[must_use]
+    pub fn parse_session(name: &str) -> Option<(&str, &str)> {
+        name.strip_prefix(SESSION_PREFIX)?.split_once('/')
     }
 
     /// The secret of the token with this claim. `key` is the hash of the secret of the login node's token.

@@ -15,6 +15,7 @@ use access::{
 use axum::http::{HeaderMap, header, request::Parts};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use futures::future::BoxFuture;
+use proffer_client::credentials::login_node::Claim;
 use proto_types::Principal;
 use std::{
     net::IpAddr,
@@ -146,7 +147,7 @@ impl Gate {
         };
         let vouched = standby.as_ref().and_then(|_| headers.get(FORWARDED_CALLER)?.to_str().ok());
         let proof = vouched.map_or(proof, |principal| Proof::Certified(principal.to_owned()));
-        let verified = verifier.verify(&proof, is_call).await?;
+        let verified = self.verify_on_connection(&proof, known.tls_credentials.as_deref(), is_call).await?;
         if let Some(standby) = standby {
             if vouched.is_some() {
                 check_forwarded_caller(&standby, &verified.identity).map_err(|why| Denial::Forbidden(why.0))?;
@@ -158,6 +159,37 @@ impl Gate {
         }
         known.proof = Some(proof);
         Ok(verified)
+    }
+
+    /// Checks a proof, and remembers the first one that a connection has shown with success.
+    async fn verify_on_connection(
+        &self,
+        proof: &Proof,
+        connection: Option<&TlsCredentials>,
+        is_call: bool,
+    ) -> Result<Verified, Denial> {
+        // A token in a header can be replaced, and a standby's connection carries those of many users.
+        let connection = connection.filter(|connection| connection.token.is_some());
+        if connection.and_then(|connection| connection.accepted.get()) == Some(proof) {
+            return self.verify_again(proof, is_call).await;
+        }
+        let verified = self.0.parts.verifier.verify(proof, is_call).await?;
+        if let Some(connection) = connection {
+            connection.accepted.get_or_init(|| proof.clone());
+        }
+        Ok(verified)
+    }
+
+    /// Checks a proof that was accepted for an open stream or connection. These outlast a token from a login node,
+    /// whose user could get a new one but has no way to show it there.
+    pub(super) async fn verify_again(&self, proof: &Proof, is_call: bool) -> Result<Verified, Denial> {
+        let verifier = &self.0.parts.verifier;
+        match (verifier.verify(proof, is_call).await, proof) {
+            (Err(Denial::Unauthenticated(_)), Proof::Token(token)) if let Some(claim) = Claim::of(token) => {
+                verifier.verify(&Proof::Certified(claim.session()), is_call).await
+            }
+            (answer, _) => answer,
+        }
     }
 }
 

@@ -5,13 +5,13 @@
 //! handler, which finds the [`Caller`] among the request's extensions.
 
 mod audit;
-mod body_timeout;
 mod caller;
 mod denial;
 mod failures;
 mod hold;
 mod identify;
 mod rate_limiter;
+mod request_body;
 mod routes;
 mod streams;
 
@@ -125,11 +125,14 @@ pub(crate) async fn check(State(gate): State<Gate>, request: Request, next: Next
     let may_lose = need != Need::Nothing && !(caller.is_unchecked() && gate.0.parts.is_insecure);
     if may_lose && route.is_some_and(|route| route.is_relayed) {
         let hold = Hold::new(usage, gate.outdated(caller.clone(), changes, is_call));
-        let response = relayed(caller, hold, Request::from_parts(parts, body), next).await;
+        let response = relayed(caller, hold, Request::from_parts(parts, body), next, is_call).await;
         return after(pending.answered(&response), response).await;
     }
     // The requests of agents go on for as long as their answers, and end with them.
-    let body = if may_lose && need != Need::Agent { body_timeout::with_timeout(body, changes.clone()) } else { body };
+    let body = match may_lose && need != Need::Agent {
+        true => request_body::watch(body, gate.clone().outdated(caller.clone(), changes.clone(), is_call)),
+        false => body,
+    };
     let mut request = Request::from_parts(parts, usage.counting(body));
     request.extensions_mut().insert(caller.clone());
     let response = match route {
@@ -144,12 +147,12 @@ pub(crate) async fn check(State(gate): State<Gate>, request: Request, next: Next
 }
 
 /// Answers a request whose body has no limits. It ends at any point if the caller loses a permission.
-async fn relayed(caller: Caller, hold: Hold, mut request: Request, next: Next) -> Response {
+async fn relayed(caller: Caller, hold: Hold, mut request: Request, next: Next, is_call: bool) -> Response {
     request.extensions_mut().insert(caller);
     request.extensions_mut().insert(hold.clone());
     tokio::select! {
-        response = next.run(request) => streams::watch(response, Usage::default(), hold.lost(), false),
-        () = hold.clone().lost() => denial::problem(StatusCode::FORBIDDEN, streams::CHANGED),
+        response = next.run(request) => streams::watch(response, Usage::default(), hold.cause(), is_call),
+        lost = hold.clone().cause() => Denial::Forbidden(lost.to_string()).response(is_call),
     }
 }
 

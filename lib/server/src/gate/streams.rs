@@ -1,6 +1,6 @@
 //! Ends the streams of a caller who loses a permission or their credential.
 
-use super::{Caller, Denial, Gate, rate_limiter::Usage};
+use super::{Caller, Denial, Gate, NO_CREDENTIAL, rate_limiter::Usage};
 use access::Kind;
 use axum::{body::Body, http::HeaderMap, response::Response};
 use bytes::Bytes;
@@ -19,52 +19,66 @@ use tonic::Status;
 /// Between two checks of a task's credential, whose end nobody announces, and of one that could not be checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-pub(super) const CHANGED: &str = "the caller's permissions have changed";
+/// Why a caller may no longer use an open request.
+#[derive(Debug, Clone, thiserror::Error)]
+pub(super) enum AccessLost {
+    #[error("the caller's permissions have changed")]
+    Permission,
+    #[error(transparent)]
+    Credential(Denial),
+}
+
+impl From<AccessLost> for Status {
+    /// With this code, clients connect again, and are judged anew.
+    fn from(lost: AccessLost) -> Self {
+        Self::unavailable(lost.to_string())
+    }
+}
 
 impl Gate {
     /// Waits until a caller may do less than when they were identified.
-    pub(super) async fn outdated(self, caller: Caller, mut changes: Receiver<u64>, is_call: bool) {
-        let (parts, mut is_unsure) = (&self.0.parts, false);
+    pub(super) async fn outdated(self, caller: Caller, mut changes: Receiver<u64>, is_call: bool) -> AccessLost {
+        let (parts, mut expires_ms, mut is_unsure) = (&self.0.parts, caller.0.expires_ms, false);
         loop {
-            let left =
-                caller.0.expires_ms.map(|expires| Duration::from_millis(expires.saturating_sub(datetime::now())));
+            let left = expires_ms.map(|expires| Duration::from_millis(expires.saturating_sub(datetime::now())));
             let pause = if is_unsure || caller.kind == Kind::Task { Some(CHECK_INTERVAL) } else { left };
             let changed = match pause {
                 Some(pause) => timeout(pause.max(CHECK_INTERVAL), changes.changed()).await.unwrap_or(Ok(())),
                 None => changes.changed().await,
             };
-            let is_outdated = match &caller.0.proof {
-                _ if changed.is_err() => true,
-                None => caller.is_unchecked() && !parts.is_insecure && !parts.verifier.is_open(),
-                Some(proof) => {
-                    let verified = parts.verifier.verify(proof, is_call).await;
-                    is_unsure = matches!(verified, Err(Denial::Unavailable(_) | Denial::Elsewhere(_)));
-                    !is_unsure && verified.ok().is_none_or(|now| now.identity.is_less_than(&caller))
+            match &caller.0.proof {
+                _ if changed.is_err() => return AccessLost::Permission,
+                None if caller.is_unchecked() && !parts.is_insecure && !parts.verifier.is_open() => {
+                    return AccessLost::Credential(Denial::Unauthenticated(NO_CREDENTIAL.to_owned()));
                 }
-            };
-            if is_outdated {
-                return;
+                None => {}
+                Some(proof) => match self.verify_again(proof, is_call).await {
+                    Ok(now) if now.identity.is_less_than(&caller) => return AccessLost::Permission,
+                    Ok(now) => (expires_ms, is_unsure) = (now.expires_ms, false),
+                    Err(Denial::Unavailable(_) | Denial::Elsewhere(_)) => is_unsure = true,
+                    Err(denial) => return AccessLost::Credential(denial),
+                },
             }
         }
     }
 }
 
-/// The response, with a body that ends when `outdated` does. The client then connects again, and is judged anew.
+/// The response, with a body that ends when `outdated` does.
 ///
 /// A task of its own drops the body, because nobody polls it while the client does not read.
 pub(super) fn watch(
     response: Response,
     usage: Usage,
-    outdated: impl Future<Output = ()> + Send + 'static,
+    outdated: impl Future<Output = AccessLost> + Send + 'static,
     is_call: bool,
 ) -> Response {
     response.map(|body| {
-        let shared = Arc::new(Mutex::new(Shared { body: Some(body), waker: None }));
+        let shared = Arc::new(Mutex::new(Shared { body: Ok(body), waker: None }));
         let watcher = AbortOnDropHandle::new(tokio::spawn({
             let shared = Arc::clone(&shared);
             async move {
-                outdated.await;
-                let Shared { waker, .. } = std::mem::take(&mut *lock(&shared));
+                let cut_off = Shared { body: Err(outdated.await), waker: None };
+                let Shared { waker, .. } = std::mem::replace(&mut *lock(&shared), cut_off);
                 waker.into_iter().for_each(Waker::wake);
             }
         }));
@@ -72,10 +86,8 @@ pub(super) fn watch(
     })
 }
 
-#[derive(Default)]
 struct Shared {
-    /// None: it was cut off.
-    body: Option<Body>,
+    body: Result<Body, AccessLost>,
     waker: Option<Waker>,
 }
 
@@ -95,21 +107,24 @@ impl http_body::Body for Watched {
 
     fn poll_frame(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
         let Shared { body, waker } = &mut *lock(&self.shared);
-        if let Some(body) = body {
-            waker.get_or_insert_with(|| context.waker().clone()).clone_from(context.waker());
-            return Pin::new(body).poll_frame(context);
-        }
-        *body = Some(Body::empty());
+        let lost = match body {
+            Ok(body) => {
+                waker.get_or_insert_with(|| context.waker().clone()).clone_from(context.waker());
+                return Pin::new(body).poll_frame(context);
+            }
+            Err(lost) => lost.clone(),
+        };
+        *body = Ok(Body::empty());
         if !self.is_call {
-            return Poll::Ready(Some(Err(axum::Error::new(CHANGED))));
+            return Poll::Ready(Some(Err(axum::Error::new(lost))));
         }
         let mut trailers = HeaderMap::new();
-        let written = Status::unavailable(CHANGED).add_header(&mut trailers).map_err(axum::Error::new);
+        let written = Status::from(lost).add_header(&mut trailers).map_err(axum::Error::new);
         Poll::Ready(Some(written.map(|()| Frame::trailers(trailers))))
     }
 
     fn is_end_stream(&self) -> bool {
-        lock(&self.shared).body.as_ref().is_some_and(Body::is_end_stream)
+        lock(&self.shared).body.as_ref().is_ok_and(Body::is_end_stream)
     }
 
     fn size_hint(&self) -> SizeHint {
@@ -125,7 +140,7 @@ mod tests {
     async fn a_stream_is_cut_off_although_nobody_reads_it() {
         let (sender, receiver) = tokio::sync::mpsc::channel::<Result<Bytes, axum::Error>>(1);
         let body = Body::from_stream(tokio_stream::wrappers::ReceiverStream::new(receiver));
-        let response = watch(Response::new(body), Usage::default(), async {}, false);
+        let response = watch(Response::new(body), Usage::default(), async { AccessLost::Permission }, false);
         sender.closed().await;
         assert!(axum::body::to_bytes(response.into_body(), 9).await.is_err());
     }

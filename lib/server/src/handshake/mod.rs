@@ -6,6 +6,7 @@ mod tickets;
 
 pub use tickets::TicketKey;
 
+use crate::gate::Proof;
 use access::{directory::Certified, token};
 use proffer_client::tls::{Keyring, PROVIDER, Signed, TICKETS_PER_HANDSHAKE, WITH_TOKEN, certificate::Unit};
 use rustls::{
@@ -20,7 +21,7 @@ use rustls::{
 };
 use std::{
     io,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
 };
 use tickets::CheckedChain;
 use tokio::{io::AsyncReadExt, net::TcpStream};
@@ -51,6 +52,8 @@ pub(crate) struct TlsCredentials {
     pub(crate) certificate_error: Option<String>,
     /// The token for all calls of the connection.
     pub(crate) token: Option<Result<token::Token, token::InvalidToken>>,
+    /// That token, once the gate has accepted it.
+    pub(crate) accepted: OnceLock<Proof>,
 }
 
 /// One handshake. It only demands that a client has the key of its certificate. A certificate is refused after the
@@ -214,7 +217,7 @@ impl Acceptor {
         let is_observer = unit == Unit::Observer;
         let certified =
             Certified { kind: unit.kind(), is_observer, name: details.name, authority, expires_ms: details.expires_ms };
-        TlsCredentials { certified: Some(certified), certificate_error, token: None }
+        TlsCredentials { certified: Some(certified), certificate_error, ..TlsCredentials::default() }
     }
 
     /// Waits until the authority that signed a client's certificate is no longer trusted.
