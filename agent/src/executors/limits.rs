@@ -4,6 +4,7 @@
 //! they can open, so allowing them one by one would change the numbers of running tasks.
 //!
 //! Limits rise before the executor receives a task. They fall a little later, and only once the executor's memory fits.
+//! While neither the executor nor a task claims memory, it has no memory limit, like a task without `mem`.
 
 use super::cgroups::{group_name, kill_all_in, open_procs};
 use agent_core::{Body, Change, Effect};
@@ -87,8 +88,7 @@ impl ExecutorLimits {
                 // After a restart of the agent or a time without a limit, it may use more than its tasks have now.
                 let kept = old.map(|old| old.memory_bytes).filter(|bytes| *bytes > 0);
                 let kept = kept.unwrap_or_else(|| executor.memory_if_above(hierarchy, wanted));
-                let has_no_limit = wanted.memory_bytes == 0 && !executor.tasks.is_empty();
-                let memory_bytes = if has_no_limit { 0 } else { wanted.memory_bytes.max(kept) };
+                let memory_bytes = if wanted.memory_bytes == 0 { 0 } else { wanted.memory_bytes.max(kept) };
                 executor.set(hierarchy, Limits { memory_bytes, ..wanted });
             });
         }
@@ -214,8 +214,7 @@ impl ExecutorLimits {
             self.write_cgroup(&key, |executor| {
                 let wanted = executor.wanted(self.pids_max);
                 let Some(old) = executor.limits.filter(|old| *old != wanted) else { return };
-                // 0 would lift the limit of an idle executor that has no memory of its own.
-                let fits = wanted.memory_bytes > 0 && executor.memory_if_above(hierarchy, wanted) == 0;
+                let fits = wanted.memory_bytes == 0 || executor.memory_if_above(hierarchy, wanted) == 0;
                 let memory_bytes = if fits { wanted.memory_bytes } else { old.memory_bytes };
                 executor.set(hierarchy, Limits { memory_bytes, ..wanted });
             });
@@ -298,6 +297,29 @@ fn amounts(resources: &Resources) -> (u64, u64) {
 mod tests {
     use super::*;
     use std::{sync::mpsc, thread};
+
+    #[test]
+    fn an_executor_has_a_memory_limit_only_while_memory_is_claimed() {
+        let root = tempfile::tempdir().unwrap();
+        let directory = root.path().join(cgroup("t"));
+        fs::create_dir(&directory).unwrap();
+        fs::write(directory.join("memory.current"), "3000").unwrap();
+        fs::write(directory.join("memory.stat"), "anon 3000\n").unwrap();
+        let hierarchy = Hierarchy::V2 { root: root.path().into(), controllers: vec!["memory"] };
+        let limits = ExecutorLimits::new(Some(hierarchy), 10, Vec::new());
+        let (framework, id) = (FrameworkId::new("f").unwrap(), ExecutorId::new("e").unwrap());
+        let limit_with = |claimed: u64| {
+            limits.change(&framework, &id, |executor| executor.own.1 = claimed);
+            let body =
+                Body::WatchExecutor { framework: framework.clone(), executor: id.clone(), token: "t".to_owned() };
+            limits.note(&[Effect { after: None, body }]);
+            fs::read_to_string(directory.join("memory.max")).unwrap()
+        };
+        assert_eq!([0, 0, 8000].map(limit_with), ["max", "max", "8000"]);
+        limits.change(&framework, &id, |executor| executor.own.1 = 0);
+        limits.lower();
+        assert_eq!(fs::read_to_string(directory.join("memory.max")).unwrap(), "max");
+    }
 
     #[test]
     fn a_blocked_write_to_one_cgroup_does_not_delay_other_executors() {
