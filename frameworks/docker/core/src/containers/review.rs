@@ -185,6 +185,8 @@ impl Pool {
         let is_due = match claim.state {
             ClaimState::Ending => deadlines.has_passed(progress.kill_at),
             _ if has_starts => claim.lacks_ports,
+            // It starts as soon as the node executor confirms this claim.
+            _ if container.resumes => false,
             _ => deadlines.has_passed(progress.hold_until),
         };
         if is_due {

@@ -85,6 +85,13 @@ fn only_an_engine_that_is_too_new_for_the_front_is_left_out() {
 
 #[test]
 fn a_container_with_a_restart_policy_starts_again_after_a_drain() {
+    for seconds in [0, 60, 3600] {
+        drain_and_reactivate(seconds, false);
+        drain_and_reactivate(seconds, true);
+    }
+}
+
+fn drain_and_reactivate(seconds: u64, restarts_front: bool) {
     let mut world = World::with(|config| config.strategy = framework_core::placement::Strategy::Binpack);
     let all = [("web", true), ("stopped", true), ("once", false)]
         .map(|(name, has_restart_policy)| world.run(Placement { has_restart_policy, ..container(name, 100) }));
@@ -99,7 +106,10 @@ fn a_container_with_a_restart_policy_starts_again_after_a_drain() {
     }
     world.pass(2);
     world.ask(Command::StayStopped(all[1].key.clone())).unwrap();
-    world.restart_front();
+    if restarts_front {
+        world.restart_front();
+    }
+    world.pass(seconds);
     world.agents[0].is_connected = true;
     world.pass(5);
     assert_eq!(all.map(|one| world.view().containers[&one.key].state.runs()), [true, false, false]);
