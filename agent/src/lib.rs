@@ -19,6 +19,7 @@ mod gc;
 mod http;
 pub mod journal;
 mod link;
+mod machine_files;
 pub mod network;
 pub mod options;
 pub mod read_model;

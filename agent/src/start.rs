@@ -18,6 +18,7 @@ use crate::{
     http::{self, console},
     journal::JournalError,
     link::{Connector, data::DataStreams, gone::Gone, join::Joining},
+    machine_files,
     network::{self, Network},
     options::Options,
     read_model::Model,
@@ -215,6 +216,7 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
         ),
         cgroups,
     };
+    tokio::spawn(stop.clone().run_until_cancelled_owned(machine_files::run(layout.clone(), launcher.resolver.clone())));
     let locks = Locks::new(events.clone());
     let terms = Terms {
         config,

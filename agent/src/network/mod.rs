@@ -117,16 +117,10 @@ impl Network {
 
     /// Keeps the process running, the files current and the problems known, for ever.
     pub(crate) async fn run(mut self, problems: watch::Sender<Vec<AgentProblem>>) {
-        let mut repaired = None;
         loop {
             self.look_at_process();
             if let Err(error) = self.write_files() {
                 tracing::debug!(%error, "cannot update the tasks' resolv.conf");
-            }
-            let (originals, files) = (ResolverFiles::originals(), self.files());
-            if let Some(files) = files.filter(|_| repaired != Some(originals)) {
-                let result = tokio::task::spawn_blocking(move || files.repair()).await;
-                repaired = matches!(result, Ok(Ok(()))).then_some(originals);
             }
             let current = self.problems();
             for new in current.iter().filter(|problem| !problems.borrow().contains(problem)) {

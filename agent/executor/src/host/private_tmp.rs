@@ -1,8 +1,8 @@
 //! Mount namespaces in which a user's tasks have their own `/tmp`, `/var/tmp` and `/dev/shm`, and a name for their id.
 
 use super::{
+    account_files::AccountFiles,
     safe_path::make_directory,
-    unix_ids,
     users::{self, Account},
 };
 use crate::{environment, layout::Layout, process::ipc::separate_mounts};
@@ -31,9 +31,6 @@ const PRIVATE: [(&str, Option<&str>); 3] = [("/tmp", Some("tmp")), ("/var/tmp", 
 
 /// In an executor's directory: those of all users.
 pub(crate) const USERS: &str = "private";
-
-/// The name service cache would answer that an id has no name, without a look at the namespace's `/etc/passwd`.
-pub(super) const NAME_CACHE: &str = "/var/run/nscd";
 
 /// Whether the tasks of this user get such a namespace.
 #[must_use]
@@ -71,7 +68,7 @@ pub fn create(layout: &Layout, files: &Path, user: &str, has_tmp: bool, kept: &[
     on_own_thread(|| {
         separate_mounts()?;
         if let Some(id) = UnixId::parse(user) {
-            add_name(files, &id)?;
+            AccountFiles::write(files, &id)?.mounts().mount()?;
         }
         if has_tmp {
             replace_directories(files, &kept)?;
@@ -130,19 +127,6 @@ pub(crate) fn on_own_thread<T: Send>(work: impl FnOnce() -> io::Result<T> + Send
         let thread = std::thread::Builder::new().spawn_scoped(scope, work)?;
         thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     })
-}
-
-fn add_name(files: &Path, id: &UnixId) -> io::Result<()> {
-    for (name, line) in unix_ids::entries(id, "/tmp") {
-        let (original, copy) = (Path::new("/etc").join(name), files.join(name));
-        let Ok(text) = fs::read(&original) else { continue };
-        // Earlier namespaces keep their copy.
-        let _ = fs::remove_file(&copy);
-        fs::write(&copy, unix_ids::with_entry(text, &line))?;
-        fs::set_permissions(&copy, Permissions::from_mode(0o644))?;
-        bind(&refer(&copy)?, &original)?;
-    }
-    if Path::new(NAME_CACHE).is_dir() { mount_memory(NAME_CACHE, "mode=755") } else { Ok(()) }
 }
 
 fn replace_directories(files: &Path, kept: &[PathBuf]) -> io::Result<()> {

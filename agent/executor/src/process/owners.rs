@@ -2,14 +2,14 @@
 
 use super::Error;
 use crate::{
-    host::{private_tmp, recent_users::FileVersions},
+    host::{account_files::AccountFiles, private_tmp, recent_users::FileVersions},
     layout::Layout,
 };
-use proto_types::{TaskId, executor_messages::TaskLaunch, task::DirectorySource};
+use proto_types::{TaskId, executor_messages::TaskLaunch, task::DirectorySource, unix_id::UnixId};
 use std::{
     collections::BTreeMap,
     fs::{self, File},
-    io::ErrorKind,
+    io::{self, ErrorKind},
     path::{Path, PathBuf},
     sync::Arc,
     time::{Duration, Instant},
@@ -49,6 +49,12 @@ fn needs_machine_tmp(launch: &TaskLaunch) -> bool {
     sources.map(Path::new).chain(inner).any(private_tmp::hides)
 }
 
+/// The agent does the same for running tasks, but it cannot find a namespace without a process.
+fn restore_name(run: &Path, user: &str, namespace: &File) -> io::Result<()> {
+    let Some(id) = UnixId::parse(user) else { return Ok(()) };
+    AccountFiles::write(&private_tmp::directory(run, user), &id)?.mounts().restore(namespace)
+}
+
 impl OwnerNamespaces {
     pub(crate) fn new(run: &Path) -> Self {
         Self { run: run.to_owned(), by_user: BTreeMap::new(), by_task: BTreeMap::new(), is_refused: false }
@@ -70,9 +76,14 @@ impl OwnerNamespaces {
         let new = || User { namespaces: [None, None], tasks: 0, last_end: Instant::now() };
         let (user, has_tmp) = (self.by_user.entry(name.clone()).or_insert_with(new), !needs_machine_tmp(launch));
         let (slot, versions) = (&mut user.namespaces[usize::from(has_tmp)], FileVersions::now());
-        // Running tasks keep sharing their `/dev/shm` with new ones, at the price of an older list of accounts.
-        let namespace = match slot.as_ref().filter(|(known, _)| *known == versions || user.tasks > 0) {
-            Some((_, namespace)) => Arc::clone(namespace),
+        let namespace = match slot {
+            Some((known, namespace)) => {
+                if *known != versions {
+                    restore_name(&self.run, name, namespace).map_err(Error::CreatePrivateTmp)?;
+                    *known = versions;
+                }
+                Arc::clone(namespace)
+            }
             None => match private_tmp::create(&layout, &private_tmp::directory(&self.run, name), name, has_tmp, &[]) {
                 Ok(namespace) => Arc::clone(&slot.insert((versions, Arc::new(namespace))).1),
                 Err(error) if error.kind() == ErrorKind::PermissionDenied && !private_tmp::is_possible() => {

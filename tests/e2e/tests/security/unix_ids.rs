@@ -6,7 +6,7 @@ use crate::security::{
     support::{mailbox, output},
 };
 use anyhow::{Context, Result};
-use e2e::{cluster::manual::ManualCluster, wait::eventually, workloads::database};
+use e2e::{cluster::manual::ManualCluster, faults::disk::Disk, wait::eventually, workloads::database};
 use serde_json::json;
 use std::fs;
 use tokio::process::Command;
@@ -73,4 +73,39 @@ async fn mpi_runs_under_its_owners_id() -> Result<()> {
     let (id, sums) = printed.split_once('\n').with_context(|| printed.clone())?;
     assert!(id.parse::<u32>()? > 65535 && sums == ["sum 3"; 4].join("\n"), "{printed}");
     Ok(())
+}
+
+#[harness::test]
+async fn tasks_keep_their_names_when_the_machine_gets_a_user() -> Result<()> {
+    e2e::require!(Root, Mounts, Program("useradd"));
+    // From here on, only this thread and its processes see changes in /etc.
+    let layers = harness::directory("etc")?;
+    let _disk = Disk::mount(layers.path(), 16)?;
+    let overlay = "mkdir upper work && mount -t overlay -o lowerdir=/etc,upperdir=upper,workdir=work overlay /etc";
+    assert!(Command::new("sh").args(["-c", overlay]).current_dir(&layers).status().await?.success());
+    let cluster = Cluster::start(ManualCluster::new()?, &[Role::Agent, Role::Marathon], |_| String::new()).await?;
+    let site = &cluster.site;
+    // A task with a mount has a namespace of its own.
+    let volumes = json!([{"containerPath": "/mnt", "hostPath": "/usr", "mode": "RO"}]);
+    let apps = json!([
+        {"id": "/shop/plain", "cpus": 0.1, "cmd": "sleep 1000"},
+        {"id": "/shop/mounts", "cpus": 0.1, "cmd": "sleep 1000", "container": {"type": "MESOS", "volumes": volumes}},
+    ]);
+    cluster.administrator.ask("PUT", &cluster.at(Role::Marathon, "/v2/apps"), &apps).await?;
+    let have_names = async |other: &str| {
+        for app in ["plain", "mounts"] {
+            for (argument, expected) in [("-un", "shop"), ("-gn", "shop"), (other, other)] {
+                site.eventually(&format!("exec /shop/{app} -- id {argument}"), |output| output.contains(expected))
+                    .await?;
+            }
+        }
+        anyhow::Ok(())
+    };
+    have_names("root").await?;
+    for user in ["exporter", "collector"] {
+        output(Command::new("/usr/sbin/useradd").args(["--system", "--no-log-init", "--user-group", user])).await?;
+        have_names(user).await?;
+    }
+    site.run("app restart /shop/plain").await?;
+    have_names("collector").await
 }
