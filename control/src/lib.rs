@@ -6,6 +6,7 @@
 mod address;
 mod cluster;
 mod ensemble;
+mod installation;
 mod join;
 mod machines;
 mod options;
@@ -18,6 +19,7 @@ pub mod zookeeper;
 pub use address::own_address;
 pub use cluster::{BALANCER_PERMISSIONS, Cluster};
 pub use ensemble::{Listed, list, set_paused};
+pub use installation::{Installation, Unusable};
 pub use join::{Prepared, prepare};
 pub use options::{DIRECTORY, Options};
 pub use removal::{Removed, remove};

@@ -1,6 +1,6 @@
-//! The installed ZooKeeper, and the files of a control machine's server.
+//! The files of a control machine's ZooKeeper server.
 
-use crate::{Error, State, machines::Machine};
+use crate::{Error, Installation, State, machines::Machine};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use proffer_client::secrets;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
@@ -27,63 +27,11 @@ pub(crate) const PORTS: [u16; 3] = [2181, 2888, 3888];
 /// The user who may change the voters. The password is that of the masters' address.
 pub(crate) const SUPER_USER: &str = "super";
 
-/// Where packages put it: Debian's, then those of an unpacked release.
-const JARS: [&str; 3] = ["/usr/share/java/zookeeper.jar", "/usr/share/zookeeper/lib/*", "/opt/zookeeper/lib/*"];
-
-/// Debian's ZooKeeper logs nothing without this.
-const LOGGER: &str = "/usr/share/java/slf4j-simple.jar";
-
-const MAIN: &str = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
-
-/// A server of this size starts faster and stays smaller with these.
-const JAVA_OPTIONS: [&str; 5] =
-    ["-Xms16m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-XX:+ExitOnOutOfMemoryError"];
-
-/// A follower tries five times to reach a new leader, by default within half a second. A busy leader may not listen yet,
-/// and then waits 20 seconds for that follower before the next election.
-const FOLLOWER_PAUSE: &str = "-Dzookeeper.leaderConnectDelayDuringRetryMs=1000";
-
-/// Every election causes pages of warnings. Those about slow disks are worth reading.
-const LOG_OPTIONS: [&str; 2] = [
-    "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
-    "-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server.persistence=warn",
-];
+/// Since 3.9.4, the default mode forbids DIGEST-MD5, with which the servers check each other's password.
+const ALLOW_PASSWORDS: &str = "-Dzookeeper.fips-mode=false";
 
 /// The line with which ZooKeeper replaces the list of servers in `zoo.cfg`.
 const DYNAMIC: &str = "dynamicConfigFile=";
-
-/// What the machine lacks.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum Missing {
-    #[error("ZooKeeper is not installed; install it (on Debian: apt-get install zookeeper)")]
-    ZooKeeper,
-    #[error(
-        "ZooKeeper needs java, which is not in the PATH; install it (on Debian: apt-get install default-jre-headless)"
-    )]
-    Java,
-}
-
-/// ZooKeeper's classes on this machine.
-#[derive(Debug, Clone, Copy)]
-pub struct Installation(&'static str);
-
-impl Installation {
-    pub fn find() -> Result<Self, Missing> {
-        let jar =
-            JARS.into_iter().find(|jar| Path::new(jar.trim_end_matches("/*")).exists()).ok_or(Missing::ZooKeeper)?;
-        let path = std::env::var_os("PATH").unwrap_or_default();
-        let has_java = std::env::split_paths(&path).any(|directory| directory.join("java").is_file());
-        has_java.then_some(Self(jar)).ok_or(Missing::Java)
-    }
-
-    /// The arguments of `java` that start a server with this `zoo.cfg`.
-    #[must_use]
-    pub fn arguments(self, settings: &Path) -> Vec<String> {
-        let classes = format!("{}:{LOGGER}", self.0);
-        let start = ["-cp", &classes, MAIN, &settings.to_string_lossy()].map(str::to_owned);
-        JAVA_OPTIONS.into_iter().chain([FOLLOWER_PAUSE]).chain(LOG_OPTIONS).map(str::to_owned).chain(start).collect()
-    }
-}
 
 pub(crate) fn client_address(machine: &Machine) -> String {
     SocketAddr::new(machine.address, PORTS[0]).to_string()
@@ -114,10 +62,10 @@ pub(crate) fn command(state: &State) -> Result<Command, Error> {
     write("myid", format!("{}\n", state.id.unwrap_or_default()))?;
     let logins = write("jaas.conf", logins(password(state)))?;
     let settings = write("zoo.cfg", configuration(state, &home))?;
-    let installation = Installation::find().map_err(|missing| Error::Usage(missing.to_string()))?;
+    let installation = Installation::find().map_err(|why| Error::Usage(why.to_string()))?;
     let mut command = Command::new("java");
     command.arg(format!("-Djava.security.auth.login.config={}", logins.display()));
-    command.args(installation.arguments(&settings));
+    command.arg(ALLOW_PASSWORDS).args(installation.prepare(&settings)?);
     Ok(command)
 }
 

@@ -2,14 +2,15 @@
 
 use crate::usage;
 use anyhow::Result;
-use control::zookeeper::Installation;
-use coordination::Masters;
-use futures::future::select_ok;
+use control::Installation;
+use coordination::{Address, Masters, zookeeper::server_version};
+use futures::future::{join_all, select_ok};
 use jiff::{Timestamp, fmt::rfc2822::DateTimeParser};
 use proffer_client::{
     exit::chain,
     requests::{Sender, last_cause},
 };
+use proto_types::release::Release;
 use std::{
     io::ErrorKind,
     net::{Ipv4Addr, TcpListener, UdpSocket},
@@ -18,6 +19,9 @@ use std::{
 
 /// `proffer status` reports more than 2 s, and the master's answer has only whole seconds.
 const CLOCK_DIFFERENCE_MAX_S: u64 = 3;
+
+/// The oldest version of an ensemble that the operator runs.
+const EXTERNAL_ZOOKEEPER_OLDEST: &str = "3.5";
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -34,9 +38,10 @@ impl Checks {
     pub(crate) async fn of_control_machine(options: &control::Options) -> Result<Self> {
         let (mut checks, runs_zookeeper) = (Self::default(), options.zk.is_none());
         options.own_address()?;
-        checks
-            .findings
-            .extend(Installation::find().err().filter(|_| runs_zookeeper).map(|missing| missing.to_string()));
+        match &options.zk {
+            Some(ensemble) => checks.external_zookeeper(ensemble).await,
+            None => checks.installed_zookeeper(),
+        }
         checks.ports(&control::ports(options, runs_zookeeper));
         if options.load_balancer {
             checks.haproxy().await;
@@ -45,6 +50,21 @@ impl Checks {
             checks.clock(masters).await?;
         }
         Ok(checks)
+    }
+
+    fn installed_zookeeper(&mut self) {
+        let checked = Installation::find().and_then(Installation::check_version);
+        self.findings.extend(checked.err().map(|why| why.to_string()));
+    }
+
+    async fn external_zookeeper(&mut self, ensemble: &Address) {
+        let findings = ensemble.servers().iter().map(|server| async move {
+            let version = server_version(ensemble, server).await?;
+            (Release::of(&version)? < Release::of(EXTERNAL_ZOOKEEPER_OLDEST)?).then(|| {
+format!("ZooKeeper {version} at {server} is not supported; upgrade it to {EXTERNAL_ZOOKEEPER_OLDEST} or later")
+})
+        });
+        self.findings.extend(join_all(findings).await.into_iter().flatten());
     }
 
     pub(super) async fn haproxy(&mut self) {

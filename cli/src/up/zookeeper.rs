@@ -3,7 +3,7 @@
 use super::{ports::Ports, role::Role};
 use crate::usage;
 use anyhow::{Context, Result};
-use control::zookeeper::{Installation, SETTINGS};
+use control::{Installation, zookeeper::SETTINGS};
 use std::{
     fmt::Write as _,
     fs,
@@ -16,14 +16,13 @@ const SERVERS: usize = 3;
 /// Settings of an ensemble.
 #[derive(Debug)]
 pub(super) struct Ensemble {
-    installation: Installation,
     servers: Vec<Server>,
 }
 
 #[derive(Debug)]
 struct Server {
     port: u16,
-    settings: PathBuf,
+    arguments: Vec<String>,
 }
 
 impl Ensemble {
@@ -51,9 +50,9 @@ impl Ensemble {
                 home.display()
             );
             fs::write(&settings, text).context("zoo.cfg")?;
-            servers.push(Server { port: *port, settings });
+            servers.push(Server { port: *port, arguments: installation.prepare(&settings)? });
         }
-        Ok(Self { installation, servers })
+        Ok(Self { servers })
     }
 
     /// How many servers there are.
@@ -63,7 +62,7 @@ impl Ensemble {
 
     /// The program and the arguments that start a server.
     pub(super) fn command(&self, index: usize) -> (PathBuf, Vec<String>) {
-        (PathBuf::from("java"), self.installation.arguments(&self.servers[index].settings))
+        (PathBuf::from("java"), self.servers[index].arguments.clone())
     }
 
     /// The address of the cluster in it.

@@ -38,6 +38,12 @@ pub async fn examine_servers(address: &Address) -> Vec<Option<String>> {
     faults
 }
 
+/// The version of one of the ensemble's servers, such as `3.9.6`. None: it does not serve now.
+pub async fn server_version(ensemble: &Address, server: &str) -> Option<String> {
+    let answer = timeout(ANSWER_TIMEOUT, Box::pin(ask(server, ensemble.tls()))).await.ok()?.ok()?;
+    answer.strip_prefix("Zookeeper version: ")?.split(['-', ',', '\n']).next().map(str::to_owned)
+}
+
 async fn examine(server: String, tls: Option<Settings>) -> Option<String> {
     // A port for the other protocol stays silent or closes the connection.
     let port = if tls.is_some() { "is this its secureClientPort?" } else { "if it expects TLS, add ?ca=FILE" };
