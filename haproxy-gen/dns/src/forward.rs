@@ -1,17 +1,17 @@
 //! Forwards queries for external names to upstream name servers.
 
-use super::{answer::Reply, probe, server::DATAGRAM_BYTES_MAX};
+use super::{
+    answer::Reply,
+    probe,
+    server::DATAGRAM_BYTES_MAX,
+    targets::{Target, Targets},
+};
 use arc_swap::ArcSwap;
-use futures::{StreamExt, future::join_all};
+use futures::future::join_all;
 use haproxy_gen_dns_core::{Probe, UpstreamFault, Upstreams};
 use hickory_server::{
-    net::{DnsError, NetError, runtime::TokioRuntimeProvider, xfer::DnsHandle},
-    proto::op::{DnsRequest, DnsRequestOptions, Edns, Message, Query, ResponseCode},
-    resolver::{
-        NameServerPool, PoolContext, TlsConfig,
-        config::{NameServerConfig, ResolverOpts},
-        system_conf::read_system_conf,
-    },
+    proto::op::{Edns, Message, Query, ResponseCode},
+    resolver::system_conf::read_system_conf,
     server::Request,
 };
 use std::{
@@ -30,10 +30,6 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-/// How long others have to answer. Most of those who ask here wait for five seconds, and shall hear that nobody knows
-/// before they give up.
-const UPSTREAM_TIMEOUT: Duration = Duration::from_secs(4);
-
 /// Questions that may wait for others at once. More are answered with a failure, so that a dead name server cannot fill
 /// the memory.
 const WAITING_MAX: usize = 4096;
@@ -48,8 +44,6 @@ const POLL_UNSETTLED: Duration = Duration::from_secs(2);
 const STATE_FILE: &str = "upstreams.json";
 
 const PORT: u16 = 53;
-
-type Pool = NameServerPool<TokioRuntimeProvider>;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum Forward {
@@ -102,13 +96,6 @@ pub(crate) struct Forwarder {
     is_failing: AtomicBool,
     targets: ArcSwap<Targets>,
     permits: Semaphore,
-}
-
-/// The name servers that are asked; none without a pool.
-#[derive(Default)]
-struct Targets {
-    servers: Vec<SocketAddr>,
-    pool: Option<Pool>,
 }
 
 impl Forwarder {
@@ -169,7 +156,7 @@ impl Forwarder {
     }
 
     pub(crate) fn can_forward(&self) -> bool {
-        self.targets.load().pool.is_some()
+        self.targets.load().iter().next().is_some()
     }
 
     /// Asks the question of a request elsewhere.
@@ -184,7 +171,6 @@ impl Forwarder {
     }
 
     async fn forward(&self, query: &Query, request: &Request) -> Reply {
-        let Some(pool) = self.targets.load().pool.clone() else { return Reply::bare(ResponseCode::Refused) };
         let Ok(_permit) = self.permits.try_acquire() else { return Reply::bare(ResponseCode::ServFail) };
         let mut edns = Edns::new();
         edns.set_max_payload(DATAGRAM_BYTES_MAX);
@@ -194,23 +180,7 @@ impl Forwarder {
         message.metadata.checking_disabled = request.metadata.checking_disabled;
         message.add_query(query.clone());
         message.set_edns(edns);
-        match pool.send(DnsRequest::new(message, DnsRequestOptions::default())).next().await {
-            Some(Ok(answer)) => {
-                let Message { metadata, answers, authorities, additionals, .. } = answer.into_message();
-                let (code, authentic) = (metadata.response_code, metadata.authentic_data);
-                Reply { code, authoritative: false, authentic, answers, authorities, additionals }
-            }
-            Some(Err(NetError::Dns(DnsError::NoRecordsFound(none)))) => {
-                let authorities = none.authorities.map(|records| records.to_vec()).unwrap_or_default();
-                Reply { code: none.response_code, authorities, ..Reply::default() }
-            }
-            Some(Err(NetError::Dns(DnsError::ResponseCode(code)))) => Reply::bare(code),
-            Some(Err(error)) => {
-                tracing::debug!(%error, "no name server answers");
-                Reply::bare(ResponseCode::ServFail)
-            }
-            None => Reply::bare(ResponseCode::ServFail),
-        }
+        self.targets.load_full().ask(&message).await
     }
 
     async fn probe(&self) {
@@ -232,7 +202,7 @@ impl Forwarder {
     /// Turns to the upstreams that the core has chosen.
     fn apply(&self) {
         let upstreams = self.upstreams.borrow().clone();
-        self.set_servers(without(self.own, &upstreams.in_use()));
+        self.set_targets(&upstreams);
         let fault = upstreams.fault(self.is_failing.load(Ordering::Relaxed));
         if *self.fault.borrow() != fault {
             if let Some(UpstreamFault { looping, silent, fallback }) = &fault {
@@ -247,26 +217,20 @@ impl Forwarder {
         }
     }
 
-    fn set_servers(&self, servers: Vec<SocketAddr>) {
-        if self.targets.load().servers == servers {
-            return;
+    fn set_targets(&self, upstreams: &Upstreams) {
+        let (servers, timeout) = (without(self.own, &upstreams.in_use()), client_timeout());
+        let target = |address: &SocketAddr| Target::new(*address, upstreams.is_silent(address), timeout);
+        let targets: Vec<Target> = servers.iter().map(target).collect();
+        if !self.targets.load().iter().eq(&targets) {
+            tracing::info!(?servers, "forwarding queries for external names");
+            self.targets.store(Arc::new(Targets::connect(&targets)));
         }
-        let config = |server: &SocketAddr| {
-            let mut config = NameServerConfig::udp_and_tcp(server.ip());
-            config.connections.iter_mut().for_each(|connection| connection.port = server.port());
-            config
-        };
-        let mut options = ResolverOpts::default();
-        options.timeout = UPSTREAM_TIMEOUT;
-        // Without TLS nothing of it can fail.
-        let context = TlsConfig::new().ok().filter(|_| !servers.is_empty());
-        let pool = context.map(|tls| {
-            let context = Arc::new(PoolContext::new(options, tls));
-            Pool::from_config(servers.iter().map(config), context, TokioRuntimeProvider::default())
-        });
-        tracing::info!(?servers, "forwarding queries for external names");
-        self.targets.store(Arc::new(Targets { servers, pool }));
     }
+}
+
+/// How long the machine's programs wait for a name server. Tasks inherit this setting.
+fn client_timeout() -> Duration {
+    read_system_conf().map(|(_, options)| options).unwrap_or_default().timeout
 }
 
 fn system() -> Vec<SocketAddr> {

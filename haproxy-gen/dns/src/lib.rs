@@ -24,6 +24,7 @@ mod publisher;
 mod saved;
 mod server;
 mod service;
+mod targets;
 mod web;
 
 pub use cluster::follow_for_agent;

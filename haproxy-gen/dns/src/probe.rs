@@ -15,9 +15,8 @@ use tokio::{net::UdpSocket, time::timeout};
 /// The last label of a probe's name. Resolvers would answer for a reserved domain such as `invalid` themselves.
 const DOMAIN: &str = "proffer-loop-check";
 
-const TIMEOUT: Duration = Duration::from_secs(1);
-
-const ATTEMPTS: usize = 3;
+/// Of each attempt. The last is as long as that of a forwarded query, so that a slow server does not count as silent.
+const TIMEOUTS: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(3)];
 
 pub(crate) fn random_id() -> String {
     format!("{:016x}", rand::random::<u64>())
@@ -39,8 +38,8 @@ pub(crate) fn is_success(code: ResponseCode) -> bool {
 }
 
 pub(crate) async fn probe(server: SocketAddr) -> Probe {
-    for _ in 0..ATTEMPTS {
-        let Ok(Some(answer)) = timeout(TIMEOUT, ask(server)).await else { continue };
+    for limit in TIMEOUTS {
+        let Ok(Some(answer)) = timeout(limit, ask(server)).await else { continue };
         if !is_success(answer.metadata.response_code) {
             return Probe::Failed;
         }

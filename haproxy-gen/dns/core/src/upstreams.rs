@@ -83,14 +83,26 @@ impl Upstreams {
         }
     }
 
-    /// The servers that get the queries: the configured ones that work, else earlier ones that work, else all that do
-    /// not loop.
+    /// The servers that get the queries, in order. A configured one that fails the probes keeps its place, because it may
+    /// know internal names. Earlier ones follow if no configured one works. If none works at all, only loops are left out.
     #[must_use]
     pub fn in_use(&self) -> Vec<SocketAddr> {
-        let working = [&self.configured, &self.last_working].map(|servers| self.in_state(servers, State::Working));
-        working.into_iter().find(|servers| !servers.is_empty()).unwrap_or_else(|| {
-            self.candidates().into_iter().filter(|server| self.state(server) != State::Looping).collect()
-        })
+        let any_works = |servers: &[SocketAddr]| !self.in_state(servers, State::Working).is_empty();
+        let (configured_works, earlier_works) = (any_works(&self.configured), any_works(&self.last_working));
+        let is_used = |server: &SocketAddr| match self.state(server) {
+            State::Looping => false,
+            _ if !configured_works && !earlier_works => true,
+            State::Unknown | State::Unconfirmed => false,
+            State::Silent | State::Failed => self.configured.contains(server),
+            State::Working => self.configured.contains(server) || !configured_works,
+        };
+        self.candidates().into_iter().filter(is_used).collect()
+    }
+
+    /// Whether the server did not answer the last probe.
+    #[must_use]
+    pub fn is_silent(&self, server: &SocketAddr) -> bool {
+        self.state(server) == State::Silent
     }
 
     /// The ordinary name servers that worked last. The next run starts with them.
@@ -215,11 +227,21 @@ mod tests {
     }
 
     #[test]
-    fn an_upstream_that_answers_with_errors_is_the_last_resort() {
+    fn an_internal_server_that_fails_the_probes_stays_before_a_public_one() {
+        for failure in [Probe::Failed, Probe::Silent] {
+            let mut server = Upstreams::new("0".to_owned(), Vec::new());
+            server.configure(addresses(&[DEAD, RESOLVER]));
+            server.note(server.candidates().into_iter().zip([failure, Probe::Resolver]));
+            assert_eq!((server.in_use(), server.fault(false)), (addresses(&[DEAD, RESOLVER]), None));
+        }
+    }
+
+    #[test]
+    fn an_earlier_upstream_follows_one_that_answers_with_errors() {
         let mut server = cluster().remove(0);
         server.configure(addresses(&[DEAD]));
         server.note(server.candidates().into_iter().zip([Probe::Failed, Probe::Resolver]));
-        assert!(server.in_use() == addresses(&[RESOLVER]) && server.fault(false).is_some());
+        assert!(server.in_use() == addresses(&[DEAD, RESOLVER]) && server.fault(false).is_some());
 
         let mut isolated = Upstreams::new("0".to_owned(), Vec::new());
         isolated.configure(addresses(&[DEAD]));
@@ -234,7 +256,7 @@ mod tests {
         servers[0] = Upstreams::new("restarted".to_owned(), servers[0].last_working().to_vec());
         servers[0].configure(addresses(&[DEAD]));
         probe(&mut servers);
-        assert_eq!(servers[0].in_use(), addresses(&[RESOLVER]));
+        assert_eq!(servers[0].in_use(), addresses(&[DEAD, RESOLVER]));
         assert_eq!(servers[0].fault(false).expect("a fault").silent, addresses(&[DEAD]));
     }
 }

@@ -3,6 +3,7 @@
 #[path = "../../../tests/shell/api.rs"]
 pub mod api;
 mod name_server;
+mod upstream_order;
 
 use crate::{
     api::FakeApi,

@@ -1,0 +1,106 @@
+//! Asks upstream name servers in their order, as the C library does. They may know different names, so the fastest
+//! answer is not always the right one.
+
+use super::{answer::Reply, probe};
+use futures::StreamExt;
+use hickory_server::{
+    net::{DnsError, NetError, runtime::TokioRuntimeProvider, xfer::DnsHandle},
+    proto::{
+        op::{DnsRequest, DnsRequestOptions, Message, ResponseCode},
+        rr::RecordType,
+    },
+    resolver::{
+        NameServerPool, PoolContext, TlsConfig,
+        config::{NameServerConfig, ResolverOpts},
+    },
+};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
+use tokio::time::timeout;
+
+/// For all servers together. Most clients wait for five seconds, and should get the failure before they give up.
+const TOTAL_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// A server that ignores probes is probably down. But it may only lack internet access, and answer for its own names.
+const SILENT_TIMEOUT: Duration = Duration::from_millis(300);
+
+type Pool = NameServerPool<TokioRuntimeProvider>;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Target {
+    address: SocketAddr,
+    /// After this time, the next server gets the query.
+    timeout: Duration,
+}
+
+impl Target {
+    /// Leaves a quarter of the client's time to the next server.
+    pub(crate) fn new(address: SocketAddr, is_silent: bool, client_timeout: Duration) -> Self {
+        let usual = client_timeout.clamp(Duration::from_secs(1), TOTAL_TIMEOUT) * 3 / 4;
+        Self { address, timeout: if is_silent { SILENT_TIMEOUT } else { usual } }
+    }
+}
+
+/// Each server has its own pool, because a shared one gives up at a refusal or a timeout.
+#[derive(Default)]
+pub(crate) struct Targets(Vec<(Target, Pool)>);
+
+impl Targets {
+    pub(crate) fn connect(targets: &[Target]) -> Self {
+        Self(targets.iter().filter_map(|target| Some((*target, pool(target.address)?))).collect())
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &Target> {
+        self.0.iter().map(|(target, _)| target)
+    }
+
+    pub(crate) async fn ask(&self, message: &Message) -> Reply {
+        let Some(((_, last), earlier)) = self.0.split_last() else { return Reply::bare(ResponseCode::Refused) };
+        let in_order = async {
+            for (target, pool) in earlier {
+                if let Some(reply) = timeout(target.timeout, ask(pool, message)).await.ok().filter(is_final) {
+                    return reply;
+                }
+            }
+            ask(last, message).await
+        };
+        timeout(TOTAL_TIMEOUT, in_order).await.unwrap_or_else(|_| Reply::bare(ResponseCode::ServFail))
+    }
+}
+
+/// "No such name" is final too. A server without recursion refuses, or only refers to other servers.
+fn is_final(reply: &Reply) -> bool {
+    let has = |kind| reply.authorities.iter().any(|record| record.record_type() == kind);
+    let is_empty = reply.code == ResponseCode::NoError && reply.answers.is_empty();
+    let is_referral = is_empty && has(RecordType::NS) && !has(RecordType::SOA);
+    probe::is_success(reply.code) && !is_referral
+}
+
+fn pool(server: SocketAddr) -> Option<Pool> {
+    let mut config = NameServerConfig::udp_and_tcp(server.ip());
+    config.connections.iter_mut().for_each(|connection| connection.port = server.port());
+    let mut options = ResolverOpts::default();
+    options.timeout = TOTAL_TIMEOUT;
+    // This cannot fail in a build without TLS.
+    let context = Arc::new(PoolContext::new(options, TlsConfig::new().ok()?));
+    Some(Pool::from_config([config], context, TokioRuntimeProvider::default()))
+}
+
+async fn ask(pool: &Pool, message: &Message) -> Reply {
+    match pool.send(DnsRequest::new(message.clone(), DnsRequestOptions::default())).next().await {
+        Some(Ok(answer)) => {
+            let Message { metadata, answers, authorities, additionals, .. } = answer.into_message();
+            let (code, authentic) = (metadata.response_code, metadata.authentic_data);
+            Reply { code, authoritative: false, authentic, answers, authorities, additionals }
+        }
+        Some(Err(NetError::Dns(DnsError::NoRecordsFound(none)))) => {
+            let authorities = none.authorities.map(|records| records.to_vec()).unwrap_or_default();
+            Reply { code: none.response_code, authorities, ..Reply::default() }
+        }
+        Some(Err(NetError::Dns(DnsError::ResponseCode(code)))) => Reply::bare(code),
+        Some(Err(error)) => {
+            tracing::debug!(%error, "a name server does not answer");
+            Reply::bare(ResponseCode::ServFail)
+        }
+        None => Reply::bare(ResponseCode::ServFail),
+    }
+}
