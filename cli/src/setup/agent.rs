@@ -18,11 +18,13 @@ use proffer_framework::{
     MasterAddress,
     operator::{Operator, v1, v1::discovery_service_client::DiscoveryServiceClient},
 };
+use proffer_proto::convert::status::is_unknown_call;
 use std::{
     fs,
     net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs},
     path::{Path, PathBuf},
 };
+use tonic::{Code, Response};
 
 const DIRECTORY: &str = "/var/lib/proffer/agent";
 const LISTEN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 5051);
@@ -62,16 +64,19 @@ pub(super) async fn run(Options { joining, load_balancer }: Options) -> Result<(
         None => None,
     };
 
-    let own_name = nix::unistd::gethostname()?.to_string_lossy().into_owned();
-    if joining.machine.address.is_some() {
-        unit.settings.set("hostname", address.to_string())?;
-    } else if !leads_here(&own_name) {
-        unit.settings.set_default("hostname", &address.to_string())?;
-    }
     unit.settings.set("network", true)?;
     fs::create_dir_all(&directory).with_context(|| directory.display().to_string())?;
     if Box::pin(membership::join_ahead(Kind::Agent, &directory, &joining.join, &joining.master, address)).await? {
         unit.mark_changed()?;
+    }
+    let own_name = nix::unistd::gethostname()?.to_string_lossy().into_owned();
+    if joining.machine.address.is_some() {
+        unit.settings.set("hostname", address.to_string())?;
+    } else if unit.settings.text("hostname").is_none()
+        && !Box::pin(leads_here(&own_name, as_agent(&joining, &directory)?)).await?
+    {
+        eprintln!("# The name {own_name} does not lead to this machine from everywhere, so the agent uses {address}.");
+        unit.settings.set("hostname", address.to_string())?;
     }
     if let Some(balancer) = &balancer {
         Box::pin(balancer.join()).await?;
@@ -91,9 +96,30 @@ pub(super) async fn run(Options { joining, load_balancer }: Options) -> Result<(
     }
 }
 
-/// Whether other machines may reach this one by this name. Debian resolves a machine's own name to 127.0.1.1.
-fn leads_here(name: &str) -> bool {
-    (name, 0).to_socket_addrs().into_iter().flatten().any(|found| !found.ip().is_loopback() && is_here(found.ip()))
+/// Whether other machines reach this one by this name. Its own lookup proves nothing, because nss-myhostname and
+/// systemd-resolved always know its name. But its tasks need the name too, which Debian resolves to 127.0.1.1.
+async fn leads_here(name: &str, mut operator: Operator) -> Result<bool> {
+    let is_own = |address: IpAddr| !address.is_loopback() && is_here(address);
+    if !(name, 0).to_socket_addrs().into_iter().flatten().any(|found| is_own(found.ip())) {
+        return Ok(false);
+    }
+    let asked = operator.call(|channel| async move {
+        let request = v1::LookUpHostRequest { hostname: name.to_owned() };
+        match DiscoveryServiceClient::new(channel).look_up_host(request).await {
+            // A master of 0.4 lacks the call, and denies unknown calls to agents.
+            Err(status) if is_unknown_call(&status) || status.code() == Code::PermissionDenied => {
+                Ok(Response::new(None))
+            }
+            answer => answer.map(|response| response.map(Some)),
+        }
+    });
+    let found = asked.await.context("cannot ask the master for this machine's name")?;
+    Ok(found.is_none_or(|found| found.addresses.iter().any(|address| address.parse().is_ok_and(is_own))))
+}
+
+fn as_agent(joining: &Joining, directory: &Path) -> Result<Operator> {
+    let credential = membership::credential_in(directory)?.context("the agent has no certificate")?;
+    Ok(Operator::of(MasterAddress::list(&joining.master.reveal())?).with_credential(credential))
 }
 
 async fn check_registered(joining: &Joining, directory: &Path, hostname: &str, listen: SocketAddr) -> Result<()> {
@@ -101,8 +127,7 @@ async fn check_registered(joining: &Joining, directory: &Path, hostname: &str, l
     if listen.port() != 0 {
         super::checks::get_health(&listen.to_string()).await.context("the agent does not answer")?;
     }
-    let credential = membership::credential_in(directory)?.context("the agent has no certificate")?;
-    let mut operator = Operator::of(MasterAddress::list(&joining.master.reveal())?).with_credential(credential);
+    let mut operator = as_agent(joining, directory)?;
     let asked = operator.call(|channel| async move {
         let mut client = DiscoveryServiceClient::new(channel).max_decoding_message_size(usize::MAX);
         client.list_machines(v1::ListMachinesRequest::default()).await

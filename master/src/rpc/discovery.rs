@@ -39,6 +39,15 @@ impl DiscoveryService for DiscoveryHandler {
         Ok(Response::new(self.1.answer(&snapshot, &addresses.masters, &request.get_ref().known_digest)))
     }
 
+    async fn look_up_host(
+        &self,
+        request: Request<v1::LookUpHostRequest>,
+    ) -> Result<Response<v1::HostAddresses>, Status> {
+        self.0.security.access().await?;
+        let found = self.0.monitor.host_names.look_up(&request.get_ref().hostname).await;
+        Ok(Response::new(v1::HostAddresses { addresses: found.iter().map(ToString::to_string).collect() }))
+    }
+
     async fn discover(&self, request: Request<v1::DiscoverRequest>) -> Result<Response<Self::DiscoverStream>, Status> {
         let ended = self.0.security.access().await?.ended.clone();
         let caller = Caller::of(request.extensions());

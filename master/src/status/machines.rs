@@ -1,6 +1,9 @@
 //! Finds out which agents and servers share a machine, while a server is down.
 
-use super::StatusMonitor;
+use super::{
+    StatusMonitor,
+    host_names::{HostNames, LOOKUPS_MAX},
+};
 use crate::read_model::ReadModel;
 use futures::future::join_all;
 use master_core::problems::{Machines, agent_host};
@@ -12,16 +15,9 @@ use std::{
     net::IpAddr,
     time::Duration,
 };
-use tokio::{
-    net::lookup_host,
-    time::{sleep, timeout},
-};
+use tokio::time::sleep;
 
 const INTERVAL: Duration = Duration::from_secs(1);
-const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// The most lookups at a time. Each of them takes a thread.
-const LOOKUPS_MAX: usize = 32;
 
 /// The addresses of host names during one outage. None: the lookup has failed.
 type Addresses = BTreeMap<String, Option<String>>;
@@ -58,15 +54,14 @@ impl StatusMonitor {
         }
         let unknown: Vec<String> =
             hosts.into_iter().filter(|host| !known.contains_key(host)).take(LOOKUPS_MAX).collect();
-        known.extend(join_all(unknown.into_iter().map(look_up)).await);
+        known.extend(join_all(unknown.into_iter().map(|host| look_up(&self.host_names, host))).await);
         let addresses = known.iter().filter_map(|(host, address)| Some((host.clone(), address.clone()?))).collect();
         Machines { addresses, live }
     }
 }
 
 /// Prefers IPv4, which sorts first.
-async fn look_up(host: String) -> (String, Option<String>) {
-    let found = timeout(LOOKUP_TIMEOUT, lookup_host((host.clone(), 0))).await.ok().and_then(Result::ok);
-    let address = found.into_iter().flatten().map(|address| address.ip()).filter(|one| !one.is_loopback()).min();
+async fn look_up(names: &HostNames, host: String) -> (String, Option<String>) {
+    let address = names.look_up(&host).await.into_iter().filter(|one| !one.is_loopback()).min();
     (host, address.map(|address| address.to_string()))
 }

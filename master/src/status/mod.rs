@@ -5,6 +5,7 @@
 mod addresses;
 mod announcement;
 mod causes;
+mod host_names;
 mod machines;
 mod metrics;
 mod observe;
@@ -21,6 +22,7 @@ use crate::{
     usage::Usages,
 };
 use arc_swap::ArcSwapOption;
+use host_names::HostNames;
 use master_core::problems::ZooKeeperServer;
 use proffer_proto::v1;
 use proffer_server::{gate::Caller, shutdown::CancellationToken};
@@ -41,6 +43,7 @@ pub(crate) struct StatusMonitor {
     security: Arc<Security>,
     usages: Arc<Usages>,
     events: Arc<Events>,
+    pub(crate) host_names: HostNames,
     has_zookeeper: bool,
     directory: PathBuf,
     term: Mutex<Option<Term>>,
@@ -67,6 +70,7 @@ impl StatusMonitor {
             security: Arc::clone(security),
             usages: Arc::clone(usages),
             events: Arc::clone(events),
+            host_names: HostNames::default(),
             has_zookeeper: options.zk.is_some(),
             directory: std::path::absolute(&options.dir).unwrap_or_else(|_| options.dir.clone()),
             term: Mutex::default(),

@@ -65,6 +65,7 @@ impl StatusMonitor {
             self.read_elections(model),
             self.examine_zookeeper(model),
             self.locate_machines(model),
+            self.check_host_names(model),
             self.keep_servers_stored(model)
         );
     }
@@ -102,7 +103,7 @@ impl StatusMonitor {
         let is_proxy =
             |server: &v1::ServerRecord| server.announcement.as_ref().is_some_and(|one| one.role == VIP_PROXY);
         let has_proxies = self.shown.load().as_ref().is_some_and(|status| status.servers.iter().any(is_proxy));
-        let setups = self.usages.setups(&snapshot, has_proxies);
+        let setups = [self.usages.setups(&snapshot, has_proxies), self.host_names.problems(&snapshot)].concat();
         self.with_term(model, |term| {
             let observations = &mut term.observations;
             (observations.clocks, observations.security) = (clocks, security);

@@ -38,11 +38,23 @@ class FrameworkAddresses(_message.Message):
     role: str
     def __init__(self, role: _Optional[str] = ..., name: _Optional[str] = ..., instances: _Optional[_Iterable[str]] = ...) -> None: ...
 
+class HostAddresses(_message.Message):
+    __slots__ = ["addresses"]
+    ADDRESSES_FIELD_NUMBER: _ClassVar[int]
+    addresses: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, addresses: _Optional[_Iterable[str]] = ...) -> None: ...
+
 class ListMachinesRequest(_message.Message):
     __slots__ = ["known_digest"]
     KNOWN_DIGEST_FIELD_NUMBER: _ClassVar[int]
     known_digest: str
     def __init__(self, known_digest: _Optional[str] = ...) -> None: ...
+
+class LookUpHostRequest(_message.Message):
+    __slots__ = ["hostname"]
+    HOSTNAME_FIELD_NUMBER: _ClassVar[int]
+    hostname: str
+    def __init__(self, hostname: _Optional[str] = ...) -> None: ...
 
 class Machines(_message.Message):
     __slots__ = ["agents", "digest", "frameworks", "masters", "pause_ms"]

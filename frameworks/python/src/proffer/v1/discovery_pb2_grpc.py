@@ -25,6 +25,11 @@ class DiscoveryServiceStub(object):
                 request_serializer=proffer_dot_v1_dot_discovery__pb2.ListMachinesRequest.SerializeToString,
                 response_deserializer=proffer_dot_v1_dot_discovery__pb2.Machines.FromString,
                 )
+        self.LookUpHost = channel.unary_unary(
+                '/proffer.v1.DiscoveryService/LookUpHost',
+                request_serializer=proffer_dot_v1_dot_discovery__pb2.LookUpHostRequest.SerializeToString,
+                response_deserializer=proffer_dot_v1_dot_discovery__pb2.HostAddresses.FromString,
+                )
 
 
 class DiscoveryServiceServicer(object):
@@ -46,6 +51,14 @@ class DiscoveryServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def LookUpHost(self, request, context):
+        """Looks up a host name on the leader's machine, so that a new agent learns whether others know its name. It is for
+        agents, masters and services. Masters before 0.5 lack it.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_DiscoveryServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -58,6 +71,11 @@ def add_DiscoveryServiceServicer_to_server(servicer, server):
                     servicer.ListMachines,
                     request_deserializer=proffer_dot_v1_dot_discovery__pb2.ListMachinesRequest.FromString,
                     response_serializer=proffer_dot_v1_dot_discovery__pb2.Machines.SerializeToString,
+            ),
+            'LookUpHost': grpc.unary_unary_rpc_method_handler(
+                    servicer.LookUpHost,
+                    request_deserializer=proffer_dot_v1_dot_discovery__pb2.LookUpHostRequest.FromString,
+                    response_serializer=proffer_dot_v1_dot_discovery__pb2.HostAddresses.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(

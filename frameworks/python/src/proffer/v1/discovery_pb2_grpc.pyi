@@ -35,6 +35,14 @@ class DiscoveryServiceStub:
     ]
     """The machines that have names in DNS. It is for agents, masters and services."""
 
+    LookUpHost: grpc.UnaryUnaryMultiCallable[
+        proffer.v1.discovery_pb2.LookUpHostRequest,
+        proffer.v1.discovery_pb2.HostAddresses,
+    ]
+    """Looks up a host name on the leader's machine, so that a new agent learns whether others know its name. It is for
+    agents, masters and services. Masters before 0.5 lack it.
+    """
+
 class DiscoveryServiceAsyncStub:
     """For every client. One master's address is enough to learn all other addresses."""
 
@@ -51,6 +59,14 @@ class DiscoveryServiceAsyncStub:
         proffer.v1.discovery_pb2.Machines,
     ]
     """The machines that have names in DNS. It is for agents, masters and services."""
+
+    LookUpHost: grpc.aio.UnaryUnaryMultiCallable[
+        proffer.v1.discovery_pb2.LookUpHostRequest,
+        proffer.v1.discovery_pb2.HostAddresses,
+    ]
+    """Looks up a host name on the leader's machine, so that a new agent learns whether others know its name. It is for
+    agents, masters and services. Masters before 0.5 lack it.
+    """
 
 class DiscoveryServiceServicer(metaclass=abc.ABCMeta):
     """For every client. One master's address is enough to learn all other addresses."""
@@ -72,5 +88,15 @@ class DiscoveryServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[proffer.v1.discovery_pb2.Machines, collections.abc.Awaitable[proffer.v1.discovery_pb2.Machines]]:
         """The machines that have names in DNS. It is for agents, masters and services."""
+
+    @abc.abstractmethod
+    def LookUpHost(
+        self,
+        request: proffer.v1.discovery_pb2.LookUpHostRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[proffer.v1.discovery_pb2.HostAddresses, collections.abc.Awaitable[proffer.v1.discovery_pb2.HostAddresses]]:
+        """Looks up a host name on the leader's machine, so that a new agent learns whether others know its name. It is for
+        agents, masters and services. Masters before 0.5 lack it.
+        """
 
 def add_DiscoveryServiceServicer_to_server(servicer: DiscoveryServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...
