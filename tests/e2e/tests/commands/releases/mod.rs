@@ -5,6 +5,7 @@ mod secured;
 mod version_0_1;
 mod version_0_2;
 mod version_0_3;
+mod version_0_4;
 
 use e2e::{
     cluster::up::LocalCluster,
@@ -26,7 +27,16 @@ fn unpack(date: &str, agents: &[&str]) -> TempDir {
     // Tasks of other Unix users must reach their sandboxes.
     fs::set_permissions(&home, Permissions::from_mode(0o711)).unwrap();
     let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../fixtures/releases/{date}/up-state.tgz"));
-    assert!(Command::new("tar").arg("-xzf").arg(stored).arg("-C").arg(home.path()).status().unwrap().success());
+    assert!(
+        Command::new("tar")
+            .args(["--numeric-owner", "-xzf"])
+            .arg(stored)
+            .arg("-C")
+            .arg(home.path())
+            .status()
+            .unwrap()
+            .success()
+    );
     for agent in agents {
         // An agent refuses a copied work directory.
         fs::remove_file(home.path().join("state").join(agent).join("origin")).unwrap();

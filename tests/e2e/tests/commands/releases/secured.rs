@@ -1,6 +1,11 @@
 //! Starts the secured clusters of past releases, and checks what they all contain.
 
-use e2e::{binary::program, cluster::up::LocalCluster};
+use anyhow::ensure;
+use e2e::{
+    binary::program,
+    cluster::up::LocalCluster,
+    wait::{WAIT_TIMEOUT, block_for},
+};
 use serde_json::{Value, json};
 use std::{
     path::Path,
@@ -34,20 +39,35 @@ pub(super) fn text(cluster: &LocalCluster, arguments: &[&str]) -> String {
     String::from_utf8(cluster.proffer(arguments).success().get_output().stdout.clone()).unwrap()
 }
 
+/// Waits until a shell line prints this text. It can use Slurm's commands.
+pub(super) fn prints(cluster: &LocalCluster, line: &str, expected: &str) {
+    let script = format!("PATH={}/bin:$PATH; {line}", cluster.directory.display());
+    let check = || {
+        let output = cluster.command(Path::new("sh")).args(["-c", &script]).env("TZ", "UTC").output()?;
+        ensure!(
+            String::from_utf8_lossy(&output.stdout).contains(expected),
+            "{line} prints no {expected:?}: {output:?}"
+        );
+        Ok(())
+    };
+    block_for(WAIT_TIMEOUT, check).unwrap();
+}
+
 pub(super) fn find<'a>(list: &'a Value, field: &str, value: &str) -> &'a Value {
     let found = list.as_array().unwrap().iter().find(|item| item[field] == value);
     found.unwrap_or_else(|| panic!("{value} is missing in {list}"))
 }
 
 pub(super) fn users(cluster: &LocalCluster, home: &Path) {
+    has_user(cluster, "alice", &["deploy:/shop", "jobs"], &home.join("alice.token"));
+    has_user(cluster, "bob", &["view"], &home.join("bob.token"));
+}
+
+pub(super) fn has_user(cluster: &LocalCluster, name: &str, permissions: &[&str], token: &Path) {
     let users = cluster.json(&["user", "list", "--json"]);
-    for (name, permissions) in [("alice", json!(["deploy:/shop", "jobs"])), ("bob", json!(["view"]))] {
-        assert_eq!(find(&users, "principal", &format!("user:{name}"))["permissions"], permissions);
-        let mut whoami = cluster.command(&program());
-        let token = home.join(format!("{name}.token"));
-        let said = whoami.arg("whoami").env("PROFFER_TOKEN_FILE", token).assert().success();
-        assert!(String::from_utf8_lossy(&said.get_output().stdout).contains(name), "{said}");
-    }
+    assert_eq!(find(&users, "principal", &format!("user:{name}"))["permissions"], json!(permissions));
+    let said = cluster.command(&program()).arg("whoami").env("PROFFER_TOKEN_FILE", token).assert().success();
+    assert!(String::from_utf8_lossy(&said.get_output().stdout).contains(name), "{said}");
 }
 
 pub(super) fn failed_and_held_jobs(cluster: &LocalCluster) {

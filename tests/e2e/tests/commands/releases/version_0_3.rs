@@ -1,16 +1,10 @@
 //! The state and the backup of the release of 2026-12-28, with secrets, a stable address and a policy for jobs.
 
 use super::{
-    secured::{DAY, failed_and_held_jobs, text, up_at, users},
+    secured::{DAY, failed_and_held_jobs, prints, text, up_at, users},
     unpack,
 };
-use anyhow::ensure;
-use e2e::{
-    binary::program,
-    cluster::up::LocalCluster,
-    process::machine::Network,
-    wait::{WAIT_TIMEOUT, block_for, block_until},
-};
+use e2e::{binary::program, cluster::up::LocalCluster, process::machine::Network, wait::block_until};
 use serde_json::{Value, json};
 use std::path::Path;
 use tempfile::TempDir;
@@ -57,20 +51,6 @@ fn check(cluster: &LocalCluster, home: &Path) {
     secrets(cluster);
     jobs(cluster);
     users(cluster, home);
-}
-
-/// Waits until a shell line prints this text. It can use Slurm's commands.
-fn prints(cluster: &LocalCluster, line: &str, expected: &str) {
-    let script = format!("PATH={}/bin:$PATH; {line}", cluster.directory.display());
-    let check = || {
-        let output = cluster.command(Path::new("sh")).args(["-c", &script]).env("TZ", "UTC").output()?;
-        ensure!(
-            String::from_utf8_lossy(&output.stdout).contains(expected),
-            "{line} prints no {expected:?}: {output:?}"
-        );
-        Ok(())
-    };
-    block_for(WAIT_TIMEOUT, check).unwrap();
 }
 
 fn apps(cluster: &LocalCluster) {
