@@ -9,6 +9,7 @@ use super::{
 };
 use agent_core::journal::fact::ExecutorStart;
 use agent_executor::host::{
+    gpus,
     private_tmp::{self, Confinement},
     rlimits::{self, Limit},
     safe_path, unix_ids,
@@ -44,7 +45,8 @@ impl StartDirectory {
         user_name(start)
             .map_or(Ok(()), |name| unix_ids::admit(&launcher.layout, name, None))
             .map_err(io::Error::other)?;
-        let user = other_user(user_name(start))?;
+        // A process cannot join a group later, when it gets a task with a GPU. Until then its cgroup denies the devices.
+        let user = other_user(user_name(start))?.map(|user| gpus::with_groups(user, &launcher.layout));
         let draft = StagingSandbox::make(&run, user.as_ref().map(Account::owner))?;
         Ok(Self::Custom { draft, user })
     }

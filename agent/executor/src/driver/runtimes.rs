@@ -248,7 +248,13 @@ impl Runtimes {
             let environment = with_machine(environment(&self.context, launch, &sandbox), &sandbox);
             let user = launch.task.command.user.clone().or_else(|| launch.user.clone());
             let namespace = self.owners.of(&launch.task.id);
-            Commands::Process { sandbox, environment: environment.into_iter().collect(), user, namespace }
+            Commands::Process {
+                sandbox,
+                environment: environment.into_iter().collect(),
+                user,
+                namespace,
+                has_gpus: !launch.gpus.is_empty(),
+            }
         };
         Ok(Target { address, commands })
     }

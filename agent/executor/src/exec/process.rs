@@ -3,7 +3,10 @@
 use super::{Error, ExecSession, client::supervised, request::Request};
 use crate::{
     environment::{own_variables, with_machine},
-    host::users::{self, Account},
+    host::{
+        gpus,
+        users::{self, Account},
+    },
     layout::Layout,
     process::{
         launcher::{Recorded, read_records},
@@ -48,6 +51,8 @@ fn request(run: &Path, sandbox: &Path, task: &TaskInfo, only_user: Option<&str>)
     {
         return Err(Error::OtherUser(only.to_owned()));
     }
+    let has_gpus = task.resources.gpus() != Ok(0);
+    let user = user.map(|user| if has_gpus { gpus::with_groups(user, &Layout::around(sandbox)) } else { user });
     Ok(Request {
         pid: started.pid,
         start_ticks: started.start_ticks,

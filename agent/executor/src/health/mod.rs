@@ -3,10 +3,12 @@
 use crate::{
     fetch::{io_message, root_cause},
     host::{
+        gpus,
         private_tmp::Confinement,
         recent_users,
         users::{self, Account},
     },
+    layout::Layout,
 };
 use bollard::{
     Docker,
@@ -78,6 +80,7 @@ pub(crate) enum Commands {
         environment: Vec<(String, String)>,
         /// The mount namespace of its user.
         namespace: Option<Arc<File>>,
+        has_gpus: bool,
         user: Option<String>,
     },
     Container {
@@ -103,9 +106,9 @@ pub(crate) async fn probe(probe: &Probe, target: &Target) -> Result<(), Error> {
             };
             let added = environment.iter().map(|(name, value)| (name.clone(), value.clone()));
             match &target.commands {
-                Commands::Process { sandbox, environment, user, namespace } => {
+                Commands::Process { sandbox, environment, user, namespace, has_gpus } => {
                     let environment = environment.iter().cloned().chain(added).collect();
-                    process(command, sandbox.clone(), environment, user.clone(), namespace.clone()).await
+                    process(command, sandbox.clone(), environment, user.clone(), namespace.clone(), *has_gpus).await
                 }
                 Commands::Container { docker, id } => in_container(docker, id, command, added.collect()).await,
             }
@@ -164,6 +167,7 @@ async fn process(
     environment: Vec<(String, String)>,
     user: Option<String>,
     namespace: Option<Arc<File>>,
+    has_gpus: bool,
 ) -> Result<(), Error> {
     let (program, arguments) = command.split_first().ok_or(Error::NoCommand)?;
     let confinement = Confinement::new(user.as_deref(), namespace, &sandbox).map_err(Error::Io)?;
@@ -171,6 +175,7 @@ async fn process(
         Some(name) => recent_users::look_up_other(name).await?,
         None => None,
     };
+    let user = user.map(|user| if has_gpus { gpus::with_groups(user, &Layout::around(&sandbox)) } else { user });
     let mut starting = tokio::process::Command::new(program);
     starting
         .args(arguments)

@@ -39,7 +39,13 @@ YycJSWn1KzWTPH6gwI7SaoTS7x5qRmJTRxG4HV1R1Pg7mpyhJvmU1Aiz
 
 fn at(sandbox: &tempfile::TempDir) -> Target {
     let environment = vec![("PATH".to_owned(), "/usr/bin:/bin".to_owned()), ("OF_TASK".to_owned(), "task".to_owned())];
-    let commands = Commands::Process { sandbox: sandbox.path().to_owned(), environment, user: None, namespace: None };
+    let commands = Commands::Process {
+        sandbox: sandbox.path().to_owned(),
+        environment,
+        user: None,
+        namespace: None,
+        has_gpus: false,
+    };
     Target { address: IpAddr::V4(Ipv4Addr::LOCALHOST), commands }
 }
 

@@ -1,14 +1,16 @@
 //! The GPU inventory that the agent writes for its executors, and the device restrictions of process tasks.
 
+use super::users::Account;
 use crate::layout::Layout;
+use nix::unistd::Gid;
 use proffer_proto::storage::v1::{DeviceNumber, DeviceRestriction, Gpu, GpuInventory};
 use prost::Message;
 use proto_types::GpuDevice;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs::{self, OpenOptions},
     io::{self, ErrorKind, Write},
-    os::unix::fs::OpenOptionsExt,
+    os::unix::fs::{MetadataExt, OpenOptionsExt},
 };
 
 /// Tells the executors of this work directory, also those that already run.
@@ -60,6 +62,27 @@ pub(crate) fn restriction(inventory: &GpuInventory, gpus: &[GpuDevice]) -> Optio
 #[must_use]
 pub fn denied_without_gpus(layout: &Layout) -> Vec<DeviceNumber> {
     restriction(&read(layout), &[]).map(|restriction| restriction.denied).unwrap_or_default()
+}
+
+/// Adds the groups that may open the machine's GPUs, such as `render`. An owner's id is a member of none.
+#[must_use]
+pub fn with_groups(mut account: Account, layout: &Layout) -> Account {
+    let inventory = read(layout);
+    for group in groups(inventory.gpus.iter().flat_map(|gpu| &gpu.files).map(|file| file.path.as_str())) {
+        if !account.groups.contains(&Gid::from_raw(group)) {
+            account.groups.push(Gid::from_raw(group));
+        }
+    }
+    account
+}
+
+/// The groups that may do more with these files than everybody may. Root's group would open much more than GPUs.
+pub(crate) fn groups<'a>(paths: impl Iterator<Item = &'a str>) -> BTreeSet<u32> {
+    let files = paths.filter_map(|path| fs::metadata(path).ok());
+    files
+        .filter(|file| file.gid() != 0 && (file.mode() >> 3) & !file.mode() & 0o6 != 0)
+        .map(|file| file.gid())
+        .collect()
 }
 
 fn numbers(gpu: &Gpu) -> impl Iterator<Item = DeviceNumber> {

@@ -50,6 +50,8 @@ pub(crate) async fn spec(
         Some(name) => recent_users::look_up_other(name.clone()).await?,
         None => None,
     };
+    let user =
+        if launch.gpus.is_empty() { user } else { user.map(|user| gpus::with_groups(user, &Layout::around(sandbox))) };
     let mut variables = with_machine(environment(context, launch, sandbox), sandbox);
     for (name, value) in users::variables(user.as_ref()) {
         variables.entry(name).or_insert(value);

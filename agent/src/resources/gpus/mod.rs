@@ -61,6 +61,28 @@ impl Gpus {
 
     /// What `proffer status` lists.
     pub(crate) fn problems(&self) -> Vec<AgentProblem> {
+        let unusable = |reason: String, command: String| AgentProblem {
+            state: "has GPUs that tasks cannot use".to_owned(),
+            reason,
+            command,
+            affects_apps: false,
+        };
+        let mut problems = self.missing_files();
+        if let Some(file) = self.detected.closed_file(self.named.as_deref()) {
+            let reason = format!(
+                "The users of tasks may not open {file}. Let a group other than root read and write it, add the \
+                 agent's user to that group unless it is root, and restart the agent. Or set --gpu-devices none."
+            );
+            problems.push(unusable(reason, format!("ls -l {file}")));
+        } else if self.detected.lacks_uvm && self.named.as_ref().is_none_or(|named| !named.is_empty()) {
+            let reason = "CUDA needs /dev/nvidia-uvm, which the agent could not create. Install nvidia-modprobe, and \
+                          restart the agent.";
+            problems.push(unusable(reason.to_owned(), "nvidia-modprobe -u -c=0".to_owned()));
+        }
+        problems
+    }
+
+    fn missing_files(&self) -> Vec<AgentProblem> {
         let missing: Vec<&str> = self.detected.missing_files(self.named.as_deref()).into_iter().collect();
         let Some(first) = missing.first() else { return Vec::new() };
         let others = if missing.len() > 1 { format!(" and {} more", missing.len() - 1) } else { String::new() };

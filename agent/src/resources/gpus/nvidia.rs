@@ -25,12 +25,22 @@ pub(super) fn find(root: &Path) -> Vec<DetectedGpu> {
         return gpus;
     }
     // After a boot, the first program that uses a GPU loads the driver and creates its device files.
-    nvidia_smi(root, &["-L"]);
+    run(root, "nvidia-smi", &["-L"]);
     let gpus = described(root);
     if gpus.is_empty() {
         tracing::warn!("this machine has a GPU of NVIDIA, but its driver is not loaded, so the GPU is not offered");
     }
     gpus
+}
+
+/// Loads the module `nvidia-uvm`, and returns false if a running driver still lacks it. CUDA would load it through a
+/// setuid program, which does not work for a task that may not gain privileges.
+pub(super) fn load_uvm(root: &Path) -> bool {
+    let file = root.join("dev/nvidia-uvm");
+    if !file.exists() {
+        run(root, "nvidia-modprobe", &["-u", "-c=0"]);
+    }
+    file.exists() || !root.join("dev/nvidiactl").exists()
 }
 
 /// Whether the bus has a GPU of NVIDIA that no driver has taken, also none for virtual machines.
@@ -73,7 +83,8 @@ fn mig_directory(root: &Path, minor: u32) -> PathBuf {
 
 /// The UUIDs of the GPUs in MIG mode. The driver's files do not tell.
 fn in_mig_mode(root: &Path) -> Vec<String> {
-    let modes = nvidia_smi(root, &["--query-gpu=uuid,mig.mode.current", "--format=csv,noheader"]).unwrap_or_default();
+    let modes =
+        run(root, "nvidia-smi", &["--query-gpu=uuid,mig.mode.current", "--format=csv,noheader"]).unwrap_or_default();
     modes.lines().filter_map(|line| line.trim().strip_suffix(", Enabled")).map(str::to_owned).collect()
 }
 
@@ -115,10 +126,10 @@ fn instances(root: &Path, minor: u32, uuid: &GpuDevice, of_gpu: &GpuFile) -> Vec
     instances
 }
 
-/// The output of `nvidia-smi`, which must fit into a pipe. None if it cannot run or hangs.
-fn nvidia_smi(root: &Path, arguments: &[&str]) -> Option<String> {
-    let installed = Some(root.join("usr/bin/nvidia-smi")).filter(|path| path.exists());
-    let mut command = Command::new(installed.unwrap_or_else(|| "nvidia-smi".into()));
+/// The output of one of the driver's programs, which must fit into a pipe. None if it cannot run or hangs.
+fn run(root: &Path, name: &str, arguments: &[&str]) -> Option<String> {
+    let installed = Some(root.join("usr/bin").join(name)).filter(|path| path.exists());
+    let mut command = Command::new(installed.unwrap_or_else(|| name.into()));
     let started = command.args(arguments).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
     let (mut program, deadline) = (started.ok()?, Instant::now() + NVIDIA_SMI_TIMEOUT);
     while matches!(program.try_wait(), Ok(None)) {

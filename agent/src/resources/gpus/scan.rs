@@ -1,7 +1,10 @@
 //! Scans the files of the GPU drivers, and builds the inventory of the machine's GPUs.
 
 use super::{amd, cdi, nvidia};
-use nix::sys::stat::{major, minor};
+use nix::{
+    sys::stat::{major, minor},
+    unistd::{AccessFlags, access, geteuid},
+};
 use proffer_proto::storage::v1::{DeviceNumber, Gpu, GpuFile, GpuInventory};
 use proto_types::GpuDevice;
 use std::{
@@ -36,6 +39,7 @@ impl DetectedGpu {
 pub(crate) struct DetectedGpus {
     gpus: Vec<DetectedGpu>,
     pub(crate) is_amd: bool,
+    pub(super) lacks_uvm: bool,
     /// The names of the GPUs in CDI files, by position. Empty: no file describes that one.
     cdi_names: Vec<String>,
 }
@@ -60,7 +64,8 @@ impl DetectedGpus {
             }
         }
         let cdi_names = if gpus.is_empty() { Vec::new() } else { cdi::names(root, &gpus) };
-        Self { is_amd: is_amd && !gpus.is_empty(), gpus, cdi_names }
+        let lacks_uvm = !is_amd && !nvidia::load_uvm(root);
+        Self { is_amd: is_amd && !gpus.is_empty(), lacks_uvm, gpus, cdi_names }
     }
 
     pub(crate) fn usable(&self) -> Vec<GpuDevice> {
@@ -74,6 +79,22 @@ impl DetectedGpus {
             return BTreeSet::new();
         }
         self.gpus.iter().flat_map(DetectedGpu::missing_files).collect()
+    }
+
+    /// A device file of the offered GPUs that tasks cannot open, although a root agent gives them the file's group.
+    pub(super) fn closed_file(&self, named: Option<&[GpuDevice]>) -> Option<&str> {
+        let is_offered = |gpu: &&DetectedGpu| {
+            gpu.is_usable() && named.is_none_or(|named| named.iter().any(|name| gpu.names.contains(&name.to_string())))
+        };
+        let is_closed = |path: &&str| {
+            let is_root_only = |file: fs::Metadata| file.mode() & if file.gid() == 0 { 0o004 } else { 0o044 } == 0;
+            if geteuid().is_root() {
+                fs::metadata(path).is_ok_and(is_root_only)
+            } else {
+                access(*path, AccessFlags::R_OK).is_err()
+            }
+        };
+        self.gpus.iter().filter(is_offered).flat_map(|gpu| &gpu.files).map(|file| file.path.as_str()).find(is_closed)
     }
 
     /// The index of each name. CUDA only finds the instances of divided GPUs by name, and then counts the others differently.
@@ -210,6 +231,27 @@ mod tests {
         let executable = std::os::unix::fs::PermissionsExt::from_mode(0o755);
         fs::set_permissions(root.path().join("usr/bin/nvidia-smi"), executable).unwrap();
         assert_eq!(usable(&root), ["GPU-b"]);
+    }
+
+    #[test]
+    fn the_scan_loads_nvidia_uvm_and_finds_closed_files() {
+        let root = tempfile::tempdir().unwrap();
+        let set_mode = |path, mode| {
+            fs::set_permissions(root.path().join(path), std::os::unix::fs::PermissionsExt::from_mode(mode)).unwrap()
+        };
+        write(&root, "dev/nvidia0", "");
+        write(&root, "dev/nvidiactl", "");
+        let script = format!("#!/bin/sh\n[ \"$*\" = '-u -c=0' ] && : >{}/dev/nvidia-uvm\n", root.path().display());
+        write(&root, "usr/bin/nvidia-modprobe", &script);
+        assert!(DetectedGpus::scan(root.path()).lacks_uvm, "the program cannot run");
+        set_mode("usr/bin/nvidia-modprobe", 0o755);
+        let detected = DetectedGpus::scan(root.path());
+        assert!(!detected.lacks_uvm);
+        for (mode, is_closed) in [(0o666, false), (0, true)] {
+            set_mode("dev/nvidia0", mode);
+            assert_eq!(detected.closed_file(None).is_some(), is_closed);
+        }
+        assert_eq!(detected.closed_file(Some(&[])), None);
     }
 
     #[test]
