@@ -1,6 +1,11 @@
 //! The environment of scripts and tasks: that of their submitter, corrected for this agent.
 
-use crate::{Allocation, Error, mpi::Launchers, process::gpus, symlinks};
+use crate::{
+    Allocation, Error,
+    mpi::{Launchers, interfaces},
+    process::gpus,
+    symlinks,
+};
 use batch_core::slurm::{EXPORTED, SCRIPT, SCRIPT_JOB, SUPERVISOR_CONFIG, Variables};
 use nix::unistd::{Gid, Uid, User};
 use std::{
@@ -205,6 +210,7 @@ impl NodeEnvironment {
             )?);
         }
         self.launchers.get().into_iter().for_each(|launchers| launchers.apply(&mut variables));
+        interfaces::localise(&mut variables);
         Ok(variables)
     }
 

@@ -1,11 +1,14 @@
 //! Accepts connections, checks the job's key, and carries out the operations.
 
 use super::{Supervisor, task, usage};
-use crate::protocol::{
-    connection::{self, Link, Plain},
-    messages::{Operation, StepRequest, Stream, Task},
-    tls,
-    wire::{self, Kind, Request},
+use crate::{
+    mpi::interfaces,
+    protocol::{
+        connection::{self, Link, Plain},
+        messages::{Operation, StepRequest, Stream, Task},
+        tls,
+        wire::{self, Kind, Request},
+    },
 };
 use std::{
     io,
@@ -112,17 +115,16 @@ async fn answer(supervisor: &Supervisor, mut link: Link) -> io::Result<()> {
     let Some(operation) = operation else {
         let task =
             Task { command: vec!["/bin/sh".to_owned(), "-c".to_owned(), line], input: Stream::Null, ..Task::default() };
-        return task::run(
-            supervisor,
-            link,
-            &task,
-            supervisor.node_env.own.clone().into_iter().chain(environment).collect(),
-        )
-        .await;
+        let mut variables = supervisor.node_env.own.clone().into_iter().chain(environment).collect();
+        interfaces::localise(&mut variables);
+        return task::run(supervisor, link, &task, interfaces::for_command(&task.command, variables)).await;
     };
     wire::write(&mut link, Kind::Answer, &[]).await?;
     match operation {
-        Operation::Run(task) => task::run(supervisor, link, &task, supervisor.node_env.localised(environment)?).await?,
+        Operation::Run(task) => {
+            let variables = interfaces::for_command(&task.command, supervisor.node_env.localised(environment)?);
+            task::run(supervisor, link, &task, variables).await?;
+        }
         Operation::Reserve(request) => reserve(supervisor, link, &request).await?,
         Operation::Hold => {
             supervisor.state().is_held = true;

@@ -1,0 +1,169 @@
+//! Keeps MPI libraries off the network interfaces of containers.
+//!
+//! The libraries try every interface. Docker's bridge has the same address on each machine, so a rank that calls
+//! another one there reaches its own machine, and hangs or fails.
+
+use batch_core::slurm::Variables;
+use nix::{
+    ifaddrs::{InterfaceAddress, getifaddrs},
+    net::if_::InterfaceFlags,
+};
+use std::{collections::BTreeSet, fs, path::Path};
+
+/// The devices of UCX, which MPICH uses.
+const UCX_DEVICES: &str = "UCX_NET_DEVICES";
+
+/// Repeats the value that an agent has chosen, so that the next agent can tell it from the user's own.
+const CHOSEN_DEVICES: &str = "PROFFER_UCX_NET_DEVICES";
+
+/// Open MPI has a setting that ends in `include`, and one that ends in `exclude`. It rejects both together.
+const OPEN_MPI_INTERFACES: &str = "btl_tcp_if_";
+
+/// The working interfaces of this machine, without loopback.
+#[derive(Debug, Default)]
+struct Interfaces {
+    /// Those that lead only to this machine's containers or virtual machines.
+    internal: BTreeSet<String>,
+    external: BTreeSet<String>,
+    has_rdma: bool,
+}
+
+impl Interfaces {
+    fn read() -> Self {
+        let has_rdma = fs::read_dir("/sys/class/infiniband").is_ok_and(|mut devices| devices.next().is_some());
+        let mut found = Self { has_rdma, ..Self::default() };
+        for interface in getifaddrs().into_iter().flatten() {
+            if is_internal(&interface.interface_name) {
+                found.internal.insert(interface.interface_name);
+            } else if leads_out(&interface) {
+                found.external.insert(interface.interface_name);
+            }
+        }
+        found
+    }
+
+    /// Names this agent's devices for UCX, unless the user or the machine has that setting.
+    fn choose_for_ucx(&self, variables: &mut Variables) {
+        if variables.remove(CHOSEN_DEVICES).is_some_and(|chosen| variables.get(UCX_DEVICES) == Some(&chosen)) {
+            variables.remove(UCX_DEVICES);
+        }
+        // UCX prefers RDMA by itself, and a list of interfaces would hide those devices.
+        if self.has_rdma || self.internal.is_empty() || self.external.is_empty() || variables.contains_key(UCX_DEVICES)
+        {
+            return;
+        }
+        let own = ["HOME", "UCX_CONFIG_DIR"].into_iter().filter_map(|name| variables.get(name)).map(String::as_str);
+        if !own.chain(["/etc/ucx"]).any(|directory| sets(&Path::new(directory).join("ucx.conf"), UCX_DEVICES)) {
+            variables.extend([UCX_DEVICES, CHOSEN_DEVICES].map(|name| (name.to_owned(), list(&self.external))));
+        }
+    }
+
+    /// Excludes the internal interfaces for a daemon of Open MPI and its ranks, unless the user has chosen interfaces.
+    ///
+    /// Only now are the options of `mpirun` known. Its own ranks keep all interfaces, but find no peer on those.
+    fn exclude_for_daemon(&self, line: &str, variables: &mut Variables) {
+        let is_chosen = line.contains(OPEN_MPI_INTERFACES)
+            || variables.keys().any(|name| name.contains(OPEN_MPI_INTERFACES))
+            || open_mpi_files(variables).any(|file| sets(Path::new(&file), OPEN_MPI_INTERFACES));
+        if !is_chosen && !self.internal.is_empty() {
+            // Open MPI compares the beginnings of names, so this covers the many links of single containers.
+            let bridges = self.internal.iter().map(|name| if name.starts_with("veth") { "veth" } else { name });
+            let excluded = list(&bridges.map(str::to_owned).collect());
+            variables.insert(format!("OMPI_MCA_{OPEN_MPI_INTERFACES}exclude"), format!("127.0.0.1/8,{excluded}"));
+        }
+    }
+}
+
+/// Chooses this agent's devices for any process of a job. A job on one agent needs none.
+pub(crate) fn localise(variables: &mut Variables) {
+    let is_alone = variables.get("SLURM_JOB_NUM_NODES").is_none_or(|count| count == "1");
+    let interfaces = if is_alone { Interfaces::default() } else { Interfaces::read() };
+    interfaces.choose_for_ucx(variables);
+}
+
+/// The variables of a command, with this agent's interfaces if it starts a daemon of Open MPI.
+pub(crate) fn for_command(command: &[String], mut variables: Variables) -> Variables {
+    if command.iter().any(|word| word.contains("ess_base_vpid")) {
+        Interfaces::read().exclude_for_daemon(&command.join(" "), &mut variables);
+    }
+    variables
+}
+
+fn is_internal(name: &str) -> bool {
+    let is_docker_network = |id: &str| id.len() == 12 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
+    ["docker", "podman", "veth", "virbr", "lxcbr", "lxdbr"].iter().any(|prefix| name.starts_with(prefix))
+        || name.strip_prefix("br-").is_some_and(is_docker_network)
+}
+
+fn leads_out(InterfaceAddress { interface_name, flags, address, .. }: &InterfaceAddress) -> bool {
+    let is_routed = address.is_some_and(|address| {
+        address.as_sockaddr_in().is_some()
+            || address.as_sockaddr_in6().is_some_and(|six| !six.ip().is_unicast_link_local())
+    });
+    // A name with a colon is a further address of another interface.
+    is_routed
+        && !interface_name.contains(':')
+        && flags.contains(InterfaceFlags::IFF_RUNNING)
+        && !flags.contains(InterfaceFlags::IFF_LOOPBACK)
+}
+
+/// The files with settings of the user, of the distribution's Open MPI, and of one in `PATH`.
+fn open_mpi_files(variables: &Variables) -> impl Iterator<Item = String> {
+    let installed =
+        variables.get("PATH").into_iter().flat_map(|path| path.split(':')).map(|bin| format!("{bin}/../etc"));
+    let directories = installed.chain(variables.get("MPI_SYSCONFIG").cloned()).chain(["/etc/openmpi".to_owned()]);
+    let own = variables.get("HOME").map(|home| format!("{home}/.openmpi/mca-params.conf"));
+    directories.map(|directory| format!("{directory}/openmpi-mca-params.conf")).chain(own)
+}
+
+fn sets(file: &Path, setting: &str) -> bool {
+    fs::read_to_string(file).is_ok_and(|text| text.lines().any(|line| line.trim_start().starts_with(setting)))
+}
+
+fn list(names: &BTreeSet<String>) -> String {
+    names.iter().map(String::as_str).collect::<Vec<_>>().join(",")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn machine(names: &str) -> Interfaces {
+        let (internal, external) = names.split(' ').map(str::to_owned).partition(|name| is_internal(name));
+        Interfaces { internal, external, has_rdma: false }
+    }
+
+    #[test]
+    fn each_agent_names_its_own_devices_unless_the_user_has() {
+        let mut variables = Variables::new();
+        machine("eth0 br-lan docker0 br-0123456789ab").choose_for_ucx(&mut variables);
+        assert_eq!(variables[UCX_DEVICES], "br-lan,eth0");
+        machine("eno1 veth-proffer").choose_for_ucx(&mut variables);
+        assert_eq!(variables[UCX_DEVICES], "eno1");
+
+        let mut changed = variables.clone();
+        changed.insert(UCX_DEVICES.to_owned(), "all".to_owned());
+        machine("eth0 docker0").choose_for_ucx(&mut changed);
+        assert_eq!(changed[UCX_DEVICES], "all");
+
+        Interfaces { has_rdma: true, ..machine("ib0 docker0") }.choose_for_ucx(&mut variables);
+        assert_eq!(variables, Variables::new());
+    }
+
+    #[test]
+    fn a_daemon_excludes_bridges_unless_interfaces_are_chosen_in_any_way() {
+        let excluded = |line: &str, name: &str, value: &str| {
+            let mut variables = Variables::from([(name.to_owned(), value.to_owned())]);
+            machine("eth0 docker0 veth1 veth2").exclude_for_daemon(line, &mut variables);
+            variables.remove("OMPI_MCA_btl_tcp_if_exclude")
+        };
+        let directory = tempfile::tempdir().unwrap();
+        let home = directory.path().to_str().unwrap();
+        assert_eq!(excluded("orted", "HOME", home).unwrap(), "127.0.0.1/8,docker0,veth");
+        assert_eq!(excluded("orted -mca btl_tcp_if_include eth0", "HOME", home), None);
+        assert_eq!(excluded("orted", "OMPI_MCA_btl_tcp_if_include", "eth0"), None);
+        fs::create_dir(format!("{home}/.openmpi")).unwrap();
+        fs::write(format!("{home}/.openmpi/mca-params.conf"), "# Fast.\r\n btl_tcp_if_include = eth0\r\n").unwrap();
+        assert_eq!(excluded("orted", "HOME", home), None);
+    }
+}
