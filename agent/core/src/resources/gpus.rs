@@ -18,14 +18,57 @@ impl Agent {
 
     pub(crate) fn assign_gpus_to_all(&self, tasks: &[Arc<TaskInfo>]) -> BTreeMap<TaskId, Vec<GpuDevice>> {
         let mut free = None;
-        let assigned = tasks.iter().map(|task| (task.id.clone(), self.assign_free(&task.resources, &mut free)));
-        assigned.filter(|(_, gpus)| !gpus.is_empty()).collect()
+        // Pinned GPUs go first, so that no other task of the launch takes them.
+        let pinned: Vec<_> = tasks.iter().map(|task| self.take_pinned(task, &mut free).unwrap_or_default()).collect();
+        let assign = |(task, mut gpus): (&Arc<TaskInfo>, Vec<GpuDevice>)| {
+            gpus.extend(self.take_free(task.resources.gpus().unwrap_or(0) - gpus.len(), &mut free));
+            (!gpus.is_empty()).then(|| (task.id.clone(), gpus))
+        };
+        tasks.iter().zip(pinned).filter_map(assign).collect()
+    }
+
+    /// Takes the GPUs that a task names off those that are free, or says why it cannot have them.
+    pub(crate) fn take_pinned(
+        &self,
+        task: &TaskInfo,
+        free: &mut Option<Vec<GpuDevice>>,
+    ) -> Result<Vec<GpuDevice>, String> {
+        let pinned = &task.options.pinned_gpus;
+        if pinned.is_empty() {
+            return Ok(Vec::new());
+        }
+        if pinned.len() > task.resources.gpus().unwrap_or(0) {
+            return Err("pinned_gpus names more GPUs than the task's resources have".to_owned());
+        }
+        let mut left = free.clone().unwrap_or_else(|| self.free_gpus());
+        let take = |wanted: &GpuDevice| {
+            let is_wanted = |gpu: &GpuDevice| self.plain_name(gpu) == self.plain_name(wanted);
+            let all = || self.config.gpus.iter().flatten();
+            match left.iter().position(is_wanted) {
+                Some(position) => Ok(left.remove(position)),
+                None if all().any(is_wanted) => Err(format!("GPU {wanted} is in use by another task")),
+                None => Err(format!("the agent has no GPU {wanted}; it has {}", list(all().cloned()))),
+            }
+        };
+        let taken = pinned.iter().map(take).collect::<Result<_, _>>()?;
+        *free = Some(left);
+        Ok(taken)
+    }
+
+    /// The same for a GPU's index, UUID and CDI name, such as `nvidia.com/gpu=0`.
+    fn plain_name(&self, gpu: &GpuDevice) -> GpuDevice {
+        let name = gpu.to_string().split_once('=').and_then(|(_, name)| name.parse().ok());
+        let name: GpuDevice = name.unwrap_or_else(|| gpu.clone());
+        self.gpu_index(&name).unwrap_or(name)
     }
 
     /// Takes GPUs off those that are free, which are searched for only if any are needed.
-    fn assign_free(&self, resources: &Resources, free: &mut Option<Vec<GpuDevice>>) -> Vec<GpuDevice> {
+    pub(crate) fn assign_free(&self, resources: &Resources, free: &mut Option<Vec<GpuDevice>>) -> Vec<GpuDevice> {
         // Parts of GPUs are refused now. A task that has one since an earlier release has no GPU of its own.
-        let count = resources.gpus().unwrap_or(0);
+        self.take_free(resources.gpus().unwrap_or(0), free)
+    }
+
+    fn take_free(&self, count: usize, free: &mut Option<Vec<GpuDevice>>) -> Vec<GpuDevice> {
         if count == 0 {
             return Vec::new();
         }

@@ -136,6 +136,9 @@ impl Agent {
         let mut free = self.info.resources.minus(&self.frameworks.used);
         let present = self.frameworks.executor(framework, &executor.id).is_some();
         let mut own = if present { Resources::default() } else { executor.resources.as_registered() };
+        // A new executor gets its GPUs before its tasks do.
+        let mut free_gpus = None;
+        self.assign_free(&own, &mut free_gpus);
         let mut accepted = Vec::with_capacity(tasks.len());
         let parts: Vec<Vec<Arc<TaskInfo>>> =
             if group { vec![tasks] } else { tasks.into_iter().map(|task| vec![task]).collect() };
@@ -144,7 +147,10 @@ impl Agent {
             for task in &part {
                 needed.add(&task.resources.as_registered());
             }
-            let verdict = match part.iter().find_map(|task| self.volume_conflict(task)) {
+            let conflict = part
+                .iter()
+                .find_map(|task| self.volume_conflict(task).or_else(|| self.take_pinned(task, &mut free_gpus).err()));
+            let verdict = match conflict {
                 Some(conflict) => Err(conflict),
                 None => free.subtract(&needed).map_err(|insufficient| {
                     let used = &self.frameworks.used;

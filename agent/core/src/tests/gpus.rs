@@ -137,3 +137,27 @@ fn a_gpu_stays_assigned_when_the_agent_learns_its_uuid() {
     world.launch(&[task("new", "cpus:1;gpus:1")]);
     assert_eq!(gpus(&world, ["old", "new"]), ["0", "GPU-b"]);
 }
+
+#[test]
+fn a_task_gets_its_pinned_gpus_or_none() {
+    let mut world = world(&["GPU-a", "GPU-b", "GPU-c", "GPU-d"]);
+    world.config.gpu_indexes = [("GPU-a".parse().unwrap(), 0)].into();
+    restart(&mut world);
+    let pinned = |id, resources, gpu: &str| {
+        let mut info = TaskInfo::clone(&task(id, resources));
+        info.options.pinned_gpus = vec![gpu.parse().unwrap()];
+        Arc::new(info)
+    };
+    world.launch(&[
+        task("any", "gpus:1"),
+        pinned("first", "gpus:2", "nvidia.com/gpu=0"),
+        pinned("same", "gpus:1", "0"),
+    ]);
+    world.launch(&[
+        pinned("taken", "gpus:1", "GPU-b"),
+        pinned("unknown", "gpus:1", "7"),
+        pinned("unclaimed", "cpus:1", "GPU-d"),
+    ]);
+    assert_eq!(gpus(&world, ["any", "first"]), ["GPU-b", "GPU-a,GPU-c"]);
+    assert_eq!(world.agent.frameworks.select(|task| !task.is_over()).len(), 2);
+}

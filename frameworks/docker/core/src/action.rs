@@ -33,6 +33,11 @@ pub enum Action {
 pub enum Answer {
     Done,
     Placed(Box<Placed>),
+    /// These replace the fields of [`Placed`]. A node executor before 0.5 tells no GPUs.
+    Assigned {
+        container: Arc<Container>,
+        labels: Labels,
+    },
     Network(Arc<Network>),
     Volume(Arc<Volume>),
 }

@@ -126,7 +126,7 @@ fn number(host_config: &Value, field: &str) -> Result<Option<u64>, Refusal> {
 }
 
 /// The number of devices in a request. A request for all of them counts as one, because the agent is not chosen yet.
-fn gpus_of(request: &Value) -> u64 {
+pub(crate) fn gpus_of(request: &Value) -> u64 {
     let listed = request["DeviceIDs"].as_array().map_or(0, Vec::len) as u64;
     request["Count"].as_u64().unwrap_or(0).max(listed).max(1)
 }

@@ -70,6 +70,7 @@ impl Pool {
                 let progress = self.containers.progress.entry(key.clone()).or_default();
                 progress.failures = (0, String::new());
                 self.change(&key, |container| container.replaces = None);
+                self.note_gpus(&key, &status);
                 self.set_claim_state(&key, ClaimState::Held);
             }
             (Some(ClaimState::Launched | ClaimState::Held), TaskState::Killing) => {

@@ -1,7 +1,7 @@
 //! Carries out the commands of the API's handlers.
 
 use crate::{
-    Action, Answer, Command, Container, ContainerState, Key, Pool, Refusal, RequestId,
+    Action, Answer, ClaimState, Command, Container, ContainerState, Key, Pool, Refusal, RequestId,
     containers::{SETTLE, START_WITHIN},
     names,
     store::Object,
@@ -25,7 +25,9 @@ pub(crate) struct Postponed {
 
 impl Pool {
     pub(crate) fn on_command(&mut self, request: RequestId, command: Command) {
-        self.run_or_postpone(Postponed { request, command, until: self.now.monotonic + POSTPONE_FOR });
+        let is_claim = matches!(command, Command::AwaitGpus(_));
+        let until = if is_claim { self.wait_deadline() } else { self.now.monotonic + POSTPONE_FOR };
+        self.run_or_postpone(Postponed { request, command, until });
     }
 
     pub(crate) fn retry_postponed(&mut self) {
@@ -51,6 +53,7 @@ impl Pool {
                 )
             }
             Command::Start(key) => self.view.containers.get(key).is_some_and(|found| self.taken_port(found).is_some()),
+            Command::AwaitGpus(key) => self.has_claim_in(key, ClaimState::Launched),
             _ => false,
         }
     }
@@ -64,6 +67,7 @@ impl Pool {
             }
             Command::Place(placement) => return self.enqueue_placement(request, *placement).map(|()| None),
             Command::Start(key) => return self.start(request, &key).map(|()| None),
+            Command::AwaitGpus(key) => return self.assigned_gpus(&key).map(Some),
             Command::Created { key, id } => self.created(&key, id)?,
             Command::Abandon(key) => self.abandon(&key),
             Command::StartFailed(key) => self.start_failed(&key),

@@ -34,6 +34,8 @@ pub enum Command {
     /// Reserves the name, chooses the agent and launches the claim. The answer is [`crate::Answer::Placed`]. It does
     /// not wait for the claim, so the engine can work meanwhile. `Created` or `Abandon` must follow.
     Place(Box<Placement>),
+    /// Waits until the agent has assigned GPUs to a placed container. The answer is [`crate::Answer::Assigned`].
+    AwaitGpus(Key),
     /// The engine has created the container with this id.
     Created {
         key: Key,
@@ -117,6 +119,8 @@ pub struct Placement {
     /// The client's labels.
     pub labels: Labels,
     pub amounts: Amounts,
+    /// The GPUs that the client has named.
+    pub gpus: Vec<String>,
     pub conditions: Conditions,
     /// Names or ids of the owner's networks. `default`, `bridge`, `host` and `none` are skipped.
     pub networks: Vec<String>,

@@ -15,6 +15,7 @@ mod conditions;
 mod config;
 mod containers;
 pub mod copies;
+pub mod gpus;
 pub mod image_name;
 mod input;
 pub mod labels;

@@ -1,7 +1,7 @@
 //! What node executors report.
 //!
 //! They get their orders as tasks. The data of a claim is the container's [`crate::Key`]. A task without data only starts
-//! the executor, and is FINISHED at once.
+//! the executor, and is FINISHED at once. The data of a claim's first update is its GPUs, separated by commas.
 
 use crate::ContainerState;
 use proto_types::Labels;

@@ -31,6 +31,9 @@ pub struct Container {
     /// The client's labels.
     pub labels: Labels,
     pub amounts: Amounts,
+    /// The GPUs that its claims must get. Containers of releases before 0.5 have none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub gpus: Vec<String>,
     pub ports: Vec<Port>,
     /// The pool's ids of its networks.
     pub networks: BTreeSet<String>,

@@ -17,7 +17,7 @@ use docker_front_core::NodeReport;
 use engine::{LocalEngine, Scope};
 use futures::StreamExt;
 use proffer_framework::executor::{self, Context, Environment, Executor, InvalidEnvironment, Reporter, TaskLaunch};
-use proto_types::{AgentId, KillPolicy, TaskId};
+use proto_types::{AgentId, GpuDevice, KillPolicy, Labels, TaskId};
 use sockets::Sockets;
 use state::State;
 use std::{
@@ -138,6 +138,12 @@ impl Node {
     }
 }
 
+/// The GPUs that the agent has put into a task's variables, separated by commas.
+fn assigned_gpus(environment: &Labels) -> &str {
+    let of_nvidia = environment.get(GpuDevice::RUNTIME_VARIABLE).filter(|gpus| *gpus != "void");
+    of_nvidia.or_else(|| environment.get(GpuDevice::ROCM_VARIABLE)).map_or("", String::as_str)
+}
+
 struct Handlers {
     node: Arc<Node>,
     /// The agent's grace period. None: the executor has not connected yet.
@@ -166,7 +172,8 @@ impl Executor for Handlers {
     fn launch(&mut self, _: &mut Context<'_>, tasks: Vec<TaskLaunch>, _: bool) {
         for TaskLaunch { task, .. } in tasks {
             let key = String::from_utf8_lossy(&task.data).into_owned();
-            self.node.change(|state| state.launch(task.id.clone(), key, task.kill_policy));
+            let gpus = assigned_gpus(&task.command.environment);
+            self.node.change(|state| state.launch(task.id.clone(), key, gpus, task.kill_policy));
         }
     }
 

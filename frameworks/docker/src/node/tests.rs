@@ -206,7 +206,7 @@ async fn the_socket_of_a_container_leads_to_the_front_until_it_is_unused() {
     let (path, answer) = ask("web").await.unwrap();
     assert_eq!((answer.as_str(), ask("other").await), (Some("the pool"), None));
     world.node.change(|state| {
-        state.launch("t".parse().unwrap(), "web".to_owned(), KillPolicy::HARD);
+        state.launch("t".parse().unwrap(), "web".to_owned(), "", KillPolicy::HARD);
         state.kill_all("abandoned");
     });
     assert!(!path.exists());

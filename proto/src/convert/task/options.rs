@@ -4,14 +4,14 @@ use super::image::resolved_image;
 use crate::{
     convert::{
         Invalid, MESSAGE_BYTES_MAX,
-        field_path::{FieldPath, optional},
+        field_path::{FieldPath, list, optional},
         text::{self, without_nul},
     },
     v1,
 };
 use prost::Message;
 use proto_types::{
-    JobDetails, JobStart, Labels, Scalar, TaskOptions,
+    GpuDevice, JobDetails, JobStart, Labels, Scalar, TaskOptions,
     ipc::PrivateIpc,
     limits::{Limit, ResourceLimits},
     old_forms::{self, Contradiction},
@@ -20,6 +20,9 @@ use std::{mem, time::Duration};
 
 /// The old forms of a task need at most so many more bytes than they weigh.
 const FRAMING_MAX: usize = 1024;
+
+/// More GPUs than a machine has. They do not count towards the size of a task.
+const PINNED_GPUS_MAX: usize = 128;
 
 /// Takes the options out of a task, in both forms.
 pub(super) fn take(wire: &mut v1::TaskInfo, at: &FieldPath<'_>) -> Result<TaskOptions, Invalid> {
@@ -63,6 +66,7 @@ fn take_fields(wire: &mut v1::TaskInfo, at: &FieldPath<'_>) -> Result<TaskOption
         keep_output_mib: optional(wire.keep_output_mib.take(), &at.field("keep_output_mib"), mebibytes)?,
         keep_place: optional(wire.keep_place_ms.take(), &at.field("keep_place_ms"), keep_place)?,
         pinned_image: optional(wire.pinned_image.take(), &at.field("pinned_image"), resolved_image)?.map(Box::new),
+        pinned_gpus: pinned_gpus(mem::take(&mut wire.pinned_gpus), &at.field("pinned_gpus"))?,
     })
 }
 
@@ -101,6 +105,7 @@ pub(super) fn fields(options: &TaskOptions) -> v1::TaskInfo {
         keep_output_mib: options.keep_output_mib,
         keep_place_ms: options.keep_place.map(text::to_millis),
         pinned_image: options.pinned_image.as_deref().cloned().map(Into::into),
+        pinned_gpus: options.pinned_gpus.iter().map(ToString::to_string).collect(),
         ..v1::TaskInfo::default()
     }
 }
@@ -138,6 +143,13 @@ fn keep_place(milliseconds: u64, at: &FieldPath<'_>) -> Result<Duration, Invalid
         return Err(at.invalid(format_args!("is {milliseconds}, but at most {most} are allowed")));
     }
     Ok(text::millis(milliseconds))
+}
+
+fn pinned_gpus(names: Vec<String>, at: &FieldPath<'_>) -> Result<Vec<GpuDevice>, Invalid> {
+    if names.len() > PINNED_GPUS_MAX {
+        return Err(at.invalid(format_args!("has {} GPUs, but at most {PINNED_GPUS_MAX} are allowed", names.len())));
+    }
+    list(names, at, |name, at| GpuDevice::new(&name).map_err(|why| at.invalid(why)))
 }
 
 fn mebibytes(size: u32, at: &FieldPath<'_>) -> Result<u32, Invalid> {

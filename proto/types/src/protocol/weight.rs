@@ -153,6 +153,7 @@ impl Weigh for TaskInfo {
         let described = self.name.len() + self.labels.weight() + old_forms::weight(&self.options) + self.data.len();
         let more = self.container.as_ref().map_or(0, Weigh::weight)
             + self.options.pinned_image.as_ref().map_or(0, |image| texts(image.digest.iter().chain([&image.id])))
+            + self.options.pinned_gpus.iter().map(|gpu| BASE + gpu.to_string().len()).sum::<usize>()
             + self.discovery.as_ref().map_or(0, Weigh::weight)
             + self.health_check.as_ref().map_or(0, Weigh::weight);
         4 * BASE + more + described + self.resources.weight() + self.command.weight()

@@ -1,6 +1,6 @@
 //! The optional features of a task. A new feature gets a field here.
 
-use crate::{ResolvedImage, ipc::PrivateIpc, limits::ResourceLimits};
+use crate::{GpuDevice, ResolvedImage, ipc::PrivateIpc, limits::ResourceLimits};
 use std::time::Duration;
 
 /// The optional features of a task. `TaskInfo` in `proto/v1/types.proto` describes each in full.
@@ -34,6 +34,8 @@ pub struct TaskOptions {
     pub keep_place: Option<Duration>,
     /// The image that the container must run, whatever its tag means on the agent.
     pub pinned_image: Option<Box<ResolvedImage>>,
+    /// The GPUs that the task must get. The agent chooses any further ones.
+    pub pinned_gpus: Vec<GpuDevice>,
 }
 
 /// What prologs and epilogs learn about a job. They never see a task's variables, which the job's owner chooses.

@@ -4,13 +4,14 @@ use anyhow::{Context, Result};
 use e2e::{
     clients::scheduler::{Scheduler, launch, scalar, shell},
     cluster::{Cluster, Plan},
+    docker::PoolPlan,
     external::{docker_engine::Engine, image},
 };
 use proffer_proto::v1::{Container, Docker, ExecutorInfo, TaskInfo, TaskState, container, operation};
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
-    os::unix::fs::{PermissionsExt, symlink},
+    os::unix::fs::{PermissionsExt, chown, symlink},
     path::Path,
 };
 
@@ -126,6 +127,52 @@ async fn containers_get_different_gpus_from_the_engine() -> Result<()> {
     }
     devices.sort();
     assert_eq!(devices, [vec!["0".to_owned()], vec!["1".to_owned(), "2".to_owned()]]);
+    Ok(())
+}
+
+#[harness::test]
+async fn containers_of_the_front_get_the_gpus_of_their_claims_at_every_start() -> Result<()> {
+    e2e::require_pool!();
+    let plan = PoolPlan { agents: 1, resources: "cpus:4;mem:4096;gpus:3", front: "--wait 10s", ..PoolPlan::default() };
+    let mut pool = plan.start().await?;
+    let directory = pool.engines[0].socket().parent().context("the engine has a directory")?.to_owned();
+    install_hook(&directory)?;
+    pool.engines[0].restart(nix::sys::signal::Signal::SIGTERM).await?;
+    let docker = &pool.docker;
+    docker.eventually("docker run --rm $IMAGE sh -c 'echo $NVIDIA_VISIBLE_DEVICES'", "void").await?;
+    let start = |name: &str, gpus: &str| format!("docker run -d --name {name} --gpus {gpus} $IMAGE sleep 600");
+    for line in [start("one", "1"), start("two", "all"), "docker kill one two".to_owned()] {
+        docker.run(&line).await?;
+    }
+    pool.claims_are(&[]).await?;
+    docker.run("docker start two").await?;
+    docker.prints("proffer run --gpus 2 -- sh -c 'echo $NVIDIA_VISIBLE_DEVICES' 2>/dev/null", "0,2").await?;
+    docker.run(&start("named", "device=0")).await?;
+    docker.fails("docker start one", 1, "GPU 0 is in use by another task").await?;
+    let seen = fs::read_to_string(directory.join("bin/seen"))?;
+    assert_eq!(seen.matches(char::is_numeric).collect::<Vec<_>>(), ["0", "1", "1", "0"]);
+    Ok(())
+}
+
+#[harness::test]
+async fn only_a_task_with_a_gpu_gets_the_group_of_the_device_files() -> Result<()> {
+    e2e::require!(Root);
+    let root = harness::directory("files")?;
+    imitate_nvidia(root.path(), 0, None)?;
+    let file = root.path().join("dev/nvidia0");
+    fs::write(&file, "")?;
+    fs::set_permissions(&file, fs::Permissions::from_mode(0o660))?;
+    chown(&file, None, Some(993))?;
+    let cluster = with_gpu_root(root.path(), &[]).await?;
+    let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
+    let task = |id: &str, gpus| {
+        let mut task = opening(id, &root.path().join("dev/nvidia"), "$(id -un)", gpus);
+        task.command.get_or_insert_default().user = Some("nobody".to_owned());
+        task
+    };
+    run(&mut scheduler, vec![task("one", 1), task("none", 0)]).await?;
+    let lines = printed(&cluster, &scheduler, &["one", "none"]).await?;
+    assert_eq!([&lines["one"], &lines["none"]], ["0 nobody", " nobody"]);
     Ok(())
 }
 

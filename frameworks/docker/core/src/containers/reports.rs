@@ -19,6 +19,8 @@ struct LabelRecord {
     agent: String,
     created_ms: u64,
     amounts: Amounts,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    gpus: Vec<String>,
     ports: Vec<Port>,
     /// The id and name of each network, and whether it is an overlay.
     networks: Vec<(String, String, bool)>,
@@ -36,6 +38,7 @@ pub(crate) fn signed_labels(pool: &Pool, container: &Container) -> Labels {
         agent: container.agent.to_string(),
         created_ms: container.created_ms,
         amounts: container.amounts,
+        gpus: container.gpus.clone(),
         ports: container.ports.clone(),
         networks: networks.map(|network| (network.id.clone(), network.name.clone(), network.is_overlay)).collect(),
         volumes: container.volumes.clone(),
@@ -161,6 +164,7 @@ impl Pool {
             command: String::new(),
             labels: reported.labels,
             amounts: record.amounts,
+            gpus: record.gpus,
             ports: record.ports,
             networks: record.networks.into_iter().map(|(id, ..)| id).collect(),
             volumes: record.volumes,

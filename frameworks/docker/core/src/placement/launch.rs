@@ -107,6 +107,7 @@ impl Pool {
             command: placement.command.clone(),
             labels: placement.labels.clone(),
             amounts: placement.amounts,
+            gpus: if replaces.is_some() { self.inherit_gpus(new) } else { placement.gpus.clone() },
             ports,
             networks: networks.iter().map(|(_, network)| network.id.clone()).collect(),
             volumes: placement.volumes.iter().cloned().collect(),
@@ -163,6 +164,7 @@ impl Pool {
         // Other containers are like jobs, whose room should be free as soon as they end.
         let keeps_place = container.has_restart_policy || lacks_ports || is_compose_1_service(&container.labels);
         task.options.keep_place = keeps_place.then_some(KEEP_PLACE);
+        task.options.pinned_gpus = container.gpus.iter().filter_map(|gpu| gpu.parse().ok()).collect();
         task.data = container.key.0.clone().into_bytes();
         let claim = Claim { task: task.id.clone(), state: ClaimState::Launched, lacks_ports };
         let offered = self.offers.held.get_mut(&container.agent)?;

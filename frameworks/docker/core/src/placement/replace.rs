@@ -62,6 +62,13 @@ impl Pool {
         (old.claim.is_some() || self.ended_claim(&old.key).is_some()).then_some(old)
     }
 
+    /// A replacement is created before it has a claim, so it gets the old container's GPUs unless it names others.
+    pub(super) fn inherit_gpus(&self, new: &NewContainer) -> Vec<String> {
+        let named = &new.placement.gpus;
+        let gpus = self.replaced_by(new).filter(|_| named.is_empty()).map_or(named, |old| &old.gpus);
+        gpus.iter().take(usize::try_from(new.placement.amounts.gpus).unwrap_or(usize::MAX)).cloned().collect()
+    }
+
     /// Places the replacements that have found no room of their own.
     pub(super) fn place_replacements(&mut self) {
         for (order, new) in self.queue.replacements() {
@@ -81,6 +88,9 @@ impl Pool {
     fn place_replacement(&mut self, order: Order, new: &NewContainer) -> Option<Placed> {
         let (old, placement) = (self.replaced_by(new)?, &new.placement);
         let (agent, task) = (old.agent.clone(), old.claim.as_ref()?.task.clone());
+        if (self.inherit_gpus(new).len() as u64) < placement.amounts.gpus {
+            return None;
+        }
         let growth = placement.amounts.beyond(old.amounts);
         let room =
             self.offers.recent(&agent, self.now.monotonic).filter(|_| self.offers.last_seen[&agent].at >= new.since)?;

@@ -128,6 +128,20 @@ fn a_container_with_a_restart_policy_keeps_its_room_when_its_executor_dies() {
 }
 
 #[test]
+fn a_replacement_gets_the_gpu_of_the_old_container() {
+    let mut world = pool_of(&["cpus:3;mem:64;disk:1;gpus:2;ports:[31000-31000]"]);
+    let amounts = Amounts { millicpus: 3000, mem: 64, gpus: 1 };
+    let old = world.run(Placement { amounts, gpus: vec!["1".to_owned()], ..service("db", 0) });
+    let new = world.create(Placement { amounts, ..replacement(&old, 0) }).unwrap();
+    world.set_state(&old, ContainerState::Exited);
+    world.restart_front();
+    world.pass(2);
+    world.start(&new).unwrap();
+    let pinned = world.agents[0].tasks.values().flat_map(|task| &task.info.options.pinned_gpus);
+    assert_eq!(pinned.map(ToString::to_string).collect::<Vec<_>>(), ["1"]);
+}
+
+#[test]
 fn a_replacement_gets_the_room_and_the_port_of_the_old_container() {
     let mut world = pool_of(&["cpus:3;mem:64;disk:1;ports:[31000-31000]"]);
     let old = world.run(service("db", 3000));

@@ -11,7 +11,7 @@ use axum::{
     http::{Method, StatusCode},
     response::{IntoResponse, Response},
 };
-use docker_front_core::{Amounts, Answer, Command, Conditions, Placed, Placement, access, labels};
+use docker_front_core::{Amounts, Answer, Command, Conditions, Placed, Placement, access, gpus, labels};
 use futures::future::try_join_all;
 use proto_types::attributes::RESOLVER;
 use serde_json::{Value, json};
@@ -35,7 +35,11 @@ pub(crate) async fn create(mut call: Call, request: Request) -> Result<Response,
 
     let key = placed.container.key.clone();
     call.set_param("name", Some(placed.container.name.clone()));
-    match create_at_engine(&call, body, &image, &placed).await {
+    let created = async {
+        let placed = assign_gpus(&call, &mut body, placed).await?;
+        create_at_engine(&call, body, &image, &placed).await
+    };
+    match Box::pin(created).await {
         Ok(created) => {
             call.term.ask(Command::Created { key, id: text(&created["Id"]).to_owned() }).await.map_err(without_404)?;
             Ok((StatusCode::CREATED, Json(created)).into_response())
@@ -45,6 +49,24 @@ pub(crate) async fn create(mut call: Call, request: Request) -> Result<Response,
             Err(without_404(failure))
         }
     }
+}
+
+async fn assign_gpus(call: &Call, body: &mut Value, mut placed: Placed) -> Result<Placed, Failure> {
+    if placed.container.lacks_gpus()
+        && let Answer::Assigned { container, labels } =
+            call.term.ask(Command::AwaitGpus(placed.container.key.clone())).await?
+    {
+        (placed.container, placed.labels) = (container, labels);
+    }
+    let (view, container) = (call.term.view(), &placed.container);
+    if let Some(node) = view.nodes.get(&container.agent)
+        && (container.amounts.gpus > 0 || node.info.resources.gpus() != Ok(0))
+        && !container.lacks_gpus()
+    {
+        gpus::assign(&mut body["HostConfig"], &container.gpus, &node.engine);
+        gpus::hide_others(body, &container.gpus, call.is_privileged());
+    }
+    Ok(placed)
 }
 
 /// Clients take a 404 for a missing image, and pull it.
@@ -70,6 +92,7 @@ async fn place(
         command: command_line(body, defaults),
         labels: labels.map(|(key, value)| (key.clone(), text(value).to_owned())).collect(),
         amounts,
+        gpus: gpus::named(host_config)?,
         conditions,
         networks: references::networks(body),
         volumes: copies::record(call, body).await?,

@@ -68,7 +68,7 @@ impl State {
     }
 
     /// A task without a key only starts the executor.
-    pub(super) fn launch(&mut self, task: TaskId, key: String, policy: KillPolicy) {
+    pub(super) fn launch(&mut self, task: TaskId, key: String, gpus: &str, policy: KillPolicy) {
         if key.is_empty() {
             self.updates.push(report(&task, TaskState::Finished, "the node executor has started"));
             return;
@@ -76,7 +76,7 @@ impl State {
         let container = self.containers.get(&key).filter(|container| container.state.runs());
         let status = container.map_or_else(|| report(&task, TaskState::Starting, ""), |one| running(&task, one));
         let state = status.state;
-        self.updates.push(status);
+        self.updates.push(TaskStatus { data: gpus.into(), ..status });
         self.keys.insert(task.clone(), key.clone());
         self.claims.entry(key).or_default().push(Claim { task, state, policy });
     }

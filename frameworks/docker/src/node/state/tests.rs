@@ -15,7 +15,12 @@ fn task(name: &str) -> TaskId {
 
 impl State {
     fn claim(&mut self, name: &str) {
-        self.launch(task(name), name[..1].to_owned(), KillPolicy { drain: None, grace: Some(Duration::from_secs(7)) });
+        self.launch(
+            task(name),
+            name[..1].to_owned(),
+            "",
+            KillPolicy { drain: None, grace: Some(Duration::from_secs(7)) },
+        );
     }
 
     fn told(&mut self) -> Vec<String> {

@@ -645,7 +645,7 @@ class TaskControl(_message.Message):
     def __init__(self, task_id: _Optional[str] = ..., number: _Optional[int] = ..., time_limit_seconds: _Optional[int] = ..., suspended: bool = ..., preemption: _Optional[_Union[PreemptionSignal, _Mapping]] = ..., drop_successors: bool = ...) -> None: ...
 
 class TaskInfo(_message.Message):
-    __slots__ = ["app_id", "command", "container", "data", "discovery", "exclusive_cores", "health_check", "id", "job_details", "job_id", "job_start", "keep_output_mib", "keep_place_ms", "kill_drain_ms", "kill_grace_ms", "labels", "limits", "max_completion_time_ms", "name", "owner", "pinned_image", "private_ipc", "report_output", "report_usage", "resources", "successor_of"]
+    __slots__ = ["app_id", "command", "container", "data", "discovery", "exclusive_cores", "health_check", "id", "job_details", "job_id", "job_start", "keep_output_mib", "keep_place_ms", "kill_drain_ms", "kill_grace_ms", "labels", "limits", "max_completion_time_ms", "name", "owner", "pinned_gpus", "pinned_image", "private_ipc", "report_output", "report_usage", "resources", "successor_of"]
     class LabelsEntry(_message.Message):
         __slots__ = ["key", "value"]
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -673,6 +673,7 @@ class TaskInfo(_message.Message):
     MAX_COMPLETION_TIME_MS_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     OWNER_FIELD_NUMBER: _ClassVar[int]
+    PINNED_GPUS_FIELD_NUMBER: _ClassVar[int]
     PINNED_IMAGE_FIELD_NUMBER: _ClassVar[int]
     PRIVATE_IPC_FIELD_NUMBER: _ClassVar[int]
     REPORT_OUTPUT_FIELD_NUMBER: _ClassVar[int]
@@ -699,13 +700,14 @@ class TaskInfo(_message.Message):
     max_completion_time_ms: int
     name: str
     owner: str
+    pinned_gpus: _containers.RepeatedScalarFieldContainer[str]
     pinned_image: ResolvedImage
     private_ipc: PrivateIpc
     report_output: bool
     report_usage: bool
     resources: _containers.RepeatedCompositeFieldContainer[Resource]
     successor_of: str
-    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., command: _Optional[_Union[Command, _Mapping]] = ..., container: _Optional[_Union[Container, _Mapping]] = ..., health_check: _Optional[_Union[HealthCheck, _Mapping]] = ..., kill_grace_ms: _Optional[int] = ..., max_completion_time_ms: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., data: _Optional[bytes] = ..., discovery: _Optional[_Union[Discovery, _Mapping]] = ..., kill_drain_ms: _Optional[int] = ..., successor_of: _Optional[str] = ..., exclusive_cores: bool = ..., report_usage: bool = ..., private_ipc: _Optional[_Union[PrivateIpc, _Mapping]] = ..., keep_output_mib: _Optional[int] = ..., owner: _Optional[str] = ..., app_id: _Optional[str] = ..., job_id: _Optional[int] = ..., report_output: bool = ..., limits: _Optional[_Union[ResourceLimits, _Mapping]] = ..., job_details: _Optional[_Union[JobDetails, _Mapping]] = ..., job_start: _Optional[_Union[JobStart, str]] = ..., keep_place_ms: _Optional[int] = ..., pinned_image: _Optional[_Union[ResolvedImage, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., command: _Optional[_Union[Command, _Mapping]] = ..., container: _Optional[_Union[Container, _Mapping]] = ..., health_check: _Optional[_Union[HealthCheck, _Mapping]] = ..., kill_grace_ms: _Optional[int] = ..., max_completion_time_ms: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., data: _Optional[bytes] = ..., discovery: _Optional[_Union[Discovery, _Mapping]] = ..., kill_drain_ms: _Optional[int] = ..., successor_of: _Optional[str] = ..., exclusive_cores: bool = ..., report_usage: bool = ..., private_ipc: _Optional[_Union[PrivateIpc, _Mapping]] = ..., keep_output_mib: _Optional[int] = ..., owner: _Optional[str] = ..., app_id: _Optional[str] = ..., job_id: _Optional[int] = ..., report_output: bool = ..., limits: _Optional[_Union[ResourceLimits, _Mapping]] = ..., job_details: _Optional[_Union[JobDetails, _Mapping]] = ..., job_start: _Optional[_Union[JobStart, str]] = ..., keep_place_ms: _Optional[int] = ..., pinned_image: _Optional[_Union[ResolvedImage, _Mapping]] = ..., pinned_gpus: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class TaskOutput(_message.Message):
     __slots__ = ["stderr", "stdout"]
