@@ -2,6 +2,8 @@
 //!
 //! It uses its agent's certificate, and outlives the agent. Both parts keep their last state in the directory `network`.
 
+mod bridge_port;
+mod firewall;
 mod report;
 mod takeover;
 
@@ -10,6 +12,7 @@ use agent::network::{RESOLVER_PORT, state::State};
 use agent_executor::layout::Layout;
 use clap::Args;
 use coordination::Masters;
+use firewall::Verdict;
 use haproxy_gen::{
     AgentProxy,
     announcer::Announcer,
@@ -22,7 +25,10 @@ use proffer_server::shutdown::CancellationToken;
 use prometheus_client::registry::Registry;
 use report::Report;
 use std::{collections::BTreeMap, io, path::PathBuf};
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::{
+    signal::unix::{SignalKind, signal},
+    sync::watch,
+};
 
 /// How long clients may cache an answer, in seconds.
 const TTL_S: u32 = 5;
@@ -106,11 +112,15 @@ pub async fn run(options: Options, stop: CancellationToken) -> Result<(), Error>
         snapshots.clone(),
     )
     .await;
+    let serves_containers = sockets.is_ok() && !address.is_loopback();
+    let (verdict, firewall) = watch::channel(if serves_containers { Verdict::Pending } else { Verdict::NoFinding });
+    let checking = firewall::keep_checking(options.stable_addresses, snapshots.clone(), verdict);
     let report = Report {
         directory: &directory,
         version: options.settings_version,
         resolver: sockets.as_ref().map(|_| address).map_err(|error| report::without_resolver(address, error)),
         snapshots,
+        firewall,
         proxy: proxy.as_ref().map(AgentProxy::served).map_err(|error| chain(error)),
         announcements: proxy.iter().map(|proxy| proxy.announcements.clone()).chain([of_resolver]).collect(),
     };
@@ -126,6 +136,7 @@ pub async fn run(options: Options, stop: CancellationToken) -> Result<(), Error>
         tokio::select! {
             () = report.keep_writing() => {}
             () = Box::pin(discovery.follow()) => {}
+            () = Box::pin(checking), if serves_containers => {}
             _ = successor.recv() => {}
             () = ending.cancelled() => {}
         }

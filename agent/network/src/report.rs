@@ -1,5 +1,6 @@
 //! Keeps the state for the agent up to date: whether the network is ready, and its problems.
 
+use crate::firewall::Verdict;
 use agent::network::state::{Problem, State};
 use haproxy_gen::source::Snapshot;
 use proffer_framework::operator::v1::{self, Announcement};
@@ -18,6 +19,7 @@ pub(crate) struct Report<'a> {
     pub(crate) version: String,
     pub(crate) resolver: Result<Ipv4Addr, Problem>,
     pub(crate) snapshots: watch::Receiver<Arc<Snapshot>>,
+    pub(crate) firewall: watch::Receiver<Verdict>,
     /// Whether the proxy serves the apps, or why there is no proxy.
     pub(crate) proxy: Result<watch::Receiver<bool>, String>,
     /// The problems of the resolver and of the proxy.
@@ -42,11 +44,12 @@ impl Report<'_> {
         loop {
             let snapshot = Arc::clone(&self.snapshots.borrow());
             let is_served = snapshot.apps.is_some() && self.proxy.as_ref().map_or(true, |served| *served.borrow());
+            let is_settled = is_served || snapshot.apps.is_none() && snapshot.away.is_some();
             let state = State {
                 version: self.version.clone(),
                 pid: nix::unistd::getpid().as_raw(),
                 resolver: self.resolver.as_ref().ok().copied(),
-                is_ready: written.is_ready || is_served || snapshot.apps.is_none() && snapshot.away.is_some(),
+                is_ready: written.is_ready || is_settled && *self.firewall.borrow() != Verdict::Pending,
                 problems: self.problems(&snapshot),
             };
             if state != written {
@@ -62,6 +65,9 @@ impl Report<'_> {
     fn problems(&self, snapshot: &Snapshot) -> Vec<Problem> {
         let mut problems: Vec<Problem> = self.resolver.clone().err().into_iter().collect();
         problems.extend(self.proxy.as_ref().err().and_then(|why| without_proxy(why, snapshot)));
+        if let Verdict::Blocked(problem) = &*self.firewall.borrow() {
+            problems.push(problem.clone());
+        }
         // In a cluster without marathon-lite, nothing is missing.
         let has_had_apps = snapshot.apps.is_some() || self.directory.join("proxy/haproxy.cfg").exists();
         for announcement in &self.announcements {
@@ -111,6 +117,7 @@ mod tests {
             version: String::new(),
             resolver,
             snapshots: watch::channel(Arc::clone(&snapshot)).1,
+            firewall: watch::channel(Verdict::NoFinding).1,
             proxy: Err("HAProxy is missing".to_owned()),
             announcements: Vec::new(),
         };
