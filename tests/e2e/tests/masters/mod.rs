@@ -8,6 +8,7 @@ mod identity;
 mod links;
 mod nemesis;
 mod old_leaders;
+mod setup;
 mod strangers;
 mod task_variables;
 mod work;
