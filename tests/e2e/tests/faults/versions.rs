@@ -1,4 +1,4 @@
-//! Masters, agents, executors and schedulers of the release of 2026-12-28 work with today's in every combination.
+//! Masters, agents, executors and schedulers of the release of 2026-12-31 work with today's in every combination.
 
 mod rolling;
 
@@ -10,7 +10,9 @@ use anyhow::{Context, Result, ensure};
 use e2e::{
     binary::{self, past_release},
     cluster::{Security, running::Running},
+    process::Process,
     roles::marathon::Marathon,
+    site::Site,
     wait::until,
 };
 use serde_json::json;
@@ -21,7 +23,7 @@ use std::{
 use tokio::process::Command;
 
 /// The commit of the release.
-const RELEASE: &str = "91698004";
+const RELEASE: &str = "54baa1b5";
 
 /// Both versions, and the file from which masters and agents are started.
 struct Versions {
@@ -75,6 +77,22 @@ async fn a_volume_of_the_past_release_keeps_its_data() -> Result<()> {
     assert_eq!(marathon.api.get("/v2/volumes").await?["volumes"][0]["state"], "kept");
     marathon.api.post("/v2/apps", &app).await?;
     until("the new instance has found the data", async || has_started(2).await).await
+}
+
+#[harness::test]
+async fn setup_adds_an_agent_to_a_past_master() -> Result<()> {
+    let past = past_release::proffer(RELEASE)?;
+    let (site, home) = (Site::start().await?, harness::directory("master")?);
+    let arguments = ["master", "--listen", "10.0.0.1:5050", "--dir", "state"].map(str::to_owned);
+    let _master = Process::start("master", home.path(), &past, &arguments)?.watched();
+    let file = home.path().join("state/security/administrator.token");
+    let token = until("the cluster is secured", async || std::fs::read_to_string(&file).ok()).await?;
+    let (agent, master) = (site.add("node1", "10.0.0.11").await?, "--master 10.0.0.1:5050");
+    let join =
+        agent.run(&format!("PROFFER_TOKEN={} proffer token create agent --quiet {master}", token.trim())).await?;
+    let said = agent.run(&format!("proffer setup agent {master} --join {join} 2>&1")).await?;
+    assert!(said.contains("# node1 is an agent"), "{said}");
+    Ok(())
 }
 
 /// Upgrades a cluster of the past release step by step. Schedulers of both versions have work done at each step.

@@ -134,7 +134,7 @@ impl Installation {
     /// Starts another agent and returns its host name.
     pub(super) async fn add_agent(&mut self) -> Result<String> {
         let index = self.agents.len();
-        let (ports, host) = (self.ports.of_agent(index, AGENTS + 1), format!("127.0.0.{}", index + 1));
+        let (ports, host) = (self.ports.of_agent(index, AGENTS + 1), host_of_agent(index));
         let resources = format!("cpus:4;mem:1024;ports:[{}-{}]", ports.start, ports.end - 1);
         let (zk, no_engine) =
             (self.ensemble.address("/proffer"), self.home().join("docker.sock").display().to_string());
@@ -191,12 +191,15 @@ impl Installation {
             let agent = &mut self.agents[index];
             stop(&mut agent.process).await?;
             agent.start_again(&home).await?;
-            let is_changed = |agent: &&AgentRecord| {
+            let is_changed = |agent: &AgentRecord| {
                 agent.state() == AgentState::Connected
-                    && agent.info.as_ref().is_some_and(|info| info.version == version)
+                    && agent
+                        .info
+                        .as_ref()
+                        .is_some_and(|info| info.hostname == host_of_agent(index) && info.version == version)
             };
             until(&format!("agent{index} is connected with version {version}"), || async {
-                (self.list_agents().await.ok()?.iter().filter(is_changed).count() == index + 1).then_some(())
+                self.list_agents().await.ok()?.iter().any(is_changed).then_some(())
             })
             .await?;
         }
@@ -224,6 +227,10 @@ impl Installation {
         let said = String::from_utf8(output.stdout)?;
         Ok(said.split_whitespace().nth(1).context("the program names its version")?.to_owned())
     }
+}
+
+fn host_of_agent(index: usize) -> String {
+    format!("127.0.0.{}", index + 1)
 }
 
 fn installed(home: &Path) -> PathBuf {
