@@ -2,7 +2,10 @@
 
 use crate::{
     Allocation, Error,
-    mpi::{hydra::Proxies, open_mpi},
+    mpi::{
+        hydra::{self, Proxies},
+        interfaces, open_mpi,
+    },
     process::{gpus, inherited},
     protocol::{
         connection::{self, Link},
@@ -19,13 +22,18 @@ const WITH_VALUE: [&str; 6] = ["-l", "-p", "-o", "-i", "-F", "-E"];
 /// Runs a command at one of the job's agents, called as `ssh` is: options, the host, and the words of a line for its shell.
 /// The exit code is the command's.
 pub async fn shell(arguments: &[String]) -> Result<i32, Error> {
+    let running = Box::pin(run_arguments(arguments));
+    if hydra::starts_proxy(arguments) { Ok(hydra::watch(running).await) } else { running.await }
+}
+
+async fn run_arguments(arguments: &[String]) -> Result<i32, Error> {
     let job = Allocation::of(&inherited::variables());
     if let Ok(job) = &job
         && let Some(Proxies { nodes, line }) = Proxies::of(arguments, job)?
     {
         let numbered = |number: usize| BTreeMap::from([("SLURM_NODEID".to_owned(), number.to_string())]);
         let places = nodes.into_iter().enumerate().map(|(number, node)| (node, numbered(number))).collect();
-        return run_each(job.clone(), &line, places).await;
+        return first_failure(&mut start_each(job.clone(), &line, places)).await;
     }
     let mut rest = arguments.iter();
     let host = loop {
@@ -60,24 +68,35 @@ pub async fn run_all(line: &str) -> Result<i32, Error> {
             rank += 1;
         }
     }
-    run_each(job, line, places).await
+    let mut running = start_each(job, line, places);
+    let code = first_failure(&mut running).await?;
+    while first_failure(&mut running).await? != 0 {}
+    Ok(code)
 }
 
-/// Runs a line on all these agents at once, each time with its own variables.
-async fn run_each(job: Allocation, line: &str, places: Vec<(usize, BTreeMap<String, String>)>) -> Result<i32, Error> {
+/// Starts a line on all these agents at once, each time with its own variables.
+fn start_each(
+    job: Allocation,
+    line: &str,
+    places: Vec<(usize, BTreeMap<String, String>)>,
+) -> JoinSet<Result<i32, Error>> {
     let (job, mut running) = (Arc::new(job), JoinSet::new());
     for (node, environment) in places {
         let (job, line) = (Arc::clone(&job), line.to_owned());
         running.spawn(async move { run(&job, node, line, environment).await });
     }
-    let mut worst = 0;
+    running
+}
+
+/// The next exit code that is not 0, or 0 after all have ended.
+async fn first_failure(running: &mut JoinSet<Result<i32, Error>>) -> Result<i32, Error> {
     while let Some(ended) = running.join_next().await {
         let code = ended.map_err(|error| Error::Here { what: "a step failed", source: io::Error::other(error) })??;
-        if worst == 0 {
-            worst = code;
+        if code != 0 {
+            return Ok(code);
         }
     }
-    Ok(worst)
+    Ok(0)
 }
 
 async fn run(
@@ -93,6 +112,8 @@ async fn run(
         return relay(link).await.map_err(job.broken(position));
     }
     if position == 0 {
+        let mut environment = inherited::variables().into_iter().chain(environment).collect();
+        interfaces::localise(&mut environment);
         return run_here(&line, &environment)
             .await
             .map_err(|source| Error::Here { what: "cannot run /bin/sh", source });

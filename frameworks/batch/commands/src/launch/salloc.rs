@@ -31,6 +31,8 @@ pub(crate) async fn salloc(arguments: &[String]) -> Result<i32, Failure> {
     let temporary = tempfile::tempdir()?;
     let tools = symlinks::create_for_job(temporary.path(), &std::env::current_exe()?)?;
     Launchers::write(&tools, &tools, &Allocation::of(&variables)?.hosts)?.apply(&mut variables);
+    // Even a job's only agent is another machine, whose supervisor has to correct the variables of MPICH's ranks.
+    variables.entry("HYDRA_ENV".to_owned()).or_insert_with(|| "none".to_owned());
     words.extend(words.is_empty().then(|| variables.get("SHELL").map_or("/bin/sh", String::as_str).to_owned()));
     let terminated = termination()?;
     let child = Command::new(&words[0]).args(&words[1..]).envs(variables).current_dir(directory).spawn();

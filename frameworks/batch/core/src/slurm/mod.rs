@@ -14,3 +14,14 @@ pub use step_files::{STEP_FILE, StepFile};
 pub use steps::{STEP_TEXT_MAX, STEPS_MAX, StepRecord, StepReport, StepResult};
 pub use supervisor_config::{Capacity, EXPORTED, SCRIPT, SCRIPT_JOB, SUPERVISOR_CONFIG, Script, SupervisorConfig};
 pub use variables::{SECURED_KEY, STEP_GRACE, STEP_HOSTS, STEP_KEY, SUPERVISED, Variables, is_credential, repeated};
+
+/// Makes `mpirun` of Open MPI 4 and 5 start each daemon itself, and stay connected to all of them. It would wait for ever
+/// for a detached daemon that fails.
+pub const OPEN_MPI_DAEMONS: [(&str, &str); 6] = [
+    ("OMPI_MCA_plm_rsh_no_tree_spawn", "1"),
+    ("OMPI_MCA_plm_rsh_num_concurrent", "100000"),
+    ("OMPI_MCA_orte_leave_session_attached", "1"),
+    ("PRTE_MCA_plm_ssh_no_tree_spawn", "1"),
+    ("PRTE_MCA_plm_ssh_num_concurrent", "100000"),
+    ("PRTE_MCA_prte_leave_session_attached", "1"),
+];

@@ -2,7 +2,7 @@
 
 use super::{Attempt, program, redirection::Redirection};
 use crate::Spec;
-use crate::slurm::Placeholders;
+use crate::slurm::{OPEN_MPI_DAEMONS, Placeholders};
 use proto_types::{JobStart, task::Command};
 use std::fmt::Write;
 
@@ -16,12 +16,13 @@ const NO_DIRECTORY: i32 = 72;
 const NO_OUTPUT: i32 = 73;
 
 /// Has `mpirun`, of MPICH's family or of Open MPI, start processes on the other agents through the tasks that serve there.
+/// Open MPI's daemons start nothing, but fail unless their machine has one of the listed shells.
 const REMOTE_SHELL: &str = r#"shell="$PROFFER_SANDBOX/remote-shell"
 printf '#!/bin/sh\nexec "%s" step-shell "$@"\n' "$PROFFER_PROGRAM" >"$shell" && chmod 700 "$shell" || exit
 export HYDRA_HOST_FILE="$PROFFER_SANDBOX/hostfile" HYDRA_LAUNCHER=ssh HYDRA_LAUNCHER_EXEC="$shell"
-export OMPI_MCA_orte_default_hostfile="$PROFFER_SANDBOX/hosts.open-mpi" OMPI_MCA_plm_rsh_agent="$shell"
-export PRTE_MCA_prte_default_hostfile="$PROFFER_SANDBOX/hosts.open-mpi" PRTE_MCA_plm_ssh_agent="$shell"
-export PRTE_MCA_plm='^slurm' PRTE_MCA_ras='^slurm' PRTE_MCA_plm_ssh_no_tree_spawn=1
+export OMPI_MCA_orte_default_hostfile="$PROFFER_SANDBOX/hosts.open-mpi" OMPI_MCA_plm_rsh_agent="$shell:false"
+export PRTE_MCA_prte_default_hostfile="$PROFFER_SANDBOX/hosts.open-mpi" PRTE_MCA_plm_ssh_agent="$shell:false"
+export PRTE_MCA_plm='^slurm' PRTE_MCA_ras='^slurm'
 export OMPI_MCA_hwloc_base_binding_policy="${OMPI_MCA_hwloc_base_binding_policy-none}"
 export PRTE_MCA_hwloc_default_binding_policy="${PRTE_MCA_hwloc_default_binding_policy-none}"
 "#;
@@ -31,18 +32,14 @@ const ONE_MACHINE: &str = r#"export OMPI_MCA_btl="${OMPI_MCA_btl-tcp,self}"
 [ -n "$OMPI_MCA_btl_tcp_if_exclude" ] || export OMPI_MCA_btl_tcp_if_include="${OMPI_MCA_btl_tcp_if_include-lo}"
 "#;
 
-/// MPICH gives the variables of the first agent to all processes, but each agent has other GPUs. Without these variables, the
-/// processes get those of their own agents; the first agent is then asked like the others.
+/// MPICH gives the directory and the variables of the first agent to all processes. Its wrappers remove those that differ
+/// between agents, so the processes get their own. The first agent is asked like the others, by a shell that restores them.
+const WRAP_MPICH: &str = include_str!("wrap_mpich.sh");
+
+/// Each agent also has other GPUs.
 const MPICH_WITH_GPUS: &str = r#"export PROFFER_GPU_DEVICES="$CUDA_VISIBLE_DEVICES"
 export PROFFER_NVIDIA_DEVICES="$NVIDIA_VISIBLE_DEVICES" PROFFER_ROCR_DEVICES="$ROCR_VISIBLE_DEVICES"
-programs="$PROFFER_SANDBOX/mpi-programs"
-mkdir -p "$programs" || exit
-for name in mpirun mpiexec mpirun.mpich mpiexec.mpich mpiexec.hydra; do
-  program=$(command -v "$name") && "$program" --version 2>/dev/null | grep -q HYDRA || continue
-  printf '#!/bin/sh\nunset CUDA_VISIBLE_DEVICES NVIDIA_VISIBLE_DEVICES ROCR_VISIBLE_DEVICES\nexport HYDRA_LAUNCHER_AUTOFORK=0\nexec "%s" "$@"\n' \
-    "$program" >"$programs/$name" && chmod 700 "$programs/$name" || exit
-done
-export PATH="$programs:$PATH"
+gpu_variables='CUDA_VISIBLE_DEVICES NVIDIA_VISIBLE_DEVICES ROCR_VISIBLE_DEVICES'
 "#;
 
 /// Gives the command pipes that lead to its files, which it would empty by opening /dev/stdout. Agents of version 0.2
@@ -71,6 +68,9 @@ fn open_mpi(attempt: &Attempt<'_>) -> String {
     let agents = agents(attempt);
     let words: Vec<String> = agents.iter().map(|(_, host, count)| quoted(&format!("{host} slots={count}"))).collect();
     let mut line = format!("printf '%s\\n' {} >\"$PROFFER_SANDBOX/hosts.open-mpi\" || exit\n", words.join(" "));
+    for (name, value) in OPEN_MPI_DAEMONS {
+        let _ = writeln!(line, "export {name}=\"${{{name}-{value}}}\"");
+    }
     if agents.len() > 1 && agents.iter().all(|(_, host, _)| host.starts_with("127.")) {
         line.push_str(ONE_MACHINE);
     }
@@ -109,8 +109,9 @@ pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> (Command, Option<JobS
     if attempt.has_launcher() {
         line.push_str(REMOTE_SHELL);
         line.push_str(&open_mpi(attempt));
-        if spec.gpus > 0.0 && attempt.placements.iter().any(|placement| placement.node > 0) {
-            line.push_str(MPICH_WITH_GPUS);
+        if attempt.placements.iter().any(|placement| placement.node > 0) {
+            line.push_str(if spec.gpus > 0.0 { MPICH_WITH_GPUS } else { "gpu_variables=\n" });
+            line.push_str(WRAP_MPICH);
         }
     }
     if spec.script.is_some() {

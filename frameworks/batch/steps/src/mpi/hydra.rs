@@ -1,9 +1,45 @@
-//! Reads the call by which Hydra, the `mpiexec` of MPICH's family, starts its proxies with `-bootstrap slurm`.
+//! The calls by which Hydra, the `mpiexec` of MPICH's family, starts its proxies.
 //!
-//! Hydra then calls the job's replacement for `ssh` as if that were `srun`.
+//! With `-bootstrap slurm`, Hydra calls the job's replacement for `ssh` as if that were `srun`.
 
 use crate::{Allocation, Error};
 use batch_core::slurm::hostlist;
+use nix::{
+    sys::signal::{Signal, kill},
+    unistd::getppid,
+};
+use std::{
+    io::{self, Write},
+    time::Duration,
+};
+
+/// Time for `mpiexec` to print why a proxy has failed.
+const PRINT_TIME: Duration = Duration::from_secs(1);
+
+/// Whether Hydra has called the replacement for `ssh` with these arguments.
+pub(crate) fn starts_proxy(arguments: &[String]) -> bool {
+    arguments
+        .windows(2)
+        .any(|pair| pair[0].trim_end_matches('"').ends_with("hydra_pmi_proxy") && pair[1] == "--control-port")
+}
+
+/// Runs proxies, and stops the calling `mpiexec` if they fail. It would wait for ever for a proxy that never connects.
+pub(crate) async fn watch(proxies: impl Future<Output = Result<i32, Error>>) -> i32 {
+    let mpiexec = getppid();
+    let (code, why) = match proxies.await {
+        Ok(0) => return 0,
+        Ok(code) => (code, format!("one of its proxies ended with exit code {code}")),
+        Err(error) => (1, proffer_client::exit::chain(&error)),
+    };
+    // After an abort, mpiexec has ended and nobody reads this.
+    if writeln!(io::stderr(), "proffer: stopping mpiexec: {why}").is_ok() {
+        tokio::time::sleep(PRINT_TIME).await;
+        if getppid() == mpiexec {
+            let _ = kill(mpiexec, Signal::SIGTERM);
+        }
+    }
+    code
+}
 
 /// One proxy on each of some agents.
 #[derive(Debug, PartialEq, Eq)]

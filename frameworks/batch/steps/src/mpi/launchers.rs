@@ -5,7 +5,7 @@ use crate::{
     Host,
     symlinks::{JOB_DIRECTORY, REMOTE_SHELL},
 };
-use batch_core::slurm::Variables;
+use batch_core::slurm::{OPEN_MPI_DAEMONS, Variables};
 use nix::{
     ifaddrs::{InterfaceAddress, getifaddrs},
     net::if_::InterfaceFlags,
@@ -16,23 +16,23 @@ use std::{
     path::Path,
 };
 
-/// The variables that name the replacement for `ssh`: for MPICH, Intel MPI, Open MPI 4 and Open MPI 5.
-const SHELLS: [&str; 4] =
-    ["HYDRA_LAUNCHER_EXEC", "I_MPI_HYDRA_BOOTSTRAP_EXEC", "OMPI_MCA_plm_rsh_agent", "PRTE_MCA_plm_ssh_agent"];
+/// The variables that name the replacement for `ssh`, for MPICH and Intel MPI.
+const HYDRA_SHELLS: [&str; 2] = ["HYDRA_LAUNCHER_EXEC", "I_MPI_HYDRA_BOOTSTRAP_EXEC"];
+
+/// The same for Open MPI 4 and 5. The value lists alternatives, and the daemons on the other agents must find one too.
+const OPEN_MPI_SHELLS: [&str; 2] = ["OMPI_MCA_plm_rsh_agent", "PRTE_MCA_plm_ssh_agent"];
 
 /// All launchers would otherwise take the job's variables for a real Slurm, and Open MPI would bind each job to core 0.
-const ALWAYS: [(&str, &str); 12] = [
+const ALWAYS: [(&str, &str); 10] = [
     ("HYDRA_LAUNCHER", "ssh"),
     ("HYDRA_RMK", "user"),
     ("I_MPI_HYDRA_BOOTSTRAP", "ssh"),
     ("I_MPI_HYDRA_RMK", "user"),
     ("OMPI_MCA_plm", "^slurm"),
     ("OMPI_MCA_ras", "^slurm"),
-    ("OMPI_MCA_plm_rsh_no_tree_spawn", "1"),
     ("OMPI_MCA_hwloc_base_binding_policy", "none"),
     ("PRTE_MCA_plm", "^slurm"),
     ("PRTE_MCA_ras", "^slurm"),
-    ("PRTE_MCA_plm_ssh_no_tree_spawn", "1"),
     ("PRTE_MCA_hwloc_default_binding_policy", "none"),
 ];
 
@@ -60,6 +60,7 @@ impl Launchers {
         let lines: String = hosts.iter().map(|host| format!("{}\n", host.name).repeat(host.slots as usize)).collect();
         write_once(&tools.with_file_name("hostfile"), &lines)?;
         let (mut fixed, mut open_mpi_5) = (ALWAYS.to_vec(), open_mpi.clone());
+        fixed.extend(OPEN_MPI_DAEMONS);
         if hosts.len() > 1 {
             fixed.extend(SEVERAL_AGENTS);
             fixed.extend(
@@ -71,7 +72,9 @@ impl Launchers {
             open_mpi_5 = HostFile::Local.provide(tools, commands, hosts)?;
         }
         let mut variables: Vec<_> = fixed.into_iter().map(|(name, value)| (name, value.to_owned())).collect();
-        variables.extend(SHELLS.map(|name| (name, commands.join(REMOTE_SHELL).display().to_string())));
+        let shell = commands.join(REMOTE_SHELL).display().to_string();
+        variables.extend(HYDRA_SHELLS.map(|name| (name, shell.clone())));
+        variables.extend(OPEN_MPI_SHELLS.map(|name| (name, format!("{shell}:{REMOTE_SHELL}"))));
         variables.extend(["HYDRA_HOST_FILE", "I_MPI_HYDRA_HOST_FILE"].map(|name| (name, hydra.clone())));
         variables
             .extend([("OMPI_MCA_orte_default_hostfile", open_mpi), ("PRTE_MCA_prte_default_hostfile", open_mpi_5)]);
