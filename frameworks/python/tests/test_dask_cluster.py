@@ -16,6 +16,7 @@ import proffer
 import proffer.dask
 from pools import start_pool
 from processes import until
+from proffer.dask.worker import own_address
 from wheels import write_files
 
 pytestmark = pytest.mark.slow
@@ -46,6 +47,21 @@ def test_a_developer_joins_tables_over_tls_on_two_agents(secured_cluster, tmp_pa
         with pytest.raises(urllib.error.HTTPError, match="404"):
             urllib.request.urlopen(f"http://127.0.0.1:{cluster.scheduler_info['services']['dashboard']}/health")
     assert cluster.framework_id not in secured_cluster.run("frameworks")
+
+
+def test_workers_shuffle_on_an_agent_with_a_host_name(open_cluster, monkeypatch):
+    # A cluster on loopback would use the agent's address.
+    monkeypatch.setattr("proffer.dask.tasks.Tasks._hosts", lambda *_: ("127.0.0.1", "localhost"))
+    with proffer.dask.Cluster(1, **SMALL, **open_cluster.arguments) as cluster, cluster.get_client():
+        table = dask.dataframe.from_pandas(pandas.DataFrame({"key": range(400)}), npartitions=4)
+        assert sorted(table.shuffle("key", shuffle_method="p2p").compute()["key"]) == list(range(400))
+
+
+def test_a_worker_does_not_announce_the_loopback_address_of_its_own_name(monkeypatch):
+    monkeypatch.setattr("socket.gethostbyname", {"debian": "127.0.1.1", "other": "10.0.0.7"}.get)
+    monkeypatch.setattr("proffer.dask.worker.get_ip", {"debian": "127.0.0.1", "master": "10.0.0.5"}.get)
+    found = [own_address(host, ["debian", "master"]) for host in ["debian", "other", "127.0.0.2", "::1"]]
+    assert found == ["10.0.0.5", "10.0.0.7", "127.0.0.2", "::1"]
 
 
 def test_data_survives_a_drain_and_a_request_for_room(start_cluster):

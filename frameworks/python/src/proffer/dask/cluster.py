@@ -21,6 +21,7 @@ from distributed.security import Security
 from proffer import connection
 from proffer.arguments import seconds, text_map
 from proffer.connection.addresses import is_loopback
+from proffer.dask.certificate import new_security
 from proffer.dask.framework import Framework, log
 from proffer.dask.tasks import Tasks
 from proffer.errors import ProfferError
@@ -86,7 +87,7 @@ class Cluster(DaskCluster):  # type: ignore[misc]
         self._cluster = connection.Cluster(master, token, ca)
         leader = self._cluster.leader()
         is_secured = leader.target.roots is not None
-        self.security = Security.temporary() if is_secured else Security()
+        self.security = new_security() if is_secured else Security()
         self._tasks = Tasks(
             scheduler_resources=_resources("scheduler_", scheduler_cpus, scheduler_mem, 0),
             worker_resources=_resources("", cpus, mem, gpus),

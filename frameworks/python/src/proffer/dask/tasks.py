@@ -6,6 +6,7 @@ import ipaddress
 import random
 from collections.abc import Mapping
 from dataclasses import dataclass
+from pathlib import Path
 
 from distributed.security import Security
 
@@ -25,6 +26,8 @@ _TLS_FLAGS = {"--tls-ca-file": "tls_ca_file", "--tls-cert": "tls_worker_cert", "
 _WITHOUT_PAGES = {f"DASK_DISTRIBUTED__{role}__HTTP__ROUTES": "[]" for role in ("SCHEDULER", "WORKER")}
 
 _EVERY_ADDRESS = "0.0.0.0"
+
+_WORKER_SOURCE = Path(__file__).with_name("worker.py").read_text("utf-8")
 
 _CONNECT_SECONDS = 60
 """A worker ends if it does not reach Dask's scheduler for so long."""
@@ -53,7 +56,8 @@ class Tasks:
         pages = f"{listen if self.has_dashboard else '127.0.0.1'}:{page_port}"
         flags = ["--host", self._address(listen, port), "--dashboard-address", pages]
         flags += [] if self.has_dashboard else ["--no-dashboard"]
-        return self._task(name, "scheduler", flags, resources), self._address(contact, port)
+        program = ["-m", "distributed.cli.dask_scheduler", *flags]
+        return self._task(name, program, resources), self._address(contact, port)
 
     def worker(self, name: str, offer: Offer, packing: Packing, scheduler: str) -> Task | None:
         if (taken := _take(packing, self.worker_resources)) is None:
@@ -65,21 +69,20 @@ class Tasks:
             "--nthreads": self.threads,
             "--memory-limit": int(self.worker_resources.mem * 2**20),
             "--listen-address": self._address(listen, port),
-            "--contact-address": self._address(contact, port),
             "--nanny-port": nanny_port,
             "--dashboard-address": "127.0.0.1:0",
             "--death-timeout": _CONNECT_SECONDS,
+            "--local-directory": "$PROFFER_SANDBOX/spill",
         }
         flags = [scheduler, "--no-dashboard", *(f"{flag}={value}" for flag, value in settings.items())]
-        return self._task(name, "worker", flags, resources)
+        return self._task(name, ["-c", _WORKER_SOURCE, contact, str(port), *flags], resources)
 
-    def _task(self, name: str, role: str, flags: list[str], resources: Resources) -> Task:
+    def _task(self, name: str, program: list[str], resources: Resources) -> Task:
         secrets = _TLS_FLAGS if self.security else {}
         uris = [Uri(secret=getattr(self.security, one).encode(), output_file=one) for one in secrets.values()]
         # `prepare.py` replaces the variable, because a project changes the working directory.
-        flags = [*flags, *(f"{flag}=$PROFFER_SANDBOX/{file}" for flag, file in secrets.items())]
-        flags += ["--local-directory=$PROFFER_SANDBOX/spill"] if role == "worker" else []
-        arguments = prepare_arguments("python", "-m", f"distributed.cli.dask_{role}", *flags)
+        flags = [f"{flag}=$PROFFER_SANDBOX/{file}" for flag, file in secrets.items()]
+        arguments = prepare_arguments("python", *program, *flags)
         env = {**({} if self.has_dashboard else _WITHOUT_PAGES), **self.env}
         return Task(
             name,
