@@ -1,11 +1,13 @@
 //! Passes mail about jobs to the operator's program or mail server, one at a time.
 
 mod queue;
+mod retry;
 mod smtp;
 
 use batch_core::MailMessage;
 use clap::Args;
-use queue::Queue;
+use queue::{Mail, Queue};
+use retry::Deferred;
 use std::{
     io,
     path::{Path, PathBuf},
@@ -18,6 +20,9 @@ use tracing::warn;
 
 /// The program is killed after this time.
 const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The exit code with which mail programs ask for another attempt.
+const EX_TEMPFAIL: i32 = 75;
 
 #[derive(Debug, Clone, Args)]
 pub struct MailOptions {
@@ -42,14 +47,26 @@ impl MailOptions {
 
 #[derive(Debug, thiserror::Error)]
 enum Error {
-    #[error("cannot run it: {0}")]
+    #[error("cannot run the mail program: {0}")]
     Run(#[from] io::Error),
-    #[error("it did not end within {TIMEOUT:?}")]
+    #[error("the mail program did not end within {TIMEOUT:?}")]
     Late,
-    #[error("it ended with {0}")]
+    #[error("the mail program ended with {0}")]
     Failed(ExitStatus),
     #[error("{0}")]
-    Smtp(String),
+    Invalid(String),
+    #[error("the mail server did not take it: {0}")]
+    Smtp(lettre::transport::smtp::Error),
+}
+
+impl Error {
+    fn is_temporary(&self) -> bool {
+        match self {
+            Self::Smtp(error) => !error.is_permanent() && !error.is_client(),
+            Self::Failed(status) => status.code() == Some(EX_TEMPFAIL),
+            Self::Run(_) | Self::Late | Self::Invalid(_) => false,
+        }
+    }
 }
 
 /// The queue of mail. What waits when it is dropped is still sent.
@@ -90,7 +107,7 @@ impl Mailer {
 
     pub(crate) fn send(&mut self, message: MailMessage) {
         let is_kept = self.queue.as_ref().map(|(queue, wake)| {
-            let is_kept = lock(queue).push(message);
+            let is_kept = lock(queue).push(message.into());
             // A full channel wakes the task too.
             let _ = wake.try_send(());
             is_kept
@@ -112,24 +129,32 @@ fn lock(queue: &Mutex<Queue>) -> MutexGuard<'_, Queue> {
 }
 
 async fn deliver_all(options: MailOptions, queue: Arc<Mutex<Queue>>, mut woken: mpsc::Receiver<()>) {
-    let next = || lock(&queue).pop();
-    while woken.recv().await.is_some() {
-        while let Some(message) = next() {
-            if let Some(program) = &options.mail_program
-                && let Err(error) = timeout(TIMEOUT, deliver(program, &message)).await.unwrap_or(Err(Error::Late))
-            {
-                warn!(%error, program = %program.display(), subject = %message.subject, "the mail program failed");
+    let mut deferred = Deferred::default();
+    loop {
+        let next = lock(&queue).pop().or_else(|| deferred.pop_due());
+        if let Some(mail) = next {
+            if let Err(error) = deliver(&options, &mail).await {
+                deferred.on_failure(mail, &error);
             }
-            if let Some(server) = &options.mail_server
-                && let Err(error) = server.send(options.mail_from.clone(), &message).await
-            {
-                warn!(%error, subject = %message.subject, "the mail server did not take a mail");
-            }
+            continue;
+        }
+        tokio::select! {
+            Some(()) = woken.recv() => {}
+            Some(()) = deferred.next_round() => {}
+            else => return,
         }
     }
 }
 
-async fn deliver(program: &Path, message: &MailMessage) -> Result<(), Error> {
+async fn deliver(options: &MailOptions, mail: &Mail) -> Result<(), Error> {
+    match (&options.mail_program, &options.mail_server) {
+        (Some(program), _) => timeout(TIMEOUT, run_program(program, &mail.message)).await.unwrap_or(Err(Error::Late)),
+        (None, Some(server)) => server.send(options.mail_from.clone(), mail).await,
+        (None, None) => Ok(()),
+    }
+}
+
+async fn run_program(program: &Path, message: &MailMessage) -> Result<(), Error> {
     // The framework's other variables may hold passwords.
     let usual = ["PATH", "HOME", "LANG", "TZ"].into_iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
     let mut child = Command::new(program)

@@ -2,6 +2,7 @@
 
 use batch_core::MailMessage;
 use std::collections::{BTreeMap, VecDeque};
+use tokio::time::Instant;
 
 /// The most mail of one owner. More is dropped, because jobs must not wait for it.
 const PER_OWNER_MAX: usize = 10_000;
@@ -9,9 +10,22 @@ const PER_OWNER_MAX: usize = 10_000;
 /// The most mail of all owners.
 const TOTAL_MAX: usize = 30_000;
 
+pub(super) struct Mail {
+    pub(super) message: MailMessage,
+    /// All attempts have the same Message-ID, so that recipients can drop a duplicate.
+    pub(super) id: u128,
+    pub(super) first_failure: Option<Instant>,
+}
+
+impl From<MailMessage> for Mail {
+    fn from(message: MailMessage) -> Self {
+        Self { message, id: rand::random(), first_failure: None }
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Queue {
-    by_owner: BTreeMap<String, VecDeque<MailMessage>>,
+    by_owner: BTreeMap<String, VecDeque<Mail>>,
     /// Each owner who has mail, the next first.
     turns: VecDeque<String>,
     total: usize,
@@ -19,7 +33,8 @@ pub(super) struct Queue {
 
 impl Queue {
     /// Adds a mail. Returns false if this or another one was dropped.
-    pub(super) fn push(&mut self, message: MailMessage) -> bool {
+    pub(super) fn push(&mut self, new: Mail) -> bool {
+        let message = &new.message;
         let own = self.by_owner.get(&message.owner).map_or(0, VecDeque::len);
         if own >= PER_OWNER_MAX {
             return false;
@@ -36,12 +51,12 @@ impl Queue {
         if own == 0 {
             self.turns.push_back(message.owner.clone());
         }
-        self.by_owner.entry(message.owner.clone()).or_default().push_back(message);
+        self.by_owner.entry(message.owner.clone()).or_default().push_back(new);
         !is_full
     }
 
     /// The oldest mail of the owner whose turn it is.
-    pub(super) fn pop(&mut self) -> Option<MailMessage> {
+    pub(super) fn pop(&mut self) -> Option<Mail> {
         let owner = self.turns.pop_front()?;
         let mail = self.by_owner.get_mut(&owner)?;
         let message = mail.pop_front()?;
@@ -68,11 +83,11 @@ mod tests {
             body: String::new(),
             variables: Vec::new(),
         };
-        (0..count).filter(|number| queue.push(mail(*number))).count()
+        (0..count).filter(|number| queue.push(mail(*number).into())).count()
     }
 
     fn subjects(queue: &mut Queue) -> Vec<String> {
-        std::iter::from_fn(|| queue.pop()).map(|message| message.subject).collect()
+        std::iter::from_fn(|| queue.pop()).map(|mail| mail.message.subject).collect()
     }
 
     #[test]

@@ -1,8 +1,7 @@
 //! Hands mail to a server that relays it.
 
-use super::{Error, TIMEOUT};
+use super::{Error, TIMEOUT, queue::Mail};
 use axum::http::uri::Authority;
-use batch_core::MailMessage;
 use lettre::{Address, Message, SmtpTransport, Transport, message::header::ContentType};
 use std::str::FromStr;
 use tokio::task::spawn_blocking;
@@ -30,20 +29,21 @@ impl FromStr for Server {
 }
 
 impl Server {
-    pub(super) async fn send(&self, from: Option<Address>, message: &MailMessage) -> Result<(), Error> {
-        let mail = compose(from, message).map_err(|error| Error::Smtp(error.to_string()))?;
+    pub(super) async fn send(&self, from: Option<Address>, mail: &Mail) -> Result<(), Error> {
+        let mail = compose(from, mail).map_err(|error| Error::Invalid(error.to_string()))?;
         let transport = SmtpTransport::builder_dangerous(&self.host).port(self.port).timeout(Some(TIMEOUT)).build();
         let sent = spawn_blocking(move || transport.send(&mail)).await.map_err(std::io::Error::from)?;
-        sent.map(drop).map_err(|error| Error::Smtp(error.to_string()))
+        sent.map(drop).map_err(Error::Smtp)
     }
 }
 
-fn compose(from: Option<Address>, message: &MailMessage) -> Result<Message, Box<dyn std::error::Error>> {
+fn compose(from: Option<Address>, Mail { message, id, .. }: &Mail) -> Result<Message, Box<dyn std::error::Error>> {
     let from = match from {
         Some(from) => from,
         None => Address::new("proffer", nix::unistd::gethostname()?.to_string_lossy())?,
     };
-    let mut mail = Message::builder().subject(&message.subject).header(ContentType::TEXT_PLAIN);
+    let id = format!("<{id:032x}@{}>", from.domain());
+    let mut mail = Message::builder().message_id(Some(id)).subject(&message.subject).header(ContentType::TEXT_PLAIN);
     for name in &message.recipients {
         let address = if name.contains('@') { name.parse() } else { Address::new(name, from.domain()) };
         mail = mail.to(address?.into());
