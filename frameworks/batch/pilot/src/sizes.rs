@@ -12,18 +12,39 @@ pub(super) const AGENT_MEM: u64 = 128;
 /// Sites often keep a part of a node's memory for the system, and `sinfo` does not show it.
 const MEM_PERCENT: u64 = 95;
 
+/// The memory that a node is assumed to have if Slurm does not know it.
+pub(super) const ASSUMED_MEM_PER_CPU: u64 = 1024;
+
+/// Whether Slurm knows the memory of any node. Without `RealMemory`, it counts 1 MiB and refuses requests for more.
+pub(super) fn has_memory(sinfo: &str, only_default_partition: bool) -> bool {
+    nodes(sinfo, only_default_partition).any(|node| node.mem > 1)
+}
+
+fn nodes(sinfo: &str, only_default_partition: bool) -> impl Iterator<Item = Amounts> {
+    sinfo.lines().filter_map(move |line| {
+        let fields: Vec<&str> = line.split('|').map(str::trim).collect();
+        let [partition, cpus, mem, gres] = fields[..] else { return None };
+        let [cpus, mem] = [cpus, mem].map(|text| text.parse::<u32>().ok().map(u64::from));
+        (partition.ends_with('*') || !only_default_partition).then_some(Amounts {
+            cpus: cpus?,
+            mem: mem?,
+            gpus: gpus(gres),
+        })
+    })
+}
+
 /// The distinct sizes, each cut to `most`. Nodes without GPUs come first, and then the more common ones.
 pub(super) fn of_nodes(sinfo: &str, only_default_partition: bool, most: Amounts) -> Vec<Amounts> {
     let mut counts: BTreeMap<(u64, u64, u64), usize> = BTreeMap::new();
-    for line in sinfo.lines() {
-        let fields: Vec<&str> = line.split('|').map(str::trim).collect();
-        let [partition, cpus, mem, gres] = fields[..] else { continue };
-        let (Ok(cpus), Ok(mem)) = (cpus.parse::<u32>(), mem.parse::<u32>()) else { continue };
-        if partition.ends_with('*') || !only_default_partition {
-            let mem = (u64::from(mem) * MEM_PERCENT / 100).saturating_sub(AGENT_MEM);
-            let size = (most.cpus.min(cpus.into()), most.mem.min(mem), most.gpus.min(gpus(gres)));
-            *counts.entry(size).or_default() += 1;
-        }
+    let has_memory = has_memory(sinfo, only_default_partition);
+    for node in nodes(sinfo, only_default_partition) {
+        let cpus = most.cpus.min(node.cpus);
+        let mem = match most.mem {
+            limit if has_memory => limit.min((node.mem * MEM_PERCENT / 100).saturating_sub(AGENT_MEM)),
+            u64::MAX => cpus * ASSUMED_MEM_PER_CPU,
+            given => given,
+        };
+        *counts.entry((cpus, mem, most.gpus.min(node.gpus))).or_default() += 1;
     }
     let mut sizes: Vec<_> = counts.into_iter().collect();
     sizes.sort_by_key(|((_, _, gpus), count)| (*gpus > 0, Reverse(*count)));
@@ -53,6 +74,14 @@ mod tests {
         assert_eq!(sizes(false, ANY), [[8, 1772, 0], [4, 822, 0], [32, 94_872, 3]]);
         assert_eq!(sizes(true, ANY), [[8, 1772, 0], [4, 822, 0]]);
         assert_eq!(sizes(false, Amounts { cpus: 2, mem: 500, gpus: 0 }), [[2, 500, 0]]);
+    }
+
+    #[test]
+    fn nodes_without_real_memory_get_the_given_or_an_assumed_amount() {
+        let sinfo = "main*|8|1|(null)\nother|8|9000|(null)\n";
+        assert_eq!([has_memory(sinfo, true), has_memory(sinfo, false)], [false, true]);
+        let limits = [ANY, Amounts { cpus: 2, ..ANY }, Amounts { mem: 50_000, ..ANY }];
+        assert_eq!(limits.map(|most| of_nodes(sinfo, true, most)[0].mem), [8192, 2048, 50_000]);
     }
 
     #[test]

@@ -6,7 +6,7 @@ use super::{
     agent::{self, KEY_ATTRIBUTE, TOKEN_VARIABLE},
     name::Name,
     say, sbatch_options,
-    sizes::{self, AGENT_MEM},
+    sizes::{self, AGENT_MEM, ASSUMED_MEM_PER_CPU},
     slurm,
 };
 use crate::usage;
@@ -31,6 +31,7 @@ pub(super) struct Submission {
     pub(super) unix_user: String,
     program: PathBuf,
     masters: String,
+    requests_memory: bool,
 }
 
 impl Submission {
@@ -57,7 +58,13 @@ impl Submission {
                 partition.map_or_else(|| "a default partition".to_owned(), |name| format!("the partition {name}"));
             return Err(usage(format!("Slurm has no nodes in {which}; name one that `sinfo` lists: -- -p PARTITION")));
         }
-        Ok(Self { options, sizes, directory, unix_user: unix_user(), program, masters })
+        let requests_memory = sizes::has_memory(&nodes, partition.is_none());
+        if !requests_memory && options.max_mem.is_none() {
+            say(&format!(
+                "Slurm does not know the nodes' memory, so pilots assume {ASSUMED_MEM_PER_CPU} MiB per CPU; see --max-mem"
+            ));
+        }
+        Ok(Self { options, sizes, directory, unix_user: unix_user(), program, masters, requests_memory })
     }
 
     /// The longest time limit of a job on a new pilot.
@@ -105,8 +112,8 @@ impl Submission {
             format!("--chdir={}", self.directory.display()),
             format!("--time={}", self.options.time / 60),
             format!("--cpus-per-task={}", name.size.cpus),
-            format!("--mem={}M", name.size.mem + AGENT_MEM),
         ]);
+        all.extend(self.requests_memory.then(|| format!("--mem={}M", name.size.mem + AGENT_MEM)));
         if name.size.gpus > 0 {
             let kind = self.options.gpu_type.as_ref().map(|kind| format!("{kind}:")).unwrap_or_default();
             all.push(format!("--gres=gpu:{kind}{}", name.size.gpus));
