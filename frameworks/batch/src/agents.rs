@@ -72,11 +72,15 @@ impl Agents {
     }
 
     /// Like [`Self::list`], but returns the last list if the master does not answer within `wait`.
-    pub(crate) async fn list_or_last(&self, pause: Duration, wait: Duration) -> Arc<[Agent]> {
+    pub(crate) async fn list_or_last(&self, pause: Duration, wait: Duration) -> Option<Arc<[Agent]>> {
         match timeout(wait, Box::pin(self.list(pause))).await {
-            Ok(Ok(agents)) => agents,
-            _ => self.last.borrow().clone().unwrap_or_default(),
+            Ok(Ok(agents)) => Some(agents),
+            _ => self.last.borrow().clone(),
         }
+    }
+
+    pub(crate) fn has_list(&self) -> bool {
+        self.last.borrow().is_some()
     }
 
     /// The loads of the last seconds. All callers share one query, because it reads every agent.
@@ -168,6 +172,6 @@ mod tests {
         let (agents, _master) = of_silent_master();
         let known = Agent { info: AgentInfo::default(), record: AgentRecord::default() };
         agents.last.send_replace(Some(Arc::new([known])));
-        assert_eq!(agents.list_or_last(Duration::ZERO, WAIT).await.len(), 1);
+        assert_eq!(agents.list_or_last(Duration::ZERO, WAIT).await.unwrap().len(), 1);
     }
 }

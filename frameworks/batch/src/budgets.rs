@@ -37,6 +37,7 @@ async fn keep_publishing(term: Arc<Term>, member: Member, framework: String) {
                 "the master has not taken the users' limits, so they only hold for jobs"
             );
         }
+        term.budgets_sent.send_replace(version);
         drop(timeout(REPEAT, views.wait_for(|view| view.policy_version != version || !view.subscribed)).await);
     }
 }

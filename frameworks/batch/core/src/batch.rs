@@ -254,6 +254,7 @@ impl Machine for Batch {
         match input {
             Input::Command { request, command } => {
                 let answer = self.command(command);
+                self.state_changed_periods();
                 self.outbox.push(Body::Reply(request, answer));
             }
             Input::Scheduler(event) => self.on_scheduler_event(event),

@@ -33,6 +33,11 @@ impl Failure {
     pub(crate) fn unavailable(message: impl Into<String>) -> Self {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, message)
     }
+
+    /// The same for a request that has changed nothing, so that clients send it again.
+    pub(crate) fn not_ready(message: impl Into<String>) -> Self {
+        Self { is_unsent: true, ..Self::unavailable(message) }
+    }
 }
 
 impl From<Refused> for Failure {

@@ -263,7 +263,7 @@ pub(crate) async fn submit(
     let mut spec = read_spec(&term, &caller, body).await?;
     term.secrets.pin(&term.view(), &caller.0, &mut spec).await?;
     term.await_restore_check().await;
-    super::policy::learn_partitions(&term, &spec).await;
+    super::policy::learn_partitions(&term, &spec).await?;
     // Each user has ids of their own.
     let request_id = request_id.filter(|id| !id.is_empty());
     let id = request_id.map(|id| proffer_client::secrets::hash(format!("{}\0{user}\0{id}", audited.principal)));
@@ -361,8 +361,12 @@ pub(super) fn read<T: DeserializeOwned>(body: &[u8], what: &str) -> Result<T, Fa
 }
 
 pub(super) async fn change(term: &Term, command: Command) -> JsonResult {
-    match term.ask(command).await? {
-        Answer::Done(elements) => Ok(Json(json!({ "elements": elements }))),
-        Answer::Submitted(id) => Ok(Json(json!({ "id": id }))),
+    Ok(changed(term.ask(command).await?))
+}
+
+pub(super) fn changed(answer: Answer) -> Json<Value> {
+    match answer {
+        Answer::Done(elements) => Json(json!({ "elements": elements })),
+        Answer::Submitted(id) => Json(json!({ "id": id })),
     }
 }

@@ -38,7 +38,7 @@ pub(super) async fn list(
     (caller, audited): (&Caller, &proffer_server::gate::Caller),
     selection: &Selection,
 ) -> Result<(Arc<View>, Listing), Failure> {
-    let agents = term.agents.list_or_last(AGENTS_AGE, JOBS_TIMEOUT).await;
+    let agents = term.known_agents(AGENTS_AGE, JOBS_TIMEOUT).await.unwrap_or_default();
     let view = term.view();
     for (job, _) in selection.jobs.iter().filter_map(|target| view.resolve(target.number)) {
         audit::require_view(audited, caller, &view, job)?;

@@ -3,7 +3,7 @@
 use super::{
     Failure, body,
     caller::Identified,
-    jobs::{JsonResult, LeaderTerm, change},
+    jobs::{JsonResult, LeaderTerm, changed},
 };
 use crate::{agents::Agent, term::Term};
 use axum::{Extension, Json, body::Body};
@@ -53,7 +53,7 @@ pub(super) async fn update(
     audited.set_audit_object(format!("node {:.200}", wanted.update.nodes));
     let agents = agents(&term).await?;
     wanted.agents = agents.iter().map(|agent| (agent.info.hostname.clone(), agent.record.id.clone())).collect();
-    change(&term, caller.command(Command::UpdateNodes(Box::new(wanted)))).await
+    Ok(changed(term.ask_and_tell_master(caller.command(Command::UpdateNodes(Box::new(wanted)))).await?))
 }
 
 async fn agents(term: &Term) -> Result<Arc<[Agent]>, Failure> {

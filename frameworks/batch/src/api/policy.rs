@@ -1,7 +1,7 @@
 //! The policy: shown and replaced.
 
 use super::{Failure, body, caller::Identified, jobs::LeaderTerm, openapi::route};
-use crate::{agents::Agent, driver::Message, term::Term};
+use crate::{driver::Message, term::Term};
 use axum::{Extension, Json, body::Body, http::StatusCode};
 use batch_core::{
     Command, Input, Spec,
@@ -9,10 +9,10 @@ use batch_core::{
 };
 use framework_durable::now;
 use proffer_server::openapi::Description;
-use std::{sync::Arc, time::Duration};
-use tokio::{task::spawn_blocking, time::timeout};
+use std::time::Duration;
+use tokio::task::spawn_blocking;
 
-/// The longest wait for the list of agents. Jobs and policies are accepted while no master answers.
+/// The longest wait for a newer list of agents.
 const MASTER_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The greatest age of a list of agents that agrees with what is known, and of one that corrects it.
@@ -40,9 +40,14 @@ pub(super) async fn apply(
         audited.set_audit_object("job policy (dry run)");
     }
     let (before, policy) = (term.view(), change.policy.clone());
-    term.ask(caller.command(Command::ApplyPolicy(Box::new(change)))).await?;
+    let (is_dry_run, command) = (change.dry_run, caller.command(Command::ApplyPolicy(Box::new(change))));
+    if is_dry_run {
+        term.ask(command).await?;
+    } else {
+        term.ask_and_tell_master(command).await?;
+    }
     let version = term.view().policy_version;
-    let agents = agents(&term, AGES[0]).await.unwrap_or_default();
+    let agents = term.known_agents(AGES[0], MASTER_TIMEOUT).await.unwrap_or_default();
     let effect = spawn_blocking(move || {
         let agents: Vec<_> = agents.iter().map(|agent| &agent.info).collect();
         PolicyEffect { version, ..before.effect_of(policy, &agents, now().wall.0) }
@@ -51,27 +56,28 @@ pub(super) async fn apply(
 }
 
 /// Tells the core which partitions the agents define, if a job names one that the policy does not have.
-pub(super) async fn learn_partitions(term: &Term, spec: &Spec) {
+pub(super) async fn learn_partitions(term: &Term, spec: &Spec) -> Result<(), Failure> {
     let view = term.view();
     if spec.partitions().all(|name| view.policy.partitions.contains_key(name)) {
-        return;
+        return Ok(());
     }
     let known = view.partition_names();
-    let is_admitted = known.is_empty() || spec.partitions().all(|name| known.contains(name));
-    let mut found = AgentPartitions::default();
+    let is_known = spec.partitions().all(|name| known.contains(name));
+    let mut found = None;
     for age in AGES {
-        let Some(agents) = agents(term, age).await else { return };
-        found = AgentPartitions::of(agents.iter().map(|agent| &agent.info));
-        if is_admitted && found == *view.agent_partitions {
-            return;
+        let Some(agents) = term.known_agents(age, MASTER_TIMEOUT).await else {
+            let why = "the partition cannot be checked, because no master has listed the agents yet; try again";
+            return if is_known { Ok(()) } else { Err(Failure::not_ready(why)) };
+        };
+        found = (!agents.is_empty()).then(|| AgentPartitions::of(agents.iter().map(|agent| &agent.info)));
+        if (is_known || known.is_empty()) && found.as_ref() == Some(&*view.agent_partitions) {
+            return Ok(());
         }
     }
-    term.inbox().put(Message::Input(Input::AgentPartitions(found))).await;
-}
-
-/// None if the master does not tell, or has no agents yet.
-async fn agents(term: &Term, age: Duration) -> Option<Arc<[Agent]>> {
-    timeout(MASTER_TIMEOUT, Box::pin(term.agents.list(age))).await.ok()?.ok().filter(|agents| !agents.is_empty())
+    if let Some(found) = found {
+        term.inbox().put(Message::Input(Input::AgentPartitions(found))).await;
+    }
+    Ok(())
 }
 
 pub(super) fn describe(api: &mut Description) {

@@ -9,7 +9,7 @@ use axum::{
 use batch_core::{Job, JobId, Progress, Submitted};
 use serde::Deserialize;
 use std::{sync::Arc, time::Duration};
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, sleep, timeout_at};
 use utoipa::{IntoParams, ToSchema};
 
 /// The longest wait, which is shorter than the timeouts of clients and standbys.
@@ -74,12 +74,12 @@ pub(crate) async fn wait(
     }
 }
 
-/// The reply to the submission of a waiting job. Its warning and hosts stay empty while no master answers.
+/// The reply to the submission of a waiting job. Its warning and hosts stay empty until a master has listed the agents.
 pub(super) async fn submit_reply(term: &Term, job: &Job) -> Submitted {
     let mut submit_reply = Submitted { id: job.id, warning: None, hosts: Vec::new() };
     let view = term.view();
     for age in AGES {
-        let Ok(Ok(agents)) = timeout(MASTER_TIMEOUT, term.agents.list(age)).await else { break };
+        let Some(agents) = term.known_agents(age, MASTER_TIMEOUT).await else { break };
         let agents = agents.iter().map(|agent| &agent.info);
         submit_reply.warning = view.unsatisfiable(job, agents.clone());
         let admitted = agents.filter(|agent| job.spec.constraints.iter().all(|constraint| constraint.admits(agent)));

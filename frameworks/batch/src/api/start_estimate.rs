@@ -29,7 +29,7 @@ pub(super) async fn answer(
 ) -> Result<Json<StartEstimate>, Failure> {
     let mut spec = read_spec(&term, &caller, body).await?;
     term.secrets.pin(&term.view(), &caller.0, &mut spec).await?;
-    super::policy::learn_partitions(&term, &spec).await;
+    super::policy::learn_partitions(&term, &spec).await?;
     let owner = caller.0.owner_of_submission(&term.view(), &user);
     let internal = |why: String| Failure::new(StatusCode::INTERNAL_SERVER_ERROR, why);
     let Answer::Submitted(id) = term.ask(caller.command(Command::Test { user, spec: Box::new(spec.clone()) })).await?

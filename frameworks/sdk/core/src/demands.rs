@@ -28,10 +28,15 @@ impl Session {
         let latest = self.latest_demands();
         let known: BTreeSet<&TaskId> = latest.demands.iter().flat_map(|demand| &demand.replaces).collect();
         let replaces_more = demands.iter().flat_map(|demand| &demand.replaces).any(|task| !known.contains(task));
+        let is_period = |demand: &&Demand| demand.period.is_some();
+        let has_other_periods = demands.iter().filter(is_period).ne(latest.demands.iter().filter(is_period));
         latest.demands = demands;
         self.schedule_demands();
         // The master must know who gets the room of a task before the task's kill arrives.
-        if replaces_more && let Some(call) = self.take_demands(true) {
+        // After a change of periods, the answer to any later call proves that the master has handled it.
+        if (replaces_more || has_other_periods)
+            && let Some(call) = self.take_demands(true)
+        {
             self.enqueue(call);
         }
     }

@@ -93,6 +93,16 @@ impl Batch {
         }
     }
 
+    /// A command that reserves or frees agents is answered after the call that tells the master.
+    pub(crate) fn state_changed_periods(&mut self) {
+        let is_invalidated = self.demands.periods_expire == Monotonic::default();
+        if self.view.subscribed && is_invalidated && self.periods() != self.demands.periods {
+            self.state_demands();
+            // The queue may still change because of the command.
+            self.demands.is_changed = true;
+        }
+    }
+
     pub(crate) fn state_demands(&mut self) {
         self.demands.is_changed = false;
         if self.now.monotonic >= self.demands.periods_expire {

@@ -84,7 +84,9 @@ fn reservations_and_nodes_that_are_down_bind_other_frameworks() {
         &mut world,
         json!({"reservations": {"course": {"start": start, "end": end, "agents": "a", "users": ["ann"]}}}),
     );
+    assert_eq!(world.demands.len(), 1, "the reservation does not wait for a tick");
     set(&mut world, "b", WantedState::Down);
+    assert_eq!(world.demands.len(), 2);
     set(&mut world, "c", WantedState::Drain);
     let after = |world: &mut World, seconds| {
         world.pass(seconds);

@@ -89,3 +89,21 @@ fn an_old_master_gets_no_demands_and_the_scheduler_is_told() {
     world.no_call();
     assert_eq!(world.delivered, [SchedulerEvent::DemandsUnsupported]);
 }
+
+#[test]
+fn a_change_of_periods_is_answered_before_a_later_question_leaves() {
+    use proto_types::{agent::Unavailability, scheduling::Subject, time::Wall};
+    let mut world = World::subscribed();
+    let mut period = Demand::new("course", &"cpus:1".parse().unwrap(), 1);
+    period.period = Some(Unavailability { start: Wall(0), end: None });
+    for (number, demands) in [(1, vec![period]), (2, Vec::new())] {
+        world.user(UserCall::SetDemands(demands));
+        world.user(UserCall::Ask {
+            ticket: crate::Ticket(number),
+            question: crate::Question::Explain(Subject::Framework),
+        });
+        let (call, _) = counts(&mut world);
+        world.reply(call, Reply::Done);
+        assert!(matches!(world.call().1, Call::Explain(_)));
+    }
+}

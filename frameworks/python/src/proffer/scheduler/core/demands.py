@@ -22,6 +22,9 @@ class _Declaration(NamedTuple):
     def replaced_tasks(self) -> set[str]:
         return {task_id for demand in self.demands for task_id in demand.replaces_task_ids}
 
+    def periods(self) -> list[types_pb2.Demand]:
+        return [demand for demand in self.demands if demand.HasField("period")]
+
 
 class Demands:
     def __init__(self, step: Step, link: Link, calls: Calls) -> None:
@@ -38,11 +41,12 @@ class Demands:
         self._has_release_requests = False
 
     def replace(self, demands: Sequence[types_pb2.Demand]) -> Call | None:
-        """Returns a call if the master must know who gets the room of a task before the task's kill arrives."""
+        """Returns a call if later ones must not overtake it: it changes periods, or says who gets a task's room."""
         before = self._latest or _Declaration()
         latest = before._replace(demands=tuple(demand for demand in demands if demand.count))
         self._declare(latest)
-        return self._take(latest, is_barrier=True) if latest.replaced_tasks() - before.replaced_tasks() else None
+        is_urgent = latest.replaced_tasks() - before.replaced_tasks() or latest.periods() != before.periods()
+        return self._take(latest, is_barrier=True) if is_urgent else None
 
     def release_on_request(self) -> None:
         self._declare((self._latest or _Declaration())._replace(releases_tasks=True))
