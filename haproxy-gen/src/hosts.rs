@@ -48,7 +48,7 @@ impl Hosts {
         self.known(names);
         let enough = sleep(FIRST_LOOKUP_TIMEOUT);
         tokio::pin!(enough);
-        while self.known.values().any(|host| host.is_new) {
+        while self.has_new() {
             tokio::select! {
                 () = &mut enough => self.known.values_mut().for_each(|host| host.is_new = false),
                 () = self.found() => {}
@@ -73,6 +73,12 @@ impl Hosts {
             self.take(&name, &found);
         }
         self.known.iter().filter_map(|(name, host)| Some((name.clone(), host.address?))).collect()
+    }
+
+    /// Whether the first lookup of a name is still under way.
+    #[must_use]
+    pub fn has_new(&self) -> bool {
+        self.known.values().any(|host| host.is_new)
     }
 
     /// Looks up the names of these addresses again soon.

@@ -83,7 +83,13 @@ impl Authority {
             let additionals = self.addresses(&names, &[]);
             return Reply { answers: about_domain, additionals, ..whole };
         }
-        let answer = plain(&query.name).map_or(Answer::NoSuchName, |name| names.zone.lookup(&name, kind));
+        let asked = plain(&query.name);
+        let answer = asked.as_ref().map_or(Answer::NoSuchName, |name| names.zone.lookup(name, kind));
+        let is_certain = || {
+            asked.as_ref().is_none_or(|name| {
+                names.knows(name) || matches!(names.zone.lookup(name, Kind::Any), Answer::Records(_))
+            })
+        };
         match answer {
             Answer::Records(mut records) => {
                 let additionals = self.addresses(&names, &records);
@@ -92,12 +98,12 @@ impl Authority {
                 let answers = records.iter().map(|record| self.record(query.name.clone(), record));
                 Reply { answers: answers.collect(), additionals, ..whole }
             }
+            // It may be there all the same: another name server is to be asked, or this one again.
+            _ if !is_certain() => Reply::bare(ResponseCode::ServFail),
             Answer::NoData => Reply { authorities: vec![self.soa(&names)], ..whole },
-            Answer::NoSuchName | Answer::NotOurs if names.are_complete() => {
+            Answer::NoSuchName | Answer::NotOurs => {
                 Reply { code: ResponseCode::NXDomain, authorities: vec![self.soa(&names)], ..whole }
             }
-            // It may be there all the same: another name server is to be asked, or this one again.
-            Answer::NoSuchName | Answer::NotOurs => Reply::bare(ResponseCode::ServFail),
         }
     }
 

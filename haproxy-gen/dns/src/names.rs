@@ -2,9 +2,9 @@
 
 use arc_swap::ArcSwap;
 use haproxy_gen::source::Snapshot;
-use haproxy_gen_dns_core::Zone;
+use haproxy_gen_dns_core::{Name, Origin, Zone};
 use proto_types::problem::Problem;
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 use tokio::sync::watch;
 use web_console::Ticks;
 
@@ -13,14 +13,21 @@ pub(crate) struct Names {
     pub(crate) zone: Zone,
     /// The apps that they follow from.
     pub(crate) snapshot: Arc<Snapshot>,
+    /// The origins that have answered, and whose hosts have been looked up since.
+    pub(crate) loaded: BTreeSet<Origin>,
     /// The current problems, the worst first.
     pub(crate) problems: Vec<Problem>,
 }
 
 impl Names {
-    /// Whether a name that is not here is nowhere. Before the source has told its apps nobody knows.
+    /// Whether the zone has the names of all apps.
     pub(crate) fn are_complete(&self) -> bool {
-        self.snapshot.apps.is_some()
+        self.loaded.contains(&Origin::Marathon)
+    }
+
+    /// Whether this name has no other records than those in the zone.
+    pub(crate) fn knows(&self, name: &Name) -> bool {
+        self.are_complete() && (self.loaded.contains(&Origin::Master) || !self.zone.options().is_of_machine(name))
     }
 }
 

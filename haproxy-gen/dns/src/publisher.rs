@@ -100,12 +100,6 @@ impl Publisher {
         let cluster = Arc::clone(&self.clusters.borrow_and_update());
         let serial = self.names.zone.serial();
         self.take_apps(&snapshot);
-        if snapshot.apps.is_some() {
-            self.names.zone.forget_saved(Origin::Marathon);
-        }
-        if cluster.leader.is_some() {
-            self.names.zone.forget_saved(Origin::Master);
-        }
         self.names.snapshot = snapshot;
         let is_other_cluster = !Arc::ptr_eq(&cluster, &self.cluster);
         if self.names.zone.take_has_new_hosts() || is_other_cluster || Instant::now() >= self.poll_at {
@@ -115,6 +109,7 @@ impl Publisher {
                 self.take_machines(cluster, found);
             }
         }
+        self.finish_loading();
         if self.names.zone.serial() != serial {
             tracing::debug!(serial = self.names.zone.serial(), "names changed");
         }
@@ -124,6 +119,18 @@ impl Publisher {
         self.names.problems = self.announcer.update(findings);
         self.metrics.on_names(&self.names, unnamed.len());
         self.published.show(self.names.clone());
+    }
+
+    /// The saved records serve until the hosts of the new ones have addresses.
+    fn finish_loading(&mut self) {
+        let origins =
+            [(Origin::Marathon, self.names.snapshot.apps.is_some()), (Origin::Master, self.cluster.leader.is_some())];
+        for (origin, has_answered) in origins {
+            if has_answered && !self.names.loaded.contains(&origin) && !self.hosts.has_new() {
+                self.names.loaded.insert(origin);
+                self.names.zone.forget_saved(origin);
+            }
+        }
     }
 
     /// Takes in the machines and the addresses of hosts.

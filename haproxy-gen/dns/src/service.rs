@@ -59,7 +59,7 @@ impl NameService {
         let (saved, text) = SavedRecords::open(directory);
         zone.restore(&text);
         let (metrics, forwarder) = (Metrics::register(registry), Arc::new(Forwarder::new(forward, own, directory)));
-        let first = Names { zone, snapshot: Arc::default(), problems: Vec::new() };
+        let first = Names { zone, snapshot: Arc::default(), loaded: [].into(), problems: Vec::new() };
         let publisher = Publisher::new(first, snapshots, clusters, forwarder.faults(), metrics.clone(), announcer);
         let published = publisher.published();
         let authority = Arc::new(Authority::new(&names, ttl_s, published.clone()));

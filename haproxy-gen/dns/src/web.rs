@@ -4,14 +4,20 @@ use super::names::{Names, PublishedNames};
 use axum::{
     Json, Router,
     extract::{Path, State},
+    http::StatusCode,
     routing::get,
 };
 use haproxy_gen_core::source::App;
 use haproxy_gen_dns_core::{Answer, Kind, Name, Record};
-use proffer_server::gate::{Need, Route, Table};
+use proffer_server::{
+    gate::{Need, Route, Table},
+    web::Problem,
+};
 use prometheus_client::registry::Registry;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, sync::Arc};
+
+type Answered = Result<Json<Value>, Problem>;
 
 #[derive(Clone)]
 pub(crate) struct WebState {
@@ -54,21 +60,22 @@ async fn version() -> Json<Value> {
 }
 
 /// The addresses of a name; one without any if there are none.
-async fn host(State(state): State<WebState>, Path(host): Path<String>) -> Json<Value> {
+async fn host(State(state): State<WebState>, Path(host): Path<String>) -> Answered {
     let names = state.published.read();
     let found = addresses(&names, &host).into_iter().map(|ip| json!({"host": dotted(&host), "ip": ip}));
-    or_one(found.collect(), json!({"host": "", "ip": ""}))
+    or_one(&names, &host, found.collect(), json!({"host": "", "ip": ""}))
 }
 
 /// The ports at which a name is reached; one entry without any if there are none. Mesos-DNS has this path, but no answer.
-async fn ports(State(state): State<WebState>, Path(host): Path<String>) -> Json<Value> {
-    let ports = Name::new(&plain(&host)).map(|name| state.published.read().zone.ports_of(&name)).unwrap_or_default();
+async fn ports(State(state): State<WebState>, Path(host): Path<String>) -> Answered {
+    let names = state.published.read();
+    let ports = Name::new(&plain(&host)).map(|name| names.zone.ports_of(&name)).unwrap_or_default();
     let found = ports.iter().map(|(ip, port)| json!({"host": dotted(&host), "ip": ip, "port": port.to_string()}));
-    or_one(found.collect(), json!({"host": "", "ip": "", "port": ""}))
+    or_one(&names, &host, found.collect(), json!({"host": "", "ip": "", "port": ""}))
 }
 
 /// The ports of a service and where they are; one without any if there are none.
-async fn service(State(state): State<WebState>, Path(service): Path<String>) -> Json<Value> {
+async fn service(State(state): State<WebState>, Path(service): Path<String>) -> Answered {
     let names = state.published.read();
     let mut found = Vec::new();
     for record in lookup(&names, &service, Kind::Srv) {
@@ -78,20 +85,22 @@ async fn service(State(state): State<WebState>, Path(service): Path<String>) -> 
         let place = |ip| json!({"service": service, "host": host, "ip": ip, "port": port.to_string()});
         found.extend(addresses(&names, &host).into_iter().map(place));
     }
-    or_one(found, json!({"service": "", "host": "", "ip": "", "port": ""}))
+    or_one(&names, &service, found, json!({"service": "", "host": "", "ip": "", "port": ""}))
 }
 
 /// All names of tasks.
-async fn enumerate(State(state): State<WebState>) -> Json<Value> {
+async fn enumerate(State(state): State<WebState>) -> Answered {
     let names = state.published.read();
+    require_known(names.are_complete())?;
     let apps = names.snapshot.apps.iter().flat_map(|apps| apps.values());
     let tasks: Vec<Value> = apps.flat_map(|app| tasks(&names, app)).collect();
-    Json(json!({"frameworks": [{"name": &*state.framework, "tasks": tasks}]}))
+    Ok(Json(json!({"frameworks": [{"name": &*state.framework, "tasks": tasks}]})))
 }
 
 /// All records, as a name server's copy would have them.
-async fn zone(State(state): State<WebState>) -> Json<Value> {
+async fn zone(State(state): State<WebState>) -> Answered {
     let names = state.published.read();
+    require_known(names.are_complete())?;
     let mut records: BTreeMap<&str, BTreeMap<String, Vec<String>>> =
         ["As", "AAAAs", "SRVs"].map(|kind| (kind, BTreeMap::new())).into();
     for (name, record) in names.zone.iter().flat_map(|(name, found)| found.into_iter().map(move |one| (name, one))) {
@@ -99,11 +108,11 @@ async fn zone(State(state): State<WebState>) -> Json<Value> {
         records.entry(kind).or_default().entry(format!("{name}.")).or_default().push(text);
     }
     let config = &state.config;
-    Json(json!({
+    Ok(Json(json!({
         "TTL": config["TTL"], "Serial": state.serial_base.wrapping_add(names.zone.serial()),
         "RefreshSeconds": config["RefreshSeconds"], "Mname": config["SOAMname"], "Rname": config["SOARname"],
         "Domain": config["Domain"], "Records": records,
-    }))
+    })))
 }
 
 fn tasks(names: &Names, app: &App) -> Vec<Value> {
@@ -150,6 +159,17 @@ fn plain(name: &str) -> String {
     name.replace(".*", "")
 }
 
-fn or_one(found: Vec<Value>, none: Value) -> Json<Value> {
-    Json(Value::Array(if found.is_empty() { vec![none] } else { found }))
+/// What was found under a name, or else the entry that says that it has nothing.
+fn or_one(names: &Names, name: &str, found: Vec<Value>, none: Value) -> Answered {
+    require_known(!found.is_empty() || Name::new(&plain(name)).ok().is_none_or(|name| names.knows(&name)))?;
+    Ok(Json(Value::Array(if found.is_empty() { vec![none] } else { found })))
+}
+
+fn require_known(is_known: bool) -> Result<(), Problem> {
+    let message = "the names are incomplete, because Marathon or the master has not answered yet; try again";
+    is_known.then_some(()).ok_or_else(|| Problem {
+        status: StatusCode::SERVICE_UNAVAILABLE,
+        field: None,
+        message: message.to_owned(),
+    })
 }

@@ -40,6 +40,18 @@ impl DnsOptions {
         [self.framework.as_str(), "marathon", "batch", "docker", "vip", "agent", "slave"].into_iter().any(is_within)
     }
 
+    /// Whether a name has the form of those of masters, agents and the cluster's own frameworks.
+    #[must_use]
+    pub fn is_of_machine(&self, name: &Name) -> bool {
+        let name = name.to_string();
+        let Some(name) = name.strip_suffix(&format!(".{}", self.domain)) else { return false };
+        let name = name.strip_prefix("_framework._tcp.").unwrap_or(name);
+        let last = name.rsplit('.').next().unwrap_or(name).trim_end_matches(|one: char| one.is_ascii_digit());
+        let is_of_task = name.ends_with(&format!(".{}.slave", self.framework));
+        [self.framework.as_str(), "batch", "docker"].contains(&name)
+            || ["leader", "master", "agent", "slave", "_tcp", "_udp"].contains(&last) && !is_of_task
+    }
+
     pub(crate) fn task(&self, name: &str) -> Result<Name, NameError> {
         Name::new(&format!("{name}.{}.{}", self.framework, self.domain))
     }

@@ -57,6 +57,24 @@ async fn names_follow_events_and_stay_when_the_source_is_away() {
 }
 
 #[tokio::test]
+async fn no_name_is_denied_before_its_origin_has_answered() {
+    let api = FakeApi::start().await;
+    api.always_answers("<html>");
+    let server = NameServer::start(&api.address, &["--forward", "none"]).await;
+    for path in ["enumerate", "axfr", "hosts/web.marathon.proffer", "services/_web._tcp.marathon.proffer"] {
+        let answer = http_get(&format!("http://{}/v1/{path}", server.bound.http)).await.expect("an answer");
+        assert_eq!(answer.status(), 503, "{path}");
+    }
+    api.has(&[app("/web", &[task("web.1", "localhost")])]);
+    server.says("nobody.marathon.proffer.", ResponseCode::NXDomain).await;
+    assert!(!server.ask("web.marathon.proffer.", RecordType::ANY).await.answers.is_empty());
+    for name in ["leader", "master0", "_leader._tcp", "node1.agent", "marathon"] {
+        let answer = server.ask(&format!("{name}.proffer."), RecordType::A).await;
+        assert_eq!(answer.metadata.response_code, ResponseCode::ServFail, "{name}");
+    }
+}
+
+#[tokio::test]
 async fn answers_say_all_there_is_to_say() {
     let api = FakeApi::start().await;
     api.has(&[app("/shop/web", &[task("web.1", "10.0.0.1"), task("web.2", "10.0.0.2")])]);
