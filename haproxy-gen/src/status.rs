@@ -24,6 +24,8 @@ pub(crate) struct Status {
     /// What is not done as apps ask for it.
     pub(crate) reports: Vec<Report>,
     pub(crate) services: Vec<Service>,
+    /// The services that HAProxy only gets with its next reload.
+    pub(crate) pending_services: Vec<Service>,
     /// When HAProxy read its configuration last, as far as this process knows.
     pub(crate) loaded_at: Option<String>,
     /// Why it had to.
@@ -112,7 +114,12 @@ impl Status {
                 servers: service.servers.values().cloned().collect(),
             }
         });
-        self.services = services.collect();
+        (self.services, self.pending_services) = (services.collect(), Vec::new());
+    }
+
+    /// HAProxy only has these backends until it is reloaded.
+    pub(crate) fn note_pending(&mut self, backends: &BTreeSet<String>) {
+        self.pending_services = self.services.extract_if(.., |service| !backends.contains(&service.name)).collect();
     }
 
     pub(crate) fn note_certificates(&mut self, certificates: &[Certificate]) {

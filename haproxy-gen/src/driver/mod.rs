@@ -273,9 +273,11 @@ impl Driver {
         if !reload.is_empty() {
             let wait = self.next_reload().saturating_duration_since(Instant::now());
             if !wait.is_zero() {
+                self.status.note_pending(&running.backends);
                 return Ok(look.map_or(wait, |look| look.min(wait)));
             }
-            self.load(apps, &self.of(&generated), Some(&self.held(&running)), &reload).await?;
+            let loaded = self.load(apps, &self.of(&generated), Some(&self.held(&running)), &reload).await;
+            loaded.inspect_err(|_| self.status.note_pending(&running.backends))?;
             return Ok(Duration::ZERO);
         }
         self.write(&generated)?;

@@ -129,3 +129,25 @@ async fn restart(haproxy: PathBuf) {
     balancer.mentions("/status", "backend.cfg is empty").await;
     balancer.stop().await;
 }
+
+#[harness::test(multi_thread)]
+async fn a_service_is_pending_until_its_reload() {
+    with_all_versions(pending_service).await;
+}
+
+async fn pending_service(haproxy: PathBuf) {
+    let directory = harness::directory("files").unwrap();
+    let (api, one) = (FakeApi::start().await, server("one").await);
+    let apps = ["old", "new"].map(|name| app(name, &[one], json!({})));
+    api.has(&apps[..1]);
+    let balancer = Balancer::start(&haproxy, directory.path(), &api.address, &["--reload-interval", "10m"]).await;
+    let stream = api.stream().await;
+    balancer.loads().await;
+    api.has(&apps);
+    stream.send_event(Some("1-1"), &json!({"eventType": "events_lost"}));
+    let status =
+        balancer.shows("it has both apps", |status| (status["source"]["apps"] == 2).then(|| status.clone())).await;
+    let listed = |key: &str| status[key].as_array().into_iter().flatten().map(|one| &one["app"]).collect::<Vec<_>>();
+    assert_eq!(["services", "pendingServices"].map(listed), [["/old"], ["/new"]]);
+    balancer.stop().await;
+}
