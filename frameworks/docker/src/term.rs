@@ -3,7 +3,7 @@
 use crate::{
     api::{BuildKitClaims, Copies, Execs, Failure, InFlight},
     driver::Message,
-    engines::Engines,
+    engines::{self, Engines, Reply},
     options::{MemLimit, Names},
     ports::Ports,
 };
@@ -14,7 +14,7 @@ use proffer_proto::v1::{
     ExplainSubjectRequest, explain_subject_request::Subject, operator_service_client::OperatorServiceClient,
 };
 use proto_types::{AgentId, problem::Problem};
-use std::{ops::Deref, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, ops::Deref, sync::Arc, time::Duration};
 use tokio::time::timeout;
 
 /// How long a refusal waits for the master's explanation.
@@ -74,6 +74,14 @@ impl Term {
             "reserved" => Some("it is reserved by another framework".to_owned()),
             _ => None,
         })
+    }
+
+    /// Why these replies of all linked engines do not cover the whole pool. Empty if they do.
+    pub(crate) fn unanswered(&self, replies: &[(AgentId, Result<Reply, engines::Error>)]) -> BTreeSet<String> {
+        let view = self.view();
+        let of_ready = replies.iter().filter(|(agent, _)| view.ready(agent).is_ok());
+        let errors = of_ready.filter_map(|(_, reply)| reply.as_ref().err().map(ToString::to_string));
+        errors.chain(view.missing_engines()).collect()
     }
 
     /// Starts the node executors at the pool's first request, and waits for those that have not reported in this term yet.

@@ -35,6 +35,8 @@ pub(crate) struct Executors {
     absent: BTreeMap<AgentId, Absence>,
     /// The requests that wait for engines, and since when.
     requests: VecDeque<(RequestId, Monotonic)>,
+    /// When the first of these requests came in this term.
+    first_request: Option<Monotonic>,
     /// When an executor was last launched beside one of an earlier release.
     upgraded_at: BTreeMap<AgentId, Monotonic>,
 }
@@ -217,10 +219,12 @@ impl Pool {
             return;
         }
         let now = self.now.monotonic;
+        // Later, an agent that never connects must not hold up a working pool for as long.
+        let is_starting = now < *self.executors.first_request.get_or_insert(now) + FIRST_ENGINE_WITHIN;
         let is_connecting = |(agent, absence): (&AgentId, &Absence)| {
             let since = absence.task.as_ref().map_or(absence.since, |(_, launched)| *launched);
             let is_silent = self.view.nodes.get(agent).is_some_and(|node| node.state == NodeState::Away(String::new()));
-            is_silent && absence.launches <= 1 && now < since + CONNECT_WITHIN
+            is_silent && (is_starting && absence.launches > 0 || absence.launches <= 1 && now < since + CONNECT_WITHIN)
         };
         let has_engine = self.view.engines().next().is_some();
         let is_complete = has_engine && !self.executors.absent.iter().any(is_connecting);

@@ -107,6 +107,12 @@ pub(crate) fn has_engine_attribute(info: &AgentInfo) -> bool {
 }
 
 impl View {
+    /// For each agent whose engine cannot be asked, the reason.
+    pub fn missing_engines(&self) -> impl Iterator<Item = String> {
+        let expected = self.nodes.values().filter(|node| node.should_have_engine() && !node.is_reporting());
+        expected.filter_map(|node| node.trouble())
+    }
+
     /// The value of the label [`crate::labels::POOL`]. It is empty until the first subscription.
     #[must_use]
     pub fn pool(&self) -> &str {

@@ -118,7 +118,7 @@ impl Default for PoolPlan {
 }
 
 impl PoolPlan {
-    /// Starts it, and waits until the front has all engines.
+    /// Starts it, and waits until the front answers.
     pub async fn start(self) -> Result<Pool> {
         let binary = crate::binary::proffer(self.profile)?;
         let plugins = self.plugins.then(docker_plugins::directories).transpose()?.unwrap_or_default();
@@ -160,8 +160,6 @@ impl PoolPlan {
             pool.docker.eventually(&format!("proffer server list | grep -cF {}", pool.address), "1").await?;
             pool.docker = pool.connect(pool.docker.clone()).await?;
         }
-        // The front answers without an engine that is late.
-        pool.docker.eventually("docker info | grep -c 'ready, Docker'", &pool.plan.agents.to_string()).await?;
         Ok(pool)
     }
 

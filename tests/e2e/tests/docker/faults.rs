@@ -129,9 +129,14 @@ async fn claims_follow_what_the_engine_the_network_and_operators_do() -> Result<
     pool.claims_are(&["always", "once"]).await?;
 
     pool.engines[1].signal(Signal::SIGSTOP)?;
-    let listed = pool.docker.run(&format!("curl -fsS http://{}/volumes", pool.address)).await;
+    let (front, name) = (&pool.address, "0".repeat(64));
+    let lists = format!("curl -fsS http://{front}/volumes & curl -fsSi http://{front}/images/json");
+    let listed = pool.docker.run(&format!("{lists} & docker volume rm -f {name} 2>&1 & wait")).await;
     pool.engines[1].signal(Signal::SIGCONT)?;
-    assert!(listed?.contains("anonymous volumes may be missing"));
+    let listed = listed?;
+    for warning in ["anonymous volumes may be missing", "images may be missing", "cannot tell whether volume"] {
+        assert!(listed.contains(warning), "{listed}");
+    }
 
     pool.engines[0].restart(Signal::SIGTERM).await?;
     pool.docker.eventually("docker ps --format '{{.Names}}'", "always").await?;

@@ -39,6 +39,21 @@ fn a_request_that_need_not_wait_for_engines_asks_for_no_offers() {
 }
 
 #[test]
+fn the_first_request_waits_for_a_slow_executor_but_not_for_ever() {
+    let mut world = World::idle((1..=2).map(|number| Agent::new(number, AGENT, WITH_ENGINE)).collect(), |_| {});
+    // With an open tunnel, it never sends its first report.
+    world.agents[1].has_tunnel = true;
+    let request = world.send(Command::ConnectEngines);
+    world.tick();
+    while world.deliver_call() {}
+    assert!(world.offer(0) && world.offer(1));
+    world.pass(15);
+    assert_eq!((world.view().engines().count(), world.answers.len()), (1, 0));
+    world.answer(request).unwrap();
+    assert_eq!(world.view().missing_engines().collect::<Vec<_>>(), ["agent node2 is away"]);
+}
+
+#[test]
 fn a_pool_without_an_engine_says_so() {
     let mut world = World::idle(Vec::new(), |_| {});
     let wanted = "503 no Docker engine is available: no agent with a Docker engine has offered resources";

@@ -8,7 +8,7 @@ use crate::api::{
 use axum::{
     Json,
     extract::Request,
-    http::Method,
+    http::{HeaderValue, Method, header},
     response::{IntoResponse, Response},
 };
 use serde_json::Value;
@@ -31,7 +31,12 @@ pub(crate) async fn list(mut call: Call, _: Request) -> Result<Response, Failure
     }
     call.set_param("filter", None);
     call.set_filters(&filters);
-    Ok(Json(shown(&call, merged(&call).await?)).into_response())
+    let (images, unanswered) = merged_and_unanswered(&call).await?;
+    let mut response = Json(shown(&call, images)).into_response();
+    // The body has no field for warnings.
+    let warning = unanswered.first().map(|why| format!("199 - \"images may be missing: {}\"", why.escape_default()));
+    response.headers_mut().extend(warning.and_then(|text| Some((header::WARNING, HeaderValue::try_from(text).ok()?))));
+    Ok(response)
 }
 
 /// The caller's images for `docker system df`.
@@ -59,8 +64,13 @@ pub(super) fn tags(image: &Value) -> impl Iterator<Item = &str> {
 
 /// All images that fit the query, newest first, with the names that the engines store. Old copies are left out.
 pub(super) async fn merged(call: &Call) -> Result<Vec<Value>, Failure> {
-    let (mut lists, mut failure) = (Vec::new(), None);
-    for (_, reply) in call.term.engines.all(Method::GET, &call.url(&["images", "json"])).await {
+    Ok(merged_and_unanswered(call).await?.0)
+}
+
+async fn merged_and_unanswered(call: &Call) -> Result<(Vec<Value>, BTreeSet<String>), Failure> {
+    let replies = call.term.engines.all(Method::GET, &call.url(&["images", "json"])).await;
+    let (mut lists, mut failure, unanswered) = (Vec::new(), None, call.term.unanswered(&replies));
+    for (_, reply) in replies {
         match reply.map_err(Failure::from).and_then(success) {
             Ok(Value::Array(list)) => lists.push(list),
             answer => failure = answer.err(),
@@ -102,7 +112,7 @@ pub(super) async fn merged(call: &Call) -> Result<Vec<Value>, Failure> {
     });
     let mut images: Vec<Value> = images.into_values().collect();
     images.sort_by_key(|image| Reverse(image["Created"].as_i64()));
-    Ok(images)
+    Ok((images, unanswered))
 }
 
 /// Keeps what the caller may see, under the caller's names. A private tag hides the shared one of the same name.

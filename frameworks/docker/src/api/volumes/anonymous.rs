@@ -41,7 +41,7 @@ fn own(call: &Call, lists: Vec<(AgentId, Result<Reply, Error>)>) -> Vec<(AgentId
 pub(super) async fn all(call: &Call) -> (Vec<Listed>, BTreeSet<String>) {
     let ask = |path| call.term.engines.all_within(LIST_TIMEOUT, Method::GET, path);
     let (all, unused) = tokio::join!(ask("/volumes"), ask(UNUSED));
-    let errors = all.iter().chain(&unused).filter_map(|(_, reply)| reply.as_ref().err());
+    let errors = [&all, &unused].into_iter().flat_map(|replies| call.term.unanswered(replies));
     let warnings = errors.map(|error| format!("anonymous volumes may be missing: {error}")).collect();
     let (all, unused) = (own(call, all), own(call, unused));
     let unused: BTreeSet<_> = unused.iter().map(|(_, volume)| text(volume, "Name")).collect();
@@ -50,12 +50,20 @@ pub(super) async fn all(call: &Call) -> (Vec<Listed>, BTreeSet<String>) {
     (all.into_iter().map(|(_, details)| listed(details)).collect(), warnings)
 }
 
-/// The one that the request's path names.
-pub(super) async fn find(call: &Call) -> Option<(AgentId, Value)> {
-    is_anonymous(call, &call.name).then_some(())?;
+/// The one that the request's path names. It fails if an engine that could have it does not answer.
+pub(super) async fn find(call: &Call) -> Result<Option<(AgentId, Value)>, Failure> {
+    if !is_anonymous(call, &call.name) {
+        return Ok(None);
+    }
     let replies = call.term.engines.all(Method::GET, &call.path(&["volumes", &call.name])).await;
+    let unanswered = call.term.unanswered(&replies);
     let mut found = replies.into_iter().filter_map(|(agent, reply)| Some((agent, reply.ok()?.body)));
-    found.find(|(_, details)| records::is_own(call, details))
+    match (found.find(|(_, details)| records::is_own(call, details)), unanswered.first()) {
+        (None, Some(why)) => {
+            Err(Failure::unavailable(format!("cannot tell whether volume {} exists: {why}", call.name)))
+        }
+        (found, _) => Ok(found),
+    }
 }
 
 /// An engine refuses a volume in use.

@@ -101,7 +101,8 @@ pub(crate) fn usage(call: &Call) -> Vec<Value> {
 }
 
 pub(crate) async fn inspect(call: Call, _: Request) -> Result<Response, Failure> {
-    if let Some((_, details)) = anonymous::find(&call).await {
+    // `docker inspect` tries each kind of object, and stops at any error but 404.
+    if let Ok(Some((_, details))) = anonymous::find(&call).await {
         return Ok(Json(details).into_response());
     }
     let volume = call.term.view().volume(call.owner().as_str(), &call.name)?.clone();
@@ -116,7 +117,7 @@ pub(crate) async fn inspect(call: Call, _: Request) -> Result<Response, Failure>
 }
 
 pub(crate) async fn remove(call: Call, _: Request) -> Result<Response, Failure> {
-    if let Some((agent, _)) = anonymous::find(&call).await {
+    if let Some((agent, _)) = anonymous::find(&call).await? {
         return anonymous::remove(&call, &agent, &call.name).await.map(|()| StatusCode::NO_CONTENT.into_response());
     }
     // With `privileged`, the caller may also have named a volume that was made at the engine and has no owner.
