@@ -95,9 +95,18 @@ fn runtime(command: &Command) -> std::io::Result<tokio::runtime::Runtime> {
         | Command::Dns(_)
         | Command::Map(_)
         | Command::Demo(_) => tokio::runtime::Builder::new_multi_thread(),
+        Command::Run(_) | Command::Logs(_) | Command::Files(_) | Command::Job(_) => with_connection_thread(),
         _ => tokio::runtime::Builder::new_current_thread(),
     };
     builder.enable_all().build()
+}
+
+/// For commands that print a stream. A paused reader, such as `less`, blocks their main thread, and the master closes
+/// connections that answer no pings.
+fn with_connection_thread() -> tokio::runtime::Builder {
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    builder.worker_threads(1);
+    builder
 }
 
 /// For servers with one task that owns the state. Idle threads are woken for each message, and take time from the tasks

@@ -14,7 +14,7 @@ use placement::Placement;
 use proffer_framework::{Framework, Handle, placement::Strategy};
 use scheduler::RunScheduler;
 use std::{process::ExitCode, time::Duration};
-use tokio::sync::mpsc;
+use tokio::{sync::mpsc, task::LocalSet};
 
 /// How long the tasks outlive a lost scheduler: long enough to come back after the master's restart.
 const FAILOVER: Duration = Duration::from_secs(15);
@@ -110,7 +110,7 @@ pub(crate) async fn run(options: Box<Options>) -> Result<ExitCode> {
         options.instances > 1,
     );
     let listening = tokio::spawn(interrupt(handle, signals, interrupts));
-    let ended = framework.run(&mut scheduler).await;
+    let ended = LocalSet::new().run_until(framework.run(&mut scheduler)).await;
     listening.abort();
     match ended {
         // The tasks' result stands, and the failover timeout removes the framework.

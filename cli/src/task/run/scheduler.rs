@@ -142,7 +142,8 @@ impl RunScheduler {
                 progress: launched.progress.subscribe(),
             };
             let handle = self.handle.clone();
-            self.followers.spawn(async move {
+            // Printing may block, so it stays off the thread that keeps the connections alive.
+            self.followers.spawn_local(async move {
                 let shown = follower.run().await;
                 handle.wake();
                 shown
