@@ -26,6 +26,9 @@ use tokio::time::sleep;
 const TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY: Duration = Duration::from_millis(200);
 
+/// A stream that lasts this long has worked, even if its task was silent. An unreadable file fails sooner.
+const WORKING_AFTER: Duration = Duration::from_secs(15);
+
 /// What `logs` takes.
 #[derive(Debug, Args)]
 pub(crate) struct Options {
@@ -116,11 +119,16 @@ async fn read(operator: &mut Operator, place: &Place, output: Output, lines: &mu
             count += bytes.len();
             lines.write(bytes)
         };
-        match reader.read(operator, follow, show).await {
+        let result = reader.read(operator, follow, show).await;
+        if reader.open_for() > WORKING_AFTER {
+            lost = Some(Instant::now());
+        }
+        let has_worked = reader.has_begun() || lost.is_some();
+        match result {
             Ok(()) => break,
             Err(ReadError::Show(error)) => return Err(error.into()),
             // An agent or a master that is started again comes back.
-            Err(ReadError::Read(error)) if follow && reader.has_begun() && error.is_passing() => {
+            Err(ReadError::Read(error)) if follow && has_worked && error.is_passing() => {
                 if lost.get_or_insert_with(Instant::now).elapsed() > TIMEOUT {
                     return Err(error.into());
                 }

@@ -7,7 +7,10 @@ pub(crate) use lines::Lines;
 pub(crate) use screen::{Screen, Sink};
 
 use proffer_framework::operator::{FileWanted, Operator, OperatorError, v1::FileChunk};
-use std::io;
+use std::{
+    io,
+    time::{Duration, Instant},
+};
 
 /// How to keep more output, for messages.
 pub(crate) const KEEP_MORE: &str =
@@ -31,6 +34,8 @@ pub(crate) struct Reader {
     /// The place in the output up to which all was shown or is missing. None: reading begins before the end.
     position: Option<u64>,
     begun: bool,
+    /// When the agent answered the latest read. None: it did not.
+    opened: Option<Instant>,
     missing: u64,
 }
 
@@ -38,7 +43,7 @@ impl Reader {
     /// Begins at the wanted offset. The path is `stdout` or `stderr`.
     pub(crate) fn new(wanted: FileWanted) -> Self {
         let position = u64::try_from(wanted.offset).ok();
-        Self { wanted, position, begun: false, missing: 0 }
+        Self { wanted, position, begun: false, opened: None, missing: 0 }
     }
 
     /// Reads on to the present end, or until the task is over. `show` gets the bytes, and how many are missing before them.
@@ -48,10 +53,12 @@ impl Reader {
         follow: bool,
         mut show: impl FnMut(&[u8], u64) -> io::Result<()>,
     ) -> Result<(), ReadError> {
+        self.opened = None;
         let mut output = match follow {
             true => operator.follow_output(&self.wanted).await?,
             false => operator.read_output(&self.wanted).await?,
         };
+        self.opened = Some(Instant::now());
         while let Some(chunk) = output.next().await? {
             let missing = self.take(&chunk);
             show(&chunk.bytes, missing)?;
@@ -68,6 +75,11 @@ impl Reader {
         self.missing += missing;
         self.begun = true;
         missing
+    }
+
+    /// How long ago the agent answered the latest read. Zero if it did not.
+    pub(crate) fn open_for(&self) -> Duration {
+        self.opened.map_or(Duration::ZERO, |opened| opened.elapsed())
     }
 
     /// Whether anything came.
