@@ -86,6 +86,11 @@ impl Model {
         self.data.read().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Whether the agent has shown its tasks and executors since its start.
+    pub(crate) fn is_recovered(&self) -> bool {
+        self.read().agent.is_some()
+    }
+
     /// Whether the task is here and not over. As long as nothing is shown yet, it may be.
     #[must_use]
     pub fn may_be_active(&self, key: &TaskKey) -> bool {

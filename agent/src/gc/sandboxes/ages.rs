@@ -1,6 +1,6 @@
 //! The sandboxes of tasks by age, so that a collection touches only those that are due.
 
-use super::{directories, modified, remove};
+use super::{directories, modified, remove, touch};
 use crate::read_model::Model;
 use agent_executor::layout::Layout;
 use proto_types::{FrameworkId, TaskKey};
@@ -62,14 +62,16 @@ impl Ages {
     /// no sandbox any more.
     pub(super) fn collect(&mut self, layout: &Layout, model: &Model, keep: Duration) -> (u32, BTreeSet<TaskKey>) {
         let is_old = |changed: SystemTime| changed.elapsed().is_ok_and(|age| age >= keep);
-        let old = self.by_time.iter().take_while(|(changed, _)| is_old(*changed));
-        let due: Vec<_> = old.filter(|(_, key)| !model.may_be_active(key)).cloned().collect();
+        let due: Vec<_> = self.by_time.iter().take_while(|(changed, _)| is_old(*changed)).cloned().collect();
         let (mut removed, mut gone) = (0, BTreeSet::new());
         for entry in due {
             self.by_time.remove(&entry);
             let (_, key) = entry;
             let path = layout.sandbox(&key.framework, &key.task);
-            if modified(&path).is_some_and(is_old) && !model.may_be_active(&key) {
+            if model.is_recovered() && model.may_be_active(&key) {
+                // Otherwise it would be due as soon as its task ends, which a collection may see before the mark.
+                let _ = touch(&path);
+            } else if modified(&path).is_some_and(is_old) && !model.may_be_active(&key) {
                 removed += remove(&path);
                 let _ = path.parent().map(fs::remove_dir);
             }

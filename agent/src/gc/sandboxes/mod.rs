@@ -105,10 +105,8 @@ pub(crate) async fn run(
 fn mark(layout: &Layout, retired: &[EndedSandbox], ages: &mut Ages) {
     for EndedSandbox(task) in retired {
         let path = layout.sandbox(&task.key.framework, &task.key.task);
-        let now = SystemTime::now();
-        let marked = fs::File::open(path).and_then(|directory| directory.set_modified(now));
         // A task that never started has no sandbox. The next collection finds that out, and forgets the task.
-        ages.insert(if marked.is_ok() { now } else { SystemTime::UNIX_EPOCH }, task.key.clone());
+        ages.insert(touch(&path).unwrap_or(SystemTime::UNIX_EPOCH), task.key.clone());
     }
 }
 
@@ -209,7 +207,7 @@ fn sweep_shared(layout: &Layout) -> u32 {
     lost.filter(|(path, _)| is_old(path, AGE_MIN)).map(|(path, _)| remove(&path)).sum()
 }
 
-/// The directories of executors that ended; their time runs from when they were last written.
+/// The directories of executors that ended; their time runs from when they were last seen alive.
 fn collect_executors(root: &Path, trash: &Path, model: &Model, keep: Duration) -> u32 {
     let mut removed = 0;
     for (path, framework) in directories(root) {
@@ -217,7 +215,9 @@ fn collect_executors(root: &Path, trash: &Path, model: &Model, keep: Duration) -
         for (path, executor) in directories(&path) {
             let Ok(executor) = executor.parse::<ExecutorId>() else { continue };
             let may_live = || model.may_live(&framework, &executor);
-            if is_old(&path, keep) && !may_live() {
+            if model.is_recovered() && may_live() {
+                let _ = touch(&path);
+            } else if is_old(&path, keep) && !may_live() {
                 removed += remove_unless(&path, trash, may_live);
             }
         }
@@ -244,6 +244,11 @@ fn remove_unless(path: &Path, trash: &Path, wanted: impl Fn() -> bool) -> u32 {
 
 fn is_old(path: &Path, keep: Duration) -> bool {
     modified(path).and_then(|modified| modified.elapsed().ok()).is_some_and(|age| age >= keep)
+}
+
+fn touch(directory: &Path) -> io::Result<SystemTime> {
+    let now = SystemTime::now();
+    fs::File::open(directory)?.set_modified(now).map(|()| now)
 }
 
 fn modified(path: &Path) -> Option<SystemTime> {
@@ -362,6 +367,8 @@ mod tests {
         let (ended, lives) = (make(&ExecutorId::built_in()), make(&lives));
         collect(&layout, &model, Policy { delay: 7 * DAY, headroom: 0.0, interval: DAY });
         assert_eq!((ended.exists(), lives.exists()), (false, true));
+        collect_executors(&layout.runs(), &layout.root().join(TRASH), &Model::empty(), 7 * DAY);
+        assert!(lives.exists(), "its time runs from its end, however long it has lived");
     }
 
     #[test]
@@ -433,7 +440,7 @@ mod tests {
         }
         assert_eq!(ages.collect(&layout, &model("running", TaskState::Running), 7 * DAY).0, 0);
         let idle = Model::empty();
-        assert_eq!(ages.collect(&layout, &idle, 7 * DAY), (1, [key("running")].into()));
+        assert_eq!(ages.collect(&layout, &idle, 7 * DAY).0, 0, "a task that has just ended has no mark yet");
         assert_eq!(ages.collect(&layout, &idle, DAY / 2), (2, [key("written"), key("young")].into()));
     }
 }
