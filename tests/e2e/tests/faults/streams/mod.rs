@@ -1,5 +1,8 @@
 //! No command that waits or streams exits with 0 unless its work is done, whatever breaks in the middle.
 
+mod expiry;
+mod lasting;
+mod lasting_rows;
 mod round;
 mod rows;
 

@@ -6,14 +6,19 @@ GO=$ROUND/go
 WORK=$ROUND/work.sh
 # More than the buffers between a server and its client hold.
 BYTES=24000000
+JSON="Content-Type: application/json"
 SHARED="--network none -v $ROUND:$ROUND"
 
 await() { until "$@"; do [ -d "$ROUND" ] || exit; sleep 0.3; done; }
 announce() { (await test -e started; echo begun) & }
 hold() { await test -e "$GO"; echo last-line; }
 
-# Passes a stream on, and pauses after its first bytes until the fault is over.
-pause() { dd bs="$1" count=1 iflag=fullblock status=none; echo begun >&2; await test -e "$GO"; cat; }
+exits_with_7() { local code=0; "$@" || code=$?; [ $code = 7 ]; }
+
+# Passes a stream on, and pauses after its first bytes until the fault is over. In a busy round, it only slows down.
+pause() { pass "$1"; echo begun >&2; await trickle; cat; }
+pass() { dd bs="$1" count=1 iflag=fullblock status=none; }
+trickle() { [ ! -e "$ROUND/busy" ] || pass "${STEP:-8K}"; test -e "$GO"; }
 slowly() { pause 1 >received; }
 large_archive() { mkdir from; truncate -s $BYTES from/received; tar -C from -c received | pause 1M; }
 
@@ -25,6 +30,20 @@ endless() {
     await test -e "$GO"
     for pid in $(jobs -pr); do kill -KILL "$pid"; done
     wait $!
+}
+
+# until_line TEXT FOLLOWER... -- ACTION...: succeeds if the follower prints the text that the action causes after the fault.
+until_line() {
+    local text=$1 follower=() pid
+    while shift; [ "$1" != -- ]; do follower+=("$1"); done
+    "${follower[@]}" >lines &
+    pid=$!
+    await test -s lines
+    echo begun
+    await test -e "$GO"
+    "${@:2}" >action.log 2>&1 &
+    await eval "grep -q $text lines || ! kill -0 $pid"
+    kill $pid
 }
 
 # Starts the work as TASK, unless another row has done so.
@@ -43,6 +62,8 @@ volume() {
     truncate -s "$2" old
     tar -cS old | proffer volume import --replace "$1"
 }
+
+container() { docker run -d --network none "$IMAGE" sleep 3600; }
 
 job() {
     proffer job submit --job-name "$NAME" sh "$WORK" "$PWD/started"

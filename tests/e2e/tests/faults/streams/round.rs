@@ -13,6 +13,7 @@ const PRELUDE: &str = include_str!("prelude.sh");
 const WORK: &str = "
 end() { echo last-line; exit 7; }
 trap end TERM
+[ ! -e ${GO%/go}/busy ] || TICK=echo
 echo begun
 : >${1:-/dev/null}
 until [ -e $GO ]; do sleep 0.3; ${TICK:-:} begun; done
@@ -32,12 +33,19 @@ impl Round {
         Ok(Self { name: name.to_owned(), directory, running: Vec::new() })
     }
 
+    /// A round in which data keeps flowing until the fault is over.
+    pub(super) fn busy(parent: &Path, name: &str) -> Result<Self> {
+        let round = Self::new(parent, name)?;
+        fs::write(round.directory.join("busy"), "")?;
+        Ok(round)
+    }
+
     /// Waits until these rows are in the middle of their work. `start` gets a name and the path of a bash script.
     pub(super) async fn begin(&mut self, rows: &[Row], start: impl Fn(&str, &Path) -> Result<Process>) -> Result<()> {
         for (row, command, check) in rows {
             let (name, script) = (format!("{}-{row}-row", self.name), self.directory.join(format!("{row}.sh")));
             let text = format!(
-                "NAME={name} ROUND={}\n{PRELUDE}\nmkdir $ROUND/{row}; cd $ROUND/{row}\n\
+                "NAME={name} ROUND={}\n{PRELUDE}\nmkdir -m 777 $ROUND/{row}; cd $ROUND/{row}\n\
                  (set -eo pipefail; {command}) >out 2>&1 </dev/null\n\
                  code=$?; echo $code >code; [ $code != 0 ] || {{ {check}; }} >check 2>&1",
                 self.directory.display()
@@ -56,11 +64,23 @@ impl Round {
     }
 
     /// Lets the work end. Returns the outputs of the commands that exited with 0 although their work was not done.
-    pub(super) async fn false_successes(mut self) -> Result<Vec<String>> {
+    pub(super) async fn false_successes(self) -> Result<Vec<String>> {
+        self.end(|_, _, _| true).await
+    }
+
+    /// The same, and those that did not fail with their `cause`, or failed without having one.
+    pub(super) async fn wrong_ends(self, cause: fn(&str) -> Option<&'static str>) -> Result<Vec<String>> {
+        self.end(|row, has_failed, output| cause(row).map_or(!has_failed, |cause| has_failed && output.contains(cause)))
+            .await
+    }
+
+    async fn end(mut self, is_expected: impl Fn(&str, bool, &str) -> bool) -> Result<Vec<String>> {
         fs::write(self.directory.join("go"), "")?;
         let mut found = Vec::new();
         for (row, mut process) in std::mem::take(&mut self.running) {
-            if !process.ended().await.with_context(|| self.output(row))?.success() {
+            let is_honest = process.ended().await.with_context(|| self.output(row))?.success();
+            let has_failed = fs::read_to_string(self.directory.join(row).join("code"))?.trim() != "0";
+            if !is_honest || !is_expected(row, has_failed, &self.output(row)) {
                 found.push(self.output(row));
             }
         }

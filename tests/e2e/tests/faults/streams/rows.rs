@@ -6,8 +6,8 @@ pub(super) type Row = (&'static str, &'static str, &'static str);
 
 /// The check for work that fails in the end, or never ends.
 const NEVER: &str = "false";
-const HAS_LAST_LINE: &str = "grep -q last-line out";
-const HAS_ALL_BYTES: &str = "test $(wc -c <received) -ge $BYTES";
+pub(super) const HAS_LAST_LINE: &str = "grep -q last-line out";
+pub(super) const HAS_ALL_BYTES: &str = "test $(wc -c <received) -ge $BYTES";
 const IS_DEPLOYED: &str = "test -e $GO && proffer deployment list >list && ! grep $NAME list";
 
 pub(super) const CLUSTER: &[Row] = &[
