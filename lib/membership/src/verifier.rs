@@ -72,18 +72,18 @@ impl Answers {
     }
 
     /// The last answer, if it may stand in for a new one, and whether there is no need to ask.
-    fn cached(&self, key: &str) -> Option<(Verified, bool)> {
+    fn cached(&self, key: &str, now: Instant) -> Option<(Verified, bool)> {
         let known = self.known();
         let Answer { verified, generation, given } = known.answers.get(key)?.clone();
         let is_task = verified.identity.kind == Kind::Task;
         let is_expired = verified.expires_ms.is_some_and(|expires| expires <= datetime::now());
         // The change that was announced since may have been its withdrawal.
-        if is_expired || generation != *self.generation.borrow() || is_task && given.elapsed() > TASK_STALENESS_MAX {
+        if is_expired || generation != *self.generation.borrow() || is_task && now - given > TASK_STALENESS_MAX {
             return None;
         }
-        let is_fresh = known.is_following && (!is_task || given.elapsed() < TASK_FRESHNESS);
+        let is_fresh = known.is_following && (!is_task || now - given < TASK_FRESHNESS);
         // While no master answers, not every request should wait for one.
-        Some((verified, is_fresh || known.failed.is_some_and(|failed| failed.elapsed() < TIMEOUT)))
+        Some((verified, is_fresh || known.failed.is_some_and(|failed| now - failed < TIMEOUT)))
     }
 
     fn keep(&self, key: String, answer: Option<Answer>) {
@@ -106,7 +106,7 @@ impl Member {
             Proof::Certified(principal) => (principal.clone(), Credential::Certified(principal.clone())),
         };
         let answers = &self.0.answers;
-        let cached = match answers.cached(&key) {
+        let cached = match answers.cached(&key, Instant::now()) {
             Some((verified, true)) => return Ok(verified),
             cached => cached.map(|(verified, _)| verified),
         };
@@ -156,5 +156,23 @@ impl Verifier for Member {
 
     fn changes(&self) -> watch::Receiver<u64> {
         self.0.answers.generation.subscribe()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use access::Identity;
+
+    #[test]
+    fn without_a_master_only_answers_about_tasks_go_stale() {
+        let (answers, given) = (Answers::default(), Instant::now());
+        for (key, kind) in [("user", Kind::User), ("task", Kind::Task)] {
+            let verified = Verified { identity: Arc::new(Identity::new(kind, key)), expires_ms: None };
+            answers.keep(key.to_owned(), Some(Answer { verified, generation: 0, given }));
+        }
+        let known_after = |time| ["user", "task"].map(|key| answers.cached(key, given + time).is_some());
+        assert_eq!(known_after(TASK_STALENESS_MAX), [true, true]);
+        assert_eq!(known_after(2 * TASK_STALENESS_MAX), [true, false]);
     }
 }

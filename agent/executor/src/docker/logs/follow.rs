@@ -101,10 +101,13 @@ impl Follow {
 
 impl PendingOutput {
     /// Waits until all output is in the files; false: it is given up.
-    pub(crate) async fn wait(mut self, was_killed: bool) -> bool {
-        let most = if was_killed { STALL_TIMEOUT } else { DRAIN_TIMEOUT };
+    pub(crate) async fn wait(self, was_killed: bool) -> bool {
+        self.wait_within(STALL_TIMEOUT, if was_killed { STALL_TIMEOUT } else { DRAIN_TIMEOUT }).await
+    }
+
+    async fn wait_within(mut self, stall: Duration, most: Duration) -> bool {
         let (since, mut before) = (Instant::now(), self.writes.load(Ordering::Relaxed));
-        while timeout(STALL_TIMEOUT, self.complete.wait_for(|complete| *complete)).await.is_err() {
+        while timeout(stall, self.complete.wait_for(|complete| *complete)).await.is_err() {
             let now = self.writes.load(Ordering::Relaxed);
             if now == before || since.elapsed() >= most {
                 return false;
@@ -272,6 +275,18 @@ async fn blocking<T: Send + 'static>(work: impl FnOnce() -> io::Result<T> + Send
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn output_that_stalls_is_given_up_with_a_note() {
+        let sandbox = tempfile::tempdir().unwrap();
+        std::fs::write(sandbox.path().join("stderr"), "").unwrap();
+        let (_done, complete) = watch::channel(false);
+        let task = tokio::spawn(std::future::pending::<()>()).abort_handle();
+        let follow = Follow { complete, writes: Arc::default(), sandbox: sandbox.path().to_owned(), task };
+        assert!(!follow.rest().wait_within(Duration::from_millis(1), DRAIN_TIMEOUT).await);
+        follow.give_up();
+        assert_eq!(std::fs::read(sandbox.path().join("stderr")).unwrap(), GIVEN_UP);
+    }
 
     #[test]
     fn a_second_reading_adds_only_what_is_new() {

@@ -11,4 +11,5 @@ mod scale;
 mod sharing;
 mod store;
 mod tags;
+mod timers;
 mod world;
