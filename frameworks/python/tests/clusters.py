@@ -169,7 +169,10 @@ class LocalCluster(Workspace):
 
     def _start_role(self, name, role, flags):
         command = [self.binary, role, "--dir", self.directory / name, *flags]
-        self.start(name, on_own_disk(self.directory / f"disk-{name}", command) if role == "agent" else command)
+        if role == "agent":
+            planned = {self.directory / f"agent{index}" for index in range(len(self.agents))}
+            command = on_own_disk(self.directory / f"disk-{name}", command, planned - {self.directory / name})
+        self.start(name, command)
 
     def _listed_masters(self):
         with self.client() as cluster:

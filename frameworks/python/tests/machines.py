@@ -1,4 +1,4 @@
-"""Gives an agent its own /tmp and home directory, as on a separate machine."""
+"""Gives an agent its own /tmp and home directory, and hides other agents' directories, as on a separate machine."""
 
 import functools
 import os
@@ -17,7 +17,7 @@ def can_mount():
     return subprocess.run([*UNSHARE, "true"], capture_output=True).returncode == 0
 
 
-def on_own_disk(disk, command):
+def on_own_disk(disk, command, of_others=()):
     """Wraps a command. Its program, Python and the checkout stay visible. Without root, everything stays shared."""
     if not can_mount():
         return command
@@ -32,5 +32,8 @@ def on_own_disk(disk, command):
                 inside = own / path.relative_to(hidden)
                 lines += [["mkdir", "-p", inside], ["mount", "--bind", path, inside]]
         lines.append(["mount", "--rbind", own, hidden])
+    for directory in of_others:
+        directory.mkdir(exist_ok=True)
+        lines.append(["mount", "-t", "tmpfs", "-o", "ro", "tmpfs", directory])
     script = "".join(f"{shlex.join(map(str, line))}\n" for line in lines)
     return [*UNSHARE, "sh", "-ec", f'{script}exec "$@"', "sh", *command]

@@ -8,6 +8,7 @@
 pub mod body;
 mod directories;
 pub mod haproxies;
+pub mod hosts;
 mod interrupts;
 mod logs;
 pub mod ports;

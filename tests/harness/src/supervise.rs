@@ -87,6 +87,7 @@ fn run_child(path: &str, directory: &Path) -> Result<ExitStatus> {
     command.envs((!nix::unistd::geteuid().is_root()).then_some(("PROFFER_AGENT_SHARED_USER", "true")));
     // Failed attempts of a wait are errors, and a backtrace for each is slow. Panics keep theirs.
     command.env("RUST_LIB_BACKTRACE", "0");
+    crate::hosts::add_names(directory, &mut command)?;
     die_with_parent(&mut command);
     if env::args().any(|word| word == "--nocapture" || word == "--no-capture") {
         return Ok(command.status()?);

@@ -9,7 +9,7 @@ use crate::{
 };
 use anyhow::Result;
 
-/// A cluster with marathon-lite beside it. Agents have addresses of their own, 127.0.0.1 and those after it, and ports that
+/// A cluster with marathon-lite beside it. Agents have [names and addresses](harness::hosts) of their own, and ports that
 /// nobody else has.
 #[derive(Debug)]
 pub struct Services {
@@ -48,7 +48,7 @@ pub fn plan(agents: usize, ports: &Ports) -> Plan {
     for (index, flags) in plan.agents.iter_mut().enumerate() {
         let std::ops::Range { start, end } = ports.of_agent(index, agents);
         let resources = format!("cpus:4;mem:1024;disk:1024;ports:[{start}-{}]", end - 1);
-        *flags = vec!["--resources".into(), resources, "--hostname".into(), format!("127.0.0.{}", index + 1)];
+        *flags = vec!["--resources".into(), resources, "--hostname".into(), harness::hosts::name(index + 1)];
     }
     plan
 }

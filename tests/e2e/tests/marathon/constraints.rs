@@ -2,18 +2,20 @@
 
 use anyhow::{Context, Result};
 use e2e::{cluster::services::Services, roles::marathon::Api};
+use harness::hosts;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// The racks of the agents, by their hostnames.
-const RACKS: [(&str, &str); 4] = [("127.0.0.1", "a"), ("127.0.0.2", "a"), ("127.0.0.3", "b"), ("127.0.0.4", "c")];
+const RACKS: [(&str, &str); 4] = [("machine-1", "a"), ("machine-2", "a"), ("machine-3", "b"), ("machine-4", "c")];
 
 /// How many instances of an app are on each agent, and in each rack.
 async fn places(api: &Api, app: &str) -> Result<[BTreeMap<String, usize>; 2]> {
     let [mut hosts, mut racks] = [BTreeMap::new(), BTreeMap::new()];
     for task in api.tasks(app).await? {
         let host = task["host"].as_str().context("a host")?;
-        let (_, rack) = RACKS.into_iter().find(|(name, _)| *name == host).context("one of the agents")?;
+        let (host, rack) =
+            RACKS.into_iter().find(|(name, _)| hosts::adapt(name) == host).context("one of the agents")?;
         *hosts.entry(host.to_owned()).or_default() += 1;
         *racks.entry(rack.to_owned()).or_default() += 1;
     }

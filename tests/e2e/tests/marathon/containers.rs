@@ -2,6 +2,7 @@
 
 use anyhow::{Context, Result};
 use e2e::{clients::poller::ask, cluster::services::Services, external::image};
+use harness::hosts;
 use serde_json::{Value, json};
 
 #[harness::test]
@@ -40,7 +41,7 @@ async fn a_container_is_reached_through_its_mapped_port() -> Result<()> {
             format!("PORT0={port}"),
             format!("PORT_8080={port}"),
             format!("PORT_WEB={port}"),
-            "HOST=127.0.0.1".to_owned(),
+            format!("HOST={}", hosts::name(1)),
             "MARATHON_APP_ID=/shop/front".to_owned(),
             "MARATHON_APP_LABEL_TEAM=shop".to_owned(),
             "GREETING=hello there".to_owned(),

@@ -7,6 +7,7 @@ use e2e::{
     roles::marathon::Api,
     workloads::web::RecordKind,
 };
+use harness::hosts;
 use serde_json::{Value, json};
 
 /// The only task of an app, once it is healthy and none of these.
@@ -94,17 +95,17 @@ async fn the_unreachable_are_replaced_or_waited_for_and_never_there_twice() -> R
     let mut services = Services::start(2, |plan| plan.master = quick.into()).await?;
     let api = services.marathon.api.clone();
     let (mut moving, mut staying) = (services.web.app("/moving", "one", 1), services.web.app("/staying", "one", 1));
-    moving["constraints"] = json!([["prefer:hostname", "IS", "127.0.0.1"]]);
-    staying["constraints"] = json!([["hostname", "IS", "127.0.0.1"]]);
+    moving["constraints"] = json!([["prefer:hostname", "IS", hosts::name(1)]]);
+    staying["constraints"] = json!([["hostname", "IS", hosts::name(1)]]);
     staying["unreachableStrategy"] = json!({"inactiveAfterSeconds": 1000, "expungeAfterSeconds": 2000});
     api.put("/v2/apps", &json!([moving, staying])).await?;
     api.settles().await?;
     let (moved, stayed) = (healthy(&api, "/moving", &[]).await?, healthy(&api, "/staying", &[]).await?);
-    assert_eq!(api.tasks("/moving").await?[0]["host"], "127.0.0.1", "the wish is fulfilled");
+    assert_eq!(api.tasks("/moving").await?[0]["host"], hosts::name(1), "the wish is fulfilled");
 
     services.cluster.kill_agent(0).await?;
     let next = healthy(&api, "/moving", &[&moved]).await?;
-    assert_eq!(api.tasks("/moving").await?[0]["host"], "127.0.0.2");
+    assert_eq!(api.tasks("/moving").await?[0]["host"], hosts::name(2));
     let cut_off = |tasks: &Value| (tasks["tasks"][0]["state"] == "TASK_UNREACHABLE").then(|| tasks["tasks"].clone());
     let waiting = api.shows("the other is waited for", "/v2/apps/staying/tasks", cut_off).await?;
     assert_eq!((&waiting[0]["id"], waiting.as_array().map(Vec::len)), (&json!(stayed), Some(1)));

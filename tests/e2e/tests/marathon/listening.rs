@@ -2,6 +2,7 @@
 
 use anyhow::Result;
 use e2e::cluster::{Plan, free_port};
+use harness::hosts;
 use serde_json::{Value, json};
 use std::fmt::Write as _;
 
@@ -18,7 +19,7 @@ pub(crate) fn agents(count: usize) -> Result<Plan> {
             write!(resources, "{comma}{port}-{port}")?;
         }
         resources.push(']');
-        *flags = vec!["--resources".to_owned(), resources, "--hostname".to_owned(), format!("127.0.0.{number}")];
+        *flags = vec!["--resources".to_owned(), resources, "--hostname".to_owned(), hosts::name(number)];
     }
     Ok(plan)
 }
@@ -26,7 +27,8 @@ pub(crate) fn agents(count: usize) -> Result<Plan> {
 /// An app with these settings whose instances answer with their ids.
 pub(crate) fn web(id: &str, settings: &Value) -> Value {
     harness::require!(Program("busybox"));
-    let cmd = "echo $MESOS_TASK_ID > index.html; exec busybox httpd -f -p $HOST:$PORT0";
+    // A static busybox cannot look up names.
+    let cmd = "echo $MESOS_TASK_ID > index.html; set -- $(getent ahostsv4 $HOST); exec busybox httpd -f -p $1:$PORT0";
     let mut app = json!({"id": id, "cmd": cmd, "cpus": 0.1, "mem": 16});
     if let (Some(app), Some(settings)) = (app.as_object_mut(), settings.as_object()) {
         app.extend(settings.clone());

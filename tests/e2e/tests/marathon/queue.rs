@@ -2,6 +2,7 @@
 
 use anyhow::{Context, Result};
 use e2e::{cluster::services::Services, roles::marathon::Api, wait::until};
+use harness::hosts;
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 use std::{fs, path::Path};
@@ -38,7 +39,7 @@ async fn the_queue_says_why_in_numbers() -> Result<()> {
     api.put("/v2/apps", &json!([app("/large", 64.0), nowhere, greedy])).await?;
     for (app, reason, details) in [
         ("/large", "InsufficientCpus", "needs 64 cpus, 4 are free"),
-        ("/nowhere", "UnfulfilledConstraint", "constraint [hostname, LIKE, 10\\..*] is not met by '127.0.0."),
+        ("/nowhere", "UnfulfilledConstraint", "constraint [hostname, LIKE, 10\\..*] is not met by 'machine-"),
         ("/greedy", "InsufficientMemory", "needs 100000 MiB of memory, 1024 are free"),
     ] {
         let item = queued(api, app, |item| declined(item, reason) == Some((2, 2))).await?;
@@ -47,8 +48,8 @@ async fn the_queue_says_why_in_numbers() -> Result<()> {
         assert_eq!(unused.len(), 2, "one for each agent");
         for one in unused {
             assert_eq!(one["reason"], json!([reason]));
-            assert!(one["details"].to_string().contains(&details.replace('\\', "\\\\")), "{one}");
-            assert!(one["offer"]["hostname"].as_str().is_some_and(|host| host.starts_with("127.0.0.")), "{one}");
+            assert!(one["details"].to_string().contains(&hosts::adapt(details).replace('\\', "\\\\")), "{one}");
+            assert!(one["offer"]["hostname"].as_str().is_some_and(|host| host.starts_with(hosts::prefix())), "{one}");
         }
     }
     Ok(())
@@ -95,7 +96,7 @@ async fn what_fails_waits_longer_each_time_unless_somebody_knows_better() -> Res
     let item = queued(api, "/broken", waits_long).await?;
     assert_eq!((&item["delay"]["overdue"], runs(&file)), (&json!(false), 2), "{item}");
     let failure = api.get("/v2/apps/broken").await?["app"]["lastTaskFailure"].clone();
-    assert_eq!((&failure["state"], &failure["host"]), (&json!("TASK_FAILED"), &json!("127.0.0.1")), "{failure}");
+    assert_eq!((&failure["state"], &failure["host"]), (&json!("TASK_FAILED"), &json!(hosts::name(1))), "{failure}");
     let (status, _) = api.ask(Method::DELETE, "/v2/queue/broken/delay", None).await?;
     assert_eq!(status, StatusCode::NO_CONTENT);
     until("it is tried again", || async { (runs(&file) > 2).then_some(()) }).await

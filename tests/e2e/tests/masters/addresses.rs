@@ -7,6 +7,7 @@ use e2e::{
     process::Process,
     wait::until,
 };
+use harness::hosts;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 use std::os::unix::{fs::PermissionsExt, process::ExitStatusExt};
@@ -50,7 +51,7 @@ async fn everybody_finds_the_standbys_when_the_first_machine_freezes() -> Result
     let (ensemble, site) = (Ensemble::start(1).await?, ManualCluster::new()?);
     let zk = |path: &str| format!("--zk {} --zk-session-timeout 4s", ensemble.address(path));
     let mut first = vec![site.found(&zk("/proffer")).await?];
-    let joining = format!("--hostname 127.0.0.1 --join {}", site.run("token create agent --quiet").await?);
+    let joining = format!("--hostname {} --join {}", hosts::name(1), site.run("token create agent --quiet").await?);
     let mut agent = site.agent("agent", &joining)?;
     let service = site.run("token create service --quiet").await?;
     let framework = |role: &str, name: &str, address: &str| {

@@ -8,6 +8,7 @@ use e2e::{
     process::Process,
     wait::until,
 };
+use harness::hosts;
 use proffer_server::gate::{Route, Table};
 use std::collections::BTreeMap;
 
@@ -130,8 +131,9 @@ impl Cluster {
         let (listen, token) = (format!("127.0.0.1:{port}"), self.site.run(role.token_command()).await?);
         let own = match role {
             Role::Agent => format!(
-                "--listen {listen} --hostname 127.0.0.1 --resources cpus:32;mem:32768;ports:[{}-{}] --stop-tasks \
+                "--listen {listen} --hostname {} --resources cpus:32;mem:32768;ports:[{}-{}] --stop-tasks \
                  --docker-socket no-engine",
+                hosts::name(1),
                 self.ports.all().start,
                 self.ports.all().end - 1,
             ),

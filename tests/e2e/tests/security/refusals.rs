@@ -37,6 +37,8 @@ async fn a_refusal_names_what_is_enough_and_is_recorded_with_its_object() -> Res
 
     // What the user has, the command, the recommendation, and the entry's action and object.
     let in_app = format!("deploy:/shop/web,run-as:{user}");
+    let host = harness::hosts::name(1);
+    let reactivate = format!("agent reactivate {host}");
     let cases = [
         ("view", "logs web.shop", "deploy:/shop/web", "ReadFiles", "shop_web."),
         ("view", "exec /shop/web -- true", in_app.as_str(), "run command in task", "shop_web."),
@@ -45,7 +47,7 @@ async fn a_refusal_names_what_is_enough_and_is_recorded_with_its_object() -> Res
         ("view", "run --cpus 0.1 --user nobody -- true", "framework:u4", "subscribe framework", ""),
         ("jobs", "logs /shop/web", "deploy:/shop/web", "read files of task", "/shop/web"),
         ("jobs", "job logs 1", "jobs:all", "read files of task", "job 1"),
-        ("jobs", "agent reactivate 127.0.0.1", "operate", "reactivate agent", "127.0.0.1"),
+        ("jobs", reactivate.as_str(), "operate", "reactivate agent", host.as_str()),
         ("jobs", "app update /shop/web instances=1", "deploy:/shop/web", "update app", "/shop/web"),
         ("jobs", "kill 1.1.0", "jobs:all", "kill task", "1.1.0"),
     ];

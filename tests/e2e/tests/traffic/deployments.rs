@@ -11,6 +11,7 @@ use e2e::{
     },
     wait::until,
 };
+use harness::hosts;
 use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
@@ -22,7 +23,7 @@ use serde_json::{Value, json};
 async fn no_request_fails_while_everything_changes() -> Result<()> {
     let mut plan = Plan::agents(2, "cpus:4;mem:1024;ports:[0-0]");
     for (flags, ports) in plan.agents.iter_mut().zip(["31000-31499", "31500-31999"]) {
-        *flags = ["--hostname", "127.0.0.1", "--resources"].map(str::to_owned).into();
+        *flags = ["--hostname", &hosts::name(1), "--resources"].map(str::to_owned).into();
         flags.push(format!("cpus:4;mem:1024;ports:[{ports}]"));
     }
     let cluster = plan.start().await?;
@@ -100,7 +101,7 @@ async fn an_instance_gets_no_request_before_it_is_ready() -> Result<()> {
     let ports = Ports::claim()?;
     let resources = format!("cpus:4;mem:1024;ports:[{}]", ports.range());
     let mut plan = Plan::agents(1, &resources);
-    plan.agents[0].extend(["--hostname", "127.0.0.1"].map(str::to_owned));
+    plan.agents[0].extend(["--hostname", &hosts::name(1)].map(str::to_owned));
     let cluster = plan.start().await?;
     let directory = cluster.directory.path();
     let marathon = Marathon::start("marathon", directory, cluster.binary(), &cluster.address, &[]).await?;

@@ -6,6 +6,7 @@ use e2e::{
     roles::{dns::NameServer, marathon::Marathon},
     wait::until,
 };
+use harness::hosts;
 use serde_json::json;
 
 #[harness::test]
@@ -13,7 +14,7 @@ async fn services_are_found_by_their_names() -> Result<()> {
     harness::require!(Program("/bin/busybox"), Program("dig"));
     let ports = e2e::ports::Ports::claim()?;
     let mut plan = Plan::agents(1, &format!("cpus:2;mem:512;ports:[{}]", ports.range()));
-    plan.agents[0].extend(["--hostname", "127.0.0.1"].map(str::to_owned));
+    plan.agents[0].extend(["--hostname", &hosts::name(1)].map(str::to_owned));
     let cluster = plan.start().await?;
     let directory = cluster.directory.path();
     let marathon = Marathon::start("marathon", directory, cluster.binary(), &cluster.address, &[]).await?;

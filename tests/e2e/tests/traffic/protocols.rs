@@ -7,6 +7,7 @@ use e2e::{
     ports::Ports,
     roles::{balancer::Balancer, marathon::Marathon},
 };
+use harness::hosts;
 use serde_json::{Value, json};
 use std::{path::Path, process::Stdio};
 use tokio::{
@@ -39,7 +40,7 @@ async fn grpc_and_websockets_work_during_a_rolling_update() -> Result<()> {
     let python = interpreter(&scripts.join("requirements.txt"))?;
     let ports = Ports::claim()?;
     let mut plan = Plan::agents(1, &format!("cpus:4;mem:1024;ports:[{}]", ports.range()));
-    plan.agents[0].extend(["--hostname", "127.0.0.1"].map(str::to_owned));
+    plan.agents[0].extend(["--hostname", &hosts::name(1)].map(str::to_owned));
     // On a secured cluster, tasks run as nobody, who may be unable to read the interpreter.
     plan.security = Security::Open;
     let cluster = plan.start().await?;

@@ -11,6 +11,7 @@ use e2e::{
     },
     wait::until,
 };
+use harness::hosts;
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
 
@@ -32,7 +33,7 @@ async fn errors_become_metrics_charts_and_a_problem() -> Result<()> {
     let (mut plan, ports) = (Plan::agents(1, ""), Ports::claim()?);
     let own = ports.of_agent(0, 1);
     let resources = format!("cpus:4;mem:1024;ports:[{}-{}]", own.start, own.end - 1);
-    plan.agents[0] = ["--hostname", "127.0.0.1", "--resources", &resources].map(str::to_owned).into();
+    plan.agents[0] = ["--hostname", &hosts::name(1), "--resources", &resources].map(str::to_owned).into();
     let cluster = plan.start().await?;
     let directory = cluster.directory.path();
     let marathon = Marathon::start("marathon", directory, cluster.binary(), &cluster.address, &[]).await?;

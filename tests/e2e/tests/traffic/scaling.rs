@@ -10,6 +10,7 @@ use e2e::{
         marathon::{Api, Marathon},
     },
 };
+use harness::hosts;
 use proffer_proto::v1::AgentState;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -33,7 +34,7 @@ async fn apps_follow_their_load_and_spread_to_a_new_agent() -> Result<()> {
     for (index, flags) in plan.agents.iter_mut().enumerate() {
         let own = ports.of_agent(index, 2);
         let resources = format!("cpus:4;mem:1024;ports:[{}-{}]", own.start, own.end - 1);
-        *flags = ["--hostname", "127.0.0.1", "--resources", &resources].map(str::to_owned).into();
+        *flags = ["--hostname", &hosts::name(1), "--resources", &resources].map(str::to_owned).into();
     }
     let mut cluster = plan.start().await?;
     cluster.kill_agent(1).await?;

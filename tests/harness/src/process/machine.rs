@@ -139,6 +139,9 @@ impl Machine {
         arguments: &[String],
         environment: &[(String, String)],
     ) -> Result<Process> {
+        if let Some(work) = super::own_files::work_directory(arguments.iter().map(AsRef::as_ref)) {
+            super::own_files::hide_from_each_other(self.init.0.pid(), directory.join(work))?;
+        }
         Process::spawn(name, directory, self.command(directory).arg(program).args(arguments).envs(environment.to_vec()))
     }
 

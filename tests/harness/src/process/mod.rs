@@ -2,7 +2,7 @@
 
 pub mod descendants;
 pub mod machine;
-mod own_files;
+pub(crate) mod own_files;
 pub(crate) mod servers;
 
 use crate::{logs, test_directory, wait};
@@ -57,7 +57,12 @@ impl Process {
         }
         die_with_parent(command.stdin(Stdio::null()).stdout(out).stderr(errors).current_dir(directory));
         let child = command.spawn().with_context(|| format!("start {}", command.get_program().display()))?;
-        Ok(Self { name: name.to_owned(), child, log })
+        let process = Self { name: name.to_owned(), child, log };
+        if let Some(work) = own_files::work_directory(command.get_args()) {
+            own_files::hide_from_each_other(process.pid(), directory.join(work))
+                .context("hide an agent's directory")?;
+        }
+        Ok(process)
     }
 
     /// Marks it as a server, whose exit fails the test at once. That stops when the test sends it a signal to end,

@@ -5,23 +5,23 @@ use super::reports::check;
 #[harness::test]
 fn scontrol_changes_partitions_reservations_and_licences() {
     check(
-        r#"scontrol create PartitionName=cpu Nodes=127.0.0.[1-2] Default=YES MaxTime=60
-        scontrol create partition=accelerated Nodes=127.0.0.[2-3] PriorityTier=2
-        scontrol update PartitionName=accelerated State=DOWN Nodes+=127.0.0.1
+        r#"scontrol create PartitionName=cpu Nodes=machine-[1-2] Default=YES MaxTime=60
+        scontrol create partition=accelerated Nodes=machine-[2-3] PriorityTier=2
+        scontrol update PartitionName=accelerated State=DOWN Nodes+=machine-1
         sinfo | tr -s ' '
         sinfo -h -o '%D %N'
-        sinfo -hN -n 127.0.0.1 -o '%N %P'
+        sinfo -hN -n machine-1 -o '%N %P'
         sinfo -h -p cpu -t drain -o '%R %D'
         scontrol show partition cpu | grep -o 'MaxTime=[^ ]*'
-        scontrol show node 127.0.0.3 | grep Partitions
+        scontrol show node machine-3 | grep Partitions
         scontrol update PartitionName=cpu DefaultTime=90 2>&1 | grep -c 'longer than'
         scontrol update PartitionName=none State=UP 2>&1
         scontrol create LicenseName=matlab Total=3
         reserve() { scontrol create reservation StartTime=now Duration=600 Users=$(id -un) "$@" 2>&1; }
-        reserve ReservationName=course Nodes=127.0.0.1
+        reserve ReservationName=course Nodes=machine-1
         reserve ReservationName=exam Nodes=ALL | grep course | grep -c exam
         sbatch -Q --reservation course -L matlab:2 --wrap 'sleep 300'
-        await 'R cpu course matlab:2 127.0.0.1' squeue -h -R course -o '%t %P %v %W %N'
+        await 'R cpu course matlab:2 machine-1' squeue -h -R course -o '%t %P %v %W %N'
         scontrol show lic -o
         scontrol show res course | grep -o 'State=[A-Z]*'
         scontrol delete PartitionName=cpu 2>&1
@@ -32,11 +32,11 @@ fn scontrol_changes_partitions_reservations_and_licences() {
         scontrol show reservation
         sinfo -h -o %P"#,
         "PARTITION AVAIL TIMELIMIT NODES STATE NODELIST
-        cpu* up 1:00:00 2 idle 127.0.0.[1-2]
-        accelerated down infinite 3 idle 127.0.0.[1-3]
-        3 127.0.0.[1-3]
-        127.0.0.1 cpu*
-        127.0.0.1 accelerated
+        cpu* up 1:00:00 2 idle machine-[1-2]
+        accelerated down infinite 3 idle machine-[1-3]
+        3 machine-[1-3]
+        machine-1 cpu*
+        machine-1 accelerated
         cpu 0
         MaxTime=01:00:00
         Partitions=accelerated
@@ -135,11 +135,11 @@ fn a_site_is_dumped_and_loaded_and_exporters_find_their_numbers() {
 fn an_imported_configuration_can_be_applied() {
     check(
         "echo 'SlurmctldPort=6817
-        PartitionName=short Nodes=127.0.0.2 Default=YES DefaultTime=5' >slurm.conf
+        PartitionName=short Nodes=machine-2 Default=YES DefaultTime=5' >slurm.conf
         proffer slurm import slurm.conf 2>&1 >policy.toml
         proffer job policy apply policy.toml >/dev/null
         srun sh -c 'squeue -h -o \"%P %l %N\"'",
         "left out: slurm.conf:1: SlurmctldPort: the policy has no such setting
-        short 5:00 127.0.0.2",
+        short 5:00 machine-2",
     );
 }

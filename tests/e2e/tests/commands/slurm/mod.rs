@@ -1,7 +1,9 @@
 //! Slurm's commands on a cluster of three agents.
 
 mod administration;
+mod first_state;
 mod nodes;
+mod own_disks;
 mod policy;
 mod reports;
 mod running;
@@ -13,6 +15,7 @@ use e2e::{
     ports::Ports,
     roles::batch::Batch,
 };
+use harness::hosts;
 use std::{path::Path, time::Duration};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
@@ -20,7 +23,7 @@ use tokio::runtime::Runtime;
 /// The longest time for one shell line. A whole workflow is one line.
 const PATIENCE: Duration = Duration::from_secs(400);
 
-/// The agents 127.0.0.1 to 127.0.0.3 with 8 cpus and 16000 MiB each. The last one also has two GPUs.
+/// The agents machine-1 to machine-3 with 8 cpus and 16000 MiB each. The last one also has two GPUs.
 struct Site {
     batch: Batch,
     cluster: Cluster,
@@ -59,7 +62,7 @@ impl Site {
         let mut plan = Plan { security, ..Plan::agents(3, &resources) };
         for (number, flags) in (1_usize..).zip(&mut plan.agents) {
             flags.extend(further[number - 1].iter().map(|flag| (*flag).to_owned()));
-            flags.push(format!("--hostname=127.0.0.{number}"));
+            flags.push(format!("--hostname={}", hosts::name(number)));
             flags.push(format!("--gpu-devices={}", if number == 3 { "GPU-a,GPU-b" } else { "none" }));
         }
         let runtime = Runtime::new().unwrap();
@@ -81,14 +84,20 @@ impl Site {
         let mut command = Command::new("bash");
         command
             .env("PATH", path)
+            .env("NODE", hosts::prefix())
             .env("XDG_CONFIG_HOME", self.directory.path().join(".config"))
             .env("PROFFER_BATCH", &self.batch.api.address)
             .env("PROFFER_MASTER", &self.cluster.address);
-        command.env("LC_ALL", "C.UTF-8").current_dir(&self.directory).args(["-c", line]).timeout(PATIENCE).assert()
+        command
+            .env("LC_ALL", "C.UTF-8")
+            .current_dir(&self.directory)
+            .args(["-c", &hosts::adapt(line)])
+            .timeout(PATIENCE)
+            .assert()
     }
 
-    /// The standard output of a line that must succeed.
+    /// The standard output of a line that must succeed. Like the line, it calls the agents `machine-1` and so on.
     fn output(&self, line: &str) -> String {
-        String::from_utf8_lossy(&self.run(line).success().get_output().stdout).into_owned()
+        String::from_utf8_lossy(&self.run(line).success().get_output().stdout).replace(hosts::prefix(), "machine-")
     }
 }

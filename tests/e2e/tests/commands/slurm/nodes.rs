@@ -6,6 +6,7 @@ use e2e::{
     ports::Ports,
     roles::batch::Batch,
 };
+use harness::hosts;
 use std::process::Command;
 use tokio::runtime::Runtime;
 
@@ -33,7 +34,7 @@ fn site() -> Site {
     let mut plan =
         Plan { security: Security::Open, ..Plan::agents(2, &format!("cpus:2;mem:4000;ports:[{}]", ports.range())) };
     for (number, flags) in (1..).zip(&mut plan.agents) {
-        flags.push(format!("--hostname=127.0.0.{number}"));
+        flags.push(format!("--hostname={}", hosts::name(number)));
         flags.extend(["prolog", "epilog"].map(|flag| format!("--{flag}={place}/script")));
     }
     let runtime = Runtime::new().unwrap();
@@ -53,25 +54,25 @@ fn check(script: &str, wanted: &str) {
 #[harness::test]
 fn a_failed_prolog_drains_its_node_and_the_job_runs_later() {
     check(
-        r#"touch broken-prolog_slurmd-127.0.0.1
-        SECRET=leaked sbatch -Q -w 127.0.0.1 -J '$(id);x' --mail-type=ALL --mail-user=ann@example.org --wrap 'echo job >>log'
-        await drained sinfo -h -n 127.0.0.1 -o %T
+        r#"touch broken-prolog_slurmd-machine-1
+        SECRET=leaked sbatch -Q -w machine-1 -J '$(id);x' --mail-type=ALL --mail-user=ann@example.org --wrap 'echo job >>log'
+        await drained sinfo -h -n machine-1 -o %T
         sinfo -R -h -o '%N %E' | sed "s|$PWD||"
         await PD squeue -h -o %t
-        problems() { proffer status | grep -c '127.0.0.1 is out of service for jobs'; }
+        problems() { proffer status | grep -c 'machine-1 is out of service for jobs'; }
         await 1 problems
         rm broken-*
-        scontrol update NodeName=127.0.0.1 State=RESUME
+        scontrol update NodeName=machine-1 State=RESUME
         await '' squeue -h
         await 0 problems
         await 2 grep -c . mail.log
         cat log mail.log"#,
-        "127.0.0.1 Prolog error: /script exited with code 4 for job 1: no scratch
-        prolog_slurmd 127.0.0.1 1 $(id);x
-        epilog_slurmd 127.0.0.1 1 $(id);x
-        prolog_slurmd 127.0.0.1 1 $(id);x
+        "machine-1 Prolog error: /script exited with code 4 for job 1: no scratch
+        prolog_slurmd machine-1 1 $(id);x
+        epilog_slurmd machine-1 1 $(id);x
+        prolog_slurmd machine-1 1 $(id);x
         job
-        epilog_slurmd 127.0.0.1 1 $(id);x
+        epilog_slurmd machine-1 1 $(id);x
         -s|Slurm Job_id=1 Name=$(id);x Began|ann@example.org|State: RUNNING
         -s|Slurm Job_id=1 Name=$(id);x Ended|ann@example.org|State: COMPLETED",
     );
@@ -80,18 +81,18 @@ fn a_failed_prolog_drains_its_node_and_the_job_runs_later() {
 #[harness::test]
 fn an_operator_drains_a_node_and_sets_it_down() {
     check(
-        "sbatch -Q -x 127.0.0.2 --no-requeue --wrap 'sleep 300'
+        "sbatch -Q -x machine-2 --no-requeue --wrap 'sleep 300'
         await 'R' squeue -h -o %t
-        scontrol update NodeName=127.0.0.1 State=DRAIN 2>&1
-        scontrol update nodename=127.0.0.1 state=drain reason='bad fan'
+        scontrol update NodeName=machine-1 State=DRAIN 2>&1
+        scontrol update nodename=machine-1 state=drain reason='bad fan'
         sinfo -R -h -o '%N %T %E'
         srun -N1 printenv SLURMD_NODENAME
-        scontrol update NodeName=127.0.0.1 State=DOWN Reason=fire
+        scontrol update NodeName=machine-1 State=DOWN Reason=fire
         await NODE_FAIL squeue -h -t all -j 1 -o %T
         sinfo -R -h -o '%N %T %E'",
         "scontrol: error: reason: a node that is out of service needs a reason
-        127.0.0.1 draining bad fan
-        127.0.0.2
-        127.0.0.1 down fire",
+        machine-1 draining bad fan
+        machine-2
+        machine-1 down fire",
     );
 }

@@ -6,7 +6,7 @@ use e2e::{cluster::Security, wait::block_until};
 #[harness::test]
 fn a_policy_file_is_tried_applied_and_shown() {
     check(
-        r#"printf '%s\r\n' '[partitions.cpu]' 'agents = "127.0.0.2"' 'default = true' 'max_time = 30' >policy.toml
+        r#"printf '%s\r\n' '[partitions.cpu]' 'agents = "machine-2"' 'default = true' 'max_time = 30' >policy.toml
         sbatch -Q -H -p other --wrap true
         proffer job policy apply --dry-run policy.toml | sed 's/ of .*other.*/ other/'
         proffer job policy show
@@ -23,8 +23,8 @@ fn a_policy_file_is_tried_applied_and_shown() {
         # Version 0
         version 1 of the policy is in force
         nothing changes; version 1 of the policy stays in force
-        cpu 127.0.0.2
-        on nodes 127.0.0.2 in partition cpu
+        cpu machine-2
+        on nodes machine-2 in partition cpu
         sbatch: error: Batch job submission failed: partition: Invalid partition name specified: there is no partition "gpu"; the cluster has cpu
         proffer: time_limit_seconds: Requested time limit is invalid: the job asks for 01:00:00, and the partition cpu allows 00:30:00"#,
     );
@@ -37,5 +37,5 @@ fn an_attribute_defines_a_partition_without_a_file() {
     let refused = "sbatch -H -p d --wrap true 2>&1 | grep 'the cluster has a, b, c, main'";
     block_until("an unknown partition is refused", || site.run(refused).try_success().is_ok());
     let hosts = site.output("for name in c main a; do srun -p $name printenv SLURMD_NODENAME; done");
-    assert_eq!(hosts, "127.0.0.3\n127.0.0.2\n127.0.0.1\n");
+    assert_eq!(hosts, "machine-3\nmachine-2\nmachine-1\n");
 }

@@ -17,7 +17,7 @@ pub(super) fn check(script: &str, wanted: &str) {
 #[harness::test]
 fn the_pending_rest_of_an_array_is_one_line() {
     check(
-        "sbatch -Q -J many -p short -w 127.0.0.1 -a 0-5%1 --wrap 'sleep 300'
+        "sbatch -Q -J many -p short -w machine-1 -a 0-5%1 --wrap 'sleep 300'
         await R squeue -h -j 1_0 -o %t
         squeue -o '%i %A %P %t %R'
         scancel '1_[2,4]'
@@ -30,11 +30,11 @@ fn the_pending_rest_of_an_array_is_one_line() {
         await '' squeue -h",
         "JOBID JOBID PARTITION ST NODELIST(REASON)
         1_[1-5%1] 1 short PD (JobArrayTaskLimit)
-        1_0 2 short R 127.0.0.1
+        1_0 2 short R machine-1
         1_0 1_1 1_3 1_5
         JobID|JobIDRaw|State|NodeList
-        1_0|2|RUNNING|127.0.0.1
-        1_0.batch|2.batch|RUNNING|127.0.0.1
+        1_0|2|RUNNING|machine-1
+        1_0.batch|2.batch|RUNNING|machine-1
         1_2|4|CANCELLED|None assigned
         1_4|6|CANCELLED|None assigned
         1_[1,3,5%1]|1|PENDING|None assigned
@@ -118,18 +118,18 @@ fn scontrol_updates_the_settings_of_jobs() {
 fn steps_are_listed_while_they_run_and_after_their_job() {
     check(
         r#"mkfifo go
-        sbatch -Q -W -w '127.0.0.[1-2]' --wrap 'srun dd if=/dev/zero of=/dev/null bs=32M count=1
+        sbatch -Q -W -w 'machine-[1-2]' --wrap 'srun dd if=/dev/zero of=/dev/null bs=32M count=1
             srun -n1 -r1 -J second sh -c "exit 3"; srun -n1 sh -c "kill \$\$"; srun -n1 cat go' &
         await '1.3 cat 1 1.batch batch 1' eval 'squeue -s -h -o "%i %j %A" | xargs'
         echo >go; wait
         print_when '1.3|cat|COMPLETED' sacct -Pn -j 1 -o jobid,jobname,state,exitcode,ntasks,alloccpus,nodelist
         sacct -Pn -j 1.0 --units=M -o maxrss | grep -c '^3[2-9]'"#,
-        "1|wrap|COMPLETED|0:0||2|127.0.0.[1-2]
-        1.batch|batch|COMPLETED|0:0|1|1|127.0.0.1
-        1.0|dd|COMPLETED|0:0|2|2|127.0.0.[1-2]
-        1.1|second|FAILED|3:0|1|1|127.0.0.2
-        1.2|sh|CANCELLED|0:15|1|1|127.0.0.1
-        1.3|cat|COMPLETED|0:0|1|1|127.0.0.1
+        "1|wrap|COMPLETED|0:0||2|machine-[1-2]
+        1.batch|batch|COMPLETED|0:0|1|1|machine-1
+        1.0|dd|COMPLETED|0:0|2|2|machine-[1-2]
+        1.1|second|FAILED|3:0|1|1|machine-2
+        1.2|sh|CANCELLED|0:15|1|1|machine-1
+        1.3|cat|COMPLETED|0:0|1|1|machine-1
         1",
     );
 }
@@ -157,21 +157,21 @@ fn signals_reach_the_script_or_one_step() {
 #[harness::test]
 fn sinfo_groups_agents_that_look_the_same() {
     check(
-        "sbatch -Q -c2 -w 127.0.0.1 --wrap 'sleep 300'
+        "sbatch -Q -c2 -w machine-1 --wrap 'sleep 300'
         await 2/22/0/24 sinfo -h -o %C
         sinfo
         sinfo -o %P
         sinfo -Nh -t idle -o '%N %m %G'
-        scontrol show node 127.0.0.1 | grep -o 'State=[A-Z]*'
+        scontrol show node machine-1 | grep -o 'State=[A-Z]*'
         scontrol show config | grep MinJobAge
         SLURM_JOB_NODELIST='n[1-2],x07' scontrol show hostnames | xargs",
         "PARTITION AVAIL  TIMELIMIT  NODES  STATE NODELIST
-        main*        up   infinite      1    mix 127.0.0.1
-        main*        up   infinite      2   idle 127.0.0.[2-3]
+        main*        up   infinite      1    mix machine-1
+        main*        up   infinite      2   idle machine-[2-3]
         PARTITION
         main*
-        127.0.0.2 16000 (null)
-        127.0.0.3 16000 gpu:2
+        machine-2 16000 (null)
+        machine-3 16000 gpu:2
         State=MIXED
         MinJobAge               = 300 sec
         n1 n2 x07",

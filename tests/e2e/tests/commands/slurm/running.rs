@@ -34,11 +34,11 @@ fn preempted_jobs_checkpoint_continue_and_finish() {
     std::fs::write(site.directory.path().join("counter.sh"), COUNTER).unwrap();
     std::fs::write(site.directory.path().join("policy.toml"), POLICY).unwrap();
     let line = r#"proffer job policy apply policy.toml >/dev/null
-        sbatch -Q -w 127.0.0.1 -c 3 --qos warned counter.sh USR1
-        sbatch -Q -w 127.0.0.1 -c 3 --qos plain --open-mode append counter.sh TERM
-        proffer job submit --nodelist 127.0.0.1 --cpus 2 --qos warned --chdir "$PWD" -- bash counter.sh SIGUSR1 >/dev/null
+        sbatch -Q -w machine-1 -c 3 --qos warned counter.sh USR1
+        sbatch -Q -w machine-1 -c 3 --qos plain --open-mode append counter.sh TERM
+        proffer job submit --nodelist machine-1 --cpus 2 --qos warned --chdir "$PWD" -- bash counter.sh SIGUSR1 >/dev/null
         await USR1.waits; await TERM.waits; await SIGUSR1.waits
-        srun -Q -w 127.0.0.1 -c 8 --qos urgent cat USR1.checkpoint TERM.checkpoint SIGUSR1.checkpoint
+        srun -Q -w machine-1 -c 8 --qos urgent cat USR1.checkpoint TERM.checkpoint SIGUSR1.checkpoint
         for job in 1 2 3; do reach $job COMPLETED; done
         paste *.counted; grep -c 'DUE TO PREEMPTION' slurm-2.out"#;
     assert_eq!(site.output(&format!("{WAITS}{line}")), "5\n5\n5\n123456789\t123456789\t123456789\n1\n");
@@ -63,4 +63,13 @@ fn running_jobs_are_suspended_and_get_more_time() {
         touch go; reach 1 COMPLETED; reach 2 COMPLETED; [ ! -e slurm.warned ]"#;
     let wanted = "1 S 10:00\n2 S 15:00\n1 RUNNING 10:00\n2 RUNNING 15:00\n3 COMPLETED 1:00\n";
     assert_eq!(site.output(&format!("{WAITS}{line}")), wanted);
+}
+
+#[harness::test]
+fn the_nodes_of_a_test_have_names_and_see_only_their_own_work_directories() {
+    e2e::require!(Root, Mounts);
+    let site = super::Site::start();
+    let list = format!("cd {} && echo $SLURMD_NODENAME agent?/journal", site.cluster.directory.path().display());
+    let expected = "machine-1 agent0/journal\nmachine-2 agent1/journal\nmachine-3 agent2/journal\n";
+    site.run(&format!("srun -N 3 sh -c '{list}' | sort")).stdout(expected);
 }

@@ -1,9 +1,10 @@
 //! Sessions of users and their tools.
 //!
 //! Each `cases/NAME.sh` must print `cases/NAME.out`. Unless its head says otherwise, a real Slurm 22.05 with three nodes of
-//! eight cpus prints the same: run it there in an empty directory.
+//! eight cpus prints the same: run it there in an empty directory, with the prefix of the nodes' names in `NODE`.
 
 use super::Site;
+use harness::hosts;
 use std::path::{Path, PathBuf};
 
 fn file(name: &str) -> PathBuf {
@@ -16,7 +17,7 @@ fn check(name: &str) {
 
 fn check_on(site: &Site, name: &str) {
     let wanted = std::fs::read_to_string(file(&format!("cases/{name}.out"))).unwrap();
-    site.run(&format!("bash '{}'", file(&format!("cases/{name}.sh")).display())).stdout(wanted);
+    site.run(&format!("bash '{}'", file(&format!("cases/{name}.sh")).display())).stdout(hosts::adapt(&wanted));
 }
 
 /// The output of a line that finds the tools from PyPI in `PATH`, and the files of `tools/` in its directory.
@@ -136,11 +137,11 @@ fn snakemake_runs_a_workflow() {
 
 #[harness::test]
 fn snakemake_uses_an_account_and_a_partition() {
-    let line = "scontrol create PartitionName=last Nodes=127.0.0.3 && sacctmgr -iQ add account first,lab \
+    let line = "scontrol create PartitionName=last Nodes=machine-3 && sacctmgr -iQ add account first,lab \
         && sacctmgr -iQ add user $(id -un) Account=first,lab && snakemake a.txt --executor slurm --jobs 1 \
         --slurm-init-seconds-before-status-checks 1 --seconds-between-status-checks 1 \
         --default-resources slurm_account=lab slurm_partition=last >&2 && squeue -h -t all -o '%a %P %N' && cat a.txt";
-    assert_eq!(with_tools(line), "lab last 127.0.0.3\na has 2 cpus\n");
+    assert_eq!(with_tools(line), "lab last machine-3\na has 2 cpus\n");
 }
 
 #[harness::test]

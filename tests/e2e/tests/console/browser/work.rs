@@ -11,6 +11,7 @@ use e2e::{
     },
     wait::until,
 };
+use harness::hosts;
 use serde_json::json;
 
 /// The app that is scaled.
@@ -96,7 +97,7 @@ impl Desk<'_> {
         self.open_on_master("/ui/agents").await?;
         assert_eq!(browser.status().await?, 401);
         let text = browser.shows("paste your token as the password").await?;
-        assert!(!text.contains("127.0.0.2"), "{text}");
+        assert!(!text.contains(&hosts::name(2)), "{text}");
         browser.has("//a[.='Log in'][contains(@href, '/login')]").await
     }
 
@@ -104,8 +105,8 @@ impl Desk<'_> {
         let browser = &self.browser;
         self.web_runs(1).await?;
         self.open_on_master("/ui/agents").await?;
-        browser.click("//main//a[.='127.0.0.2']").await?;
-        browser.has("//h1[.='127.0.0.2']").await?;
+        browser.click(&hosts::adapt("//main//a[.='machine-2']")).await?;
+        browser.has(&hosts::adapt("//h1[.='machine-2']")).await?;
         browser.has("//footer[contains(., 'joe')]").await?;
         assert_eq!(browser.count(ACTIONS).await?, 0);
         self.open_web().await?;

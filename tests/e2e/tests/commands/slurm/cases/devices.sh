@@ -5,8 +5,8 @@ until [ -s gpu-1.txt ] && [ -s gpu-2.txt ]; do sleep 0.1; done
 sort gpu-*.txt
 
 # The exclusive job waits for both, although their agent has room for it.
-id=$(sbatch --parsable --exclusive -w 127.0.0.3 --wrap 'ls go; echo $SLURM_CPUS_ON_NODE cpus')
-srun -w 127.0.0.1 echo "a later job"
+id=$(sbatch --parsable --exclusive -w ${NODE}3 --wrap 'ls go; echo $SLURM_CPUS_ON_NODE cpus')
+srun -w ${NODE}1 echo "a later job"
 squeue -h -j "$id" -o %T
 touch go; proffer job wait "$id"; proffer job logs "$id"
 

@@ -2,12 +2,12 @@
 cat >facts.sh <<'END'
 #!/bin/bash
 env | grep -v '^\(.*_ID\|SLURM_JOBID\|.*_TIME\|PROFFER_STEP_.*\|PROFFER_CORES\|PROFFER_TASK_TOKEN\|PORT.*\|.*SANDBOX\|_\)=' |
-  sed 's|/[^:=]*proffer-job-tools|TOOLS|; s|/[^:=]*/sandboxes/[^:]*|SANDBOX|; s|127.0.0.[1-3]|HOST|g' | sort
+  sed 's|/[^:=]*proffer-job-tools|TOOLS|; s|/[^:=]*/sandboxes/[^:]*|SANDBOX|; s|'"$NODE"'[1-3]|HOST|g' | sort
 grep '^Sig[BI]\|^Umask' /proc/self/status; cat /proc/self/limits; ls /proc/self/fd
 END
 chmod +x facts.sh
 # With an input file, or with `..` in the directory, the shell line runs as it does on earlier agents.
-run() { sbatch -Q -W --mem=99 -w 127.0.0.1 "$@"; }
+run() { sbatch -Q -W --mem=99 -w ${NODE}1 "$@"; }
 run -o forked.txt facts.sh; run -o full.txt -i facts.sh facts.sh; diff forked.txt full.txt && echo "same script"
 where='case $(command -v srun) in "$PROFFER_SANDBOX"/*) echo own links;; *) echo shared links;; esac'
 run -o where.txt --wrap "$where"; run -o where.txt --open-mode=append -i facts.sh --wrap "$where"; cat where.txt

@@ -30,9 +30,9 @@ int main(void) {
 }
 END
 mpicc.mpich -o mpich sum.c && mpicc.openmpi -o openmpi sum.c && cc -o exchange exchange.c -lpmi2
-sbatch -Q -W <<'END'
+sbatch -Q -W -w "${NODE}[1-2]" <<'END'
 #!/bin/bash
-#SBATCH -w 127.0.0.[1-2] --ntasks-per-node=2 --mem=2G -t 5 -o job.txt -e errors.txt
+#SBATCH --ntasks-per-node=2 --mem=2G -t 5 -o job.txt -e errors.txt
 export LATER=x OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1
 # Agents on loopback addresses form one node of Open MPI, which needs one temporary directory.
 export TMPDIR=$PWD
@@ -46,7 +46,7 @@ for family in mpich openmpi; do
 done
 show mpirun.mpich -bootstrap slurm ./mpich
 show mpirun.mpich -bootstrap slurm -rmk slurm ./mpich
-show mpirun.mpich -launcher slurm -hosts 127.0.0.2,127.0.0.1 -n 2 ./mpich
+show mpirun.mpich -launcher slurm -hosts ${NODE}2,${NODE}1 -n 2 ./mpich
 show mpirun.openmpi --mca plm slurm ./openmpi
 END
 cat job.txt; cat errors.txt >&2
