@@ -29,7 +29,7 @@ mod probes;
 mod secrets;
 mod settings;
 
-pub use acme::{AcmeError, AcmeOptions, read_acme_ca};
+pub use acme::{AcmeError, AcmeOptions, acme_email, read_acme_ca};
 pub use api::{openapi, routes};
 pub use options::Options;
 pub use settings::{EventSubscriber, Settings, acme_url};

@@ -7,11 +7,12 @@ use std::fmt::Write;
 const COLUMNS: usize = 100;
 
 /// Values for settings without a default. Settings that are missing here show the placeholder of their value.
-const EXAMPLES: [(&str, &str); 54] = [
+const EXAMPLES: [(&str, &str); 55] = [
     ("access-control-allow-origin", "https://dashboard.example.com"),
     ("acme-ca", "/etc/proffer/acme-ca.pem"),
     ("acme-eab-key", "c2VjcmV0"),
     ("acme-eab-kid", "kid-1"),
+    ("acme-email", "admin@example.com"),
     ("acme-server", "https://acme.example.com/directory"),
     ("address", "10.0.0.5"),
     ("allowed-hosts", "*.example.com"),

@@ -70,6 +70,9 @@ pub(crate) struct Acme {
     /// Certificate of the CA that signed the HTTPS certificate of --acme-server, as PEM. Default: the system's CAs.
     #[arg(long, value_name = "FILE", requires = "acme_server")]
     pub(crate) acme_ca: Option<PathBuf>,
+    /// Contact address of the account at --acme-server. Some CAs require one. Default: none.
+    #[arg(long, value_name = "ADDRESS", requires = "acme_server", value_parser = marathon_lite::acme_email)]
+    pub(crate) acme_email: Option<String>,
 }
 
 pub(super) async fn run(options: Options) -> Result<()> {
@@ -190,6 +193,9 @@ fn set_acme(acme: &Acme, ca: Option<String>, machine: &control::Options, unit: &
     let (mut settings, copy) = (Settings::read(directory.join("marathon.toml"))?, directory.join("acme-ca.pem"));
     settings.set("acme-server", server.as_str())?;
     settings.set("acme-accept-terms", true)?;
+    if let Some(address) = &acme.acme_email {
+        settings.set("acme-email", address.as_str())?;
+    }
     if let Some(pem) = ca {
         settings.set("acme-ca", copy.display().to_string())?;
         if fs::read_to_string(&copy).ok().as_ref() != Some(&pem) {

@@ -71,7 +71,11 @@ impl Sites {
             .acme_server
             .iter()
             .flat_map(|url| [format!("--acme-server={url}"), "--acme-accept-terms".to_owned()]);
-        server.chain(self.acme.acme_ca.iter().map(|path| format!("--acme-ca={}", path.display()))).collect()
+        let email = self.acme.acme_email.iter().map(|address| format!("--acme-email={address}"));
+        server
+            .chain(email)
+            .chain(self.acme.acme_ca.iter().map(|path| format!("--acme-ca={}", path.display())))
+            .collect()
     }
 
     fn of_haproxy_gen(&self) -> Vec<String> {

@@ -10,7 +10,7 @@ mod server;
 mod stored;
 
 pub(crate) use options::server_of_term;
-pub use options::{AcmeError, AcmeOptions, read_acme_ca};
+pub use options::{AcmeError, AcmeOptions, acme_email, read_acme_ca};
 pub(crate) use renewer::start;
 pub(crate) use stored::select;
 

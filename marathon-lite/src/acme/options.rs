@@ -26,6 +26,9 @@ pub struct AcmeOptions {
     /// server. Default: the system's CAs.
     #[arg(long, env = "PROFFER_MARATHON_ACME_CA", value_name = "FILE")]
     pub acme_ca: Option<PathBuf>,
+    /// Contact address of the account at --acme-server. Some CAs require one. Default: none.
+    #[arg(long, env = "PROFFER_MARATHON_ACME_EMAIL", value_name = "ADDRESS", value_parser = acme_email)]
+    pub acme_email: Option<String>,
     /// Key id for external account binding, if --acme-server requires that. It is only needed until the account exists.
     #[arg(long, env = "PROFFER_MARATHON_ACME_EAB_KID", value_name = "ID", requires = "acme_eab_key")]
     pub acme_eab_kid: Option<String>,
@@ -82,6 +85,14 @@ impl AcmeOptions {
     }
 }
 
+/// Checks that a text is one mail address that a `mailto:` URL can hold as it is.
+pub fn acme_email(text: &str) -> Result<String, &'static str> {
+    let is_plain =
+        |part: &str| !part.is_empty() && part.chars().all(|one| one.is_ascii_alphanumeric() || "._+-'=".contains(one));
+    let is_address = text.split_once('@').is_some_and(|(user, domain)| is_plain(user) && is_plain(domain));
+    is_address.then(|| text.to_owned()).ok_or("write one mail address, such as admin@example.org")
+}
+
 /// Only the lines of certificates are kept, because the file may also contain a key.
 pub fn read_acme_ca(path: &Path) -> Result<String, AcmeError> {
     const END: &str = "-----END CERTIFICATE-----";
@@ -107,7 +118,10 @@ pub(crate) fn server_of_term(
     // Apps keep running on a machine that cannot order certificates.
     let server = url.map(|url| connect(url, ca.as_ref().map(|ca| ca.pem.as_str())));
     let mut server = server.and_then(|server| server.inspect_err(|error| tracing::error!("{error}")).ok());
-    server.iter_mut().for_each(|server| server.binding = options.binding().ok().flatten());
+    if let Some(server) = &mut server {
+        server.binding = options.binding().ok().flatten();
+        server.contact = options.acme_email.as_ref().map(|address| format!("mailto:{address}"));
+    }
     Ok(server)
 }
 
@@ -163,6 +177,14 @@ mod tests {
             .unwrap();
             let ca = stored.get::<Option<StoredCa>>("acme-ca").unwrap().flatten();
             assert_eq!(ca.map(|ca| ca.pem).as_deref(), expected);
+        }
+    }
+
+    #[test]
+    fn the_contact_is_one_plain_address() {
+        assert!(acme_email("ann+acme@example.org").is_ok());
+        for wrong in ["", "ann", "@example.org", "mailto:ann@example.org", "a@b.org,c@d.org", "a@b.org?subject=x"] {
+            assert!(acme_email(wrong).is_err(), "{wrong}");
         }
     }
 }

@@ -58,6 +58,8 @@ pub(crate) struct Server {
     pub(super) url: String,
     client: reqwest::Client,
     pub(super) binding: Option<Binding>,
+    /// A `mailto:` URL.
+    pub(super) contact: Option<String>,
     /// The status and the `Retry-After` of the latest answer, which the library does not show.
     latest: Arc<Mutex<Latest>>,
 }
@@ -78,7 +80,7 @@ impl Latest {
 
 impl Server {
     pub(super) fn new(url: String, client: reqwest::Client) -> Self {
-        Self { url, client, binding: None, latest: Arc::default() }
+        Self { url, client, binding: None, contact: None, latest: Arc::default() }
     }
 
     pub(super) fn latest(&self) -> Latest {
@@ -92,7 +94,9 @@ impl Server {
 
     /// Creates an account with a new key.
     pub(super) async fn register(&self) -> Result<AccountKey, Error> {
-        let wanted = NewAccount { contact: &[], terms_of_service_agreed: true, only_return_existing: false };
+        let contact = self.contact.as_deref();
+        let wanted =
+            NewAccount { contact: contact.as_slice(), terms_of_service_agreed: true, only_return_existing: false };
         let external = self.binding.as_ref().map(|binding| ExternalAccountKey::new(binding.id.clone(), &binding.key));
         let builder = Account::builder_with_http(Box::new(self.clone()));
         let (account, credentials) = builder.create(&wanted, self.url.clone(), external.as_ref()).await?;
@@ -108,10 +112,17 @@ impl Server {
         let der = || PrivatePkcs8KeyDer::from(stored.pkcs8.clone());
         let key = (Key::from_pkcs8_der(der())?, PrivateKeyDer::Pkcs8(der()));
         let builder = Account::builder_with_http(Box::new(self.clone()));
-        Ok(match stored.bound_to.as_ref().is_some_and(|(server, _)| *server == self.url) {
+        let account = match stored.bound_to.as_ref().is_some_and(|(server, _)| *server == self.url) {
             true => builder.from_key(key, self.url.clone()).await?.0,
             false => builder.create_from_key(key, self.url.clone()).await?.0,
-        })
+        };
+        // The account may be older than the setting. Certificates must be renewed even if this fails.
+        if let Some(contact) = &self.contact
+            && let Err(error) = account.update_contacts(&[contact.as_str()]).await
+        {
+            tracing::warn!(%error, "the ACME server did not take the address of --acme-email");
+        }
+        Ok(account)
     }
 
     /// Reads a resource that needs no signature. None: there is no such answer.

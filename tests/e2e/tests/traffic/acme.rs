@@ -149,7 +149,11 @@ async fn an_order_outlasts_a_busy_server_and_a_restart_and_is_replaced_early() -
     )?;
     let count = |request: &str| front.printed().matches(request).count();
     until("the front listens", async || (count("listens") > 0).then_some(())).await?;
-    let own = [format!("--acme-server=https://127.0.0.1:{port}/dir"), "--acme-eab-kid=kid".to_owned()];
+    let own = [
+        format!("--acme-server=https://127.0.0.1:{port}/dir"),
+        "--acme-eab-kid=kid".to_owned(),
+        "--acme-email=ann@web.org".to_owned(),
+    ];
     let flags = [&pebble.flags()[1..], &own, &[format!("--acme-eab-key={}==", binding.context("a key")?.1)]].concat();
     let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
     let mut marathon = Marathon::start("marathon", directory, binary, &cluster.address, &flags).await?;

@@ -1,8 +1,10 @@
 """Stands in front of an ACME server: busy_acme.py PORT SERVER
 
 It refuses downloads while the file `busy` exists, and advises to renew every certificate at once.
+A new account needs a contact.
 """
 
+import base64
 import json
 import ssl
 import sys
@@ -13,6 +15,7 @@ from urllib.parse import urlsplit
 
 PORT, SERVER = int(sys.argv[1]), urlsplit(sys.argv[2]).netloc
 BUSY = {"type": "urn:ietf:params:acme:error:serverInternal", "detail": "busy"}
+NO_CONTACT = {"type": "urn:ietf:params:acme:error:invalidContact", "detail": "an account needs a contact"}
 ADVICE = {"suggestedWindow": {"start": "2020-01-01T00:00:00Z", "end": "2020-01-02T00:00:00Z"}}
 
 
@@ -31,6 +34,10 @@ class Front(BaseHTTPRequestHandler):
             return self.answer(200, [("Retry-After", "21600")], json.dumps(ADVICE).encode())
         if self.path.startswith("/certZ/") and Path("busy").exists():
             return self.answer(503, [("Retry-After", "3600")], json.dumps(BUSY).encode())
+        if self.path == "/sign-me-up":
+            account = json.loads(base64.urlsafe_b64decode(json.loads(sent)["payload"] + "=="))
+            if not account.get("contact") and not account.get("onlyReturnExisting"):
+                return self.answer(400, [], json.dumps(NO_CONTACT).encode())
         connection = HTTPSConnection(SERVER, context=ssl.create_default_context(cafile="authority.pem"))
         connection.request(self.command, self.path, sent, self.headers)
         real = connection.getresponse()
