@@ -74,6 +74,8 @@ pub(crate) async fn leader(api: &Api, term: &Term, call: &Call) -> Answered {
             }
             tracing::info!(client = call.client, "giving up leadership on request");
             term.abdicate();
+            // The next request must not reach this term.
+            term.over().cancelled().await;
             ok(&ErrorBody::detailed("Leadership abdicated", Vec::new()))
         }
         _ => Err(Failure::method("GET, HEAD, DELETE")),

@@ -261,9 +261,14 @@ async fn the_leader_abdicates() {
         assert_eq!(world.send(Method::DELETE, &format!("/v2/leader?{wrong}"), &[], "").await.status, 400, "{wrong}");
     }
     assert!(!world.term.abdicated().is_cancelled());
-    let got = world.send(Method::DELETE, "/v2/leader", &[], "").await;
+    let mut answer = Box::pin(world.send(Method::DELETE, "/v2/leader", &[], ""));
+    tokio::select! {
+        biased;
+        _ = &mut answer => panic!("the answer came before the end of the term"),
+        () = world.term.abdicated().cancelled_owned() => world.term.end(),
+    }
+    let got = answer.await;
     assert_eq!((got.status.as_u16(), got.json()), (200, json!({"message": "Leadership abdicated", "details": []})));
-    assert!(world.term.abdicated().is_cancelled());
 }
 
 #[tokio::test]

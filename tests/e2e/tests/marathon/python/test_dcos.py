@@ -8,7 +8,7 @@ import re
 import tempfile
 import unittest.mock
 
-from world import CLIENT, Case, change_of_leader, settled, until
+from world import CLIENT, Case, led, settled, until
 
 # The command's settings; it keeps the rest in a directory.
 DIRECTORY = tempfile.TemporaryDirectory()
@@ -122,5 +122,5 @@ class Commands(Case):
         self.assertEqual(self.dcos("about")["name"], "marathon")
         self.assertIn("pong", self.dcos("ping", "--once"))
         self.assertEqual(self.dcos("plugin list", "--json"), {"plugins": []})
-        with change_of_leader():
-            self.assertIn("Leadership abdicated", self.dcos("leader delete"))
+        self.assertIn("Leadership abdicated", self.dcos("leader delete"))
+        led()

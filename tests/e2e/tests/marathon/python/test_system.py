@@ -2,7 +2,7 @@
 
 import os
 
-from world import CLIENT, Case, change_of_leader
+from world import CLIENT, Case, led
 
 
 class System(Case):
@@ -21,6 +21,6 @@ class System(Case):
 
     def test_apps_run_on_while_the_leader_changes(self):
         before = [task.id for task in self.run_app("/web", instances=2).tasks]
-        with change_of_leader():
-            self.assertEqual(CLIENT.delete_leader(), {"message": "Leadership abdicated", "details": []})
+        self.assertEqual(CLIENT.delete_leader(), {"message": "Leadership abdicated", "details": []})
+        led()
         self.assertEqual([task.id for task in CLIENT.get_app("/web").tasks], before)

@@ -2,7 +2,6 @@
 
 import collections
 import collections.abc
-import contextlib
 import inspect
 import logging
 import os
@@ -58,12 +57,8 @@ def settled():
     until("all deployments are done", lambda: not CLIENT.list_deployments())
 
 
-@contextlib.contextmanager
-def change_of_leader():
-    """Waits at its end until the next term has the apps. The old term may still answer after it has abdicated."""
-
-    def terms():
-        return CLIENT.get_metrics()["gauges"]["marathon_terms_total"]["value"]
+def led():
+    """Waits until somebody leads, and has the apps."""
 
     def apps():
         try:
@@ -71,9 +66,6 @@ def change_of_leader():
         except MarathonError:
             return None
 
-    before = terms()
-    yield
-    until("the next term begins", lambda: terms() > before)
     until("somebody leads", apps)
 
 
