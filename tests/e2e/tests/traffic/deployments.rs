@@ -33,8 +33,8 @@ async fn no_request_fails_while_everything_changes() -> Result<()> {
     marathon.api.post("/v2/apps", &web("web", "1", 3)).await?;
     marathon.api.settles().await?;
     balancer.served_by("/web", 3).await?;
-    super::is_routed(&balancer, "web.org").await?;
-    let workers = balancer.workers().await?;
+    let alone = async || balancer.workers().await.ok().filter(|all| all.len() == 1);
+    let workers = e2e::wait::until("the worker from before the app has ended", alone).await?;
     let load = Load::start(balancer.http, "web.org")?;
     load.goes_on().await?;
 

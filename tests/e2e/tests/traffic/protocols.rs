@@ -50,7 +50,6 @@ async fn grpc_and_websockets_work_during_a_rolling_update() -> Result<()> {
     marathon.api.post("/v2/apps", &app(&python, &scripts, "1")).await?;
     marathon.api.settles().await?;
     has_draining(&balancer, 0).await?;
-    super::is_routed(&balancer, "chat.org").await?;
 
     let mut command = Command::new(&python);
     command.arg(scripts.join("client.py")).arg(balancer.http.to_string());

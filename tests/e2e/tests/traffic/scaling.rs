@@ -52,7 +52,6 @@ async fn apps_follow_their_load_and_spread_to_a_new_agent() -> Result<()> {
     api.settles().await?;
     runs(api, "/logs", &[1]).await?;
     balancer.served_by("/web", 1).await?;
-    super::is_routed(&balancer, "web.org").await?;
     let load = Load::start(balancer.http, "web.org")?;
     balancer.served_by("/web", 2).await?;
     let why = api.get("/v2/explain/web").await?["scaling"].to_string();

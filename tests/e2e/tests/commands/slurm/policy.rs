@@ -1,7 +1,7 @@
 //! Partitions from a policy file and from the agents' attributes.
 
 use super::{Site, reports::check};
-use e2e::{cluster::Security, wait::block_until};
+use e2e::cluster::Security;
 
 #[harness::test]
 fn a_policy_file_is_tried_applied_and_shown() {
@@ -33,9 +33,7 @@ fn a_policy_file_is_tried_applied_and_shown() {
 #[harness::test]
 fn an_attribute_defines_a_partition_without_a_file() {
     let site = Site::with_flags(Security::Open, [&["--attributes=partition:a"], &[], &["--attributes=partition:b,c"]]);
-    // Until the framework has heard of the agents, it accepts any partition.
-    let refused = "sbatch -H -p d --wrap true 2>&1 | grep 'the cluster has a, b, c, main'";
-    block_until("an unknown partition is refused", || site.run(refused).try_success().is_ok());
+    site.run("sbatch -p d --wrap true 2>&1 | grep 'the cluster has a, b, c, main'").success();
     let hosts = site.output("for name in c main a; do srun -p $name printenv SLURMD_NODENAME; done");
     assert_eq!(hosts, "machine-3\nmachine-2\nmachine-1\n");
 }

@@ -2,8 +2,8 @@
 
 use super::Site;
 
-/// `print_when TEXT COMMAND…` prints the command's output as soon as it contains the text. A list lacks what depends on the
-/// agents if the master is slow, and steps are added after the end of their job if their report was slow.
+/// `print_when TEXT COMMAND…` prints the command's output as soon as it contains the text. Steps are added
+/// after the end of their job if their report was slow.
 const PRINT_WHEN: &str = r#"print_when() { until shown=$("${@:2}"); [[ $shown == *"$1"* ]] || ((SECONDS >= 90)); do sleep 0.05; done; echo "$shown"; }"#;
 
 /// Runs a script after defining [`PRINT_WHEN`] and `await TEXT COMMAND…`, which waits until the command prints the text.
@@ -81,8 +81,8 @@ fn scontrol_explains_and_changes_waiting_jobs() {
         sbatch -Q -b now+1hour --wrap true
         sbatch -Q -c 9999 --wrap true
         scontrol update JobId=3 Nice=5
-        print_when PartitionConfig squeue -h -o '%i %r %E %y'
-        print_when 'will never start' scontrol -o show job 4 | grep -c 'SystemComment=.*9999.*will never start'
+        squeue -h -o '%i %r %E %y'
+        scontrol -o show job 4 | grep -c 'SystemComment=.*9999.*will never start'
         scontrol write batch_script 1 - | tail -1
         scontrol release 1
         await 1.batch sstat -Pn -o jobid -j 1
@@ -186,7 +186,7 @@ fn jobs_show_their_default_memory_their_options_and_their_worst_step() {
         print_when '3:0|4000M' sacct -XPn -j 1 -o exitcode,derivedexitcode,reqmem
         scontrol -d show job 1 | grep -oE '(DerivedExitCode|MinMemory[A-Za-z]*|CPU_IDs| Mem)=[^ ]*' | xargs
         sbatch -Q -H -N 1-2 --ntasks-per-node 3 -C '(!a|b)&!c' --gpus-per-task a100:1 --wrap true
-        print_when '2000M 3' squeue -h -t all -S i -O 'MinMemory: ,MinCpus: ,MaxNodes: ,DerivedEC: ,Feature: ,tres-per-task:'
+        squeue -h -t all -S i -O 'MinMemory: ,MinCpus: ,MaxNodes: ,DerivedEC: ,Feature: ,tres-per-task:'
         scontrol show partition | grep -o 'DefMem[^ ]*'"#,
         "2000
         0:0|3:0|4000M
