@@ -39,4 +39,4 @@ control=$(sed "s/@VERSION@/$version/; s/@SIZE@/$size/" "$here/control")
 echo "${control/@MAINTAINER@/"$maintainer"}" >"$root/DEBIAN/control"
 (cd "$root" && find etc -type f -printf '/%p\n' | sort >DEBIAN/conffiles)
 (cd "$root" && find lib usr -type f -print0 | sort -z | xargs -0 md5sum >DEBIAN/md5sums)
-dpkg-deb --root-owner-group -Zxz -z"${PROFFER_COMPRESSION:-6}" --build "$root" "$output" >/dev/null
+dpkg-deb --root-owner-group -Z"${DPKG_DEB_COMPRESSOR_TYPE:-xz}" -z"${PROFFER_COMPRESSION:-6}" --build "$root" "$output" >/dev/null

@@ -10,6 +10,7 @@ pub mod external;
 pub mod faults;
 pub mod history;
 pub mod roles;
+pub mod site;
 pub mod workloads;
 
 pub use harness::{ports, process, require, wait};

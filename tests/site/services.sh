@@ -1,0 +1,67 @@
+# What a site has besides its machines: Proffer's package, the shared /home, a name server and a Docker registry.
+# shellcheck shell=bash disable=SC2154
+
+start() {
+    ln -s "$("$here/image.sh")" "$SITE/image"
+    create_site_cgroups
+    stop_after "$2"
+    mkdir "$SITE"/{home,names}
+    install -d -m 700 -o 4101 -g 4100 "$SITE/home/ann"
+    install -d -m 700 -o 4102 -g 4100 "$SITE/home/bob"
+    cp -r "$here/files" "$SITE/installed"
+    chmod -R a+rX "$SITE/installed"
+    start_servers
+    install_package "$1"
+}
+
+stop() {
+    mapfile -t groups <"$SITE/cgroups"
+    await "the site has stopped" remove_cgroups "${groups[@]}"
+    rm -f "$SITE"/*/{files,init}
+}
+
+# The watcher has its own session, so that it outlives Ctrl-C and SIGKILL. By then, the site's directory may be gone.
+stop_after() {
+    mapfile -t groups <"$SITE/cgroups"
+    setsid --fork env --chdir / bash -c "$(declare -f await fail remove_cgroups)
+        tail --pid $1 --sleep-interval 0.2 --follow /dev/null
+        await 'the site has stopped' remove_cgroups ${groups[*]@Q}" </dev/null &>/dev/null
+}
+
+start_servers() (
+    enter_new_cgroups gateway
+    exec </dev/null &>>"$SITE/gateway.log"
+    # shellcheck disable=SC2016
+    setsid --fork unshare --mount sh -c 'mount --bind "$SITE/names" "$SITE/image/system/mnt" &&
+        exec chroot "$SITE/image/system" "$@"' sh dnsmasq --no-daemon --no-resolv --no-hosts --hostsdir /mnt \
+        --bind-interfaces --listen-address "$gateway" --domain site.test --expand-hosts --local '/#/'
+    setsid --fork "$SITE/image/system/usr/bin/docker-registry" serve /dev/stdin <<END
+version: 0.1
+log: {level: error, accesslog: {disabled: true}}
+http: {addr: "$gateway:5000"}
+storage:
+  filesystem: {rootdirectory: "$SITE/image/system/var/lib/docker-registry"}
+  maintenance: {readonly: {enabled: true}}
+END
+)
+
+# build_package BINARY OUTPUT: the package lacks only its manuals and its compression, which take long.
+build_package() {
+    local prefix=$SITE/prefix
+    mkdir -p "$prefix"/{bin,share/zsh/site-functions,share/doc/proffer}
+    cp "$here/../../LICENSE" "$prefix/share/doc/proffer/"
+    strip -o "$prefix/bin/proffer" "$1"
+    DPKG_DEB_COMPRESSOR_TYPE=none "$here/../../packaging/debian/build.sh" "$prefix" "$("$1" --version | cut -d ' ' -f 2)" "$2"
+    rm -r "$prefix"
+}
+
+# dpkg installs the package once, into a layer below every machine's disk.
+install_package() {
+    local package=$SITE/installed/proffer.deb
+    if [[ $1 = *.deb ]]; then cp "$1" "$package"; else build_package "$1" "$package"; fi
+    mkdir "$SITE"/{root,work}
+    # With `volatile`, the unmount does not wait for all writes of the real machine.
+    unshare --mount --wd "$SITE" sh -ec 'mount -t overlay overlay -o volatile,lowerdir=image/system,upperdir=installed,workdir=work root
+        env -i PATH=/usr/sbin:/usr/bin chroot root dpkg --install /proffer.deb' >/dev/null
+    rm -r "$package" "${SITE:?}"/{root,work}
+}
