@@ -47,7 +47,8 @@ async fn run_arguments(arguments: &[String]) -> Result<i32, Error> {
     let job = job?;
     let line = rest.map(String::as_str).collect::<Vec<_>>().join(" ");
     let position = job.position(host)?;
-    let (line, environment) = open_mpi::with_own_name(line, &job.hosts[position].name);
+    let (line, mut environment) = open_mpi::with_own_name(line, &job.hosts[position].name);
+    environment.extend(interfaces::for_daemon(&line, &inherited::variables()));
     run(&job, position, line, environment).await
 }
 
@@ -112,8 +113,6 @@ async fn run(
         return relay(link).await.map_err(job.broken(position));
     }
     if position == 0 {
-        let mut environment = inherited::variables().into_iter().chain(environment).collect();
-        interfaces::localise(&mut environment);
         return run_here(&line, &environment)
             .await
             .map_err(|source| Error::Here { what: "cannot run /bin/sh", source });
@@ -127,7 +126,10 @@ async fn run(
 async fn run_here(line: &str, environment: &BTreeMap<String, String>) -> io::Result<i32> {
     let variable = |name: &str| std::env::var(name).ok();
     let gpus = gpus::kept(variable).into_iter().chain(gpus::own(environment, variable));
+    let mut inherited = inherited::variables();
+    interfaces::localise(&mut inherited);
     let mut command = Command::new("/bin/sh");
+    command.envs(inherited);
     let status = command.args(["-c", line]).envs(environment).envs(gpus).stdin(Stdio::null()).status().await?;
     Ok(status.code().unwrap_or(1))
 }

@@ -19,6 +19,9 @@ const CHOSEN_DEVICES: &str = "PROFFER_UCX_NET_DEVICES";
 /// Open MPI has a setting that ends in `include`, and one that ends in `exclude`. It rejects both together.
 const OPEN_MPI_INTERFACES: &str = "btl_tcp_if_";
 
+/// Tells the agent of an Open MPI daemon whether to exclude interfaces: `true` or `false`.
+const EXCLUDES: &str = "PROFFER_OPEN_MPI_EXCLUDES";
+
 /// The working interfaces of this machine, without loopback.
 #[derive(Debug, Default)]
 struct Interfaces {
@@ -58,14 +61,11 @@ impl Interfaces {
         }
     }
 
-    /// Excludes the internal interfaces for a daemon of Open MPI and its ranks, unless the user has chosen interfaces.
+    /// Excludes the internal interfaces for a daemon of Open MPI and its ranks, if [`for_daemon`] has asked for that.
     ///
-    /// Only now are the options of `mpirun` known. Its own ranks keep all interfaces, but find no peer on those.
-    fn exclude_for_daemon(&self, line: &str, variables: &mut Variables) {
-        let is_chosen = line.contains(OPEN_MPI_INTERFACES)
-            || variables.keys().any(|name| name.contains(OPEN_MPI_INTERFACES))
-            || open_mpi_files(variables).any(|file| sets(Path::new(&file), OPEN_MPI_INTERFACES));
-        if !is_chosen && !self.internal.is_empty() {
+    /// The ranks that `mpirun` starts itself keep all interfaces, but find no peer on the internal ones.
+    fn exclude_for_open_mpi(&self, variables: &mut Variables) {
+        if variables.get(EXCLUDES).is_some_and(|value| value == "true") && !self.internal.is_empty() {
             // Open MPI compares the beginnings of names, so this covers the many links of single containers.
             let bridges = self.internal.iter().map(|name| if name.starts_with("veth") { "veth" } else { name });
             let excluded = list(&bridges.map(str::to_owned).collect());
@@ -79,14 +79,28 @@ pub(crate) fn localise(variables: &mut Variables) {
     let is_alone = variables.get("SLURM_JOB_NUM_NODES").is_none_or(|count| count == "1");
     let interfaces = if is_alone { Interfaces::default() } else { Interfaces::read() };
     interfaces.choose_for_ucx(variables);
+    interfaces.exclude_for_open_mpi(variables);
 }
 
-/// The variables of a command, with this agent's interfaces if it starts a daemon of Open MPI.
-pub(crate) fn for_command(command: &[String], mut variables: Variables) -> Variables {
-    if command.iter().any(|word| word.contains("ess_base_vpid")) {
-        Interfaces::read().exclude_for_daemon(&command.join(" "), &mut variables);
-    }
-    variables
+/// The variable that the remote shell adds if this line starts a daemon of Open MPI.
+///
+/// The job's script cannot get the exclusion, because it may still give `mpirun` a list of included interfaces.
+pub(crate) fn for_daemon(line: &str, variables: &Variables) -> Option<(String, String)> {
+    let decide = || {
+        let mpirun = fs::read(format!("/proc/{}/cmdline", nix::unistd::getppid())).unwrap_or_default();
+        (!has_chosen(&format!("{line} {}", String::from_utf8_lossy(&mpirun)), variables)).to_string()
+    };
+    // In a large job, daemons start further daemons, and pass the decision on.
+    line.contains("ess_base_vpid")
+        .then(|| (EXCLUDES.to_owned(), variables.get(EXCLUDES).cloned().unwrap_or_else(decide)))
+}
+
+/// Whether the user or the machine may have chosen Open MPI's interfaces, also in a file that an option names.
+fn has_chosen(options: &str, variables: &Variables) -> bool {
+    let chooses = |text: &str| [OPEN_MPI_INTERFACES, "-tune", "param_files"].iter().any(|word| text.contains(word));
+    chooses(options)
+        || variables.keys().any(|name| chooses(name))
+        || open_mpi_files(variables).any(|file| sets(Path::new(&file), OPEN_MPI_INTERFACES))
 }
 
 fn is_internal(name: &str) -> bool {
@@ -154,7 +168,8 @@ mod tests {
     fn a_daemon_excludes_bridges_unless_interfaces_are_chosen_in_any_way() {
         let excluded = |line: &str, name: &str, value: &str| {
             let mut variables = Variables::from([(name.to_owned(), value.to_owned())]);
-            machine("eth0 docker0 veth1 veth2").exclude_for_daemon(line, &mut variables);
+            variables.extend(for_daemon(&format!("{line} -mca ess_base_vpid 1"), &variables));
+            machine("eth0 docker0 veth1 veth2").exclude_for_open_mpi(&mut variables);
             variables.remove("OMPI_MCA_btl_tcp_if_exclude")
         };
         let directory = tempfile::tempdir().unwrap();

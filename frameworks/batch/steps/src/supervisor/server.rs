@@ -117,14 +117,11 @@ async fn answer(supervisor: &Supervisor, mut link: Link) -> io::Result<()> {
             Task { command: vec!["/bin/sh".to_owned(), "-c".to_owned(), line], input: Stream::Null, ..Task::default() };
         let mut variables = supervisor.node_env.own.clone().into_iter().chain(environment).collect();
         interfaces::localise(&mut variables);
-        return task::run(supervisor, link, &task, interfaces::for_command(&task.command, variables)).await;
+        return task::run(supervisor, link, &task, variables).await;
     };
     wire::write(&mut link, Kind::Answer, &[]).await?;
     match operation {
-        Operation::Run(task) => {
-            let variables = interfaces::for_command(&task.command, supervisor.node_env.localised(environment)?);
-            task::run(supervisor, link, &task, variables).await?;
-        }
+        Operation::Run(task) => task::run(supervisor, link, &task, supervisor.node_env.localised(environment)?).await?,
         Operation::Reserve(request) => reserve(supervisor, link, &request).await?,
         Operation::Hold => {
             supervisor.state().is_held = true;
