@@ -60,9 +60,9 @@ impl Checks {
     async fn external_zookeeper(&mut self, ensemble: &Address) {
         let findings = ensemble.servers().iter().map(|server| async move {
             let version = server_version(ensemble, server).await?;
-            (Release::of(&version)? < Release::of(EXTERNAL_ZOOKEEPER_OLDEST)?).then(|| {
-format!("ZooKeeper {version} at {server} is not supported; upgrade it to {EXTERNAL_ZOOKEEPER_OLDEST} or later")
-})
+            let oldest = EXTERNAL_ZOOKEEPER_OLDEST;
+            (Release::of(&version)? < Release::of(oldest)?)
+                .then(|| format!("ZooKeeper {version} at {server} is not supported; upgrade it to {oldest} or later"))
         });
         self.findings.extend(join_all(findings).await.into_iter().flatten());
     }
