@@ -2,7 +2,7 @@
 //! answer is not always the right one.
 
 use super::{answer::Reply, probe};
-use futures::StreamExt;
+use futures::{StreamExt, stream::FuturesUnordered};
 use hickory_server::{
     net::{DnsError, NetError, runtime::TokioRuntimeProvider, xfer::DnsHandle},
     proto::{
@@ -15,7 +15,7 @@ use hickory_server::{
     },
 };
 use std::{net::SocketAddr, sync::Arc, time::Duration};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 
 /// For all servers together. Most clients wait for five seconds, and should get the failure before they give up.
 const TOTAL_TIMEOUT: Duration = Duration::from_secs(4);
@@ -28,7 +28,8 @@ type Pool = NameServerPool<TokioRuntimeProvider>;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Target {
     address: SocketAddr,
-    /// After this time, the next server gets the query.
+    is_silent: bool,
+    /// After this time, the next server gets the query too.
     timeout: Duration,
 }
 
@@ -36,7 +37,7 @@ impl Target {
     /// Leaves a quarter of the client's time to the next server.
     pub(crate) fn new(address: SocketAddr, is_silent: bool, client_timeout: Duration) -> Self {
         let usual = client_timeout.clamp(Duration::from_secs(1), TOTAL_TIMEOUT) * 3 / 4;
-        Self { address, timeout: if is_silent { SILENT_TIMEOUT } else { usual } }
+        Self { address, is_silent, timeout: if is_silent { SILENT_TIMEOUT } else { usual } }
     }
 }
 
@@ -54,17 +55,36 @@ impl Targets {
     }
 
     pub(crate) async fn ask(&self, message: &Message) -> Reply {
-        let Some(((_, last), earlier)) = self.0.split_last() else { return Reply::bare(ResponseCode::Refused) };
-        let in_order = async {
-            for (target, pool) in earlier {
-                if let Some(reply) = timeout(target.timeout, ask(pool, message)).await.ok().filter(is_final) {
-                    return reply;
-                }
-            }
-            ask(last, message).await
-        };
-        timeout(TOTAL_TIMEOUT, in_order).await.unwrap_or_else(|_| Reply::bare(ResponseCode::ServFail))
+        if self.0.is_empty() {
+            return Reply::bare(ResponseCode::Refused);
+        }
+        let queries = self.0.iter().map(|(target, pool)| (*target, ask(pool, message))).collect();
+        timeout(TOTAL_TIMEOUT, in_order(queries)).await.unwrap_or_else(|_| Reply::bare(ResponseCode::ServFail))
     }
+}
+
+/// Starts each query when the one before it has failed or is late. Returns the first final reply, or the last failure.
+async fn in_order(queries: Vec<(Target, impl Future<Output = Reply>)>) -> Reply {
+    let one_works = queries.iter().any(|(target, _)| !target.is_silent);
+    let (mut running, mut failure) = (FuturesUnordered::new(), Reply::bare(ResponseCode::ServFail));
+    let count = queries.len();
+    for (index, (target, query)) in queries.into_iter().enumerate() {
+        let limit = if target.is_silent && one_works { SILENT_TIMEOUT } else { TOTAL_TIMEOUT };
+        running.push(async move { (index, timeout(limit, query).await) });
+        let is_last = index + 1 == count;
+        let deadline = Instant::now() + if is_last { TOTAL_TIMEOUT } else { target.timeout };
+        while let Ok(Some((ended, reply))) = timeout_at(deadline, running.next()).await {
+            match reply {
+                Ok(reply) if is_final(&reply) => return reply,
+                Ok(reply) => failure = reply,
+                Err(_) => {}
+            }
+            if ended == index && !is_last {
+                break;
+            }
+        }
+    }
+    failure
 }
 
 /// "No such name" is final too. A server without recursion refuses, or only refers to other servers.
@@ -102,5 +122,37 @@ async fn ask(pool: &Pool, message: &Message) -> Reply {
             Reply::bare(ResponseCode::ServFail)
         }
         None => Reply::bare(ResponseCode::ServFail),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use futures::{
+        FutureExt,
+        future::{pending, ready},
+    };
+
+    fn target(is_silent: bool) -> Target {
+        Target::new(([127, 0, 0, 1], 53).into(), is_silent, Duration::ZERO)
+    }
+
+    #[tokio::test]
+    async fn a_refusal_is_passed_on_although_the_last_server_is_silent() {
+        let refusal = ready(Reply::bare(ResponseCode::Refused)).boxed();
+        let reply = in_order(vec![(target(false), refusal), (target(true), pending().boxed())]).await;
+        assert_eq!(reply.code, ResponseCode::Refused);
+    }
+
+    #[tokio::test]
+    async fn a_slow_server_can_answer_after_the_next_one_was_asked() {
+        let (asked, is_asked) = tokio::sync::oneshot::channel();
+        let slow = is_asked.map(|_| Reply::bare(ResponseCode::NXDomain)).boxed();
+        let dead = async move {
+            asked.send(()).unwrap();
+            pending().await
+        };
+        let reply = in_order(vec![(target(false), slow), (target(true), dead.boxed())]).await;
+        assert_eq!(reply.code, ResponseCode::NXDomain);
     }
 }
