@@ -57,7 +57,7 @@ impl LeaderFactory for BatchLeaderFactory {
             common,
             accounting,
             agents: Agents::new(operator.clone()),
-            budgets_sent: tokio::sync::watch::Sender::new(0),
+            budgets_sent: tokio::sync::watch::Sender::default(),
             round_times: Arc::new(crate::round_times::RoundTimes::new()),
             operator,
             role,

@@ -4,10 +4,11 @@ use crate::{
     accounting::Accounting,
     agents::{Agent, Agents},
     api::Failure,
+    budgets,
     driver::Message,
 };
 use access::Identity;
-use batch_core::{Answer, Command, DeriveKey, View};
+use batch_core::{Answer, Command, DeriveKey, View, policy::PolicyChange};
 use framework_durable::explain::DemandExplainer;
 use proffer_framework::operator::Operator;
 use proto_types::{Role, scheduling::Subject};
@@ -34,8 +35,7 @@ pub(crate) struct Term {
     /// The role of all jobs.
     pub(crate) role: Role,
     pub(crate) agents: Agents,
-    /// The latest version of the policy whose limits for users were sent to the master.
-    pub(crate) budgets_sent: watch::Sender<u64>,
+    pub(crate) budgets_sent: watch::Sender<budgets::Sent>,
     pub(crate) round_times: Arc<crate::round_times::RoundTimes>,
     pub(crate) other_work: crate::other_work::OtherWorkReader,
     pub(crate) secrets: crate::secrets::SecretStore,
@@ -92,20 +92,39 @@ impl Term {
     pub(crate) async fn ask_and_tell_master(&self, command: Command) -> Result<Answer, Failure> {
         let mut views = self.views();
         drop(timeout_at((self.begun() + SUBSCRIPTION_TIMEOUT).into(), views.wait_for(|view| view.subscribed)).await);
+        let before = self.view().policy_version;
         let answer = self.ask(command).await?;
         let version = self.view().policy_version;
         let confirmed = async {
-            // The SDK only sends a question after the master has answered the new periods.
-            drop(self.framework().explain(Subject::Framework).await);
-            drop(self.budgets_sent.subscribe().wait_for(|sent| *sent >= version).await);
+            if version != before {
+                budgets::confirmed(self.budgets_sent.subscribe(), version).await?;
+            }
+            Box::pin(self.periods_confirmed()).await
         };
-        let late = "the change is stored, but the master has not confirmed it, so it may only hold for jobs yet; \
-                    see `proffer status`";
-        tokio::select! {
-            confirmed = timeout(MASTER_TIMEOUT, confirmed) => confirmed.map_err(|_| Failure::unavailable(late))?,
-            () = self.master_is_away() => {}
+        let confirmed = tokio::select! {
+            confirmed = timeout(MASTER_TIMEOUT, confirmed) => confirmed,
+            () = self.master_is_away() => return Ok(answer),
+        };
+        match confirmed.unwrap_or_else(|_| Err("no answer in time".to_owned())) {
+            Err(why) if self.view().subscribed => Err(Failure::unavailable(format!(
+                "the change is stored, but the master has not confirmed it ({why}), so it may only hold for jobs yet; \
+                 see `proffer status`"
+            ))),
+            _ => Ok(answer),
         }
-        Ok(answer)
+    }
+
+    /// Waits until the master has answered the periods of reserved agents. The error says why it may lack them.
+    async fn periods_confirmed(&self) -> Result<(), String> {
+        // The SDK only sends a question after the master has answered the new periods.
+        self.framework().explain(Subject::Framework).await.map_err(|error| error.to_string())?;
+        // The view lags behind the core. After the answer to any later command, it shows a refusal.
+        let nothing = PolicyChange { policy: (*self.view().policy).clone(), version: None, dry_run: true };
+        drop(self.ask(Command::ApplyPolicy(Box::new(nothing))).await);
+        match self.view().refused_periods {
+            Some(_) => Err("the batch framework's user lacks the permission operate".to_owned()),
+            None => Ok(()),
+        }
     }
 
     /// Puts a command to the core and waits until what came of it is stored.

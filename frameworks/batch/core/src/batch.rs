@@ -73,6 +73,7 @@ struct OfferPacing {
 
 /// What readers see: everything that is stored, and why what waits does so. A copy costs nothing.
 #[derive(Debug, Clone, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct View {
     pub jobs: OrdMap<JobId, Arc<Job>>,
     /// By partition, the job for which room is reserved, and its latest start by the time limits of others, in
@@ -86,7 +87,7 @@ pub struct View {
     /// The demands of waiting jobs.
     pub(crate) demands: Arc<Vec<DemandName>>,
     /// Set while the framework has periods, but lacks the permission for them.
-    pub(crate) refused_periods: Option<Arc<Problem>>,
+    pub refused_periods: Option<Arc<Problem>>,
     /// Whether demands depend on [`Input::Agents`] now.
     pub needs_agents: bool,
     pub framework: Option<FrameworkId>,
@@ -98,6 +99,8 @@ pub struct View {
     pub policy_version: u64,
     /// The partitions that agents name with their attribute.
     pub agent_partitions: Arc<AgentPartitions>,
+    /// Whether those are stored, even if there are none.
+    pub knows_agent_partitions: bool,
     /// The jobs that have not ended.
     pub(crate) unended: OrdSet<JobId>,
     /// Those of them that lack the values of their secrets.

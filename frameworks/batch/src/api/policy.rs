@@ -61,8 +61,7 @@ pub(super) async fn learn_partitions(term: &Term, spec: &Spec) -> Result<(), Fai
     if spec.partitions().all(|name| view.policy.partitions.contains_key(name)) {
         return Ok(());
     }
-    let known = view.partition_names();
-    let is_known = spec.partitions().all(|name| known.contains(name));
+    let is_known = spec.partitions().all(|name| view.accepts_partition(name));
     let mut found = None;
     for age in AGES {
         let Some(agents) = term.known_agents(age, MASTER_TIMEOUT).await else {
@@ -70,7 +69,7 @@ pub(super) async fn learn_partitions(term: &Term, spec: &Spec) -> Result<(), Fai
             return if is_known { Ok(()) } else { Err(Failure::not_ready(why)) };
         };
         found = (!agents.is_empty()).then(|| AgentPartitions::of(agents.iter().map(|agent| &agent.info)));
-        if (is_known || known.is_empty()) && found.as_ref() == Some(&*view.agent_partitions) {
+        if is_known && view.knows_agent_partitions && found.as_ref() == Some(&*view.agent_partitions) {
             return Ok(());
         }
     }

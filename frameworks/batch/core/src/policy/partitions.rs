@@ -88,6 +88,16 @@ impl View {
         !self.has_partitions() || self.policy.in_partition(name, agent)
     }
 
+    /// Whether a job may name this partition while no master lists the agents.
+    #[must_use]
+    pub fn accepts_partition(&self, name: &str) -> bool {
+        if self.has_partitions() {
+            self.partition_names().contains(name)
+        } else {
+            self.knows_agent_partitions || name == PARTITION
+        }
+    }
+
     /// The partitions that jobs may name. Empty if they may name any.
     #[must_use]
     pub fn partition_names(&self) -> BTreeSet<&str> {
@@ -109,7 +119,8 @@ impl Batch {
     }
 
     pub(crate) fn set_agent_partitions(&mut self, partitions: AgentPartitions) {
-        if partitions != *self.view.agent_partitions {
+        if !self.view.knows_agent_partitions || partitions != *self.view.agent_partitions {
+            self.view.knows_agent_partitions = true;
             self.outbox.put(&Key::AgentPartitions, crate::store::json(&partitions));
             self.view.agent_partitions = Arc::new(partitions);
             self.on_policy_change();

@@ -99,7 +99,10 @@ impl Batch {
             Key::Last => self.last = text()?.parse()?,
             Key::OtherWork => self.view.other_work_billed_ms = text()?.parse()?,
             Key::Restored => {}
-            Key::AgentPartitions => self.view.agent_partitions = Arc::new(from_slice(bytes)?),
+            Key::AgentPartitions => {
+                self.view.agent_partitions = Arc::new(from_slice(bytes)?);
+                self.view.knows_agent_partitions = true;
+            }
             Key::Policy => self.set_policy(from_slice(bytes)?),
             Key::Restore => self.recover_restore(from_slice(bytes)?),
             Key::Job(id) => {

@@ -185,6 +185,16 @@ fn agents_define_partitions_with_their_attribute() {
 }
 
 #[test]
+fn a_new_leader_remembers_that_there_are_no_partitions() {
+    let mut world = World::new(&[("n2", AGENT)]);
+    assert!(world.view().accepts_partition("main") && !world.view().accepts_partition("gpu"));
+    world.input(Input::AgentPartitions(AgentPartitions::default()));
+    submit(&mut world, "ann", json!({"partition": "gpu"})).unwrap();
+    world.crash();
+    assert!(world.view().accepts_partition("long"));
+}
+
+#[test]
 fn an_edit_of_an_outdated_version_and_a_dry_run_change_nothing() {
     let (mut world, other) = (lab(), json!({"licenses": {"a": 1}}));
     assert!(matches!(world.ask(change(other.clone(), Some(0), false)), Err(Refused::Conflict(_))));
