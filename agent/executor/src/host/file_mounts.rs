@@ -8,7 +8,8 @@ use super::{
     safe_path::Found,
 };
 use nix::{
-    fcntl::{OFlag, open},
+    errno::Errno,
+    fcntl::{FallocateFlags, OFlag, fallocate, open},
     sched::{CloneFlags, unshare},
     sys::stat::Mode,
 };
@@ -146,6 +147,13 @@ pub(super) fn write_in_place(path: &Path, text: &[u8]) -> io::Result<()> {
     }
     let file = File::options().write(true).create(true).truncate(false).open(path)?;
     file.set_permissions(Permissions::from_mode(0o644))?;
+    // A full disk must not leave half of the new text. Not all file systems can reserve space.
+    let length = text.len().try_into().map_err(io::Error::other)?;
+    if let Err(full @ (Errno::ENOSPC | Errno::EDQUOT)) =
+        fallocate(&file, FallocateFlags::FALLOC_FL_KEEP_SIZE, 0, length)
+    {
+        return Err(full.into());
+    }
     file.write_all_at(text, 0)?;
     file.set_len(text.len() as u64)
 }
