@@ -45,8 +45,7 @@ impl StartDirectory {
         user_name(start)
             .map_or(Ok(()), |name| unix_ids::admit(&launcher.layout, name, None))
             .map_err(io::Error::other)?;
-        // A process cannot join a group later, when it gets a task with a GPU. Until then its cgroup denies the devices.
-        let user = other_user(user_name(start))?.map(|user| gpus::with_groups(user, &launcher.layout));
+        let user = other_user(user_name(start))?;
         let draft = StagingSandbox::make(&run, user.as_ref().map(Account::owner))?;
         Ok(Self::Custom { draft, user })
     }
@@ -148,6 +147,8 @@ fn finish(
         limits = limits.into_iter().map(Limit::capped).collect();
     }
     let setup = PreExec::prepare(launcher, start)?;
+    let gets_groups = launcher.limits.gets_gpu_groups(&start.framework, &start.info.id);
+    let user = user.map(|user| if gets_groups { gpus::with_groups(user, &launcher.layout) } else { user });
     command
         .stdin(Stdio::null())
         .env("PROFFER_AGENT_SOCKET", &launcher.socket)

@@ -4,7 +4,7 @@
 //! they can open, so allowing them one by one would change the numbers of running tasks.
 //!
 //! Limits rise before the executor receives a task. They fall a little later, and only once the executor's memory fits.
-//! While neither the executor nor a task claims memory, it has no memory limit, like a task without `mem`.
+//! An executor whose tasks claim no memory has no limit, like a task without `mem`. An idle one has [`IDLE_MEMORY`].
 
 use super::cgroups::{group_name, kill_all_in, open_procs};
 use agent_core::{Body, Change, Effect};
@@ -36,6 +36,9 @@ const REMOVE_ATTEMPTS: usize = 20;
 /// The highest limit of processes that the kernel accepts.
 const PIDS_MAX: u32 = 1 << 22;
 
+/// The limit of an executor without tasks or memory of its own. It bounds the processes that tasks have left behind.
+const IDLE_MEMORY: u64 = 1 << 30;
+
 type Key = (FrameworkId, ExecutorId);
 
 /// The cgroups of all custom executors. Clones are the same.
@@ -62,6 +65,10 @@ struct Executor {
     oom_kills: u64,
     /// Whether it or one of its tasks has had a GPU.
     has_gpus: bool,
+    /// Whether its cgroup denied the GPUs at its start.
+    starts_denied: bool,
+    /// Whether its memory limit is [`IDLE_MEMORY`] and not a claim. The next task must not inherit that.
+    has_idle_limit: bool,
     /// Orders the writes to its cgroup, so that old, lower limits never replace new ones. Taken before the table's lock.
     write_lock: Arc<Mutex<()>>,
 }
@@ -73,11 +80,11 @@ impl ExecutorLimits {
 
     /// Follows the starts and ends of custom executors and their tasks, and raises their limits.
     pub(crate) fn note(&self, effects: &[Effect]) {
-        let Some(hierarchy) = &self.hierarchy else { return };
         let mut changed = BTreeSet::new();
         for effect in effects {
             changed.extend(self.note_one(&effect.body));
         }
+        let Some(hierarchy) = &self.hierarchy else { return };
         for key in changed {
             self.write_cgroup(&key, |executor| {
                 if executor.has_gpus && !self.gpus.is_empty() {
@@ -86,7 +93,7 @@ impl ExecutorLimits {
                 }
                 let (wanted, old) = (executor.wanted(self.pids_max), executor.limits);
                 // After a restart of the agent or a time without a limit, it may use more than its tasks have now.
-                let kept = old.map(|old| old.memory_bytes).filter(|bytes| *bytes > 0);
+                let kept = old.map(|old| old.memory_bytes).filter(|bytes| *bytes > 0 && !executor.has_idle_limit);
                 let kept = kept.unwrap_or_else(|| executor.memory_if_above(hierarchy, wanted));
                 let memory_bytes = if wanted.memory_bytes == 0 { 0 } else { wanted.memory_bytes.max(kept) };
                 executor.set(hierarchy, Limits { memory_bytes, ..wanted });
@@ -103,6 +110,7 @@ impl ExecutorLimits {
         let result = write(&mut copy);
         if let Some(executor) = self.executors().get_mut(key).filter(|executor| executor.token == copy.token) {
             executor.limits = copy.limits;
+            (executor.has_idle_limit, executor.starts_denied) = (copy.has_idle_limit, copy.starts_denied);
         }
         Some(result)
     }
@@ -160,15 +168,23 @@ impl ExecutorLimits {
         let limited = self.write_cgroup(&(framework.clone(), id.clone()), |executor| -> io::Result<()> {
             let wanted = executor.wanted(self.pids_max);
             hierarchy.set_limits(&cgroup(token), wanted)?;
-            executor.limits = Some(wanted);
+            executor.record(wanted);
             if !executor.has_gpus && !self.gpus.is_empty() {
                 let denied = hierarchy.deny_devices(&cgroup(token), &self.gpus);
+                executor.starts_denied = denied.is_ok();
                 directories.extend(denied.inspect_err(|error| warn!(%error, "an executor can open all GPUs")));
             }
             Ok(())
         });
         limited.transpose()?;
         directories.iter().map(|directory| open_procs(directory)).collect()
+    }
+
+    /// A process cannot join a group later, when it gets a task with a GPU. So an executor without GPUs joins the groups
+    /// of the devices too, but only if [`Self::procs_files`] has denied it the devices.
+    pub(super) fn gets_gpu_groups(&self, framework: &FrameworkId, id: &ExecutorId) -> bool {
+        let key = (framework.clone(), id.clone());
+        self.executors().get(&key).is_some_and(|executor| executor.has_gpus || executor.starts_denied)
     }
 
     /// Why the kernel killed processes of this start of an executor for lack of memory, if it did.
@@ -196,7 +212,7 @@ impl ExecutorLimits {
     pub(crate) async fn watch(self, layout: Layout) {
         loop {
             tokio::time::sleep(WATCH_INTERVAL).await;
-            if !self.executors().is_empty() {
+            if self.hierarchy.is_some() && !self.executors().is_empty() {
                 let (limits, layout) = (self.clone(), layout.clone());
                 let round = tokio::task::spawn_blocking(move || {
                     limits.lower();
@@ -256,8 +272,18 @@ impl ExecutorLimits {
 }
 
 impl Executor {
+    fn is_idle(&self) -> bool {
+        self.tasks.is_empty() && self.own.1 == 0
+    }
+
+    fn record(&mut self, limits: Limits) {
+        self.limits = Some(limits);
+        self.has_idle_limit = self.is_idle() && limits.memory_bytes == IDLE_MEMORY;
+    }
+
     fn wanted(&self, pids_max: u32) -> Limits {
         let (cpus_milli, memory_bytes) = self.tasks.values().fold(self.own, |sum, one| (sum.0 + one.0, sum.1 + one.1));
+        let memory_bytes = if self.is_idle() { IDLE_MEMORY } else { memory_bytes };
         let shares = u32::try_from(self.tasks.len() + 1).unwrap_or(u32::MAX);
         Limits { cpus_milli, memory_bytes, pids_max: pids_max.saturating_mul(shares).min(PIDS_MAX) }
     }
@@ -275,7 +301,7 @@ impl Executor {
             return;
         }
         match hierarchy.set_limits(&name, limits) {
-            Ok(()) => self.limits = Some(limits),
+            Ok(()) => self.record(limits),
             Err(error) if error.kind() == io::ErrorKind::ResourceBusy => {
                 debug!(%error, "an executor's memory is in use")
             }
@@ -299,7 +325,7 @@ mod tests {
     use std::{sync::mpsc, thread};
 
     #[test]
-    fn an_executor_has_a_memory_limit_only_while_memory_is_claimed() {
+    fn an_idle_executor_has_a_generous_limit_that_no_claim_inherits() {
         let root = tempfile::tempdir().unwrap();
         let directory = root.path().join(cgroup("t"));
         fs::create_dir(&directory).unwrap();
@@ -315,10 +341,11 @@ mod tests {
             limits.note(&[Effect { after: None, body }]);
             fs::read_to_string(directory.join("memory.max")).unwrap()
         };
-        assert_eq!([0, 0, 8000].map(limit_with), ["max", "max", "8000"]);
+        let idle = IDLE_MEMORY.to_string();
+        assert_eq!([0, 0, 8000].map(limit_with), [idle.as_str(), idle.as_str(), "8000"]);
         limits.change(&framework, &id, |executor| executor.own.1 = 0);
         limits.lower();
-        assert_eq!(fs::read_to_string(directory.join("memory.max")).unwrap(), "max");
+        assert_eq!(fs::read_to_string(directory.join("memory.max")).unwrap(), idle);
     }
 
     #[test]
@@ -354,5 +381,23 @@ mod tests {
             noted.expect("the driver must not wait for the write");
         });
         assert_eq!(limits.executors()[&key].limits.map(|limits| limits.pids_max), Some(10));
+    }
+
+    #[test]
+    fn an_executor_that_is_not_denied_the_gpus_gets_their_groups_only_with_a_gpu() {
+        let root = tempfile::tempdir().unwrap();
+        let directory = root.path().join(cgroup("t"));
+        fs::create_dir(&directory).unwrap();
+        fs::write(directory.join("cgroup.procs"), "").unwrap();
+        let (framework, id) = (FrameworkId::new("f").unwrap(), ExecutorId::new("e").unwrap());
+        // The denial fails in a plain directory.
+        for hierarchy in [None, Some(Hierarchy::V2 { root: root.path().into(), controllers: Vec::new() })] {
+            let limits = ExecutorLimits::new(hierarchy, 10, vec![DeviceNumber { major: 195, minor: 0 }]);
+            for has_gpus in [false, true] {
+                limits.change(&framework, &id, |executor| executor.has_gpus = has_gpus);
+                limits.procs_files(&framework, &id, "t").unwrap();
+                assert_eq!(limits.gets_gpu_groups(&framework, &id), has_gpus);
+            }
+        }
     }
 }
