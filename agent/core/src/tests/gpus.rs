@@ -161,3 +161,15 @@ fn a_task_gets_its_pinned_gpus_or_none() {
     assert_eq!(gpus(&world, ["any", "first"]), ["GPU-b", "GPU-a,GPU-c"]);
     assert_eq!(world.agent.frameworks.select(|task| !task.is_over()).len(), 2);
 }
+
+#[test]
+fn a_task_that_avoids_gpus_gets_the_last_of_the_others() {
+    let mut world = world(&["0", "1", "2", "3", "4"]);
+    let avoiding = |id, avoided: &str| {
+        let mut info = TaskInfo::clone(&task(id, "gpus:1"));
+        info.labels.insert("proffer.avoid_gpus".to_owned(), avoided.to_owned());
+        Arc::new(info)
+    };
+    world.launch(&[avoiding("a", ""), avoiding("b", "nvidia.com/gpu=3"), task("job", "gpus:1"), avoiding("c", "1,3")]);
+    assert_eq!(gpus(&world, ["a", "b", "job", "c"]), ["4", "2", "0", "1"]);
+}

@@ -7,8 +7,12 @@ use crate::{
     Answer, ClaimState, Container, Engine, Key, Pool, Refusal, amounts::gpus_of, containers::signed_labels,
     store::Object,
 };
-use proto_types::{GpuDevice, TaskStatus};
+use proto_types::{GpuDevice, TaskState, TaskStatus};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+/// Makes the agent choose from its last GPUs, and take the listed ones only if it must, in their order.
+const AVOID_LABEL: &str = "proffer.avoid_gpus";
 
 /// The GPUs that a `HostConfig` names, as with `--gpus device=1`.
 ///
@@ -90,9 +94,39 @@ impl Container {
     pub fn lacks_gpus(&self) -> bool {
         (self.gpus.len() as u64) < self.amounts.gpus
     }
+
+    /// The GPUs to create it with. A node executor before 0.5 tells none; then it gets the first, as from an engine.
+    #[must_use]
+    pub fn gpus_or_first(&self) -> Vec<String> {
+        let first = (0..self.amounts.gpus).map(|index| index.to_string()).filter(|gpu| !self.gpus.contains(gpu));
+        self.gpus.iter().cloned().chain(first).take(usize::try_from(self.amounts.gpus).unwrap_or(usize::MAX)).collect()
+    }
+}
+
+/// Whether the agent has refused a claim because another task has one of its pinned GPUs.
+pub(crate) fn is_taken(status: &TaskStatus) -> bool {
+    status.state == TaskState::Dropped && status.message.starts_with("GPU ") && status.message.contains("in use")
 }
 
 impl Pool {
+    /// The label that keeps a new container off the GPUs that stopped containers need for their next start.
+    pub(crate) fn avoid_gpus_label(&self, container: &Container) -> Option<(String, String)> {
+        if !container.id.is_empty() || !container.lacks_gpus() {
+            return None;
+        }
+        let (keys, mut users) = (self.containers.on_agent(&container.agent), BTreeMap::<&str, (bool, usize)>::new());
+        for other in keys.iter().filter_map(|key| self.view.containers.get(key)) {
+            for gpu in &other.gpus {
+                let (restarts, count) = users.entry(gpu).or_default();
+                *restarts |= other.has_restart_policy;
+                *count += 1;
+            }
+        }
+        let mut gpus: Vec<&str> = users.keys().copied().collect();
+        gpus.sort_by_key(|gpu| users[gpu]);
+        Some((AVOID_LABEL.to_owned(), gpus.join(",")))
+    }
+
     /// Notes the GPUs in the first update of a claim, unless the container exists already.
     pub(crate) fn note_gpus(&mut self, key: &Key, status: &TaskStatus) {
         if !status.data.is_empty() && self.container(key).is_ok_and(|one| one.id.is_empty() && one.lacks_gpus()) {

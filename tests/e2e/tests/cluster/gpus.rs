@@ -141,16 +141,16 @@ async fn containers_of_the_front_get_the_gpus_of_their_claims_at_every_start() -
     let docker = &pool.docker;
     docker.eventually("docker run --rm $IMAGE sh -c 'echo $NVIDIA_VISIBLE_DEVICES'", "void").await?;
     let start = |name: &str, gpus: &str| format!("docker run -d --name {name} --gpus {gpus} $IMAGE sleep 600");
-    for line in [start("one", "1"), start("two", "all"), "docker kill one two".to_owned()] {
+    for line in [start("one", "1") + " && docker kill one", start("two", "all") + " && docker kill two"] {
         docker.run(&line).await?;
+        pool.claims_are(&[]).await?;
     }
-    pool.claims_are(&[]).await?;
     docker.run("docker start two").await?;
     docker.prints("proffer run --gpus 2 -- sh -c 'echo $NVIDIA_VISIBLE_DEVICES' 2>/dev/null", "0,2").await?;
-    docker.run(&start("named", "device=0")).await?;
-    docker.fails("docker start one", 1, "GPU 0 is in use by another task").await?;
+    docker.run(&start("named", "device=2")).await?;
+    docker.fails("docker start one", 1, "GPU 2 is in use by another task").await?;
     let seen = fs::read_to_string(directory.join("bin/seen"))?;
-    assert_eq!(seen.matches(char::is_numeric).collect::<Vec<_>>(), ["0", "1", "1", "0"]);
+    assert_eq!(seen.matches(char::is_numeric).collect::<Vec<_>>(), ["2", "1", "1", "2"]);
     Ok(())
 }
 

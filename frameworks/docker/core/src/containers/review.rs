@@ -147,13 +147,14 @@ impl Pool {
         }
     }
 
-    /// Whether the container runs without a claim, and should get one. Stops it if that takes too long.
+    /// Whether the container runs without a claim, and should get one. Stops it if that takes too long, or if
+    /// another task has its GPU.
     fn review_unclaimed(&mut self, container: &Container, is_current: bool, deadlines: &mut Deadlines) -> bool {
         let key = &container.key;
         let is_confirmed = container.claim.as_ref().is_some_and(|claim| claim.state != ClaimState::Launched);
         if !is_current || !container.state.runs() || is_confirmed {
             let progress = self.progress(key);
-            progress.stop_at = None;
+            (progress.stop_at, progress.is_gpu_taken) = (None, false);
             if progress.unclaimed_since.take().is_some() {
                 self.view.unclaimed.remove(key);
             }
@@ -164,13 +165,18 @@ impl Pool {
         // Only time with a master counts, because there are no offers without one.
         let counted_from = if self.view.subscribed { since.max(self.subscribed_at) } else { deadlines.now };
         let limit = self.config.adopt_within.max(SETTLE * 2);
-        if container.claim.is_some() || !deadlines.has_passed(counted_from + limit) {
+        let is_gpu_taken = self.progress(key).is_gpu_taken;
+        if container.claim.is_some() || !(is_gpu_taken || deadlines.has_passed(counted_from + limit)) {
             return deadlines.has_passed(since + SETTLE);
         }
         if self.progress(key).stop_at.is_none() {
             let (name, why) = (&container.name, self.why_unclaimed(container));
-            let summary = format!("container {name} is stopped after {} without a claim: {why}", span(limit));
-            self.record("container_stopped", container, summary);
+            let when =
+                if is_gpu_taken { "at once".to_owned() } else { format!("after {} without a claim", span(limit)) };
+            self.record("container_stopped", container, format!("container {name} is stopped {when}: {why}"));
+            if is_gpu_taken && container.has_restart_policy {
+                self.set_resumes(key, true);
+            }
         }
         if deadlines.repeats(&mut self.progress(key).stop_at) {
             self.outbox.push(Action::StopContainer(container.agent.clone(), container.id.clone()));

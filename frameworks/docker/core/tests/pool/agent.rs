@@ -2,7 +2,7 @@
 
 use docker_front_core::{ContainerState, Engine, NodeReport, Placed, ReportedContainer, labels};
 use proto_types::{
-    AgentId, AgentInfo, Resources, TaskId, TaskInfo, TaskState, TaskStatus, resources::parse_attributes,
+    AgentId, AgentInfo, GpuDevice, Resources, TaskId, TaskInfo, TaskState, TaskStatus, resources::parse_attributes,
     status::Source, time::Wall,
 };
 use serde_json::json;
@@ -31,6 +31,8 @@ pub(crate) struct Agent {
     pub(crate) updates: VecDeque<TaskStatus>,
     /// The names of the running containers that the front has stopped.
     pub(crate) stopped: Vec<String>,
+    /// The GPU that a task of another framework has.
+    pub(crate) taken_gpu: Option<GpuDevice>,
 }
 
 pub(crate) struct Task {
@@ -67,6 +69,7 @@ impl Agent {
             reports: VecDeque::new(),
             updates: VecDeque::new(),
             stopped: Vec::new(),
+            taken_gpu: None,
         }
     }
 
@@ -144,6 +147,10 @@ impl Agent {
     pub(crate) fn launch(&mut self, executor: &Resources, info: Arc<TaskInfo>) {
         if self.executor.replace(executor.clone()).is_none() {
             self.free.subtract(executor).expect("an executor fits into its offer");
+        }
+        if let Some(gpu) = self.taken_gpu.as_ref().filter(|gpu| info.options.pinned_gpus.contains(gpu)) {
+            let message = format!("GPU {gpu} is in use by another task");
+            return self.updates.push_back(TaskStatus { message, ..self.status(&info.id, TaskState::Dropped) });
         }
         self.free.subtract(&info.resources).expect("a launch fits into its offer");
         let (key, has_container) = (key_of(&info.id).to_owned(), !info.data.is_empty());

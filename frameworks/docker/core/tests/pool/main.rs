@@ -3,6 +3,7 @@
 mod agent;
 mod claims;
 mod faults;
+mod gpus;
 mod names;
 mod nodes;
 mod placement;

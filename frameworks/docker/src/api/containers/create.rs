@@ -19,6 +19,9 @@ use serde_json::{Value, json};
 /// Engines refuse a smaller `MemoryReservation`.
 const RESERVATION_MIB_MIN: u64 = 6;
 
+const UNKNOWN_GPUS: &str = "the container may share its GPUs with another task, because its agent did not say which \
+    are free. Upgrade and drain that agent, then create the container again";
+
 pub(crate) async fn create(mut call: Call, request: Request) -> Result<Response, Failure> {
     let mut body = access::create(&call.caller, &api::body(request).await?)?;
     if text(&body["Image"]).is_empty() {
@@ -61,10 +64,10 @@ async fn assign_gpus(call: &Call, body: &mut Value, mut placed: Placed) -> Resul
     let (view, container) = (call.term.view(), &placed.container);
     if let Some(node) = view.nodes.get(&container.agent)
         && (container.amounts.gpus > 0 || node.info.resources.gpus() != Ok(0))
-        && !container.lacks_gpus()
     {
-        gpus::assign(&mut body["HostConfig"], &container.gpus, &node.engine);
-        gpus::hide_others(body, &container.gpus, call.is_privileged());
+        let given = container.gpus_or_first();
+        gpus::assign(&mut body["HostConfig"], &given, &node.engine);
+        gpus::hide_others(body, &given, call.is_privileged());
     }
     Ok(placed)
 }
@@ -198,6 +201,7 @@ async fn create_at_engine(
     let has_floor = reserve_memory(host_config, container.amounts);
 
     let (url, mut notes) = (call.url(&["containers", "create"]), Vec::new());
+    notes.extend(container.lacks_gpus().then(|| Value::from(UNKNOWN_GPUS)));
     let created = loop {
         match success(engines.call(agent, Method::POST, &url, Some(&body)).await?) {
             Ok(created) => break created,
