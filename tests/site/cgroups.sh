@@ -30,10 +30,16 @@ join_cgroups() {
 }
 
 create_site_cgroups() {
+    local group
     # In version 2, a group with processes cannot pass its controllers on, so the site's is at the top.
     cgroups_of $$ | sed "\$c $unified" | sed "s|/*\$|/proffer-site-$$|" >"$SITE/cgroups"
     create_cgroups <"$SITE/cgroups"
     sed 's/\</+/g' "$(unified_cgroup .)/cgroup.controllers" >"$(unified_cgroup .)/cgroup.subtree_control"
+    # By default, all machines together would get the CPU time of one process beside them.
+    while read -r group; do
+        [ ! -e "$group/cpu.shares" ] || echo 10240 >"$group/cpu.shares"
+        [ ! -e "$group/cpu.weight" ] || echo 1000 >"$group/cpu.weight"
+    done <"$SITE/cgroups"
 }
 
 # Prints the groups of this name below the site's.

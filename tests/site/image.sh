@@ -11,13 +11,13 @@ umask 022
 here=$(dirname "$(realpath "$0")")
 requirements=$here/../../frameworks/python/requirements
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/proffer-tests/site
-image=$cache/$(cat "$0" "$requirements"/{newest,tests}.txt <(command -v micromamba) | sha256sum | cut -c 1-12)
+image=$cache/$(cat "$0" "$requirements"/{newest,tests}.txt <(type -t micromamba) | sha256sum | cut -c 1-12)
 system=$image/system
 
 packages=(
     systemd systemd-sysv dbus ca-certificates iproute2 iptables procps curl openssl bind9-dnsutils busybox-static
     zookeeper haproxy docker.io postgresql redis-server python3 python3-venv
-    gcc libc6-dev mpich libmpich-dev openmpi-bin libopenmpi-dev
+    gcc libc6-dev openmpi-bin libopenmpi-dev
     dnsmasq-base docker-registry
 )
 python_packages=(cloudpickle flit_core grpcio pathspec protobuf cryptography distributed pandas pyarrow scikit-learn)
@@ -51,11 +51,13 @@ install_python() {
     mv "$system$environment" "$image/workstation/opt"
 }
 
-# Debian 12 has neither Open MPI 5 nor the current Compose. Without micromamba, their tests are skipped.
+# Debian 12 has neither Open MPI 5 nor the current Compose, and its MPICH sometimes hangs in MPI_Finalize over TCP.
+# Without micromamba, their tests are skipped.
 install_from_conda() {
     command -v micromamba >/dev/null || return 0
     micromamba create --yes --quiet --channel conda-forge --prefix "$system/opt/conda" --relocate-prefix /opt/conda \
         openmpi=5 docker-compose=5.5.1
+    micromamba create --yes --quiet --channel conda-forge --prefix "$system/opt/mpich" --relocate-prefix /opt/mpich 'mpich>=4.3'
     mkdir -p "$system/usr/local/lib/docker/cli-plugins"
     ln -s /opt/conda/bin/docker-compose "$system/usr/local/lib/docker/cli-plugins/"
 }
@@ -104,7 +106,9 @@ build() {
     # Several checkouts may be tested at the same time.
     exec 9>"$cache/lock"
     flock 9
-    [ ! -e "$image/complete" ] || return 0
+    [ ! -e "$image/complete" ] || { touch "$image" && return; }
+    # Each image takes gigabytes, so those go that no checkout has used for a day.
+    find "$cache" -mindepth 1 -maxdepth 1 -type d -mtime +0 -exec rm -rf --one-file-system {} +
     echo "tests/site/image.sh: building the image of the test machines in $image"
     rm -rf --one-file-system "$image"
     mkdir "$image"

@@ -13,8 +13,6 @@ on() {
     ! is_workstation "$name" || path=/opt/python/bin:$path
     read -r init 2>/dev/null <"$SITE/$name/init" || fail "$name is off"
     join_cgroups < <(cgroups_of "$init")
-    # Ctrl-C is for the line, and not for the nsenter that waits for it.
-    trap '' INT
     exec nsenter --all --target "$init" /usr/bin/env --ignore-environment --default-signal --chdir "$home" \
         HOME="$home" USER="$user" LOGNAME="$user" SHELL=/bin/bash LANG=C.UTF-8 PATH="$path" TERM="${TERM:-dumb}" \
         setpriv --reuid "$user" --regid "$([ "$user" = root ] && echo root || echo people)" --init-groups \

@@ -12,4 +12,5 @@ mod marathon;
 mod masters;
 mod operations;
 mod security;
+mod site;
 mod traffic;

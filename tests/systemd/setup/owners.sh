@@ -1,2 +1,0 @@
-# shellcheck shell=bash source=/dev/null disable=SC2154
-. "$here/setup/units.sh"
