@@ -41,11 +41,8 @@ pub(crate) async fn follow(
     balancer: &str,
     run: impl AsyncFn(&str) -> Result<String>,
 ) -> Result<()> {
-    let root = pebble.root();
-    fs::write(
-        home.join(".curlrc"),
-        format!("fail\nnoproxy *\ncacert {}\nconnect-to {HOST}:443:{balancer}\n", root.display()),
-    )?;
+    fs::copy(pebble.root(), home.join("roots.pem"))?;
+    fs::write(home.join(".curlrc"), format!("fail\nnoproxy *\ncacert roots.pem\nconnect-to {HOST}:443:{balancer}\n"))?;
     let tasks = async |app: &str, field: &str| {
         let shown: Value = serde_json::from_str(&run(&format!("proffer app show /shop/{app} --json")).await?)?;
         anyhow::Ok(

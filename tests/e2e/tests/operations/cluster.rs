@@ -7,13 +7,13 @@ use crate::operations::{
     machine::Machine,
     record::Record,
     setup::Manual,
-    shell::{AGENT_CPUS, Shell},
     visitors::{self, Visitors},
 };
 use anyhow::{Context, Result, ensure};
 use e2e::{
     external::pebble::{Pebble, Setup},
-    process::machine::{Network, TEST_HOST},
+    process::machine::TEST_HOST,
+    site::{Shell, Site},
 };
 use harness::wait::eventually;
 use proffer_client::datetime::now;
@@ -32,16 +32,34 @@ const HEALTH_CHECK: &str = r#"'healthChecks=[{"protocol":"HTTP","path":"/","inte
 /// The load balancer that the visitors and the ACME server use. The manual has a second one.
 pub(crate) const BALANCER: &str = "10.0.0.7";
 
+/// The agents have the suite's programs in this shared directory, and tasks leave their evidence there.
+pub(crate) const PROGRAMS: &str = "/home/operations";
+
+/// The site's certificate on the load balancers.
+const CERTIFICATE: &str = "/etc/ssl/web.pem";
+
+/// Returns the test's path to [`PROGRAMS`].
+fn install_programs(site: &Site) -> Result<PathBuf> {
+    let directory = site.directory().join(PROGRAMS.trim_start_matches('/'));
+    fs::create_dir(&directory)?;
+    fs::set_permissions(&directory, PermissionsExt::from_mode(0o777))?;
+    for source in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/operations/programs"))? {
+        let source = source?;
+        fs::write(directory.join(source.file_name()), fs::read(source.path())?)?;
+    }
+    Ok(directory)
+}
+
 pub(crate) struct Cluster {
     pub(crate) manual: Manual,
     pub(crate) pebble: Pebble,
     pub(crate) machines: Vec<Machine>,
-    /// A user on a machine of their own, who knows one master's address.
+    /// The administrator on a laptop, who knows one master's address.
     pub(crate) user: Shell,
     pub(crate) visitors: Rc<Visitors>,
     pub(crate) record: Rc<RefCell<Record>>,
     pub(crate) jobs: Jobs,
-    /// A directory in which tasks leave their evidence.
+    /// The test's path to [`PROGRAMS`].
     pub(crate) evidence: PathBuf,
     /// The site's last good certificate, with its key, as PEM.
     pub(crate) certificate: String,
@@ -53,18 +71,15 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Sets it up in this directory, and deploys the manual's shop, the site, the stream and the database.
-    pub(crate) async fn start(directory: &Path) -> Result<Self> {
-        let user = Shell::of_user(directory)?;
-        let evidence = directory.join("evidence");
-        for (path, mode) in [(&user.home, 0o755), (&evidence, 0o777)] {
-            fs::create_dir_all(path)?;
-            fs::set_permissions(path, PermissionsExt::from_mode(mode))?;
-        }
-        let network = Network::enter()?;
+    /// Sets it up, and deploys the manual's shop, the site, the stream and the database.
+    pub(crate) async fn start() -> Result<Self> {
+        e2e::require!(Program("pebble"));
+        let site = Site::start().await?;
+        let (user, evidence) = (site.add("laptop", "10.0.0.2").await?, install_programs(&site)?);
         let pebble =
-            Pebble::start(directory, Setup { host: TEST_HOST, sites: (BALANCER, 80), ..Setup::local(80) }).await?;
-        let mut manual = Manual::new(network, &user, &pebble)?;
+            Pebble::start(site.directory(), Setup { host: TEST_HOST, sites: (BALANCER, 80), ..Setup::local(80) })
+                .await?;
+        let mut manual = Manual::new(&user, &pebble)?;
         let machines = manual.set_up_all_but_one_agent().await?;
         let mut cluster = Self {
             manual,
@@ -83,19 +98,16 @@ impl Cluster {
         eventually(async || cluster.expect_all_servers().await).await?;
         Box::pin(cluster.check_joining()).await?;
         let (user, balancer) = (&cluster.user, format!("{BALANCER}:443"));
-        Box::pin(web_application::follow(&user.home, &cluster.pebble, &balancer, async |line| user.run(line).await))
+        Box::pin(web_application::follow(&user.home(), &cluster.pebble, &balancer, async |line| user.run(line).await))
             .await?;
-        let second = format!(
-            "curl -q --noproxy '*' --fail --cacert {} --connect-to ::10.0.0.6:",
-            cluster.pebble.root().display()
-        );
+        let second = "curl -q --fail --cacert roots.pem --connect-to ::10.0.0.6:";
         eventually(async || cluster.user.run(&format!("{second} https://{}/", web_application::HOST)).await).await?;
         cluster.certificate = cluster.new_certificate().await?;
         cluster.install_certificate(&cluster.certificate)?;
         for kind in ["secret", "config"] {
             cluster.set(kind, "first").await?;
         }
-        let fields = format!("instances=2 labels.HAPROXY_0_SSL_CERT=/etc/ssl/private/web.pem {SETTINGS}");
+        let fields = format!("instances=2 labels.HAPROXY_0_SSL_CERT={CERTIFICATE} {SETTINGS}");
         cluster.add_app("web", &fields).await?;
         // Its connection never ends by itself, so each stop takes the whole drain time. The load balancer has to
         // learn of the replacement in that time, because the visitor reconnects at once.
@@ -107,8 +119,7 @@ impl Cluster {
 
     /// Deploys an app, and waits until the load balancer serves it.
     pub(crate) async fn add_app(&self, name: &str, fields: &str) -> Result<()> {
-        let (program, stopped) = (self.user.programs.join("web.py"), self.evidence.display());
-        let app = format!("cmd='exec /usr/bin/python3 -I {} {stopped}' cpus=0.1 mem=64", program.display());
+        let app = format!("cmd='exec python3 -I {PROGRAMS}/web.py {PROGRAMS}' cpus=0.1 mem=64");
         let label = format!("labels.HAPROXY_0_VHOST={name}.test");
         self.user.run(&format!("proffer app add /{name} {app} {HEALTH_CHECK} {label} {fields}")).await?;
         eventually(async || self.visitors.get(&format!("http://{name}.test/")).await).await.map(drop)
@@ -123,7 +134,7 @@ impl Cluster {
     /// Writes the site's certificate file in place, as simple renewal scripts do.
     pub(crate) fn install_certificate(&self, text: &str) -> Result<()> {
         let mut balancers = self.machines.iter().filter(|machine| machine.runs("haproxy-gen"));
-        Ok(balancers.try_for_each(|machine| fs::write(machine.shell.home.join("certificates/web.pem"), text))?)
+        Ok(balancers.try_for_each(|machine| fs::write(machine.shell.path(CERTIFICATE), text))?)
     }
 
     pub(crate) async fn expect_certificate(&self) -> Result<()> {
@@ -171,18 +182,24 @@ impl Cluster {
     /// Fails unless tasks have all CPUs of every agent.
     async fn expect_full(&self) -> Result<()> {
         let agents = self.json("agents").await?;
-        let used = agents.as_array().into_iter().flatten().filter_map(|agent| agent["used"].as_str());
         // The database's CPUs are reserved, and listed apart.
         let cpus = |amount: &str| amount.strip_prefix("cpus")?.rsplit_once(':')?.1.parse::<f64>().ok();
         let milli = |resources: &str| (resources.split(';').filter_map(cpus).sum::<f64>() * 1000.0).round();
-        let full = used.filter(|used| milli(used) >= milli(AGENT_CPUS));
+        let is_full = |agent: &&Value| {
+            agent["used"]
+                .as_str()
+                .map(milli)
+                .zip(agent["total"].as_str().map(milli))
+                .is_some_and(|(used, all)| used >= all)
+        };
+        let full = agents.as_array().into_iter().flatten().filter(is_full);
         let started = self.machines.iter().filter(|machine| machine.runs("agent"));
         ensure!(full.count() == started.count(), "the cluster is not full: {agents}");
         Ok(())
     }
 
-    /// Waits until all servers are back, `proffer status` lists no problem, the site works, and the cluster is full.
-    pub(crate) async fn wait_for_recovery(&self) -> Result<()> {
+    /// Waits until all servers are back, `proffer status` lists no problem, and the site works.
+    pub(crate) async fn wait_for_health(&self) -> Result<()> {
         eventually(async || {
             self.expect_all_servers().await?;
             let problems = visitors::problems(&self.user).await?;
@@ -191,7 +208,12 @@ impl Cluster {
             self.expect_certificate().await
         })
         .await?;
-        self.wait_for_site().await?;
+        self.wait_for_site().await
+    }
+
+    /// Waits until the cluster is healthy and full.
+    pub(crate) async fn wait_for_recovery(&self) -> Result<()> {
+        self.wait_for_health().await?;
         eventually(async || self.expect_full().await).await
     }
 

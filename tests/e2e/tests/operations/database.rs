@@ -3,7 +3,7 @@
 
 use crate::operations::{cluster::Cluster, visitors};
 use anyhow::{Context, Result, ensure};
-use e2e::workloads::database::{app, query};
+use e2e::workloads::database::{app, url};
 use harness::wait::eventually;
 use proffer_client::datetime::now;
 use serde_json::Value;
@@ -14,7 +14,8 @@ impl Cluster {
         let mut app = app("/db");
         app["cpus"] = 0.1.into();
         app["env"]["LISTEN"] = "*".into();
-        fs::write(self.user.home.join("db.json"), app.to_string())?;
+        app["labels"]["VIP_0"] = "/orders:5433".into();
+        fs::write(self.user.home().join("db.json"), app.to_string())?;
         self.user.run("proffer apply -f db.json").await?;
         eventually(async || self.sql("create table if not exists orders (id int primary key)").await).await.map(drop)
     }
@@ -34,13 +35,17 @@ impl Cluster {
     }
 
     async fn sql(&self, statement: &str) -> Result<String> {
-        let task = self.database_task().await?.context("the database does not run")?;
-        query(&format!("{}:{}", task["host"].as_str().unwrap_or_default(), task["ports"][0]), statement).await
+        self.user.run(&format!("psql -XAtqc '{statement}' '{}'", url(&self.database_address().await?))).await
     }
 
-    async fn database_machine(&self) -> Result<usize> {
+    pub(crate) async fn database_address(&self) -> Result<String> {
         let task = self.database_task().await?.context("the database does not run")?;
-        self.machines.iter().position(|machine| task["host"] == machine.address).context("an unknown host")
+        Ok(format!("{}:{}", task["host"].as_str().unwrap_or_default(), task["ports"][0]))
+    }
+
+    pub(crate) async fn database_machine(&self) -> Result<usize> {
+        let task = self.database_task().await?.context("the database does not run")?;
+        self.machines.iter().position(|machine| task["host"] == *machine.host()).context("an unknown host")
     }
 
     /// Waits for a remedy with these words, and runs it.
@@ -62,7 +67,7 @@ impl Cluster {
         self.user.run("proffer app update /db cmd='exit 1' --no-wait").await?;
         self.wait_for_problem("rollback").await?;
         let fault = self.cut_power(index).await?;
-        self.machines[index].boot().await?;
+        self.machines[index].control("boot").await?;
         self.follow_remedy("rollback").await?;
         self.recover_from(fault, index).await
     }
@@ -76,7 +81,7 @@ impl Cluster {
         self.wait_for_site().await?;
         ensure!(self.database_task().await?.is_none(), "the database runs without its volume");
         self.restore_from(&backup).await?;
-        self.machines[index].boot().await?;
+        self.machines[index].control("boot").await?;
         eventually(async || self.expect_all_servers().await).await?;
         self.follow_remedy("backup release").await?;
         self.recover_from(fault, index).await
@@ -85,7 +90,7 @@ impl Cluster {
     /// Returns the fault's index in the record.
     async fn cut_power(&mut self, machine: usize) -> Result<usize> {
         let fault = self.record.borrow_mut().begin_fault(now());
-        self.machines[machine].power_off().await.map(|()| fault)
+        self.machines[machine].control("power-off").await.map(|()| fault)
     }
 
     async fn recover_from(&self, fault: usize, machine: usize) -> Result<()> {

@@ -3,7 +3,6 @@
 use crate::operations::cluster::{BALANCER, Cluster};
 use anyhow::{Result, ensure};
 use harness::wait::eventually;
-use nix::sys::signal::Signal;
 use proffer_client::datetime::now;
 
 /// How long a load balancer stays away: long enough for `proffer status` to have to show it.
@@ -23,13 +22,13 @@ pub(crate) enum Failure {
 impl Cluster {
     /// Takes a machine away, deploys a new version and submits a job without it, and brings it back.
     pub(crate) async fn fail_machine(&mut self, index: usize, failure: Failure) -> Result<()> {
-        let (began, machine) = (now(), &mut self.machines[index]);
+        let (began, machine) = (now(), &self.machines[index]);
         let (is_balancer, is_agent) = (machine.address == BALANCER, machine.runs("agent"));
         println!("  {}", machine.address);
         let fault = (is_balancer || is_agent).then(|| self.record.borrow_mut().begin_fault(began));
         match failure {
-            Failure::Lost | Failure::Replaced => machine.power_off().await?,
-            Failure::Frozen => machine.signal(Signal::SIGSTOP)?,
+            Failure::Lost | Failure::Replaced => machine.control("power-off").await?,
+            Failure::Frozen => machine.control("freeze").await?,
         }
         // Neither command is repeated: each has to wait for the failover by itself.
         let (apps, job) = tokio::join!(self.user.run("proffer app list"), self.jobs.submit("-- true"));
@@ -41,11 +40,11 @@ impl Cluster {
         } else {
             self.deploy().await?;
         }
-        self.wait_for_problem(&self.machines[index].address).await?;
-        let machine = &mut self.machines[index];
+        self.wait_for_problem(self.machines[index].host()).await?;
+        let machine = &self.machines[index];
         match failure {
-            Failure::Lost => machine.boot().await?,
-            Failure::Frozen => machine.signal(Signal::SIGCONT)?,
+            Failure::Lost => machine.control("boot").await?,
+            Failure::Frozen => machine.control("thaw").await?,
             Failure::Replaced => self.replace_control_machine(index).await?,
         }
         let number = self.machines[index].number;
@@ -68,7 +67,7 @@ impl Cluster {
     pub(crate) async fn change_address(&mut self) -> Result<()> {
         let hosts: Vec<String> = self.site_instances().await?.into_iter().map(|[_, host]| host).collect();
         let fault = self.record.borrow_mut().begin_fault(now());
-        for machine in self.machines.iter_mut().filter(|machine| hosts.first() == Some(&machine.address)) {
+        for machine in self.machines.iter_mut().filter(|machine| hosts.first() == Some(machine.host())) {
             let first = format!("10.0.0.{}", machine.number);
             let address = if machine.address == first { format!("10.0.0.{}", machine.number + 100) } else { first };
             println!("  {} becomes {address}", machine.address);

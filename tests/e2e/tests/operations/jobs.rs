@@ -1,10 +1,11 @@
 //! Job arrays whose elements write their own evidence, and a backlog that keeps the cluster full.
 
 use crate::operations::{
+    cluster::PROGRAMS,
     record::{Record, Run},
-    shell::Shell,
 };
 use anyhow::{Context, Result, bail, ensure};
+use e2e::site::Shell;
 use harness::wait::eventually;
 use std::{collections::BTreeMap, fs, path::PathBuf};
 
@@ -24,10 +25,10 @@ impl Jobs {
         Self { user: user.clone(), evidence, arrays: 0, numbers: Vec::new() }
     }
 
-    /// Submits an array that takes all room which other work leaves. One of an agent's ten elements ends every two
+    /// Submits an array that takes all room which other work leaves. One of an agent's twenty elements ends every two
     /// seconds or so.
     pub(crate) async fn submit_backlog(&mut self) -> Result<()> {
-        let command = "sh -c 'exec sleep $((10 + PROFFER_ARRAY_TASK_ID * 8 % 21))'";
+        let command = "sh -c 'exec sleep $((10 + PROFFER_ARRAY_TASK_ID * 8 % 41))'";
         self.submit(&format!("--job-name backlog --nice=100 --array 1-100000 -- {command}")).await
     }
 
@@ -39,8 +40,7 @@ impl Jobs {
     /// Submits another array, unless many elements are still waiting.
     pub(crate) async fn keep_busy(&mut self) -> Result<()> {
         if self.arrays * ELEMENTS - self.runs()?.len() <= ELEMENTS / 2 {
-            let program = self.user.programs.join("element");
-            let command = format!("sh {} {} {}", program.display(), self.evidence.display(), self.arrays);
+            let command = format!("sh {PROGRAMS}/element {PROGRAMS}/elements {}", self.arrays);
             // Elements fail when their machine reboots.
             self.submit(&format!("--array 1-{ELEMENTS}%3 --retries 3 -- {command}")).await?;
             self.arrays += 1;

@@ -14,6 +14,15 @@ pub(super) async fn refusal(machine: &Machine, line: &str, expected: &str) -> Re
     Ok(())
 }
 
+/// Fails unless Proffer's files are as the package has left them.
+pub(super) async fn expect_untouched(machine: &Machine) -> Result<()> {
+    let list =
+        "find /var/lib/proffer /etc/proffer /etc/systemd -path '*proffer*' ! -type d -newer /var/lib/dpkg/status";
+    let left = machine.shell.run(list).await?;
+    ensure!(left.is_empty(), "a refusal has left files: {left}");
+    Ok(())
+}
+
 pub(super) fn token_in(setup: &str) -> &str {
     setup.split(' ').nth(4).unwrap_or_default()
 }
@@ -29,7 +38,7 @@ impl Cluster {
             let again = machine.shell.attempt(&machine.setup).await?;
             ensure!(again.code == Some(0) && again.errors.contains("nothing was changed"), "{again:?}");
         }
-        let new = self.manual.new_machine("10.0.0.20").await?;
+        let new = Machine::add(&self.user.site, "10.0.0.20").await?;
         let with_wrong_token = control.setup.replace(token_in(&control.setup), token_in(&agent.setup));
         refusal(&new, &with_wrong_token, "this token's kind is agent").await?;
         refusal(&new, &agent.setup.replace(":5050", ":5059"), "no master answers at").await?;
@@ -39,10 +48,8 @@ impl Cluster {
         for finding in ["port 8080 of marathon is in use", "haproxy", "apt-get install zookeeper"] {
             refusal(&new, &control.setup, finding).await?;
         }
-        ensure!(
-            new.shell.run("find /var/lib etc -type f 2>/dev/null; true").await?.is_empty(),
-            "a refusal has left files"
-        );
+        expect_untouched(&new).await?;
+        new.control("power-off").await?;
         // A server of ZooKeeper that answers late counts as faulty, which leads to another refusal.
         eventually(async || refusal(control, "proffer control remove 10.0.0.7", "still runs").await).await?;
         ensure!((members().await?, control.children().await?) == before, "something has changed");
@@ -64,7 +71,7 @@ impl Cluster {
 
     /// Fails if a role has ended by itself, other than the one that the test has killed.
     pub(crate) fn check_logs(&self) -> Result<()> {
-        let logs: Vec<String> = self.machines.iter().map(Machine::log).collect();
+        let logs: Vec<String> = self.machines.iter().map(|machine| machine.shell.journal()).collect::<Result<_>>()?;
         let ends =
             logs.iter().flat_map(|log| log.lines()).filter(|line| line.contains(RESTART) || line.contains("panicked"));
         let ends: Vec<&str> = ends.collect();
@@ -114,12 +121,15 @@ impl Cluster {
         let with_flag = format!("{} --load-balancer {}", agents[1].setup, token_in(own_command));
         for (agent, setup) in agents.iter().zip([own_command, &with_flag]) {
             agent.shell.run(setup).await?;
-            agent.shell.run("grep -x 'beside-agent = true' etc/haproxy-gen.toml").await?;
-            agent.shell.run(r"grep '^excluded-stable-ports = \[80, 443' etc/agent.toml").await?;
-            agent.shell.run("grep '^excluded-ports = .*198.18.0.0:53.*127.0.0.1:5051' etc/haproxy-gen.toml").await?;
-            let visit = format!("curl -q --noproxy '*' --fail -H 'Host: stream.test' http://{}/", agent.address);
+            agent.shell.run("grep -x 'beside-agent = true' /etc/proffer/haproxy-gen.toml").await?;
+            agent.shell.run(r"grep '^excluded-stable-ports = \[80, 443' /etc/proffer/agent.toml").await?;
+            agent
+                .shell
+                .run("grep '^excluded-ports = .*198.18.0.0:53.*127.0.0.1:5051' /etc/proffer/haproxy-gen.toml")
+                .await?;
+            let visit = format!("curl -q --fail -H 'Host: stream.test' http://{}/", agent.address);
             eventually(async || self.user.run(&visit).await).await?;
-            let lists = r#"sed -n 's|^other-haproxy-dir = "\(.*\)"|\1/ports|p' etc/agent.toml etc/haproxy-gen.toml"#;
+            let lists = r#"sed -n 's|^other-haproxy-dir = "\(.*\)"|\1/ports|p' /etc/proffer/agent.toml /etc/proffer/haproxy-gen.toml"#;
             eventually(async || agent.shell.run(&format!("set -- $({lists}); test -s $1 -a -s $2 -a $1 != $2")).await)
                 .await?;
         }
@@ -129,20 +139,20 @@ impl Cluster {
     /// The shop's web tier gets an instance on the new agent at once, which needs the database's name and address.
     pub(crate) async fn add_last_agent(&mut self) -> Result<()> {
         // An app takes the best of the offers that it has at the moment, which may be one of an older agent.
-        let others = "10.0.0.11 10.0.0.12";
+        let others = "node1 node2";
         self.user.run(&format!("proffer agent deactivate {others}")).await?;
         let machine = self.manual.add_machine().await?;
         self.user.run("proffer app scale /shop/web 3").await?;
         self.user.run(&format!("proffer agent reactivate {others}")).await?;
         let web = self.user.run("proffer app show /shop/web --json").await?;
-        ensure!(web.contains(&format!("\"{}\"", machine.address)), "no instance is on the new agent: {web}");
+        ensure!(web.contains(&format!("\"{}\"", machine.host())), "no instance is on the new agent: {web}");
         ensure!(
-            machine.shell.run("cat /etc/resolv.conf").await? == "nameserver 127.0.0.53",
+            machine.shell.run("cat /etc/resolv.conf").await? == self.user.run("cat /etc/resolv.conf").await?,
             "the machine's file has changed"
         );
 
         let address = machine.shell.run("dig @198.18.0.0 +short stream.vip.proffer").await?;
-        let follow = format!("curl -Ns --noproxy '*' {address}:81/stream >stream & echo $! >/run/curl.pid");
+        let follow = format!("curl -Ns {address}:81/stream >stream & echo $! >/run/curl.pid");
         machine.shell.run(&format!("exec 2>/dev/null; {follow}")).await?;
         eventually(async || machine.shell.run("test -s stream").await).await?;
         machine.systemctl("restart").await?;

@@ -1,41 +1,29 @@
-//! A machine with its own data directories, and the servers that start when it boots.
+//! A machine of the site, and the servers that `proffer setup` has put there.
 
-use crate::operations::shell::Shell;
 use anyhow::{Context, Result};
-use e2e::process::machine::{MachinePlan, Network, TEST_HOST};
-use nix::sys::signal::Signal;
-use std::fs;
+use e2e::site::{Shell, Site};
 
-const MOUNTS: &str = "
-    mkdir -p certificates var-lib
-    mount --bind var-lib /var/lib
-    mount --bind certificates /etc/ssl/private
-    # Agents recognise a reboot by this id.
-    cat /proc/sys/kernel/random/uuid >/run/boot_id
-    mount --bind /run/boot_id /proc/sys/kernel/random/boot_id
-    # No name server is in reach, and waiting for one would slow ZooKeeper down.
-    echo 'nameserver 127.0.0.53' >/run/resolv.conf
-    mount --bind /run/resolv.conf /etc/resolv.conf";
-
-/// A machine. All its processes end when this is dropped.
 pub(crate) struct Machine {
     /// The last part of its first address.
     pub(crate) number: u8,
-    /// Its address, which is also its host name.
     pub(crate) address: String,
+    /// Root's shell.
     pub(crate) shell: Shell,
     /// The command of `proffer setup` that it has joined with.
     pub(crate) setup: String,
-    network: Network,
 }
 
 impl Machine {
-    /// A machine that is switched off, with its files in a new directory next to the user's.
-    pub(crate) fn new(address: &str, user: &Shell, network: Network) -> Result<Self> {
-        let number = address.strip_prefix("10.0.0.").context("an address outside the network")?.parse()?;
-        let shell = Shell { home: user.home.with_file_name(address), ..user.clone() };
-        fs::create_dir(&shell.home)?;
-        Ok(Self { number, address: address.to_owned(), shell, setup: String::new(), network })
+    /// Boots a new machine. As in the manual, control machines start at 10.0.0.5, and agents at 10.0.0.11.
+    pub(crate) async fn add(site: &Site, address: &str) -> Result<Self> {
+        let number: u8 = address.strip_prefix("10.0.0.").context("an address outside the network")?.parse()?;
+        let name = if number > 10 { format!("node{}", number - 10) } else { format!("control{}", number - 4) };
+        Ok(Self { number, address: address.to_owned(), shell: site.add(&name, address).await?, setup: String::new() })
+    }
+
+    /// The cluster knows agents by their names, and control machines by their addresses.
+    pub(crate) fn host(&self) -> &String {
+        if self.runs("agent") { &self.shell.machine } else { &self.address }
     }
 
     /// The servers that report to the masters.
@@ -53,27 +41,14 @@ impl Machine {
         self.setup.split(' ').nth(2).unwrap_or_default()
     }
 
-    /// Switches it on, and starts its servers.
-    pub(crate) async fn boot(&mut self) -> Result<()> {
-        let (name, setup) =
-            (&format!("machine{}", self.number), &format!("{MOUNTS}\necho {} >/run/machine", self.number));
-        let plan = MachinePlan { name, host: self.number, has_own_pids: true, setup };
-        self.shell.machine = Some(self.network.boot(plan, &self.shell.home).await?);
-        self.set_address(self.address.clone()).await?;
-        if self.shell.home.join(format!("{}.enabled", self.unit())).exists() {
-            self.systemctl("restart").await?;
-        }
-        Ok(())
+    /// Applies a command of `tests/site/site`, such as `power-off`.
+    pub(crate) async fn control(&self, command: &str) -> Result<()> {
+        self.shell.site.control(&format!("{command} {}", self.shell.machine)).await
     }
 
     pub(crate) async fn set_address(&mut self, address: String) -> Result<()> {
-        let steps = [
-            "ip address flush dev eth0".to_owned(),
-            format!("ip address add {address}/24 dev eth0 && ip route replace default via {TEST_HOST}"),
-            format!("echo {address} >/proc/sys/kernel/hostname"),
-        ];
         self.address = address;
-        self.shell.run(&steps.join(" && ")).await.map(drop)
+        self.shell.site.control(&format!("readdress {} {}", self.shell.machine, self.address)).await
     }
 
     pub(crate) async fn systemctl(&self, verb: &str) -> Result<()> {
@@ -82,22 +57,7 @@ impl Machine {
 
     /// The command lines of the processes that its unit has started, each behind its process id.
     pub(crate) async fn children(&self) -> Result<Vec<String>> {
-        let listed = self.shell.run(&format!("pgrep -aP $(cat /run/{}.pid)", self.unit())).await?;
+        let listed = self.shell.run(&format!("pgrep -aP $(systemctl show -P MainPID proffer-{})", self.unit())).await?;
         Ok(listed.lines().map(str::to_owned).collect())
-    }
-
-    /// The log of its unit.
-    pub(crate) fn log(&self) -> String {
-        fs::read_to_string(self.shell.home.join(format!("{}.log", self.unit()))).unwrap_or_default()
-    }
-
-    pub(crate) async fn power_off(&mut self) -> Result<()> {
-        // The shell keeps its clone, so that a later command fails instead of running on the real machine.
-        self.shell.machine.clone().context("the machine is off")?.power_off().await
-    }
-
-    /// Stops or continues all its processes.
-    pub(crate) fn signal(&self, signal: Signal) -> Result<()> {
-        self.shell.machine.as_ref().context("the machine is off")?.signal(signal)
     }
 }

@@ -1,4 +1,4 @@
-//! Operates a full, secured cluster of six machines under load, and checks what its users see.
+//! Operates a full, secured cluster of six separate machines under load, and checks what its users see.
 //!
 //! The cluster is set up with the manual's commands. Each round performs every kind of operation once, in a seeded
 //! random order. `PROFFER_OPERATIONS_SEED` chooses the seed, and `PROFFER_OPERATIONS_MINUTES` adds rounds until that
@@ -10,25 +10,24 @@ mod database;
 mod faults;
 mod jobs;
 mod joining;
+mod long_run;
 mod machine;
-mod memory;
 mod named_ensemble;
 mod own_zookeeper;
 mod planned;
 mod record;
 mod refused_joins;
 mod setup;
-mod shell;
 mod shop;
+mod usage;
 mod visitors;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, bail};
 use cluster::Cluster;
 use faults::Failure;
 use rand::{RngExt, SeedableRng, rngs::StdRng, seq::SliceRandom};
 use shop::Shop;
 use std::{
-    path::Path,
     rc::Rc,
     time::{Duration, Instant},
 };
@@ -111,8 +110,16 @@ fn setting(name: &str, default: u64) -> Result<u64> {
     std::env::var(name).map_or(Ok(default), |text| text.trim().parse().with_context(|| format!("{name} is no number")))
 }
 
-async fn operate(cluster: &mut Cluster, seed: u64, duration: Duration) -> Result<()> {
-    let (start, mut random) = (Instant::now(), StdRng::seed_from_u64(seed));
+fn seed() -> Result<u64> {
+    setting("PROFFER_OPERATIONS_SEED", 1)
+}
+
+fn duration() -> Result<Duration> {
+    setting("PROFFER_OPERATIONS_MINUTES", 0).map(Duration::from_mins)
+}
+
+async fn operate(cluster: &mut Cluster) -> Result<()> {
+    let (start, duration, mut random) = (Instant::now(), duration()?, StdRng::seed_from_u64(seed()?));
     let shop = Shop::of(cluster)?;
     Box::pin(shop.serves_during("an agent joins", cluster.add_last_agent())).await?;
     cluster.jobs.submit_backlog().await?;
@@ -125,8 +132,7 @@ async fn operate(cluster: &mut Cluster, seed: u64, duration: Duration) -> Result
         let mut operations = Operation::ALL;
         operations.shuffle(&mut random);
         for operation in operations {
-            let violations = cluster.record.borrow().traffic_violations();
-            ensure!(violations.is_empty(), "{}", violations.join("\n"));
+            cluster.record.borrow().check_traffic()?;
             if round > 0 && start.elapsed() >= duration {
                 cluster.jobs.change_backlog("cancel").await?;
                 return cluster.jobs.wait_for_all().await;
@@ -141,8 +147,10 @@ async fn operate(cluster: &mut Cluster, seed: u64, duration: Duration) -> Result
     Ok(())
 }
 
-async fn run(directory: &Path, seed: u64, duration: Duration) -> Result<()> {
-    let mut cluster = Cluster::start(directory).await.context("set up the cluster")?;
+/// Sets up a cluster, operates it while visitors use it, and checks what they and the jobs have seen.
+async fn with_visitors(operate: impl AsyncFnOnce(&mut Cluster) -> Result<()>) -> Result<Cluster> {
+    println!("seed {}", seed()?);
+    let mut cluster = Box::pin(Cluster::start()).await.context("set up the cluster")?;
     let (visitors, record) = (Rc::clone(&cluster.visitors), Rc::clone(&cluster.record));
     let (user, evidence) = (cluster.user.clone(), cluster.evidence.clone());
     let load = async {
@@ -153,37 +161,18 @@ async fn run(directory: &Path, seed: u64, duration: Duration) -> Result<()> {
         )
     };
     tokio::select! {
-        operated = Box::pin(operate(&mut cluster, seed, duration)) => operated?,
+        operated = Box::pin(operate(&mut cluster)) => operated?,
         _ = Box::pin(load) => bail!("the load has ended"),
     }
     cluster.check_logs()?;
     let record = record.take();
-    let violations = record.traffic_violations();
-    ensure!(violations.is_empty(), "{}", violations.join("\n"));
+    record.check_traffic()?;
     let elements = cluster.jobs.check(&record)?;
     println!("{} requests, {} failed during faults; {elements} elements", record.requests, record.failures.len());
-    cluster.make_agents_load_balancers().await
+    Ok(cluster)
 }
 
 #[harness::test]
 async fn services_and_jobs_stay_safe_through_operations() -> Result<()> {
-    e2e::require!(
-        Root,
-        NetworkNamespaces,
-        Mounts,
-        File("/usr/share/java/zookeeper.jar"),
-        File("/usr/lib/postgresql"),
-        Program("psql"),
-        Program("haproxy"),
-        Program("openssl"),
-        Program("pebble"),
-        Program("dig"),
-        Program("busybox"),
-        Program("/usr/bin/python3")
-    );
-    let seed = setting("PROFFER_OPERATIONS_SEED", 1)?;
-    let duration = Duration::from_secs(60 * setting("PROFFER_OPERATIONS_MINUTES", 0)?);
-    let _files = memory::InMemory::mount()?;
-    let directory = harness::directory("operations")?;
-    Box::pin(run(directory.path(), seed, duration)).await.with_context(|| format!("seed {seed}"))
+    Box::pin(with_visitors(operate)).await?.make_agents_load_balancers().await
 }

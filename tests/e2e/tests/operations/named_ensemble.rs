@@ -1,10 +1,12 @@
 //! A cluster whose control machines are named at its start.
 
 use crate::operations::{
-    joining::refusal, machine::Machine, memory::InMemory, refused_joins::printed_by, shell::Shell,
+    joining::{expect_untouched, refusal},
+    machine::Machine,
+    refused_joins::printed_by,
 };
 use anyhow::{Result, ensure};
-use e2e::process::machine::Network;
+use e2e::site::Site;
 use harness::wait::eventually;
 use serde_json::{Value, json};
 
@@ -19,7 +21,7 @@ async fn says(machine: &Machine, line: &str, expected: &str) -> Result<()> {
 
 async fn start_first(first: &Machine) -> Result<()> {
     refusal(first, &SETUP.replace("10.0.0.5", "10.0.0.4"), "this machine has none of these addresses").await?;
-    first.shell.run("! test -e /var/lib/proffer").await?;
+    expect_untouched(first).await?;
     says(first, SETUP, "Still to join: 10.0.0.7, 10.0.0.8, 10.0.0.9, 10.0.0.16.").await?;
     says(first, SETUP, "nothing was changed").await?;
     says(first, &SETUP.replace("10.0.0.9", "10.0.0.4"), "only applies to a new cluster").await?;
@@ -28,14 +30,9 @@ async fn start_first(first: &Machine) -> Result<()> {
 
 #[harness::test]
 async fn named_machines_are_listed_until_they_join_and_take_their_named_addresses() -> Result<()> {
-    e2e::require!(Root, NetworkNamespaces, Mounts, File("/usr/share/java/zookeeper.jar"));
-    let _files = InMemory::mount()?;
-    let directory = harness::directory("ensemble")?;
-    let user = Shell::of_user(directory.path())?;
-    let network = Network::enter()?;
-    let machine = |address| Machine::new(address, &user, network);
-    let (mut first, mut second, mut third) = (machine("10.0.0.5")?, machine("10.0.0.6")?, machine("10.0.0.7")?);
-    tokio::try_join!(first.boot(), second.boot(), third.boot())?;
+    let site = Site::start().await?;
+    let machine = |address| Machine::add(&site, address);
+    let (first, second, third) = tokio::try_join!(machine("10.0.0.5"), machine("10.0.0.6"), machine("10.0.0.7"))?;
     second.shell.run("ip address add 10.0.0.16/24 dev eth0").await?;
     // With this setting, a machine can bind to the addresses of the others too.
     third.shell.run("echo 1 >/proc/sys/net/ipv4/ip_nonlocal_bind").await?;

@@ -35,8 +35,8 @@ impl Cluster {
         // One of the three agents has to stay.
         self.scale(self.instances.min(2)).await?;
         let hosts: Vec<String> = self.site_instances().await?.into_iter().map(|[_, host]| host).collect();
-        let agents = self.machines.iter().filter(|machine| hosts.contains(&machine.address));
-        let (numbers, hosts): (Vec<u8>, Vec<&str>) = agents.map(|one| (one.number, one.address.as_str())).unzip();
+        let agents = self.machines.iter().filter(|machine| hosts.contains(machine.host()));
+        let (numbers, hosts): (Vec<u8>, Vec<&str>) = agents.map(|one| (one.number, one.host().as_str())).unzip();
         let (start, end) = match is_maintenance {
             true => ("maintenance schedule --in 5s --for 1h", "maintenance cancel"),
             false => ("agent drain", "agent reactivate"),
@@ -101,13 +101,14 @@ impl Cluster {
     }
 
     pub(crate) async fn back_up(&self) -> Result<PathBuf> {
-        let file = self.user.home.join(format!("backup-{}", now()));
-        self.user.run(&format!("proffer backup create {}", file.display())).await?;
-        Ok(file)
+        let name = format!("backup-{}", now());
+        self.user.run(&format!("proffer backup create {name}")).await?;
+        Ok(self.user.home().join(name))
     }
 
     pub(crate) async fn restore_from(&self, file: &Path) -> Result<()> {
         let machine = self.machines.iter().find(|machine| machine.runs("master")).context("no control machine")?;
-        machine.shell.run(&format!("proffer backup restore {} --control", file.display())).await.map(drop)
+        std::fs::copy(file, machine.shell.home().join("backup"))?;
+        machine.shell.run("proffer backup restore backup --control").await.map(drop)
     }
 }

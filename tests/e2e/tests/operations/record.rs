@@ -1,5 +1,6 @@
 //! What users saw during a run, and the rules that it has to keep. Times are milliseconds since 1970.
 
+use anyhow::{Result, ensure};
 use std::{collections::BTreeMap, ops::Range};
 
 /// `proffer status` has to list a problem when requests have failed for this long.
@@ -45,7 +46,13 @@ impl Record {
         self.faults.len() - 1
     }
 
-    pub(crate) fn traffic_violations(&self) -> Vec<String> {
+    pub(crate) fn check_traffic(&self) -> Result<()> {
+        let violations = self.traffic_violations();
+        ensure!(violations.is_empty(), "{}", violations.join("\n"));
+        Ok(())
+    }
+
+    fn traffic_violations(&self) -> Vec<String> {
         let mut violations = Vec::new();
         for (what, losses) in [("requests failed", &self.failures), ("long connections were cut", &self.cuts)] {
             let is_planned = |(time, _): &&(Period, String)| !self.faults.iter().any(|fault| overlap(fault, time));

@@ -1,13 +1,11 @@
 //! A join that is refused or interrupted starts nothing, and works after its remedy.
 
 use crate::operations::{
-    joining::{refusal, token_in},
+    joining::{expect_untouched, refusal, token_in},
     machine::Machine,
-    memory::InMemory,
-    shell::Shell,
 };
 use anyhow::{Context, Result, ensure};
-use e2e::process::machine::Network;
+use e2e::site::Site;
 use harness::wait::eventually;
 use std::{fs, os::unix::fs::PermissionsExt};
 
@@ -24,8 +22,8 @@ pub(super) async fn printed_by(machine: &Machine, line: &str) -> Result<String> 
 }
 
 async fn interrupt(machine: &Machine, setup: &str) -> Result<()> {
-    let program = machine.shell.home.join("killing/systemctl");
-    fs::create_dir_all(machine.shell.home.join("killing"))?;
+    let program = machine.shell.home().join("killing/systemctl");
+    fs::create_dir_all(machine.shell.home().join("killing"))?;
     fs::write(&program, KILLING_SYSTEMCTL)?;
     fs::set_permissions(program, PermissionsExt::from_mode(0o755))?;
     let ran = machine.shell.attempt(&format!("PATH=$HOME/killing:$PATH {setup}; exit $?")).await?;
@@ -53,8 +51,8 @@ async fn refuse_wrong_tokens(first: &Machine, new: &Machine, agent: &str) -> Res
             refusal(new, &format!("{agent} --load-balancer {}", token_in(&setup)), "withdrawn").await?;
         }
     }
-    let left = new.shell.run("find /var/lib/proffer etc *.enabled -type f 2>/dev/null; true").await?;
-    ensure!(left.is_empty() && machines().await? == before, "a refusal has left a certificate or files: {left}");
+    expect_untouched(new).await?;
+    ensure!(machines().await? == before, "a refusal has left a certificate");
     Ok(foreign)
 }
 
@@ -91,20 +89,8 @@ async fn join_after_reinstallation(first: &Machine, new: &Machine) -> Result<()>
 
 #[harness::test]
 async fn a_refused_or_interrupted_join_works_after_its_remedy() -> Result<()> {
-    e2e::require!(
-        Root,
-        NetworkNamespaces,
-        Mounts,
-        File("/usr/share/java/zookeeper.jar"),
-        Program("haproxy"),
-        Program("busybox")
-    );
-    let _files = InMemory::mount()?;
-    let directory = harness::directory("joins")?;
-    let user = Shell::of_user(directory.path())?;
-    let network = Network::enter()?;
-    let (mut first, mut new) = (Machine::new("10.0.0.5", &user, network)?, Machine::new("10.0.0.6", &user, network)?);
-    tokio::try_join!(first.boot(), new.boot())?;
+    let site = Site::start().await?;
+    let (first, new) = tokio::try_join!(Machine::add(&site, "10.0.0.5"), Machine::add(&site, "10.0.0.6"))?;
     first.shell.run("proffer setup control").await?;
     // Neither a check of the token nor a refusal may use it up.
     let agent = printed_by(&first, "proffer token create agent --uses 1").await?;

@@ -1,9 +1,9 @@
 //! Sets up the cluster with the commands of `docs/operate/cluster.md`.
 
-use crate::operations::{machine::Machine, shell::Shell};
+use crate::operations::machine::Machine;
 use anyhow::{Context, Result, ensure};
-use e2e::{external::pebble::Pebble, process::machine::Network};
-use std::collections::VecDeque;
+use e2e::{external::pebble::Pebble, site::Shell};
+use std::{collections::VecDeque, fs, path::PathBuf};
 
 const PAGE: &str = include_str!("../../../../docs/operate/cluster.md");
 
@@ -13,11 +13,14 @@ const SECRET: char = '…';
 /// The manual's flags for a public ACME server.
 const ACME: &str = "--acme-server https://acme-v02.api.letsencrypt.org/directory --acme-accept-terms";
 
+/// Each machine gets the certificate of the test's ACME server at this path.
+const ACME_AUTHORITY: &str = "/etc/ssl/pebble.pem";
+
 /// An operator who follows the manual.
 pub(crate) struct Manual {
-    pub(crate) network: Network,
     user: Shell,
     acme: String,
+    acme_authority: PathBuf,
     /// The remaining lines, each with the address of the machine that runs it.
     steps: VecDeque<(&'static str, &'static str)>,
     /// The commands that earlier steps have printed, the latest first.
@@ -25,14 +28,15 @@ pub(crate) struct Manual {
 }
 
 impl Manual {
-    pub(crate) fn new(network: Network, user: &Shell, pebble: &Pebble) -> Result<Self> {
+    pub(crate) fn new(user: &Shell, pebble: &Pebble) -> Result<Self> {
         let mut steps = VecDeque::new();
         for (addresses, rest) in PAGE.split("<!-- on: ").skip(1).filter_map(|part| part.split_once(" -->\n```sh\n")) {
             let lines = rest.lines().take_while(|line| *line != "```");
             steps.extend(lines.flat_map(|line| addresses.split(' ').map(move |address| (address, line))));
         }
         ensure!(PAGE.contains(ACME), "the test must replace the manual's ACME server");
-        Ok(Self { network, user: user.clone(), acme: pebble.flags().join(" "), steps, printed: VecDeque::new() })
+        let acme = pebble.flags().join(" ").replace(&*pebble.authority.to_string_lossy(), ACME_AUTHORITY);
+        Ok(Self { user: user.clone(), acme, acme_authority: pebble.authority.clone(), steps, printed: VecDeque::new() })
     }
 
     /// Returns the three control machines and two agents, and logs the user in.
@@ -41,23 +45,18 @@ impl Manual {
         while machines.len() < 5 {
             machines.push(self.add_machine().await?);
         }
-        let (first, token) = (&machines[0], "var-lib/proffer/master/security/administrator.token");
+        let (first, token) = (&machines[0], "/var/lib/proffer/master/security/administrator.token");
         ensure!(first.shell.run("proffer whoami").await?.contains("administrator"), "the operator is not logged in");
-        self.user
-            .run(&format!("proffer login {}:5050 <{}", first.address, first.shell.home.join(token).display()))
-            .await?;
+        fs::copy(first.shell.path(token), self.user.home().join("token"))?;
+        self.user.run(&format!("proffer login {}:5050 <token", first.address)).await?;
         Ok(machines)
-    }
-
-    pub(crate) async fn new_machine(&self, address: &str) -> Result<Machine> {
-        let mut machine = Machine::new(address, &self.user, self.network)?;
-        machine.boot().await.map(|()| machine)
     }
 
     /// Takes the next step on a new machine.
     pub(crate) async fn add_machine(&mut self) -> Result<Machine> {
         let (address, _) = *self.steps.front().context("the manual has no further step")?;
-        let mut machine = self.new_machine(address).await?;
+        let mut machine = Machine::add(&self.user.site, address).await?;
+        fs::copy(&self.acme_authority, machine.shell.path(ACME_AUTHORITY))?;
         machine.setup = self.take_step(std::slice::from_ref(&machine)).await?;
         Ok(machine)
     }

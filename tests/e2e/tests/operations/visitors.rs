@@ -1,7 +1,8 @@
 //! Users who send requests, hold a long connection and watch `proffer status` during the whole run.
 
-use crate::operations::{pace, record::Record, shell::Shell};
+use crate::operations::{pace, record::Record};
 use anyhow::{Context, Result, ensure};
+use e2e::site::Shell;
 use futures::StreamExt;
 use proffer_client::datetime::now;
 use reqwest::{Client, tls::TlsInfo};

@@ -5,8 +5,7 @@ use crate::wait::until;
 use anyhow::{Context, Result, ensure};
 use nix::{
     sched::{CloneFlags, unshare},
-    sys::signal::{Signal, kill},
-    unistd::Pid,
+    sys::signal::Signal,
 };
 use std::{
     fs,
@@ -154,23 +153,6 @@ impl Machine {
             descendants::in_namespace(&namespace).is_empty().then_some(())
         })
         .await
-    }
-
-    /// Sends all its processes a signal, also those that start meanwhile.
-    pub fn signal(&self, signal: Signal) -> Result<()> {
-        let (namespace, mut done) = (self.pid_namespace()?, Vec::new());
-        loop {
-            let new: Vec<Pid> =
-                descendants::in_namespace(&namespace).into_iter().filter(|pid| !done.contains(pid)).collect();
-            if new.is_empty() {
-                return Ok(());
-            }
-            for pid in new {
-                // It may have ended meanwhile.
-                let _ = kill(pid, signal);
-                done.push(pid);
-            }
-        }
     }
 
     fn pid_namespace(&self) -> Result<PathBuf> {
