@@ -1,4 +1,5 @@
-//! Follows each page of the manual from top to bottom, on its own `proffer up` with two agents.
+//! Follows each page of the manual from top to bottom, on its own `proffer up` with two agents, and again on its own
+//! cluster of separate machines.
 //!
 //! HTML comments on lines of their own tell the test what to do:
 //!
@@ -16,6 +17,8 @@
 
 mod addresses;
 mod session;
+mod site;
+mod up;
 
 use crate::manual::{
     markdown::{Page, Part},
@@ -23,8 +26,10 @@ use crate::manual::{
 };
 use anyhow::{Context, Result, bail, ensure};
 use futures::{StreamExt, stream};
-use session::Session;
-use std::path::Path;
+use session::{Session, Target};
+use site::Workstation;
+use std::path::{Path, PathBuf};
+use up::Up;
 
 /// Pages that are followed at the same time.
 const AT_A_TIME: usize = 4;
@@ -69,25 +74,25 @@ fn files_of(path: &Path) -> Result<Vec<Step>> {
     Ok(steps(&Page::read(path)?)?.into_iter().filter(|step| matches!(step, Step::Write { .. })).collect())
 }
 
-async fn follow(steps: Vec<Step>) -> Result<()> {
-    let has_standbys = steps.iter().any(|step| matches!(step, Step::Run(line) if line.code.contains(STANDBYS)));
-    let mut session = Session::start(if has_standbys { STANDBYS } else { "" }).await?;
-    let mut result = Ok(());
-    for step in &steps {
-        result = match step {
-            Step::Write { name, text } => session.write(name, text),
-            Step::Run(line) => session.run(line).await.with_context(|| line.code.clone()),
-            Step::Wait(line) => session.repeat(line).await.with_context(|| line.code.clone()),
-        };
-        if result.is_err() {
-            break;
+async fn follow(steps: &[Step], target: &dyn Target) -> Result<()> {
+    let mut session = Session::new(target);
+    for step in steps {
+        match step {
+            Step::Write { name, text } => session.write(name, text)?,
+            Step::Run(line) => session.run(line).await.with_context(|| line.code.clone())?,
+            Step::Wait(line) => session.repeat(line).await.with_context(|| line.code.clone())?,
         }
     }
-    result.and(session.stop().await)
+    Ok(())
 }
 
-#[harness::test]
-async fn every_page_can_be_followed() -> Result<()> {
+async fn follow_on_one_machine(steps: &[Step]) -> Result<()> {
+    let has_standbys = steps.iter().any(|step| matches!(step, Step::Run(line) if line.code.contains(STANDBYS)));
+    let up = Up::start(if has_standbys { STANDBYS } else { "" }).await?;
+    follow(steps, &up).await.and(up.stop().await)
+}
+
+fn pages_with_commands() -> Result<Vec<(PathBuf, Vec<Step>)>> {
     let mut walks = Vec::new();
     for page in Page::all()? {
         let steps = steps(&page)?;
@@ -98,8 +103,26 @@ async fn every_page_can_be_followed() -> Result<()> {
     for name in MAIN_PAGES {
         ensure!(walks.iter().any(|(path, _)| path.ends_with(format!("{name}.md"))), "{name}.md runs no commands");
     }
-    let walks = stream::iter(walks).map(|(path, steps)| async move {
-        Box::pin(follow(steps)).await.err().map(|error| format!("{}: {error:#}", path.display()))
+    Ok(walks)
+}
+
+#[harness::test]
+async fn every_page_can_be_followed_on_separate_machines() -> Result<()> {
+    let mut failures = Vec::new();
+    for (path, steps) in pages_with_commands()? {
+        // Slurm's commands need the shared home.
+        let machine = Workstation::start(if path.starts_with("docs/jobs") { "login" } else { "laptop" }).await?;
+        println!("{}", path.display());
+        failures.extend(follow(&steps, &machine).await.err().map(|error| format!("{}: {error:#}", path.display())));
+    }
+    ensure!(failures.is_empty(), "\n{}", failures.join("\n\n"));
+    Ok(())
+}
+
+#[harness::test]
+async fn every_page_can_be_followed() -> Result<()> {
+    let walks = stream::iter(pages_with_commands()?).map(|(path, steps)| async move {
+        Box::pin(follow_on_one_machine(&steps)).await.err().map(|error| format!("{}: {error:#}", path.display()))
     });
     let failures: Vec<Option<String>> = walks.buffer_unordered(AT_A_TIME).collect().await;
     let failures: Vec<String> = failures.into_iter().flatten().collect();
@@ -109,11 +132,12 @@ async fn every_page_can_be_followed() -> Result<()> {
 
 #[harness::test]
 async fn wrong_exit_codes_are_found() -> Result<()> {
-    let mut session = Session::start("").await?;
+    let up = Up::start("").await?;
+    let mut session = Session::new(&up);
     session.run(&Line::parse("proffer run -- sh -c 'exit 3'  # exits with 3")).await?;
     for line in ["proffer run -- false", "proffer agents  # exits with 1", "curl localhost:8080/v2/apps/missing"] {
         let error = session.run(&Line::parse(line)).await.err().context(line)?;
         assert!(error.to_string().contains("instead of"), "{line}: {error}");
     }
-    session.stop().await
+    up.stop().await
 }
