@@ -3,7 +3,7 @@
 #
 #   tests/run.sh                    the tests that need neither root nor outside programs, and `proffer demo`
 #   tests/run.sh --all [FILTER]     all tests. As root on Debian, it first installs the programs that they need
-#   tests/run.sh --rest             like --all, but without the tests that the last plain run has covered
+#   tests/run.sh --main             a fixed selection of those: each main use on separate machines, and the Python package
 #   tests/run.sh PART [FILTER]      one crate, by name or directory
 #   tests/run.sh frameworks/python  the Python package. Further arguments go to pytest
 #   tests/run.sh FILTER             the Rust tests whose names contain FILTER
@@ -16,8 +16,6 @@ cd "$(dirname "$0")/.."
 nextest_version=0.9.143
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 PATH=$PATH:$target/tools/bin
-# The tests that the last plain run skipped.
-rest=$target/junit/rest.txt
 # Most of a cluster test is waiting. The limit leaves each test enough ports.
 threads=$(($(nproc) * 3 < 16 ? $(nproc) * 3 : 16))
 # Cargo's arguments for the tests to build and run.
@@ -71,26 +69,39 @@ install_nextest() {
         --no-default-features --features default-no-update --root "$target/tools"
 }
 
+# Without a download, its tests report that they are skipped.
+optional_download() {
+    "$@" >/dev/null || [ -z "${PROFFER_TEST_REQUIRE_ALL:-}" ]
+}
+
+download_for_main() {
+    optional_download tests/site/image.sh &
+    local status=0 image=$!
+    tests/python.sh fetch || status=$?
+    wait $image && return $status
+}
+
 # Fetches all that the tests would otherwise wait for.
 download() {
     find tests/e2e -name requirements.txt -exec "$scratch/download" {} + &
     local status=0 clients=$!
-    tests/python.sh fetch || status=$?
+    download_for_main || status=$?
     export PROFFER_TEST_HAPROXIES
     if ! PROFFER_TEST_HAPROXIES=$(tests/haproxies.sh); then
         echo "the comparison of HAProxy's versions needs their download" >>"$PROFFER_TEST_SKIP_LIST"
         [ -z "${PROFFER_TEST_REQUIRE_ALL:-}" ] || status=1
     fi
-    # Without this engine, its tests report that they are skipped.
-    tests/docker-engine.sh >/dev/null || [ -z "${PROFFER_TEST_REQUIRE_ALL:-}" ] || status=1
+    optional_download tests/docker-engine.sh || status=1
+    optional_download tests/zookeepers.sh || status=1
     wait $clients && return $status
 }
 
-prepare_all() {
+# prepare DOWNLOAD-FUNCTION
+prepare() {
     step installation tests/install.sh
     install_nextest
     build_all
-    step downloads download
+    step downloads "$1"
 }
 
 # Prints each failed test of a JUnit file with the first lines of its error, which long logs would bury.
@@ -107,11 +118,11 @@ errors_in() {
 
 # Runs the selection with nextest, which writes the JUnit file of this name.
 with_nextest() {
-    local report=$target/junit/$1.xml status=0
+    local report=$target/junit/$1.xml written=target/nextest/${NEXTEST_PROFILE:-default}/junit.xml status=0
     shift
-    rm -f "$report" target/nextest/default/junit.xml
+    rm -f "$report" "$written"
     cargo nextest run --locked "${selection[@]}" --test-threads "$threads" "$@" || status=$?
-    mv target/nextest/default/junit.xml "$report" || return
+    mv "$written" "$report" || return
     total=$(grep -c '^ *<testcase ' "$report")
     failed=$(grep -cE '^ *<(failure|error)[ />]' "$report")
     errors_in "$report" >>"$scratch/errors"
@@ -142,27 +153,20 @@ doc_tests() {
 
 run_basic() {
     unset PROFFER_TEST_REQUIRE_ALL
-    rm -f "$rest"
     build_all
     PROFFER_TEST_BASIC=1 rust_tests basic
-    cp "$scratch/skipped-rust" "$rest"
     step "doc tests" doc_tests
     step "proffer demo" "$PROFFER_TEST_BINARY" demo
 }
 
-run_rest() {
-    [ -s "$rest" ] || refuse "--rest continues a plain run. Run tests/run.sh first, or use --all"
-    local names
-    # A line is "PROGRAM::TEST needs WHAT".
-    mapfile -t names < <(sed 's/^[^:]*:://; s/ .*//' "$rest")
-    prepare_all
-    rust_tests rest -- --exact "${names[@]}"
-    [ "$total" -ge ${#names[@]} ] || failed_steps+=("only $total of ${#names[@]} tests were found")
-    step "Python's tests" tests/python.sh
+run_main() {
+    prepare download_for_main
+    NEXTEST_PROFILE=main rust_tests main
+    step "Python's tests" tests/python.sh newest -m "not slow"
 }
 
 run_all() {
-    prepare_all
+    prepare download
     rust_tests all "$@"
     [ $# = 0 ] || return 0
     step "doc tests" doc_tests
@@ -219,7 +223,7 @@ export PROFFER_AGENT_GC_DISK_HEADROOM=0
 case ${1:-} in
 "") run_basic ;;
 --all) run_all "${@:2}" ;;
---rest) run_rest ;;
+--main) run_main ;;
 -*) refuse "unknown option $1; see tests/run.sh --help" ;;
 frameworks/python | frameworks/python/) run_python "${@:2}" ;;
 *) run_part "$@" ;;
