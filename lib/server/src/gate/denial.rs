@@ -22,6 +22,9 @@ pub enum Denial {
         /// Why it is refused.
         why: String,
     },
+    /// The connection's token from a login node is no longer valid. A new connection would get a new one.
+    #[error("{0}")]
+    Reconnect(String),
     /// The certificate is that of an agent that was marked gone.
     #[error("{0}")]
     Gone(String),
@@ -42,7 +45,16 @@ pub enum Denial {
 impl Denial {
     pub(super) fn response(self, is_call: bool) -> Response {
         let message = self.to_string();
+        let closes = matches!(self, Self::Reconnect(_));
         let (code, status) = match self {
+            Self::Reconnect(_) => {
+                // With these details, clients of all releases connect again and repeat the call.
+                let moved = status::not_leader(None);
+                (
+                    StatusCode::UNAUTHORIZED,
+                    Status::with_details(moved.code(), &message, moved.details().to_vec().into()),
+                )
+            }
             Self::Unauthenticated(_) | Self::ExpiredOrWithdrawn { .. } | Self::Gone(_) => {
                 (StatusCode::UNAUTHORIZED, Status::unauthenticated(&message))
             }
@@ -55,6 +67,9 @@ impl Denial {
             return status.into_http();
         }
         let mut response = problem(code, &message);
+        if closes {
+            response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+        }
         let (name, value) = match code {
             // Browsers then ask for a password, which is the token.
             StatusCode::UNAUTHORIZED => (header::WWW_AUTHENTICATE, "Basic realm=\"Proffer\", charset=\"UTF-8\""),

@@ -15,7 +15,7 @@ use access::{
 use axum::http::{HeaderMap, header, request::Parts};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use futures::future::BoxFuture;
-use proffer_client::credentials::login_node::Claim;
+use proffer_client::{credentials::login_node::Claim, datetime};
 use proto_types::Principal;
 use std::{
     net::IpAddr,
@@ -35,6 +35,15 @@ pub enum Proof {
     Token(Token),
     /// A valid certificate for this principal, which may be revoked. Or this server acts [on its behalf](OnBehalfOf).
     Certified(String),
+}
+
+impl Proof {
+    fn login_node_claim(&self) -> Option<Claim> {
+        match self {
+            Self::Token(token) => Claim::of(token),
+            Self::Certified(_) => None,
+        }
+    }
 }
 
 /// The principal for whom this server vouches, among the extensions of a request. It replaces the request's credential.
@@ -161,7 +170,7 @@ impl Gate {
         Ok(verified)
     }
 
-    /// Checks a proof, and remembers the first one that a connection has shown with success.
+    /// Checks a proof. A connection that has outlasted its token from a login node is told to make way for a new one.
     async fn verify_on_connection(
         &self,
         proof: &Proof,
@@ -170,27 +179,33 @@ impl Gate {
     ) -> Result<Verified, Denial> {
         // A token in a header can be replaced, and a standby's connection carries those of many users.
         let connection = connection.filter(|connection| connection.token.is_some());
-        if connection.and_then(|connection| connection.accepted.get()) == Some(proof) {
-            return self.verify_again(proof, is_call).await;
-        }
-        let verified = self.0.parts.verifier.verify(proof, is_call).await?;
-        if let Some(connection) = connection {
-            connection.accepted.get_or_init(|| proof.clone());
-        }
-        Ok(verified)
-    }
-
-    /// Checks a proof that was accepted for an open stream or connection. These outlast a token from a login node,
-    /// whose user could get a new one but has no way to show it there.
-    pub(super) async fn verify_again(&self, proof: &Proof, is_call: bool) -> Result<Verified, Denial> {
-        let verifier = &self.0.parts.verifier;
-        match (verifier.verify(proof, is_call).await, proof) {
-            (Err(Denial::Unauthenticated(_)), Proof::Token(token)) if let Some(claim) = Claim::of(token) => {
-                verifier.verify(&Proof::Certified(claim.session()), is_call).await
+        let verified = self.0.parts.verifier.verify(proof, is_call).await;
+        let Some(TlsCredentials { accepted, .. }) = connection else { return verified };
+        match verified {
+            Ok(_) => _ = accepted.get_or_init(|| proof.clone()),
+            Err(Denial::Unauthenticated(why))
+                if accepted.get() == Some(proof) && proof.login_node_claim().is_some() =>
+            {
+                return Err(Denial::Reconnect(why));
             }
-            (answer, _) => answer,
+            Err(_) => {}
+        }
+        verified
+    }
+}
+
+/// Checks a proof that was accepted for an open stream. That outlasts a token from a login node, whose user could get
+/// a new one but has no way to show it there.
+pub(super) async fn verify_again(verifier: &dyn Verifier, proof: &Proof, is_call: bool) -> Result<Verified, Denial> {
+    let Some(claim) = proof.login_node_claim() else { return verifier.verify(proof, is_call).await };
+    if claim.expires_ms > datetime::now() {
+        let answer = verifier.verify(proof, is_call).await;
+        // The master's clock may be ahead.
+        if !matches!(answer, Err(Denial::Unauthenticated(_))) {
+            return answer;
         }
     }
+    verifier.verify(&Proof::Certified(claim.session()), is_call).await
 }
 
 /// Checks that a standby gains nothing by naming another caller.
@@ -247,6 +262,31 @@ fn token_in(authorization: &str) -> Result<Token, InvalidToken> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// A framework without a master, which only remembers this proof.
+    struct Remembers(Proof);
+
+    impl Verifier for Remembers {
+        fn verify<'a>(&'a self, proof: &'a Proof, _: bool) -> BoxFuture<'a, Result<Verified, Denial>> {
+            let known = (*proof == self.0).then(|| Verified { identity: Arc::clone(&ANONYMOUS), expires_ms: None });
+            Box::pin(std::future::ready(known.ok_or(Denial::Unavailable(String::new()))))
+        }
+
+        fn is_open(&self) -> bool {
+            false
+        }
+
+        fn changes(&self) -> watch::Receiver<u64> {
+            watch::channel(0).1
+        }
+    }
+
+    #[tokio::test]
+    async fn a_stream_with_an_expired_token_from_a_login_node_needs_no_master() {
+        let claim = Claim { signer: "12ab".to_owned(), user: "ann".to_owned(), expires_ms: 7 };
+        let proof = Proof::Token(Token { kind: Kind::User, fingerprints: Vec::new(), secret: claim.sign("key") });
+        verify_again(&Remembers(Proof::Certified(claim.session())), &proof, false).await.unwrap();
+    }
 
     #[test]
     fn a_token_is_found_as_each_client_sends_it() {

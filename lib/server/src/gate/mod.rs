@@ -123,16 +123,18 @@ pub(crate) async fn check(State(gate): State<Gate>, request: Request, next: Next
         }
     };
     let may_lose = need != Need::Nothing && !(caller.is_unchecked() && gate.0.parts.is_insecure);
+    // The requests of agents go on for as long as their answers, and end with them.
+    let body = if may_lose && need != Need::Agent {
+        let checked = streams::CheckedChanges::new(changes.clone());
+        request_body::watch(body, checked.clone(), gate.clone().outdated(caller.clone(), checked, is_call))
+    } else {
+        body
+    };
     if may_lose && route.is_some_and(|route| route.is_relayed) {
-        let hold = Hold::new(usage, gate.outdated(caller.clone(), changes, is_call));
+        let hold = Hold::new(usage, gate.outdated(caller.clone(), streams::CheckedChanges::new(changes), is_call));
         let response = relayed(caller, hold, Request::from_parts(parts, body), next, is_call).await;
         return after(pending.answered(&response), response).await;
     }
-    // The requests of agents go on for as long as their answers, and end with them.
-    let body = match may_lose && need != Need::Agent {
-        true => request_body::watch(body, gate.clone().outdated(caller.clone(), changes.clone(), is_call)),
-        false => body,
-    };
     let mut request = Request::from_parts(parts, usage.counting(body));
     request.extensions_mut().insert(caller.clone());
     let response = match route {
@@ -143,7 +145,7 @@ pub(crate) async fn check(State(gate): State<Gate>, request: Request, next: Next
     if !is_stream || !may_lose {
         return response;
     }
-    streams::watch(response, usage, gate.outdated(caller, changes, is_call), is_call)
+    streams::watch(response, usage, gate.outdated(caller, streams::CheckedChanges::new(changes), is_call), is_call)
 }
 
 /// Answers a request whose body has no limits. It ends at any point if the caller loses a permission.

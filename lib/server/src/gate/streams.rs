@@ -1,6 +1,6 @@
 //! Ends the streams of a caller who loses a permission or their credential.
 
-use super::{Caller, Denial, Gate, NO_CREDENTIAL, rate_limiter::Usage};
+use super::{Caller, Denial, Gate, NO_CREDENTIAL, identify::verify_again, rate_limiter::Usage};
 use access::Kind;
 use axum::{body::Body, http::HeaderMap, response::Response};
 use bytes::Bytes;
@@ -35,9 +35,28 @@ impl From<AccessLost> for Status {
     }
 }
 
+/// The changes of credentials. Those after which a caller has passed a check are marked as seen.
+#[derive(Clone)]
+pub(super) struct CheckedChanges(Arc<Mutex<Receiver<u64>>>);
+
+impl CheckedChanges {
+    pub(super) fn new(changes: Receiver<u64>) -> Self {
+        Self(Arc::new(Mutex::new(changes)))
+    }
+
+    pub(super) fn is_current(&self) -> bool {
+        matches!(self.lock().has_changed(), Ok(false))
+    }
+
+    pub(super) fn lock(&self) -> MutexGuard<'_, Receiver<u64>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
 impl Gate {
     /// Waits until a caller may do less than when they were identified.
-    pub(super) async fn outdated(self, caller: Caller, mut changes: Receiver<u64>, is_call: bool) -> AccessLost {
+    pub(super) async fn outdated(self, caller: Caller, checked: CheckedChanges, is_call: bool) -> AccessLost {
+        let mut changes = checked.lock().clone();
         let (parts, mut expires_ms, mut is_unsure) = (&self.0.parts, caller.0.expires_ms, false);
         loop {
             let left = expires_ms.map(|expires| Duration::from_millis(expires.saturating_sub(datetime::now())));
@@ -52,12 +71,15 @@ impl Gate {
                     return AccessLost::Credential(Denial::Unauthenticated(NO_CREDENTIAL.to_owned()));
                 }
                 None => {}
-                Some(proof) => match self.verify_again(proof, is_call).await {
+                Some(proof) => match verify_again(&*parts.verifier, proof, is_call).await {
                     Ok(now) if now.identity.is_less_than(&caller) => return AccessLost::Permission,
                     Ok(now) => (expires_ms, is_unsure) = (now.expires_ms, false),
                     Err(Denial::Unavailable(_) | Denial::Elsewhere(_)) => is_unsure = true,
                     Err(denial) => return AccessLost::Credential(denial),
                 },
+            }
+            if !is_unsure {
+                checked.lock().clone_from(&changes);
             }
         }
     }

@@ -4,14 +4,22 @@ use crate::security::{
     cluster::{Cluster, Role},
     support::{delivered, mailbox, output, words},
 };
+use access::{directory::token_id, token::Token};
 use anyhow::{Context, Result};
 use e2e::{
     cluster::manual::{ManualCluster, says},
     process::Process,
 };
 use nix::{sys::signal::Signal, unistd::User};
+use proffer_client::{
+    credentials::{
+        login_node::Claim,
+        logins::{Addresses, Login},
+    },
+    datetime, secrets,
+};
 use std::{fs, os::unix::fs::PermissionsExt};
-use tokio::process::Command;
+use tokio::{io::AsyncWriteExt, net::UnixListener, process::Command};
 
 /// Runs a line of the shell as a Unix user who has no home, no login and no address of a master.
 async fn run_as(site: &ManualCluster, user: &str, line: &str) -> Result<String> {
@@ -64,5 +72,38 @@ async fn unix_users_and_their_jobs_need_no_login() -> Result<()> {
     site.run(&format!("token withdraw {token}")).await?;
     let refusal = run_as(site, "daemon", &whoami).await.unwrap_err().to_string();
     assert!(refusal.contains("proffer token create login-node"), "{refusal}");
+    Ok(())
+}
+
+/// Like `proffer login-node`, whose tokens last for a day.
+async fn give_short_tokens(listener: UnixListener, node: Token, addresses: Addresses) -> Result<()> {
+    let key = secrets::hash(&node.secret);
+    loop {
+        let (mut stream, _) = listener.accept().await?;
+        let claim =
+            Claim { signer: token_id(&key).to_owned(), user: "daemon".to_owned(), expires_ms: datetime::now() + 8000 };
+        let login = Login { token: Token { secret: claim.sign(&key), ..node.clone() }, addresses: addresses.clone() };
+        stream.write_all(login.encode()?.as_bytes()).await?;
+    }
+}
+
+#[harness::test]
+async fn commands_outlast_their_first_token() -> Result<()> {
+    e2e::require!(Root);
+    let cluster = Cluster::start(ManualCluster::new()?, &[Role::Agent, Role::Batch], |_| String::new()).await?;
+    let (site, socket) = (&cluster.site, cluster.site.home().join("run/socket"));
+    site.run("slurm link bin").await?;
+    let node = site.run("token create login-node --may developer --quiet").await?.parse()?;
+    fs::create_dir_all(site.home().join("run"))?;
+    let listener = UnixListener::bind(&socket)?;
+    fs::set_permissions(&socket, fs::Permissions::from_mode(0o666))?;
+    tokio::spawn(give_short_tokens(listener, node, Addresses { master: site.masters.clone(), ..Addresses::default() }));
+
+    let (run, ..) = tokio::try_join!(
+        run_as(site, "daemon", "$PROFFER run --cpus 0.1 -- sh -c 'sleep 10; echo done'"),
+        run_as(site, "daemon", "$PROFFER map --cpus 0.1 -- sleep ::: 9 18"),
+        run_as(site, "daemon", "sbatch --wait --wrap 'sleep 10'"),
+    )?;
+    assert_eq!(run, "done");
     Ok(())
 }

@@ -8,7 +8,10 @@ use proffer_client::{
     credentials::{Credential, login_node::Claim},
     datetime, secrets,
 };
-use proffer_proto::v1::{GetClusterRequest, WatchEvent, WatchRequest, operator_service_client::OperatorServiceClient};
+use proffer_proto::{
+    convert::status,
+    v1::{GetClusterRequest, WatchEvent, WatchRequest, operator_service_client::OperatorServiceClient},
+};
 use tonic::{Streaming, transport::Channel};
 
 async fn watch(site: &ManualCluster, token: Token) -> Result<(OperatorServiceClient<Channel>, Streaming<WatchEvent>)> {
@@ -43,7 +46,9 @@ async fn a_stream_ends_when_its_token_expires_unless_a_login_node_signed_it() ->
     assert!(cause_of_end(of_bob).await.contains("the token has expired"));
     assert!(bob.get_cluster(GetClusterRequest {}).await.is_err());
     assert!(site.refusal(&signed.reveal(), "agents").await?.contains("has expired"), "it opens no new connection");
-    ann.get_cluster(GetClusterRequest {}).await?;
+    let refused = ann.get_cluster(GetClusterRequest {}).await.unwrap_err();
+    assert!(refused.message().contains("has expired"), "{refused}");
+    assert_eq!(status::read(&refused), Some(status::Problem::NotLeader { leader: None }), "clients connect again");
 
     site.run(&format!("token withdraw {}", node.reveal())).await?;
     assert!(cause_of_end(of_ann).await.contains("was withdrawn"));
