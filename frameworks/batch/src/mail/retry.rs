@@ -98,7 +98,7 @@ mod tests {
             mailer.send(message(subject));
         }
         let (sender, received) = tokio::sync::oneshot::channel();
-        std::thread::spawn(move || sender.send([550, 451, 250, 250].map(|code| receive(&server, code))));
+        std::thread::spawn(move || sender.send([550, 451, 250, 250].map(|code| receive(&server, code))).is_ok());
         let [_, deferred, taken, again] = received.await.unwrap();
         assert_eq!((&*taken[0], &again), ("taken", &deferred));
         assert!(again[1].ends_with("@site.test>") && again[1] != taken[1], "{again:?}");
