@@ -52,7 +52,7 @@ pub(super) const DOCKER: &[Row] = &[
     ("docker-upload", "large_archive | docker import - $NAME", "docker inspect $NAME"),
 ];
 
-/// What a row prints when its token is withdrawn. None: it keeps running.
+/// What a row prints when its token is withdrawn, with `|` between alternatives. None: it keeps running.
 pub(super) fn cause(row: &str) -> Option<&'static str> {
     match row {
         // Steps connect with their job's key, and a job outlives the token with which it was submitted.
@@ -60,7 +60,9 @@ pub(super) fn cause(row: &str) -> Option<&'static str> {
         // HTTP cannot give a reason once the answer has begun, or to a client that is still sending.
         "events" | "request" => Some("curl: ("),
         "docker-logs" | "docker-events" => Some("EOF"),
-        "docker-exec" | "docker-run" | "docker-download" => Some("its output is incomplete"),
+        "docker-exec" => Some("its output is incomplete"),
+        // `docker run` has one connection for the output and one for the exit code, and reports the first that breaks.
+        "docker-run" | "docker-download" => Some("its output is incomplete|unexpected EOF"),
         _ => Some("the token was withdrawn"),
     }
 }

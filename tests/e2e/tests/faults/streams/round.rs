@@ -70,8 +70,10 @@ impl Round {
 
     /// The same, and those that did not fail with their `cause`, or failed without having one.
     pub(super) async fn wrong_ends(self, cause: fn(&str) -> Option<&'static str>) -> Result<Vec<String>> {
-        self.end(|row, has_failed, output| cause(row).map_or(!has_failed, |cause| has_failed && output.contains(cause)))
-            .await
+        self.end(|row, has_failed, output| {
+            cause(row).map_or(!has_failed, |cause| has_failed && cause.split('|').any(|one| output.contains(one)))
+        })
+        .await
     }
 
     async fn end(mut self, is_expected: impl Fn(&str, bool, &str) -> bool) -> Result<Vec<String>> {
