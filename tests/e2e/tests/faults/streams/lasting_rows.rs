@@ -60,9 +60,9 @@ pub(super) fn cause(row: &str) -> Option<&'static str> {
         // HTTP cannot give a reason once the answer has begun, or to a client that is still sending.
         "events" | "request" => Some("curl: ("),
         "docker-logs" | "docker-events" => Some("EOF"),
-        "docker-exec" => Some("its output is incomplete"),
+        "docker-exec" | "docker-download" => Some("its output is incomplete"),
         // `docker run` has one connection for the output and one for the exit code, and reports the first that breaks.
-        "docker-run" | "docker-download" => Some("its output is incomplete|unexpected EOF"),
+        "docker-run" => Some("its output is incomplete|unexpected EOF"),
         _ => Some("the token was withdrawn"),
     }
 }
