@@ -42,6 +42,9 @@ struct Crawl {
 #[harness::test]
 async fn no_page_has_errors_or_faint_text_or_is_too_wide() -> Result<()> {
     super::isolate()?;
+    // The master only links to an agent on loopback if both have the same host name.
+    nix::sched::unshare(nix::sched::CloneFlags::CLONE_NEWUTS)?;
+    nix::unistd::sethostname(harness::hosts::name(1))?;
     let roles = AllRoles::start(2).await?;
     plant(&roles).await?;
     let (servers, cluster) = (roles.servers().await?, &roles.services.cluster);
