@@ -19,7 +19,7 @@ use bollard::{
 };
 use proffer_server::shutdown::CancellationToken;
 use proto_types::{GpuDevice, ResolvedImage, TaskInfo, container, unix_id::UnixId};
-use std::{path::PathBuf, sync::Arc};
+use std::{path::PathBuf, sync::Arc, time::Duration};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 const MISSING_AFTER_PULL: &str = "the image is missing although it was pulled";
@@ -193,11 +193,11 @@ async fn create_and_start(
     id: Option<&UnixId>,
     mut body: ContainerCreateBody,
 ) -> Result<ContainerCreateResponse, Failure> {
-    match Box::pin(try_to_start(docker, name, id, body.clone())).await {
+    match Box::pin(try_to_start(docker, name, id, body.clone(), LONG_TIMEOUT)).await {
         Err(Failure::Other(Error::LacksInit(reason))) => {
             tracing::warn!(reason, "containers get no init process, so they may ignore SIGTERM");
             body.host_config.get_or_insert_default().init = Some(false);
-            Box::pin(try_to_start(docker, name, id, body)).await
+            Box::pin(try_to_start(docker, name, id, body, LONG_TIMEOUT)).await
         }
         started => started,
     }
@@ -208,9 +208,10 @@ async fn try_to_start(
     name: &str,
     id: Option<&UnixId>,
     body: ContainerCreateBody,
+    limit: Duration,
 ) -> Result<ContainerCreateResponse, Failure> {
     let options = CreateContainerOptionsBuilder::default().name(name).build();
-    let created = match call(LONG_TIMEOUT, Box::pin(docker.create_container(Some(options), body))).await {
+    let created = match call(limit, Box::pin(docker.create_container(Some(options), body))).await {
         Ok(Ok(created)) => created,
         Ok(Err(error)) if lacks_image(&error) => {
             return Err(Failure::LacksImage(MISSING_AFTER_PULL.to_owned()));
@@ -232,7 +233,7 @@ async fn try_to_start(
     if let Some(id) = id {
         user_name::add(docker, &created.id, id).await;
     }
-    let started = call(LONG_TIMEOUT, docker.start_container(&created.id, None)).await;
+    let started = call(limit, docker.start_container(&created.id, None)).await;
     match started.and_then(|answer| answer.map_err(|error| Error::of_start(&error))) {
         Ok(()) => Ok(created),
         Err(error) => {
@@ -247,4 +248,50 @@ async fn unless_cancelled<T>(
     work: impl Future<Output = Result<T, Error>>,
 ) -> Result<T, Error> {
     cancelled.run_until_cancelled(work).await.unwrap_or(Err(Error::Cancelled))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::{
+        io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
+        net::{UnixListener, UnixStream},
+        sync::mpsc::{UnboundedSender, unbounded_channel},
+    };
+
+    /// Reports the request of a connection, and answers it unless its path contains `silent_at`.
+    async fn answer(connection: UnixStream, silent_at: &str, requests: UnboundedSender<String>) -> std::io::Result<()> {
+        let (mut connection, mut request) = (BufReader::new(connection), String::new());
+        connection.read_line(&mut request).await?;
+        let is_silent = request.contains(silent_at);
+        let _ = requests.send(request);
+        if !is_silent {
+            let body = r#"{"Id": "box", "Warnings": []}"#;
+            let head = format!("HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: {}", body.len());
+            connection.write_all(format!("{head}\r\n\r\n{body}").as_bytes()).await?;
+        }
+        tokio::io::copy(&mut connection, &mut tokio::io::sink()).await.map(drop)
+    }
+
+    #[tokio::test]
+    async fn a_start_that_the_engine_does_not_answer_fails_and_removes_its_container() {
+        for silent_at in ["/create", "/start"] {
+            let directory = tempfile::tempdir().unwrap();
+            let socket = directory.path().join("socket");
+            let (listener, (sender, mut requests)) = (UnixListener::bind(&socket).unwrap(), unbounded_channel());
+            tokio::spawn(async move {
+                while let Ok((connection, _)) = listener.accept().await {
+                    tokio::spawn(answer(connection, silent_at, sender.clone()));
+                }
+            });
+            let engine = Engine::new(crate::docker::Settings { socket: Some(socket), ..Default::default() });
+            let (docker, limit) = (engine.docker().unwrap(), Duration::from_secs(1));
+            let started = Box::pin(try_to_start(&docker, "box", None, ContainerCreateBody::default(), limit)).await;
+            let Err(Failure::Other(error)) = started else { panic!("the silence at {silent_at} was not noticed") };
+            assert_eq!(error.to_string(), Error::timed_out(limit).to_string());
+            let requests: Vec<String> = std::iter::from_fn(|| requests.try_recv().ok()).collect();
+            let is_removal = |request: &String| request.starts_with("DELETE") && request.contains("/containers/box?");
+            assert!(requests.iter().any(is_removal), "{requests:?}");
+        }
+    }
 }

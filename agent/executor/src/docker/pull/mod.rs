@@ -5,7 +5,8 @@ pub(crate) mod credentials;
 
 use super::error::Error;
 use bollard::{Docker, auth::DockerCredentials, models::CreateImageInfo, query_parameters::CreateImageOptionsBuilder};
-use futures::StreamExt;
+use futures::{Stream, StreamExt};
+use proto_types::wording::span;
 use std::{
     collections::HashMap,
     time::{Duration, Instant},
@@ -64,19 +65,34 @@ pub(crate) async fn pull(
     progress: &(dyn Fn(String) + Send + Sync),
 ) -> Result<(), Error> {
     let options = CreateImageOptionsBuilder::default().from_image(&with_tag(image)).build();
-    let mut steps = Box::pin(docker.create_image(Some(options), None, credentials.as_ref().ok().cloned()));
-    let mut state = Progress::default();
-    let mut told = (Instant::now(), 0);
-    progress(format!("pulling {image}: 0 %"));
-    while let Some(step) = timeout(STALL_TIMEOUT, steps.next()).await.map_err(|_| Error::timed_out(STALL_TIMEOUT))? {
-        let step = step.map_err(|error| match Error::of("pull the image", &error) {
+    let steps = docker.create_image(Some(options), None, credentials.as_ref().ok().cloned()).map(|step| {
+        step.map_err(|error| match Error::of("pull the image", &error) {
             Error::Refused { reason, .. } => {
                 let (image, reason) = (image.to_owned(), with_login_hint(reason, &credentials));
                 if missing { Error::MissingImage { image, reason } } else { Error::Pull { image, reason } }
             }
             other => other,
-        })?;
-        state.on_step(step);
+        })
+    });
+    follow(steps.boxed(), image, STALL_TIMEOUT, progress).await
+}
+
+/// Reports the steps of a pull until they end, or until none has come for `stall`.
+async fn follow(
+    mut steps: impl Stream<Item = Result<CreateImageInfo, Error>> + Unpin,
+    image: &str,
+    stall: Duration,
+    progress: &(dyn Fn(String) + Send + Sync),
+) -> Result<(), Error> {
+    let stalled = |_| Error::Pull {
+        image: image.to_owned(),
+        reason: format!("no progress for {}; check the registry and this agent's Docker engine", span(stall)),
+    };
+    let mut state = Progress::default();
+    let mut told = (Instant::now(), 0);
+    progress(format!("pulling {image}: 0 %"));
+    while let Some(step) = timeout(stall, steps.next()).await.map_err(stalled)? {
+        state.on_step(step?);
         let percent = state.percent();
         if percent != told.1 && told.0.elapsed() >= BETWEEN_PROGRESS {
             told = (Instant::now(), percent);
@@ -105,6 +121,21 @@ fn with_tag(image: &str) -> String {
 mod tests {
     use super::*;
     use bollard::models::ProgressDetail;
+    use futures::stream;
+
+    #[tokio::test]
+    async fn a_pull_may_be_slow_but_fails_when_it_stalls() {
+        let stall = Duration::from_millis(100);
+        // Each step is due before the timeout, so a busy machine cannot change their order.
+        let slow = || {
+            let mut ticks = tokio::time::interval(stall / 4);
+            stream::poll_fn(move |context| ticks.poll_tick(context).map(|_| Some(Ok(CreateImageInfo::default()))))
+                .take(12)
+        };
+        follow(slow(), "redis", stall, &|_| ()).await.unwrap();
+        let why = follow(slow().chain(stream::pending()), "redis", stall, &|_| ()).await.unwrap_err().to_string();
+        assert!(why.starts_with("image \"redis\" cannot be pulled: no progress for "), "{why}");
+    }
 
     #[test]
     fn an_image_without_tag_is_the_latest() {
