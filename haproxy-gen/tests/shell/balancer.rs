@@ -188,7 +188,7 @@ pub(crate) async fn server(name: &'static str) -> u16 {
     serve(axum::Router::new().fallback(move || async move { name })).await
 }
 
-async fn serve(router: axum::Router) -> u16 {
+pub(crate) async fn serve(router: axum::Router) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let port = listener.local_addr().expect("an address").port();
     tokio::spawn(async move { axum::serve(listener, router).await });

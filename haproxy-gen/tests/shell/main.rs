@@ -9,3 +9,4 @@ mod reloads;
 mod source;
 mod stable;
 mod steering;
+mod timeouts;
