@@ -15,6 +15,7 @@ use crate::{
 };
 use anyhow::{Result, bail};
 use clap::Args;
+use proto_types::wording::span;
 use serde::Deserialize;
 use serde_json::Value;
 use std::{process::ExitCode, time::Duration};
@@ -24,8 +25,8 @@ use tokio::time::{Instant, sleep, timeout};
 const INTERRUPTED: u8 = 130;
 /// How often to check how far a deployment is.
 const POLL: Duration = Duration::from_millis(300);
-/// How long marathon-lite may be away while it is waited for: longer than it takes until another instance leads.
-const TIMEOUT: Duration = Duration::from_secs(120);
+/// How long each outage of marathon-lite may last. Another instance leads well within this time.
+const OUTAGE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// What commands take that change something.
 #[derive(Debug, Clone, Args)]
@@ -193,7 +194,7 @@ pub(crate) async fn follow(marathon: &Marathon, deployment: &str) -> Result<()> 
 
 async fn follow_within(marathon: &Marathon, deployment: &str, limits: Limits, start: Instant) -> Result<()> {
     let (mut shown, mut id) = (ProgressDisplay::new(), deployment.to_owned());
-    let following = Box::pin(poll(marathon, &mut id, &mut shown, limits));
+    let following = Box::pin(poll(marathon, &mut id, &mut shown, limits, OUTAGE_TIMEOUT));
     let Some(limit) = limits.timeout else { return following.await };
     if let Ok(followed) = timeout(limit.saturating_sub(start.elapsed()), following).await {
         return followed;
@@ -203,16 +204,26 @@ async fn follow_within(marathon: &Marathon, deployment: &str, limits: Limits, st
 }
 
 /// `id` becomes that of the rollback, if one follows.
-async fn poll(marathon: &Marathon, id: &mut String, shown: &mut ProgressDisplay, limits: Limits) -> Result<()> {
+async fn poll(
+    marathon: &Marathon,
+    id: &mut String,
+    shown: &mut ProgressDisplay,
+    limits: Limits,
+    outage_timeout: Duration,
+) -> Result<()> {
     let (mut failure, mut is_known) = (None, false);
-    let (mut last_seen, mut crash_loops) = (Instant::now(), CrashLoops::new());
+    let (mut away_since, mut crash_loops) = (None::<Instant>, CrashLoops::new());
     loop {
         let look = match marathon.get(format!("deployments/{id}")).await {
             Ok(body) => serde_json::from_value(body)?,
             // One that has nothing to do is over at once, and is not remembered.
             Err(Refusal::NotFound(_)) if !is_known => DeploymentStatus::default(),
             Err(Refusal::NotFound(_)) => bail!("the result of deployment {id} is no longer known"),
-            Err(error) if error.is_passing() && last_seen.elapsed() < TIMEOUT => {
+            Err(error) if error.is_passing() => {
+                let now = Instant::now();
+                if now - *away_since.get_or_insert(now) >= outage_timeout {
+                    bail!("gave up after {}: {error}; {}", span(outage_timeout), continues(id));
+                }
                 match &error {
                     Refusal::Other { status: 429, message } => shown.say(message),
                     _ => {
@@ -226,7 +237,7 @@ async fn poll(marathon: &Marathon, id: &mut String, shown: &mut ProgressDisplay,
             }
             Err(error) => return Err(error.into()),
         };
-        (is_known, last_seen) = (true, Instant::now());
+        (is_known, away_since) = (true, None);
         match (look.state, &failure) {
             (State::Running, _) => {
                 shown.show(&look.progress);
@@ -248,5 +259,38 @@ async fn poll(marathon: &Marathon, id: &mut String, shown: &mut ProgressDisplay,
             }
         }
         sleep(POLL).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use axum::{Json, Router, http::StatusCode};
+    use serde_json::json;
+    use std::sync::{Arc, Mutex};
+
+    /// Follows a deployment whose server answers with these states in turn. For `away`, it answers with 503.
+    async fn follow_states(states: &'static [&'static str]) -> Result<()> {
+        let states = Arc::new(Mutex::new(states.iter()));
+        let answer = move || {
+            std::future::ready(match *states.lock().unwrap().next().unwrap() {
+                "away" => (StatusCode::SERVICE_UNAVAILABLE, Json(json!({"message": "no leader"}))),
+                state => (StatusCode::OK, Json(json!({"state": state}))),
+            })
+        };
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await?;
+        let marathon = Marathon::at(&format!("http://{}", listener.local_addr()?))?;
+        let router = Router::new().route("/v2/deployments/d", axum::routing::get(answer));
+        tokio::spawn(async move { axum::serve(listener, router).await });
+        let limits = Limits { timeout: None, ignore_crash_loop: true };
+        // With this timeout, an outage ends the wait at its second failure.
+        Box::pin(poll(&marathon, &mut "d".to_owned(), &mut ProgressDisplay::new(), limits, POLL)).await
+    }
+
+    #[tokio::test]
+    async fn each_outage_has_the_whole_timeout_and_a_longer_one_fails_with_its_cause() {
+        follow_states(&["running", "away", "running", "away", "running", "away", "succeeded"]).await.unwrap();
+        let why = follow_states(&["running", "away", "away", "succeeded"]).await.unwrap_err().to_string();
+        assert!(why.starts_with("gave up after ") && why.contains("no leader; deployment d continues"), "{why}");
     }
 }
