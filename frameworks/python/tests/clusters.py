@@ -7,7 +7,7 @@ import socket
 import subprocess
 
 import proffer
-from machines import on_own_disk
+from machines import AGENTS, on_own_disk
 from processes import Workspace, free_port, kill_all_below, until
 from proffer.errors import ProfferError
 from proffer.v1 import operator_pb2
@@ -112,7 +112,7 @@ class LocalCluster(Workspace):
 
     def start_agent(self, index):
         listen = self.agents[index] if index < len(self.agents) else "127.0.0.1:0"
-        own = ["--master", ",".join(self.masters), "--listen", listen, "--hostname", f"agent{index}"]
+        own = ["--master", ",".join(self.masters), "--listen", listen, "--hostname", AGENTS[index]]
         # Sandboxes are kept even if the machine's disk is nearly full.
         flags = [*own, "--stop-tasks", "--gc-disk-headroom", "0", *self._agent_flags, *self._join["agent"]]
         self._start_role(f"agent{index}", "agent", ["--resources", self.resources, *flags])
@@ -170,8 +170,8 @@ class LocalCluster(Workspace):
     def _start_role(self, name, role, flags):
         command = [self.binary, role, "--dir", self.directory / name, *flags]
         if role == "agent":
-            planned = {self.directory / f"agent{index}" for index in range(len(self.agents))}
-            command = on_own_disk(self.directory / f"disk-{name}", command, planned - {self.directory / name})
+            others = [self.directory / other for other in AGENTS if other != name]
+            command = on_own_disk(self.directory / f"disk-{name}", command, others)
         self.start(name, command)
 
     def _listed_masters(self):

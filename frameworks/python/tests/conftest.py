@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from clusters import ZOOKEEPER, LocalCluster
+from machines import add_host_names
 from processes import Workspace, until
 
 pytest_plugins = ["failures"]
@@ -29,6 +30,10 @@ LONGEST = [
     "pool_image",
     "teams",
 ]
+
+
+def pytest_configure():
+    add_host_names()
 
 
 def pytest_collection_modifyitems(items):
