@@ -2,13 +2,12 @@
 
 The members exchange their counts after every round, so none of them can work unless all run. The scheduler therefore
 states a demand for the whole gang. The master collects the room and offers it together, and the scheduler launches all
-members or none.
+members or none. The agents must reach each other by their host names.
 """
 
 import argparse
 import sys
 from pathlib import Path
-from urllib.parse import urlsplit
 
 import proffer
 from proffer import RejectionKind, TaskState
@@ -75,8 +74,7 @@ class Gang(proffer.Scheduler):
     def launch_gang(self, agents: list[list[proffer.Offer]]) -> None:
         self.attempt += 1
         self.members = [f"member-{rank}.{self.attempt}" for rank in range(self.size)]
-        first = agents[0][0].agent
-        host = urlsplit(f"//{first.address}").hostname or first.hostname
+        host = agents[0][0].hostname
         port, _ = proffer.Packing(*agents[0]).take_port()
         acceptances = []
         for rank, offers in enumerate(agents):

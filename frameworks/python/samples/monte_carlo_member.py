@@ -19,7 +19,8 @@ def count_hits(generator: random.Random) -> int:
 
 
 def lead(generator: random.Random, address: tuple[str, int], size: int, tolerance: float) -> None:
-    with socket.create_server(address, family=socket.getaddrinfo(*address)[0][0]) as server:
+    # It listens on all addresses, because many machines resolve their own name to a loopback address.
+    with socket.create_server(("", address[1]), family=socket.getaddrinfo(*address)[0][0]) as server:
         server.settimeout(CONNECT_TIMEOUT)
         members = [server.accept()[0].makefile("rw") for _ in range(size - 1)]
     hits, points, error = 0, 0, math.inf

@@ -146,7 +146,7 @@ def test_word_count_adds_up_the_counts_of_its_executors(start_cluster, tmp_path)
         assert {task.agent_id for task in proffer.Operator(client).tasks()} == set(cluster.agent_ids)
 
 
-@pytest.mark.requires("python3")
+@pytest.mark.requires("root", "python3")
 def test_the_gang_starts_only_when_all_members_fit_and_estimates_pi(start_cluster):
     port = free_port()
     cluster = start_cluster(agents=2, resources=f"cpus:4;mem:512;ports:[{port}-{port}]")
