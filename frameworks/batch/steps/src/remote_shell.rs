@@ -4,7 +4,7 @@ use crate::{
     Allocation, Error,
     mpi::{
         hydra::{self, Proxies},
-        interfaces, open_mpi,
+        hydra_relay, interfaces, open_mpi,
     },
     process::{gpus, inherited},
     protocol::{
@@ -117,6 +117,7 @@ async fn run(
             .await
             .map_err(|source| Error::Here { what: "cannot run /bin/sh", source });
     }
+    let environment = environment.into_iter().chain(hydra_relay::for_proxy(&line)).collect();
     let request = Request { key: job.key.clone(), line, environment, operation: None };
     let link = connection::open(&job.hosts[position], position, &request).await.map_err(job.broken(position))?;
     relay(link).await.map_err(job.broken(position))

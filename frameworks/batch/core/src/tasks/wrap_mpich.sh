@@ -18,4 +18,4 @@ export HYDRA_LAUNCHER_AUTOFORK=0
 exec "%s" "$@"
 ' "$agent_variables $gpu_variables" "$program" >"$programs/$name" && chmod 700 "$programs/$name" || exit
 done
-export PATH="$programs:$PATH"
+export PATH="$programs:$PATH" HYDRA_LAUNCHER_AUTOFORK="${HYDRA_LAUNCHER_AUTOFORK-0}"

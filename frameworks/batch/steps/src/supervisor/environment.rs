@@ -15,7 +15,7 @@ use std::{
 };
 
 /// Variables of the supervisor that differ from agent to agent.
-const LOCAL: [&str; 21] = [
+pub(crate) const LOCAL: [&str; 21] = [
     "CUDA_DEVICE_ORDER",
     "CUDA_VISIBLE_DEVICES",
     "MESOS_SANDBOX",

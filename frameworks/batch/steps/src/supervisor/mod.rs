@@ -13,6 +13,7 @@ mod task;
 pub(crate) mod time_limit;
 mod usage;
 
+pub(crate) use environment::LOCAL;
 pub(crate) use process::open_output;
 
 use crate::{

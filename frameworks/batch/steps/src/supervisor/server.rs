@@ -2,7 +2,7 @@
 
 use super::{Supervisor, task, usage};
 use crate::{
-    mpi::interfaces,
+    mpi::{hydra_relay, interfaces},
     protocol::{
         connection::{self, Link, Plain},
         messages::{Operation, StepRequest, Stream, Task},
@@ -108,15 +108,17 @@ fn spawn_handler(supervisor: &Arc<Supervisor>, link: Link) {
 }
 
 async fn answer(supervisor: &Supervisor, mut link: Link) -> io::Result<()> {
-    let Request { key, line, environment, operation } = timeout(REQUEST_TIMEOUT, wire::read_json(&mut link)).await??;
+    let Request { key, mut line, environment, operation } =
+        timeout(REQUEST_TIMEOUT, wire::read_json(&mut link)).await??;
     if !is_equal(key.as_bytes(), supervisor.key.as_bytes()) {
         return Err(io::Error::other("the client does not have the job's key"));
     }
     let Some(operation) = operation else {
-        let task =
-            Task { command: vec!["/bin/sh".to_owned(), "-c".to_owned(), line], input: Stream::Null, ..Task::default() };
         let mut variables = supervisor.node_env.own.clone().into_iter().chain(environment).collect();
         interfaces::localise(&mut variables);
+        let _relay = hydra_relay::start(&mut line, &mut variables).await?;
+        let task =
+            Task { command: vec!["/bin/sh".to_owned(), "-c".to_owned(), line], input: Stream::Null, ..Task::default() };
         return task::run(supervisor, link, &task, variables).await;
     };
     wire::write(&mut link, Kind::Answer, &[]).await?;

@@ -10,8 +10,8 @@ use std::fs;
 
 const SCRIPT: &str = r#"#!/bin/sh
 export OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1
-for family in mpich openmpi; do
-    timeout -s KILL 60 mpirun.$family sh -c 'test -d "$PROFFER_SANDBOX" -a -d "$HOME" && hostname' | sort | xargs
+for mpirun in mpirun.mpich mpirun.openmpi /usr/bin/mpirun.mpich "/usr/bin/mpirun.mpich -bootstrap slurm"; do
+    timeout -s KILL 60 $mpirun sh -c 'test -d "$PROFFER_SANDBOX" -a -d "$HOME" && hostname' | sort | xargs
 done
 fails() {
     reason=$1; shift
@@ -44,7 +44,7 @@ async fn mpirun_starts_ranks_or_fails_with_the_reason() -> Result<()> {
         submit.env("PROFFER_BATCH", &batch.api.address).env("PROFFER_MASTER", &cluster.address).current_dir(&files);
         submit.args(words).args(["-W", "-N", "2", "-n", "2", "--mem", "1024", "-o"]).arg(&output).arg("job");
         submit.timeout(super::PATIENCE).assert().success();
-        assert_eq!(fs::read_to_string(&output)?, "n1 n2\n".repeat(2) + &"fails\n".repeat(4), "{words:?}");
+        assert_eq!(fs::read_to_string(&output)?, "n1 n2\n".repeat(4) + &"fails\n".repeat(4), "{words:?}");
     }
     Ok(())
 }

@@ -21,3 +21,13 @@ printf '#!/bin/sh\nexec mpirun ./sum\n' | install /dev/stdin gang.sh
 proffer job submit --wait --nodes 2 --ntasks 2 --mem 1G --time 1m --chdir "$PWD" --export PATH --output out --error errors ./gang.sh ||
     { cat errors >&2 && false; }
 sort out | is 'node1:3 node2:3'
+
+# Without a directory, each rank starts in its own agent's sandbox, even if the job only finds mpirun later.
+install /dev/stdin late.sh <<END
+#!/bin/sh
+PATH=$PATH
+exec mpirun sh -c 'test . -ef "\$PROFFER_SANDBOX" && exec $PWD/sum'
+END
+proffer job submit --wait --nodes 2 --ntasks 2 --mem 1G --time 1m --output "$PWD/out" --error "$PWD/errors" ./late.sh ||
+    { cat errors >&2 && false; }
+sort out | is 'node1:3 node2:3'
