@@ -15,7 +15,7 @@ async fn a_leader_without_the_list_of_agents_does_not_judge_a_partition() -> any
     let cluster = plan.start().await?;
     let batch = Batch::start_without_links(&cluster).await?;
     let job = serde_json::json!({"command": ["true"], "partition": "b"});
-    cluster.master.signal(Signal::SIGSTOP)?;
+    cluster.master.stop().await?;
     let answer = batch.api.ask(Method::POST, "/v1/jobs", Some(&job)).await;
     cluster.master.signal(Signal::SIGCONT)?;
     let (status, body) = answer?;
