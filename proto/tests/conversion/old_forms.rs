@@ -293,3 +293,15 @@ fn a_resolved_image_is_checked_and_has_no_old_form() {
     };
     assert_eq!(v1::TaskStatus::from(TaskStatus::try_from(status.clone()).unwrap()), status);
 }
+
+#[test]
+fn an_empty_list_of_avoided_gpus_differs_from_none() {
+    let avoiding = |gpus: &[&str]| {
+        let gpus = gpus.iter().map(|gpu| (*gpu).to_owned()).collect();
+        v1::TaskInfo { avoided_gpus: Some(v1::AvoidedGpus { gpus }), ..old(&[], &[]) }
+    };
+    for gpus in [&[][..], &["3", "GPU-a"]] {
+        assert_eq!(v1::TaskInfo::from(&TaskInfo::try_from(avoiding(gpus)).unwrap()), avoiding(gpus));
+    }
+    assert_eq!(refusal(avoiding(&["a b"])).field, "avoided_gpus.gpus[0]");
+}

@@ -10,9 +10,6 @@ use std::{
 /// These choose among the GPUs that ROCm shows, so values from elsewhere would hide a process's GPUs.
 const AFTER_ROCM: [&str; 3] = [GpuDevice::CUDA_VARIABLE, "HIP_VISIBLE_DEVICES", "GPU_DEVICE_ORDINAL"];
 
-/// The label of a task whose GPUs will be pinned later. It lists the GPUs that others will pin, the most wanted last.
-const AVOID_LABEL: &str = "proffer.avoid_gpus";
-
 impl Agent {
     /// GPUs for something with these resources. None if the agent does not know its GPUs.
     pub(crate) fn assign_gpus(&self, resources: &Resources) -> Vec<GpuDevice> {
@@ -25,7 +22,7 @@ impl Agent {
         let pinned: Vec<_> = tasks.iter().map(|task| self.take_pinned(task, &mut free).unwrap_or_default()).collect();
         let assign = |(task, mut gpus): (&Arc<TaskInfo>, Vec<GpuDevice>)| {
             let count = task.resources.gpus().unwrap_or(0) - gpus.len();
-            gpus.extend(match task.labels.get(AVOID_LABEL) {
+            gpus.extend(match &task.options.avoided_gpus {
                 Some(avoided) => self.take_last(count, avoided, &mut free),
                 None => self.take_free(count, &mut free),
             });
@@ -53,7 +50,6 @@ impl Agent {
             let all = || self.config.gpus.iter().flatten();
             match left.iter().position(is_wanted) {
                 Some(position) => Ok(left.remove(position)),
-                // The Docker front recognises this message.
                 None if all().any(is_wanted) => Err(format!("GPU {wanted} is in use by another task")),
                 None => Err(format!("the agent has no GPU {wanted}; it has {}", list(all().cloned()))),
             }
@@ -85,8 +81,8 @@ impl Agent {
     }
 
     /// Other tasks get the first GPUs, so the last ones are the most likely to be free again later.
-    fn take_last(&self, count: usize, avoided: &str, free: &mut Option<Vec<GpuDevice>>) -> Vec<GpuDevice> {
-        let avoided: Vec<_> = avoided.split(',').flat_map(GpuDevice::new).map(|gpu| self.plain_name(&gpu)).collect();
+    fn take_last(&self, count: usize, avoided: &[GpuDevice], free: &mut Option<Vec<GpuDevice>>) -> Vec<GpuDevice> {
+        let avoided: Vec<_> = avoided.iter().map(|gpu| self.plain_name(gpu)).collect();
         let free = free.get_or_insert_with(|| self.free_gpus());
         let mut best: Vec<_> = free.iter().rev().cloned().collect();
         best.sort_by_cached_key(|gpu| {

@@ -167,7 +167,7 @@ fn a_task_that_avoids_gpus_gets_the_last_of_the_others() {
     let mut world = world(&["0", "1", "2", "3", "4"]);
     let avoiding = |id, avoided: &str| {
         let mut info = TaskInfo::clone(&task(id, "gpus:1"));
-        info.labels.insert("proffer.avoid_gpus".to_owned(), avoided.to_owned());
+        info.options.avoided_gpus = Some(avoided.split_terminator(',').map(|gpu| gpu.parse().unwrap()).collect());
         Arc::new(info)
     };
     world.launch(&[avoiding("a", ""), avoiding("b", "nvidia.com/gpu=3"), task("job", "gpus:1"), avoiding("c", "1,3")]);

@@ -56,10 +56,7 @@ impl Pool {
         let (key, now) = (key_of(&status.task), self.now.monotonic);
         let has_ended = status.state.is_terminal() || status.state == TaskState::Unknown;
         match (self.claim_state(&key, &status.task), status.state) {
-            (claim, _) if has_ended => {
-                if claim.is_some() && crate::gpus::is_taken(&status) {
-                    self.containers.progress.entry(key).or_default().is_gpu_taken = true;
-                }
+            _ if has_ended => {
                 let why = if status.message.is_empty() { status.state.name() } else { &status.message };
                 self.on_task_end(&status.task, (status.state != TaskState::Finished).then_some(why));
             }

@@ -7,12 +7,9 @@ use crate::{
     Answer, ClaimState, Container, Engine, Key, Pool, Refusal, amounts::gpus_of, containers::signed_labels,
     store::Object,
 };
-use proto_types::{GpuDevice, TaskState, TaskStatus};
+use proto_types::{GpuDevice, TaskStatus};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-
-/// Makes the agent choose from its last GPUs, and take the listed ones only if it must, in their order.
-const AVOID_LABEL: &str = "proffer.avoid_gpus";
 
 /// The GPUs that a `HostConfig` names, as with `--gpus device=1`.
 ///
@@ -103,14 +100,9 @@ impl Container {
     }
 }
 
-/// Whether the agent has refused a claim because another task has one of its pinned GPUs.
-pub(crate) fn is_taken(status: &TaskStatus) -> bool {
-    status.state == TaskState::Dropped && status.message.starts_with("GPU ") && status.message.contains("in use")
-}
-
 impl Pool {
-    /// The label that keeps a new container off the GPUs that stopped containers need for their next start.
-    pub(crate) fn avoid_gpus_label(&self, container: &Container) -> Option<(String, String)> {
+    /// For a new container: the GPUs that other containers need for their next start, the most needed last.
+    pub(crate) fn avoided_gpus(&self, container: &Container) -> Option<Vec<GpuDevice>> {
         if !container.id.is_empty() || !container.lacks_gpus() {
             return None;
         }
@@ -124,7 +116,7 @@ impl Pool {
         }
         let mut gpus: Vec<&str> = users.keys().copied().collect();
         gpus.sort_by_key(|gpu| users[gpu]);
-        Some((AVOID_LABEL.to_owned(), gpus.join(",")))
+        Some(gpus.into_iter().flat_map(GpuDevice::new).collect())
     }
 
     /// Notes the GPUs in the first update of a claim, unless the container exists already.

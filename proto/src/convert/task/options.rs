@@ -22,7 +22,7 @@ use std::{mem, time::Duration};
 const FRAMING_MAX: usize = 1024;
 
 /// More GPUs than a machine has. They do not count towards the size of a task.
-const PINNED_GPUS_MAX: usize = 128;
+const GPUS_MAX: usize = 128;
 
 /// Takes the options out of a task, in both forms.
 pub(super) fn take(wire: &mut v1::TaskInfo, at: &FieldPath<'_>) -> Result<TaskOptions, Invalid> {
@@ -66,7 +66,10 @@ fn take_fields(wire: &mut v1::TaskInfo, at: &FieldPath<'_>) -> Result<TaskOption
         keep_output_mib: optional(wire.keep_output_mib.take(), &at.field("keep_output_mib"), mebibytes)?,
         keep_place: optional(wire.keep_place_ms.take(), &at.field("keep_place_ms"), keep_place)?,
         pinned_image: optional(wire.pinned_image.take(), &at.field("pinned_image"), resolved_image)?.map(Box::new),
-        pinned_gpus: pinned_gpus(mem::take(&mut wire.pinned_gpus), &at.field("pinned_gpus"))?,
+        pinned_gpus: gpus(mem::take(&mut wire.pinned_gpus), &at.field("pinned_gpus"))?,
+        avoided_gpus: optional(wire.avoided_gpus.take(), &at.field("avoided_gpus"), |avoided, at| {
+            gpus(avoided.gpus, &at.field("gpus"))
+        })?,
     })
 }
 
@@ -105,7 +108,8 @@ pub(super) fn fields(options: &TaskOptions) -> v1::TaskInfo {
         keep_output_mib: options.keep_output_mib,
         keep_place_ms: options.keep_place.map(text::to_millis),
         pinned_image: options.pinned_image.as_deref().cloned().map(Into::into),
-        pinned_gpus: options.pinned_gpus.iter().map(ToString::to_string).collect(),
+        pinned_gpus: gpus_to_wire(&options.pinned_gpus),
+        avoided_gpus: options.avoided_gpus.as_deref().map(|gpus| v1::AvoidedGpus { gpus: gpus_to_wire(gpus) }),
         ..v1::TaskInfo::default()
     }
 }
@@ -145,11 +149,15 @@ fn keep_place(milliseconds: u64, at: &FieldPath<'_>) -> Result<Duration, Invalid
     Ok(text::millis(milliseconds))
 }
 
-fn pinned_gpus(names: Vec<String>, at: &FieldPath<'_>) -> Result<Vec<GpuDevice>, Invalid> {
-    if names.len() > PINNED_GPUS_MAX {
-        return Err(at.invalid(format_args!("has {} GPUs, but at most {PINNED_GPUS_MAX} are allowed", names.len())));
+fn gpus(names: Vec<String>, at: &FieldPath<'_>) -> Result<Vec<GpuDevice>, Invalid> {
+    if names.len() > GPUS_MAX {
+        return Err(at.invalid(format_args!("has {} GPUs, but at most {GPUS_MAX} are allowed", names.len())));
     }
     list(names, at, |name, at| GpuDevice::new(&name).map_err(|why| at.invalid(why)))
+}
+
+fn gpus_to_wire(gpus: &[GpuDevice]) -> Vec<String> {
+    gpus.iter().map(ToString::to_string).collect()
 }
 
 fn mebibytes(size: u32, at: &FieldPath<'_>) -> Result<u32, Invalid> {

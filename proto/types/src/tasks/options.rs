@@ -36,6 +36,8 @@ pub struct TaskOptions {
     pub pinned_image: Option<Box<ResolvedImage>>,
     /// The GPUs that the task must get. The agent chooses any further ones.
     pub pinned_gpus: Vec<GpuDevice>,
+    /// Makes the agent choose among its last GPUs, and take the listed ones only if it must, in their order.
+    pub avoided_gpus: Option<Vec<GpuDevice>>,
 }
 
 /// What prologs and epilogs learn about a job. They never see a task's variables, which the job's owner chooses.

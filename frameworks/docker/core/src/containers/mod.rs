@@ -75,8 +75,6 @@ pub(crate) struct Progress {
     pub(crate) claim_from: Monotonic,
     /// When the kill of its claim is repeated.
     pub(crate) kill_at: Monotonic,
-    /// Whether it runs on a GPU that belongs to another task.
-    pub(crate) is_gpu_taken: bool,
     unclaimed_since: Option<Monotonic>,
     /// When the last request to stop it, or to remove it, is repeated.
     stop_at: Option<Monotonic>,

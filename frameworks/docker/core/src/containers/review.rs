@@ -6,6 +6,9 @@ use crate::{Action, Answer, ClaimState, Container, Key, Pool, Refusal, claims::R
 use proto_types::{time::Monotonic, wording::span};
 use std::time::Duration;
 
+/// How long a container may run on GPUs without a claim. Unlike CPUs, they may be another task's by now.
+const GPUS_UNCLAIMED_MAX: Duration = Duration::from_secs(10);
+
 /// Checks deadlines, and remembers the earliest one that is still ahead.
 struct Deadlines {
     now: Monotonic,
@@ -147,14 +150,13 @@ impl Pool {
         }
     }
 
-    /// Whether the container runs without a claim, and should get one. Stops it if that takes too long, or if
-    /// another task has its GPU.
+    /// Whether the container runs without a claim, and should get one. Stops it if that takes too long.
     fn review_unclaimed(&mut self, container: &Container, is_current: bool, deadlines: &mut Deadlines) -> bool {
         let key = &container.key;
         let is_confirmed = container.claim.as_ref().is_some_and(|claim| claim.state != ClaimState::Launched);
         if !is_current || !container.state.runs() || is_confirmed {
             let progress = self.progress(key);
-            (progress.stop_at, progress.is_gpu_taken) = (None, false);
+            progress.stop_at = None;
             if progress.unclaimed_since.take().is_some() {
                 self.view.unclaimed.remove(key);
             }
@@ -164,17 +166,16 @@ impl Pool {
         self.view.unclaimed.entry(key.clone()).or_insert(self.now.wall);
         // Only time with a master counts, because there are no offers without one.
         let counted_from = if self.view.subscribed { since.max(self.subscribed_at) } else { deadlines.now };
-        let limit = self.config.adopt_within.max(SETTLE * 2);
-        let is_gpu_taken = self.progress(key).is_gpu_taken;
-        if container.claim.is_some() || !(is_gpu_taken || deadlines.has_passed(counted_from + limit)) {
+        let (has_gpus, limit) = (container.amounts.gpus > 0, self.config.adopt_within.max(SETTLE * 2));
+        let limit = if has_gpus { limit.min(GPUS_UNCLAIMED_MAX) } else { limit };
+        if container.claim.is_some() || !deadlines.has_passed(counted_from + limit) {
             return deadlines.has_passed(since + SETTLE);
         }
         if self.progress(key).stop_at.is_none() {
             let (name, why) = (&container.name, self.why_unclaimed(container));
-            let when =
-                if is_gpu_taken { "at once".to_owned() } else { format!("after {} without a claim", span(limit)) };
-            self.record("container_stopped", container, format!("container {name} is stopped {when}: {why}"));
-            if is_gpu_taken && container.has_restart_policy {
+            let summary = format!("container {name} is stopped after {} without a claim: {why}", span(limit));
+            self.record("container_stopped", container, summary);
+            if has_gpus && container.has_restart_policy {
                 self.set_resumes(key, true);
             }
         }

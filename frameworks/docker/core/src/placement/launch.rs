@@ -165,7 +165,7 @@ impl Pool {
         let keeps_place = container.has_restart_policy || lacks_ports || is_compose_1_service(&container.labels);
         task.options.keep_place = keeps_place.then_some(KEEP_PLACE);
         task.options.pinned_gpus = container.gpus.iter().filter_map(|gpu| gpu.parse().ok()).collect();
-        task.labels.extend(self.avoid_gpus_label(container));
+        task.options.avoided_gpus = self.avoided_gpus(container);
         task.data = container.key.0.clone().into_bytes();
         let claim = Claim { task: task.id.clone(), state: ClaimState::Launched, lacks_ports };
         let offered = self.offers.held.get_mut(&container.agent)?;

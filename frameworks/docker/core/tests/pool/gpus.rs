@@ -27,7 +27,8 @@ fn a_new_container_avoids_the_gpus_of_stopped_ones() {
         world.set_state(&old, ContainerState::Exited);
     }
     let new = world.run(with_gpus("new", 1, None));
-    assert_eq!(world.agents[0].tasks[&new.key.0].info.labels["proffer.avoid_gpus"], "3,2,1");
+    let avoided = ["3", "2", "1"].map(|gpu| gpu.parse().unwrap());
+    assert_eq!(world.agents[0].tasks[&new.key.0].info.options.avoided_gpus, Some(avoided.to_vec()));
 }
 
 #[test]
@@ -37,7 +38,7 @@ fn a_container_on_the_gpu_of_another_task_stops_until_it_is_free() {
     world.set_state(&web, ContainerState::Exited);
     world.agents[0].taken_gpu = "3".parse().ok();
     world.set_state(&web, ContainerState::Running);
-    world.pass(3);
+    world.pass(15);
     assert_eq!(world.agents[0].stopped, ["web"]);
     assert!(world.history[0].summary.contains("GPU 3 is in use"), "{:?}", world.history);
     world.pass(600);
@@ -45,6 +46,26 @@ fn a_container_on_the_gpu_of_another_task_stops_until_it_is_free() {
     world.pass(35);
     assert!(world.view().containers[&web.key].state.runs());
     assert_eq!(world.agents[0].stopped, ["web"]);
+}
+
+#[test]
+fn a_container_also_leaves_its_gpu_if_the_agent_offers_none() {
+    let mut world = pool();
+    let web = world.run(Placement { has_restart_policy: true, ..with_gpus("web", 1, Some("3")) });
+    world.set_state(&web, ContainerState::Exited);
+    world.occupy(0, "gpus:4");
+    world.set_state(&web, ContainerState::Running);
+    world.pass(15);
+    assert_eq!(world.agents[0].stopped, ["web"]);
+}
+
+#[test]
+fn a_container_with_gpus_runs_on_when_its_node_executor_is_replaced() {
+    let mut world = pool();
+    let training = world.run(with_gpus("training", 1, Some("3")));
+    world.agents[0].kill_executor();
+    world.pass(60);
+    assert!(world.agents[0].stopped.is_empty() && world.claim(&training).is_some());
 }
 
 #[test]

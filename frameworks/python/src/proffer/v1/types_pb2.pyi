@@ -146,6 +146,12 @@ class Attribute(_message.Message):
     text: str
     def __init__(self, name: _Optional[str] = ..., scalar_milli: _Optional[int] = ..., ranges: _Optional[_Union[Ranges, _Mapping]] = ..., text: _Optional[str] = ...) -> None: ...
 
+class AvoidedGpus(_message.Message):
+    __slots__ = ["gpus"]
+    GPUS_FIELD_NUMBER: _ClassVar[int]
+    gpus: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, gpus: _Optional[_Iterable[str]] = ...) -> None: ...
+
 class Command(_message.Message):
     __slots__ = ["arguments", "directories", "environment", "pids_max", "rlimits", "shell", "uris", "user", "value", "working_directory"]
     class EnvironmentEntry(_message.Message):
@@ -645,7 +651,7 @@ class TaskControl(_message.Message):
     def __init__(self, task_id: _Optional[str] = ..., number: _Optional[int] = ..., time_limit_seconds: _Optional[int] = ..., suspended: bool = ..., preemption: _Optional[_Union[PreemptionSignal, _Mapping]] = ..., drop_successors: bool = ...) -> None: ...
 
 class TaskInfo(_message.Message):
-    __slots__ = ["app_id", "command", "container", "data", "discovery", "exclusive_cores", "health_check", "id", "job_details", "job_id", "job_start", "keep_output_mib", "keep_place_ms", "kill_drain_ms", "kill_grace_ms", "labels", "limits", "max_completion_time_ms", "name", "owner", "pinned_gpus", "pinned_image", "private_ipc", "report_output", "report_usage", "resources", "successor_of"]
+    __slots__ = ["app_id", "avoided_gpus", "command", "container", "data", "discovery", "exclusive_cores", "health_check", "id", "job_details", "job_id", "job_start", "keep_output_mib", "keep_place_ms", "kill_drain_ms", "kill_grace_ms", "labels", "limits", "max_completion_time_ms", "name", "owner", "pinned_gpus", "pinned_image", "private_ipc", "report_output", "report_usage", "resources", "successor_of"]
     class LabelsEntry(_message.Message):
         __slots__ = ["key", "value"]
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -654,6 +660,7 @@ class TaskInfo(_message.Message):
         value: str
         def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
     APP_ID_FIELD_NUMBER: _ClassVar[int]
+    AVOIDED_GPUS_FIELD_NUMBER: _ClassVar[int]
     COMMAND_FIELD_NUMBER: _ClassVar[int]
     CONTAINER_FIELD_NUMBER: _ClassVar[int]
     DATA_FIELD_NUMBER: _ClassVar[int]
@@ -681,6 +688,7 @@ class TaskInfo(_message.Message):
     RESOURCES_FIELD_NUMBER: _ClassVar[int]
     SUCCESSOR_OF_FIELD_NUMBER: _ClassVar[int]
     app_id: str
+    avoided_gpus: AvoidedGpus
     command: Command
     container: Container
     data: bytes
@@ -707,7 +715,7 @@ class TaskInfo(_message.Message):
     report_usage: bool
     resources: _containers.RepeatedCompositeFieldContainer[Resource]
     successor_of: str
-    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., command: _Optional[_Union[Command, _Mapping]] = ..., container: _Optional[_Union[Container, _Mapping]] = ..., health_check: _Optional[_Union[HealthCheck, _Mapping]] = ..., kill_grace_ms: _Optional[int] = ..., max_completion_time_ms: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., data: _Optional[bytes] = ..., discovery: _Optional[_Union[Discovery, _Mapping]] = ..., kill_drain_ms: _Optional[int] = ..., successor_of: _Optional[str] = ..., exclusive_cores: bool = ..., report_usage: bool = ..., private_ipc: _Optional[_Union[PrivateIpc, _Mapping]] = ..., keep_output_mib: _Optional[int] = ..., owner: _Optional[str] = ..., app_id: _Optional[str] = ..., job_id: _Optional[int] = ..., report_output: bool = ..., limits: _Optional[_Union[ResourceLimits, _Mapping]] = ..., job_details: _Optional[_Union[JobDetails, _Mapping]] = ..., job_start: _Optional[_Union[JobStart, str]] = ..., keep_place_ms: _Optional[int] = ..., pinned_image: _Optional[_Union[ResolvedImage, _Mapping]] = ..., pinned_gpus: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., command: _Optional[_Union[Command, _Mapping]] = ..., container: _Optional[_Union[Container, _Mapping]] = ..., health_check: _Optional[_Union[HealthCheck, _Mapping]] = ..., kill_grace_ms: _Optional[int] = ..., max_completion_time_ms: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., data: _Optional[bytes] = ..., discovery: _Optional[_Union[Discovery, _Mapping]] = ..., kill_drain_ms: _Optional[int] = ..., successor_of: _Optional[str] = ..., exclusive_cores: bool = ..., report_usage: bool = ..., private_ipc: _Optional[_Union[PrivateIpc, _Mapping]] = ..., keep_output_mib: _Optional[int] = ..., owner: _Optional[str] = ..., app_id: _Optional[str] = ..., job_id: _Optional[int] = ..., report_output: bool = ..., limits: _Optional[_Union[ResourceLimits, _Mapping]] = ..., job_details: _Optional[_Union[JobDetails, _Mapping]] = ..., job_start: _Optional[_Union[JobStart, str]] = ..., keep_place_ms: _Optional[int] = ..., pinned_image: _Optional[_Union[ResolvedImage, _Mapping]] = ..., pinned_gpus: _Optional[_Iterable[str]] = ..., avoided_gpus: _Optional[_Union[AvoidedGpus, _Mapping]] = ...) -> None: ...
 
 class TaskOutput(_message.Message):
     __slots__ = ["stderr", "stdout"]
