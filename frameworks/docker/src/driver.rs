@@ -21,7 +21,7 @@ pub(crate) enum Message {
         command: Command,
         answer: Reply,
     },
-    /// The report of a node executor.
+    /// The report of a node executor, or the master's list of agents.
     Input(Box<Input>),
 }
 

@@ -12,7 +12,7 @@ use coordination::Objects;
 use docker_front_core::{Config, Input, NodeReport, Pool, Publish};
 use durable_core::Machine;
 use framework_durable::{DurableCore, Error, Inbox, Instance, LeaderFactory, NewTerm, StoredSettings};
-use proffer_framework::Framework;
+use proffer_framework::{Framework, MasterAddress, operator::Operator};
 use proto_types::AgentId;
 use std::{sync::Arc, time::Duration};
 use tokio::sync::mpsc;
@@ -58,6 +58,7 @@ impl LeaderFactory for DockerLeaderFactory {
             ports: Ports::start(engines.clone(), common.views(), ip, common.over()),
             common,
             member: instance.member.clone(),
+            operator: Operator::of(MasterAddress::list(&options.instance.master).map_err(Error::Framework)?),
             engines,
             in_flight: InFlight::default(),
             copies: Copies::default(),

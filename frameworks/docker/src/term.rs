@@ -7,23 +7,25 @@ use crate::{
     options::{MemLimit, Names},
     ports::Ports,
 };
-use docker_front_core::{Amounts, Answer, Command, Node, NodeState, Refusal, View};
+use docker_front_core::{Amounts, Answer, Command, Input, Node, NodeState, Refusal, View};
 use framework_durable::{backup::Release, proxy::RequestError};
 use membership::Member;
+use proffer_framework::operator::Operator;
 use proffer_proto::v1::{
-    ExplainSubjectRequest, explain_subject_request::Subject, operator_service_client::OperatorServiceClient,
+    AgentState, ExplainSubjectRequest, explain_subject_request::Subject, operator_service_client::OperatorServiceClient,
 };
-use proto_types::{AgentId, problem::Problem};
+use proto_types::{AgentId, AgentInfo, problem::Problem};
 use std::{collections::BTreeSet, ops::Deref, sync::Arc, time::Duration};
 use tokio::time::timeout;
 
-/// How long a refusal waits for the master's explanation.
-const EXPLAIN_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a request waits for the master's explanation, or for its list of agents.
+const MASTER_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) struct Term {
     /// The view, and the ways to the driver and the master.
     pub(crate) common: framework_durable::Term<View, Message>,
     pub(crate) member: Member,
+    pub(crate) operator: Operator,
     pub(crate) engines: Engines,
     pub(crate) ports: Ports,
     pub(crate) in_flight: InFlight,
@@ -67,7 +69,7 @@ impl Term {
             let request = ExplainSubjectRequest { subject: Some(Subject::AgentId(agent.to_string())) };
             async move { OperatorServiceClient::new(channel).explain_subject(request).await }
         });
-        let mut reasons = timeout(EXPLAIN_TIMEOUT, asked).await.ok()?.ok()?.reasons.into_iter();
+        let mut reasons = timeout(MASTER_TIMEOUT, asked).await.ok()?.ok()?.reasons.into_iter();
         reasons.find_map(|reason| match reason.code.as_str() {
             "duty" => Some(reason.message),
             // The caller may lack the permission to see for whom.
@@ -90,10 +92,21 @@ impl Term {
         let is_expected =
             |node: &Arc<Node>| node.state == NodeState::Away(String::new()) && node.engine.version.is_null();
         let view = self.view();
+        if view.nodes.is_empty() {
+            let agents = Box::pin(self.connected_agents()).await;
+            self.inbox().put(Message::Input(Box::new(Input::Agents(agents)))).await;
+        }
         if view.nodes.is_empty() || view.nodes.values().any(is_expected) {
             self.ask(Command::ConnectEngines).await?;
         }
         Ok(())
+    }
+
+    /// Offers do not show the agents that another framework is offered. Empty if the master does not answer.
+    async fn connected_agents(&self) -> Vec<(AgentId, AgentInfo)> {
+        let records = timeout(MASTER_TIMEOUT, self.operator.clone().agents()).await.into_iter().flatten().flatten();
+        let connected = records.filter(|record| record.state() == AgentState::Connected);
+        connected.filter_map(|record| Some((AgentId::new(record.id).ok()?, record.info?.try_into().ok()?))).collect()
     }
 }
 

@@ -1,7 +1,7 @@
 //! What the front reacts to.
 
 use crate::{Amounts, Conditions, Key, NodeReport, PortRequest, Tag};
-use proto_types::{AgentId, Labels, SchedulerEvent};
+use proto_types::{AgentId, AgentInfo, Labels, SchedulerEvent};
 use serde_json::Value;
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -22,6 +22,8 @@ pub enum Input {
         agent: AgentId,
         report: NodeReport,
     },
+    /// The agents that the master lists as connected. The first request waits for the engines of those too.
+    Agents(Vec<(AgentId, AgentInfo)>),
     Tick,
 }
 

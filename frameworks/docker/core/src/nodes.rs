@@ -37,6 +37,8 @@ pub(crate) struct Executors {
     requests: VecDeque<(RequestId, Monotonic)>,
     /// When the first of these requests came in this term.
     first_request: Option<Monotonic>,
+    /// The agents with an engine that the master has listed, and until when requests wait for their first offer.
+    expected: (Vec<AgentId>, Monotonic),
     /// When an executor was last launched beside one of an earlier release.
     upgraded_at: BTreeMap<AgentId, Monotonic>,
 }
@@ -204,6 +206,11 @@ impl Pool {
         self.executors.upgraded_at.insert(agent, self.now.monotonic);
     }
 
+    pub(crate) fn expect_engines(&mut self, agents: Vec<(AgentId, AgentInfo)>) {
+        let with_engine = agents.into_iter().filter(|(_, info)| has_engine_attribute(info));
+        self.executors.expected = (with_engine.map(|(agent, _)| agent).collect(), self.now.monotonic + CONNECT_WITHIN);
+    }
+
     pub(crate) fn connect_engines(&mut self, request: RequestId) {
         self.executors.requests.push_back((request, self.now.monotonic));
         self.answer_engine_requests();
@@ -227,7 +234,9 @@ impl Pool {
             is_silent && (is_starting && absence.launches > 0 || absence.launches <= 1 && now < since + CONNECT_WITHIN)
         };
         let has_engine = self.view.engines().next().is_some();
-        let is_complete = has_engine && !self.executors.absent.iter().any(is_connecting);
+        let (expected, until) = &self.executors.expected;
+        let awaits_offer = now < *until && expected.iter().any(|agent| !self.view.nodes.contains_key(agent));
+        let is_complete = has_engine && !awaits_offer && !self.executors.absent.iter().any(is_connecting);
         let is_due = |(_, since): &mut (RequestId, Monotonic)| is_complete || now >= *since + FIRST_ENGINE_WITHIN;
         while let Some((request, _)) = self.executors.requests.pop_front_if(is_due) {
             self.reply(request, if has_engine { Ok(Answer::Done) } else { Err(self.view.no_engine()) });

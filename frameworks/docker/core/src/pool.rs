@@ -64,6 +64,7 @@ impl Machine for Pool {
                 self.on_report(&agent, report);
                 self.retry_postponed();
             }
+            Input::Agents(agents) => self.expect_engines(agents),
             Input::Tick => self.on_tick(),
         }
         self.review_containers();

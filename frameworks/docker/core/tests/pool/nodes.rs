@@ -54,6 +54,22 @@ fn the_first_request_waits_for_a_slow_executor_but_not_for_ever() {
 }
 
 #[test]
+fn the_first_request_waits_for_an_agent_that_has_made_no_offer_but_not_for_ever() {
+    for (is_offered, engines) in [(true, 2), (false, 1)] {
+        let mut world = World::idle((1..=2).map(|number| Agent::new(number, AGENT, WITH_ENGINE)).collect(), |_| {});
+        let listed = world.agents.iter().map(|agent| (agent.id.clone(), (*agent.info).clone())).collect();
+        world.input(docker_front_core::Input::Agents(listed));
+        world.agents[1].is_connected = false;
+        let request = world.send(Command::ConnectEngines);
+        world.pass(2);
+        assert_eq!((world.view().engines().count(), world.answers.len()), (1, 0));
+        world.agents[1].is_connected = is_offered;
+        world.answer(request).unwrap();
+        assert_eq!(world.view().engines().count(), engines);
+    }
+}
+
+#[test]
 fn a_pool_without_an_engine_says_so() {
     let mut world = World::idle(Vec::new(), |_| {});
     let wanted = "503 no Docker engine is available: no agent with a Docker engine has offered resources";
