@@ -10,8 +10,9 @@ mod runtimes;
 use crate::{
     event::Event,
     options::{Error, Options},
+    process::keep_mounted,
 };
-use executor_core::{Effect, Executor, Input};
+use executor_core::{Adoption, Effect, Executor, Input};
 use oom_watch::OomWatch;
 use proffer_proto::v1::ExecutorCall;
 use proto_types::{
@@ -126,6 +127,12 @@ impl Driver {
             Event::Superseded => None,
             Event::Input(input) => {
                 self.oom_watch.note(&input);
+                if let Input::Started { task, container }
+                | Input::Adopted { task, adoption: Adoption::Running { container, .. } } = &input
+                    && let Some(launch) = self.core.launch_of(task)
+                {
+                    keep_mounted(container.pid, launch);
+                }
                 Some(input)
             }
         }

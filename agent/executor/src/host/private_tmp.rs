@@ -160,11 +160,11 @@ fn bring_back(source: &OwnedFd, path: &Path, is_directory: bool) -> io::Result<(
     bind(source, &path_of(&target))
 }
 
-pub(super) fn refer(path: &Path) -> io::Result<OwnedFd> {
+pub(crate) fn refer(path: &Path) -> io::Result<OwnedFd> {
     Ok(open(path, OFlag::O_PATH | OFlag::O_CLOEXEC, Mode::empty())?)
 }
 
-pub(super) fn path_of(descriptor: &OwnedFd) -> PathBuf {
+pub(crate) fn path_of(descriptor: &OwnedFd) -> PathBuf {
     format!("/proc/thread-self/fd/{}", descriptor.as_raw_fd()).into()
 }
 

@@ -6,10 +6,12 @@ pub(crate) mod ipc;
 pub(crate) mod launcher;
 pub(crate) mod mounts;
 pub(crate) mod owners;
+mod remount;
 pub(crate) mod spec;
 
 pub(crate) use adoption::adopt;
 pub(crate) use client::Client;
+pub(crate) use remount::keep_mounted;
 pub(crate) use spec::spec;
 
 use crate::host::{rlimits::UnknownLimit, users};

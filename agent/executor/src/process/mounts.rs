@@ -81,7 +81,7 @@ pub(crate) fn wrap(spec: &mut ProcessSpec, launch: &TaskLaunch, ipc: Option<Name
 }
 
 /// The source and target of each mount, and whether it is read-only.
-fn absolute_mounts(launch: &TaskLaunch) -> Vec<(PathBuf, &str, bool)> {
+pub(super) fn absolute_mounts(launch: &TaskLaunch) -> Vec<(PathBuf, &str, bool)> {
     let absolute = launch.task.command.directories.iter().filter(|one| one.path.starts_with('/'));
     let absolute = absolute.map(|one| (volumes::source(&launch.sandbox, one), one.path.as_str(), one.read_only));
     let secrets = secret_files::places(launch).filter(|(_, path)| path.starts_with('/'));
@@ -166,7 +166,7 @@ fn mount_all(mounts: &[String]) -> io::Result<()> {
     Ok(fchdir(working_directory)?)
 }
 
-fn bind(source: &str, target: &str, is_read_only: bool) -> nix::Result<()> {
+pub(super) fn bind(source: &str, target: &str, is_read_only: bool) -> nix::Result<()> {
     mount(Some(source), target, None::<&str>, MsFlags::MS_BIND | MsFlags::MS_REC, None::<&str>)?;
     let flags = MsFlags::MS_BIND | MsFlags::MS_REMOUNT | MsFlags::MS_RDONLY;
     if is_read_only { mount(None::<&str>, target, None::<&str>, flags, None::<&str>) } else { Ok(()) }

@@ -7,7 +7,7 @@ use crate::{
 use harness::require;
 use proto_types::{
     TaskInfo, TaskState,
-    task::{Directory, DirectorySource, Rlimit},
+    task::{Directory, DirectorySource, Rlimit, Uri},
 };
 use std::{
     fs,
@@ -22,6 +22,7 @@ tests! {
     limits_are_not_raised_for_another_user,
     a_process_with_mounts_gains_no_privileges,
     one_mount_does_not_change_the_source_of_the_next,
+    a_secret_returns_after_the_file_under_it_is_replaced,
 }
 
 async fn secured() -> World {
@@ -129,5 +130,34 @@ async fn one_mount_does_not_change_the_source_of_the_next() {
     let mounts = [(volume("v"), covered), (DirectorySource::Host(format!("{covered}/inner")), target)];
     world.outcome(task_of("nobody", &format!("cat {target}/file"), &mounts)).await;
     assert_eq!(world.file("nobody", "stdout"), "meant", "{}", world.file("nobody", "stderr"));
+    world.end().await;
+}
+
+async fn a_secret_returns_after_the_file_under_it_is_replaced() {
+    require!(Root, Mounts);
+    let mut world = secured().await;
+    let machine = harness::directory("files").unwrap();
+    let (path, next) = (machine.path().join("key"), machine.path().join("next"));
+    fs::write(&path, "placeholder").unwrap();
+    let mut task = task_of("nobody", "echo >started; exec sleep 600", &[]);
+    task.command.uris = vec![Uri::secret(path.to_str().unwrap(), b"secret")];
+    world.launch(task.clone()).await;
+    let pid = world.running("nobody").await.container.unwrap().pid;
+    world.said("nobody", "started").await;
+    let seen = format!("/proc/{pid}/root{}", path.display());
+    for is_taken_over in [false, true] {
+        if is_taken_over {
+            world.kill_executor();
+            world.start_executor().await;
+            world.launch_all(vec![task.clone()], false, true).await;
+        }
+        fs::write(&next, "the machine's").unwrap();
+        fs::rename(&next, &path).unwrap();
+        let is_back = async || (fs::read(&seen).unwrap() == b"secret").then_some(());
+        harness::wait::until("the task has its secret", is_back).await.unwrap();
+        assert_eq!(fs::read_to_string(&path).unwrap(), "the machine's");
+    }
+    world.kill("nobody", std::time::Duration::ZERO).await;
+    world.end_of("nobody").await;
     world.end().await;
 }
