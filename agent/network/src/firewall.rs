@@ -122,11 +122,12 @@ async fn connection_arrives(source: &BridgePort, resolver: Ipv4Addr, port: u16) 
 }
 
 fn blocked(action: &str, range: Ipv4Net) -> Verdict {
-    let ufw = format!("ufw allow in on {BRIDGE} to {range}");
+    // The networks of Compose have bridges of their own, which the check does not reach.
+    let ufw = format!("ufw allow in on {BRIDGE} to {range} && ufw allow in on br-+ to {range}");
     let reason = format!(
         "Containers in bridge networks cannot {action}. Allow incoming traffic from Docker's bridges to {range}: run \
-         `{ufw}`, or add `iifname {BRIDGE} ip daddr {range} accept` to the input chain of nftables. Do the same for the \
-         bridges whose names start with br-."
+         `{ufw}`, or add `iifname {BRIDGE} ip daddr {range} accept` and `iifname \"br-*\" ip daddr {range} accept` to \
+         the input chain of nftables."
     );
     let command = if Path::new("/usr/sbin/ufw").exists() { ufw } else { "nft list ruleset".to_owned() };
     Verdict::Blocked(Problem { state: "has a firewall that blocks its containers".to_owned(), reason, command })
