@@ -12,13 +12,16 @@ use batch_core::listing::Selection;
 use batch_core::{Caller, View, listing::Listing};
 use framework_durable::now;
 use std::{sync::Arc, time::Duration};
-use tokio::task::spawn_blocking;
+use tokio::{task::spawn_blocking, time::timeout};
 
 /// The greatest age of the list of agents that jobs are compared with.
 const AGENTS_AGE: Duration = Duration::from_secs(2);
 
 /// The longest wait for the master in a list of jobs, which can do without it.
 const JOBS_TIMEOUT: Duration = Duration::from_millis(300);
+
+/// The longest wait for the steps of a job whose last report was lost.
+const STEPS_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) async fn jobs(
     Extension(term): Extension<Arc<Term>>,
@@ -39,6 +42,7 @@ pub(super) async fn list(
     selection: &Selection,
 ) -> Result<(Arc<View>, Listing), Failure> {
     let agents = term.known_agents(AGENTS_AGE, JOBS_TIMEOUT).await.unwrap_or_default();
+    await_steps(term, selection).await;
     let view = term.view();
     for (job, _) in selection.jobs.iter().filter_map(|target| view.resolve(target.number)) {
         audit::require_view(audited, caller, &view, job)?;
@@ -50,6 +54,17 @@ pub(super) async fn list(
         Ok((view, listing.map_err(|error| Failure::new(StatusCode::BAD_REQUEST, error.to_string()))?))
     })
     .await
+}
+
+/// Waits while the steps of a selected job that has ended are still being read from its sandbox.
+async fn await_steps(term: &Term, selection: &Selection) {
+    let has_steps = |view: &Arc<View>| {
+        let mut jobs = selection.jobs.iter().filter_map(|target| view.resolve(target.number));
+        !view.subscribed || !jobs.any(|(job, _)| view.awaits_steps(job.id))
+    };
+    if selection.steps || selection.details {
+        drop(timeout(STEPS_TIMEOUT, term.views().wait_for(has_steps)).await);
+    }
 }
 
 /// A long list must not delay the scheduler.

@@ -2,7 +2,7 @@
 
 use super::{StepRecord, steps::merge};
 use crate::{
-    Batch, Element, ElementId, Phase, View,
+    Batch, Element, ElementId, JobId, Phase, View,
     accounting::RecordKey,
     store::{self, Key},
 };
@@ -35,6 +35,13 @@ impl View {
     /// The files for which the core expects [`crate::Input::StepFile`].
     pub fn step_files(&self) -> impl Iterator<Item = &StepFile> {
         self.step_files.values()
+    }
+
+    /// Whether an ended attempt of this job may still get further steps.
+    #[must_use]
+    pub fn awaits_steps(&self, job: JobId) -> bool {
+        let first = RecordKey { job, index: None, attempt: 0, end_ms: 0 };
+        self.step_files.range(first..).take_while(|(key, _)| key.job == job).any(|(key, _)| key.end_ms > 0)
     }
 }
 

@@ -34,7 +34,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
 /// The longest time that the end of a job waits for its last report.
-const TIMEOUT: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How often a supervisor tries to report a failed start.
 const FAILURE_ATTEMPTS: u32 = 10;

@@ -2,14 +2,10 @@
 
 use super::Site;
 
-/// `print_when TEXT COMMAND…` prints the command's output as soon as it contains the text. Steps are added
-/// after the end of their job if their report was slow.
-const PRINT_WHEN: &str = r#"print_when() { until shown=$("${@:2}"); [[ $shown == *"$1"* ]] || ((SECONDS >= 90)); do sleep 0.05; done; echo "$shown"; }"#;
-
-/// Runs a script after defining [`PRINT_WHEN`] and `await TEXT COMMAND…`, which waits until the command prints the text.
+/// Runs a script after defining `await TEXT COMMAND…`, which waits until the command prints the text.
 pub(super) fn check(script: &str, wanted: &str) {
     let prelude = r#"await() { until [[ $("${@:2}" 2>&1) == "$1" ]]; do ((SECONDS < 90)) || { echo "no $*"; exit 1; }; sleep 0.05; done; }"#;
-    let output = Site::start().output(&format!("{prelude}\n{PRINT_WHEN}\n{script}"));
+    let output = Site::start().output(&format!("{prelude}\n{script}"));
     let lines = |text: &str| text.trim().lines().map(|line| line.trim().to_owned()).collect::<Vec<_>>();
     assert_eq!(lines(&output), lines(wanted));
 }
@@ -122,7 +118,7 @@ fn steps_are_listed_while_they_run_and_after_their_job() {
             srun -n1 -r1 -J second sh -c "exit 3"; srun -n1 sh -c "kill \$\$"; srun -n1 cat go' &
         await '1.3 cat 1 1.batch batch 1' eval 'squeue -s -h -o "%i %j %A" | xargs'
         echo >go; wait
-        print_when '1.3|cat|COMPLETED' sacct -Pn -j 1 -o jobid,jobname,state,exitcode,ntasks,alloccpus,nodelist
+        sacct -Pn -j 1 -o jobid,jobname,state,exitcode,ntasks,alloccpus,nodelist
         sacct -Pn -j 1.0 --units=M -o maxrss | grep -c '^3[2-9]'"#,
         "1|wrap|COMPLETED|0:0||2|machine-[1-2]
         1.batch|batch|COMPLETED|0:0|1|1|machine-1
@@ -183,7 +179,7 @@ fn jobs_show_their_default_memory_their_options_and_their_worst_step() {
     check(
         r#"sbatch -Q -W -c 2 -o out --wrap 'echo $SLURM_MEM_PER_CPU; srun sh -c "kill \$\$"; srun sh -c "exit 3"; true'
         head -n 1 out
-        print_when '3:0|4000M' sacct -XPn -j 1 -o exitcode,derivedexitcode,reqmem
+        sacct -XPn -j 1 -o exitcode,derivedexitcode,reqmem
         scontrol -d show job 1 | grep -oE '(DerivedExitCode|MinMemory[A-Za-z]*|CPU_IDs| Mem)=[^ ]*' | xargs
         sbatch -Q -H -N 1-2 --ntasks-per-node 3 -C '(!a|b)&!c' --gpus-per-task a100:1 --wrap true
         squeue -h -t all -S i -O 'MinMemory: ,MinCpus: ,MaxNodes: ,DerivedEC: ,Feature: ,tres-per-task:'
