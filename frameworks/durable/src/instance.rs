@@ -146,7 +146,12 @@ impl<T> Instance<T> {
         let serving = self.stop.child_token();
         let ends_serving = serving.clone().drop_guard();
         let serve = |listener| {
-            tokio::spawn(proffer_server::serve::serve(listener, guard.clone(), router.clone(), serving.clone()))
+            let served = proffer_server::serve::serve(listener, guard.clone(), router.clone(), serving.clone());
+            let (member, serving) = (self.member.clone(), serving.clone());
+            tokio::spawn(async move {
+                serving.run_until_cancelled(member.announced()).await;
+                served.await
+            })
         };
         let servers: Vec<_> = listeners.into_iter().map(serve).collect();
         let bound = self.bound;

@@ -70,6 +70,8 @@ pub(crate) struct Inner {
     pub(crate) files: Files,
     pub(crate) server_id: ServerId,
     pub(crate) started_ms: u64,
+    /// Cancelled once the first announcement has its answer, or has failed.
+    pub(crate) announced: CancellationToken,
     pub(crate) keyring: Arc<Keyring>,
     pub(crate) leader: Leader,
     addresses: Store,
@@ -157,6 +159,7 @@ impl Member {
             files,
             server_id: ServerId::below(setup.directory),
             started_ms: proffer_client::datetime::now(),
+            announced: CancellationToken::new(),
             leader: Leader::new(setup.masters.clone(), addresses.clone(), credential_of(&keyring)),
             keyring,
             addresses,

@@ -25,6 +25,9 @@ const ATTEMPT_DELAY: Duration = Duration::from_secs(1);
 /// How long one attempt may take.
 const TIMEOUT: Duration = Duration::from_secs(6);
 
+/// How long a new server waits for a silent master before it serves.
+const FIRST_ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+
 /// The pause while no leader answers. It doubles with each refusal, since a master records those in its audit log, and
 /// a master of an earlier release refuses every announcement.
 const RETRY_PAUSE_MIN: Duration = Duration::from_millis(500);
@@ -51,12 +54,20 @@ impl Member {
         }
     }
 
+    /// Waits until the master lists this server, so that commands find it. A master that is away is not waited for.
+    pub async fn announced(&self) {
+        if self.0.leader.is_named() {
+            drop(timeout(FIRST_ANSWER_TIMEOUT, self.0.announced.cancelled()).await);
+        }
+    }
+
     async fn keep_announcing(self, mut announcements: watch::Receiver<Announcement>) {
         let mut refusals = Backoff::new(RETRY_PAUSE_MIN * 2, RETRY_PAUSE_MAX);
         let mut behind_ms = 0;
         loop {
             let announcement = Announcement { behind_ms: Some(behind_ms), ..announcements.borrow_and_update().clone() };
             let sent = Box::pin(self.send_announcement(&announcement)).await;
+            self.0.announced.cancel();
             behind_ms = sent.as_ref().map_or(behind_ms, |master_ms| master_ms.saturating_sub(datetime::now()));
             if let Err(status) = sent {
                 tracing::debug!(why = status.message(), "the leading master did not accept the announcement");

@@ -119,10 +119,6 @@ impl Cluster {
             let works = until(&page, async || cluster.administrator.get(&page).await.ok());
             works.await.with_context(|| process.printed())?;
         }
-        // Commands find the frameworks through the master, which lists them a moment later.
-        for role in others.iter().filter(|role| matches!(role, Role::Marathon | Role::Batch)) {
-            cluster.site.eventually("server list", |servers| servers.contains(cluster.address(*role))).await?;
-        }
         Ok(cluster)
     }
 
