@@ -18,8 +18,10 @@ const FETCHES_MAX: usize = 16;
 /// Maximum size of a task's standard output or standard error, in bytes.
 const OUTPUT_BYTES_MAX: usize = 256 << 20;
 
-/// How long to retry while the agent or the master is unreachable.
+/// How long to retry in each outage of the agent or the master.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(60);
+/// Maximum number of retries for a file whose transfer breaks in the middle.
+const BREAKS_MAX: u32 = 20;
 const RETRY: Duration = Duration::from_millis(200);
 
 /// Why an output cannot be fetched. Each variant starts with the output's name.
@@ -117,24 +119,44 @@ async fn read_both(
     Ok(TaskOutput::new(stdout, stderr))
 }
 
+/// The failures of one file's fetch.
+#[derive(Debug, Default)]
+struct Outages {
+    /// When the present outage began.
+    since: Option<Instant>,
+    breaks: u32,
+}
+
+impl Outages {
+    /// Notes a failed read. One that has received data begins a new outage.
+    fn allow_retry(&mut self, has_received: bool, now: Instant) -> bool {
+        if has_received {
+            (self.since, self.breaks) = (None, self.breaks + 1);
+        }
+        now - *self.since.get_or_insert(now) < FETCH_TIMEOUT && self.breaks <= BREAKS_MAX
+    }
+}
+
 /// Reads a file, and retries while the agent or the master is unreachable.
 async fn read(operator: &mut Operator, wanted: &FileWanted) -> Result<Vec<u8>, FetchError> {
-    let (deadline, path) = (Instant::now() + FETCH_TIMEOUT, || wanted.path.clone());
+    let (mut outages, path) = (Outages::default(), || wanted.path.clone());
     loop {
-        match read_once(operator, wanted).await {
-            Err(error) if error.is_passing() && Instant::now() < deadline => sleep(RETRY).await,
-            Ok((content, _)) if content.len() > OUTPUT_BYTES_MAX => return Err(FetchError::TooLarge(path())),
-            Ok((content, 0)) => return Ok(content),
-            Ok((_, missing)) => return Err(FetchError::Incomplete(path(), missing)),
+        let mut content = Vec::new();
+        match read_once(operator, wanted, &mut content).await {
+            Err(error) if error.is_passing() && outages.allow_retry(!content.is_empty(), Instant::now()) => {
+                sleep(RETRY).await;
+            }
+            Ok(_) if content.len() > OUTPUT_BYTES_MAX => return Err(FetchError::TooLarge(path())),
+            Ok(0) => return Ok(content),
+            Ok(missing) => return Err(FetchError::Incomplete(path(), missing)),
             Err(error) => return Err(FetchError::Read(path(), error)),
         }
     }
 }
 
-/// Reads a file until it ends or exceeds `OUTPUT_BYTES_MAX`. Returns the content and the number of missing bytes.
-async fn read_once(operator: &mut Operator, wanted: &FileWanted) -> Result<(Vec<u8>, u64), OperatorError> {
-    let mut file = operator.read_output(wanted).await?;
-    let (mut content, mut end) = (Vec::new(), 0);
+/// Reads a file into `content` until it ends or exceeds `OUTPUT_BYTES_MAX`. Returns the number of missing bytes.
+async fn read_once(operator: &mut Operator, wanted: &FileWanted, content: &mut Vec<u8>) -> Result<u64, OperatorError> {
+    let (mut file, mut end) = (operator.read_output(wanted).await?, 0);
     while let Some(chunk) = file.next().await? {
         content.extend_from_slice(&chunk.bytes);
         end = chunk.offset;
@@ -142,6 +164,26 @@ async fn read_once(operator: &mut Operator, wanted: &FileWanted) -> Result<(Vec<
             break;
         }
     }
-    let missing = end.saturating_sub(content.len() as u64);
-    Ok((content, missing))
+    Ok(end.saturating_sub(content.len() as u64))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_outage_of_a_fetch_has_the_whole_timeout() {
+        let (mut outages, start) = (Outages::default(), Instant::now());
+        let failures = [(100, false), (159, false), (500, true), (559, false), (560, false)];
+        let allowed = failures
+            .map(|(second, has_received)| outages.allow_retry(has_received, start + Duration::from_secs(second)));
+        assert_eq!(allowed, [true, true, true, true, false]);
+    }
+
+    #[test]
+    fn a_transfer_that_always_breaks_is_given_up() {
+        let (mut outages, now) = (Outages::default(), Instant::now());
+        assert!((0..BREAKS_MAX).all(|_| outages.allow_retry(true, now)));
+        assert!(!outages.allow_retry(true, now));
+    }
 }

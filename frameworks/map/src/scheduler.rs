@@ -182,7 +182,9 @@ impl<'a> MapScheduler<'a> {
     fn lost(&mut self, mut attempt: Attempt, message: &str) {
         attempt.losses += 1;
         if attempt.losses > LOSSES_MAX {
-            let message = format!("lost {LOSSES_MAX} times; the last time: {message}");
+            let message = format!("lost {} times; the last time: {message}", attempt.losses);
+            // The outcome's number of attempts must agree with this message.
+            attempt.failures += LOSSES_MAX;
             return self.fail(attempt, None, message, None);
         }
         self.queue.push(attempt);
@@ -205,14 +207,18 @@ impl<'a> MapScheduler<'a> {
         let succeeded = status.state == TaskState::Finished;
         match output {
             Ok(output) if succeeded => self.finish(&attempt, &status, true, String::new(), output),
-            Err(error) if succeeded => self.lost(attempt, &ErrorChain(&error).to_string()),
+            Err(error @ FetchError::Read(..)) if succeeded => self.lost(attempt, &ErrorChain(&error).to_string()),
+            // Too much output is a failure of the command, because it would happen in each attempt.
             output => {
                 if attempt.failures < self.job.retries {
                     attempt.failures += 1;
                     self.progress.retried += 1;
                     return self.queue.push(attempt);
                 }
-                let message = describe(&status);
+                let message = match &output {
+                    Err(error) if succeeded => error.to_string(),
+                    _ => describe(&status),
+                };
                 self.fail(attempt, Some(&status), message, output.ok());
             }
         }
@@ -375,4 +381,56 @@ fn describe(status: &TaskStatus) -> String {
         (None, None) => status.state.to_string(),
     };
     if status.message.is_empty() { how } else { format!("{how}: {}", status.message) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Environment, Input};
+    use proffer_framework::{executor::report, operator::OperatorError};
+
+    impl Observer for Vec<Outcome> {
+        fn outcome(&mut self, outcome: Outcome) {
+            self.push(outcome);
+        }
+    }
+
+    /// The number of attempts and the message of two inputs whose tasks succeed, but whose output is never fetched.
+    fn failures(error: fn() -> FetchError) -> Vec<(u32, String)> {
+        let job = Job {
+            name: "map".to_owned(),
+            role: None,
+            command: vec!["echo".to_owned()],
+            inputs: vec![Input::text("a"), Input::text("b")],
+            docker: None,
+            cpus: 1.0,
+            mem: 64.0,
+            retries: 1,
+            environment: Environment::new(),
+        };
+        let (mut outcomes, mut runs) = (Vec::<Outcome>::new(), [0; 2]);
+        let (mut scheduler, _) = MapScheduler::new(job, &[], &mut outcomes).unwrap();
+        while let Some(attempt) = scheduler.queue.pop() {
+            runs[attempt.index] += 1;
+            assert!(runs[attempt.index] < 100, "the retries have no limit");
+            let status = report(&TaskId::new("t").unwrap(), TaskState::Finished, "");
+            scheduler.on_output(Ended { attempt, status }, Err(error()));
+        }
+        assert!(scheduler.is_done() && scheduler.progress().failed == 2);
+        drop(scheduler);
+        assert!(outcomes.iter().all(|outcome| !outcome.ok && outcome.attempts == runs[outcome.index]), "{outcomes:?}");
+        outcomes.into_iter().map(|outcome| (outcome.attempts, outcome.message)).collect()
+    }
+
+    #[tokio::test]
+    async fn each_input_has_its_own_losses_and_fails_with_the_last_cause() {
+        let away = || FetchError::Read("stdout".to_owned(), OperatorError::Failed { message: "away".to_owned() });
+        assert_eq!(failures(away), vec![(21, "lost 21 times; the last time: stdout: away".to_owned()); 2]);
+    }
+
+    #[tokio::test]
+    async fn too_much_output_only_gets_the_retries_of_a_failure() {
+        let cut = || FetchError::Incomplete("stdout".to_owned(), 5);
+        assert_eq!(failures(cut), vec![(2, cut().to_string()); 2]);
+    }
 }
