@@ -91,6 +91,14 @@ const AUTHORITY: WarningKind = WarningKind {
     ..OPERATOR_CERTIFICATE
 };
 
+const EXPIRED_AUTHORITY: WarningKind = WarningKind {
+    title: "The certificate authority has expired",
+    what: "browsers, curl and Python refuse the servers, because the certificate authority has expired",
+    advice: "run proffer ca replace; then give these clients a new token, or the new output of proffer ca show",
+    command: "proffer ca replace",
+    ..EXPIRED
+};
+
 const PREVIOUS_AUTHORITY: WarningKind = WarningKind {
     title: "The replacement of the certificate authority is not finished",
     what: "the previous certificate authority is still trusted",
@@ -278,7 +286,10 @@ fn of_expiry(directory: &Directory, now_ms: u64) -> [Option<Finding>; 5] {
     [
         EXPIRED.about(expired.map(|(name, machine)| dated(name, machine.expires_ms))),
         NOT_RENEWED.about(overdue.map(|(name, machine)| dated(name, machine.expires_ms))),
-        AUTHORITY.about(signer.into_iter().map(|one| dated(&one.fingerprint, one.expires_ms))),
+        signer.and_then(|one| {
+            let kind: &WarningKind = if one.expires_ms <= now_ms { &EXPIRED_AUTHORITY } else { &AUTHORITY };
+            kind.about(std::iter::once(dated(&one.fingerprint, one.expires_ms)))
+        }),
         PREVIOUS_AUTHORITY.about(
             earlier
                 .map(|one| format!("{} (machines that still need a new certificate: {})", one.fingerprint, waiting())),
@@ -304,6 +315,16 @@ mod tests {
         assert_eq!(on_day(16), "");
         assert!(on_day(21).starts_with("these certificates were not renewed and expire soon: agent:a"));
         assert!(on_day(30).starts_with("certificates have expired: agent:a"));
+    }
+
+    #[test]
+    fn the_authority_is_named_in_its_last_year_and_after_it() {
+        let authority = crate::security::authority::create(None, DAY_MS).unwrap();
+        let (end, mut directory) = (authority.expires_ms, Directory::default());
+        directory.settings = Some(access::directory::Settings { authorities: vec![authority], ..Default::default() });
+        let at = |now_ms| of_expiry(&directory, now_ms).into_iter().flatten().next().map(|one| one.topic.title);
+        let titles = [end - 366 * DAY_MS, end - 1, end].map(at);
+        assert_eq!(titles, [None, Some(AUTHORITY.title), Some(EXPIRED_AUTHORITY.title)]);
     }
 
     #[test]

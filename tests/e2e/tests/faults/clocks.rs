@@ -2,13 +2,20 @@
 
 use crate::faults::plans::{World, plan, start};
 use anyhow::{Context, Result};
-use e2e::{cluster::running::Running, history, wait::until};
+use e2e::{
+    cluster::{manual::ManualCluster, running::Running},
+    history,
+    process::Process,
+    wait::until,
+};
+use nix::sys::signal::Signal::SIGKILL;
 use proffer_proto::v1::{AgentState, FrameworkInfo, SubscribeRequest, TaskState};
 use std::{
     collections::BTreeSet,
     path::{Path, PathBuf},
 };
 use tempfile::TempDir;
+use tokio::process::Command;
 
 /// Where Debian's faketime keeps its library.
 const LIBRARIES: [&str; 2] =
@@ -122,4 +129,48 @@ async fn an_agent_whose_clock_jumps_ends_nothing() -> Result<()> {
     let seen = world.log.history().seen;
     assert!(seen.iter().all(|seen| !history::is_terminal(seen.state)), "{seen:?}");
     world.ends(&ids).await
+}
+
+/// Creates the cluster's authority eleven years ago.
+async fn found_long_ago(site: &ManualCluster) -> Result<()> {
+    let (clock, directory) = (Clock::new()?, site.home().join("master").display().to_string());
+    clock.set("-11y")?;
+    let environment = [site.environment(), clock.environment()?].concat();
+    let arguments = ["master", "--secure", "--listen", &site.masters, "--dir", &directory].map(str::to_owned);
+    let mut master = Process::start_with("founder", site.home(), site.binary(), &arguments, &environment)?;
+    let is_logged_in = async || {
+        let shown = Command::new(site.binary()).arg("whoami").envs(environment.clone()).output().await.ok()?;
+        String::from_utf8_lossy(&shown.stdout).contains("administrator").then_some(())
+    };
+    until("the administrator is logged in", is_logged_in).await.with_context(|| master.printed())?;
+    master.signal(SIGKILL)?;
+    master.ended().await.map(drop)
+}
+
+#[harness::test]
+async fn an_expired_authority_only_stops_other_clients_and_can_be_replaced() -> Result<()> {
+    harness::require!(Program("curl"));
+    let site = ManualCluster::new()?;
+    found_long_ago(&site).await?;
+    let _master = site.found("").await?;
+    let _agent = site.agent("agent", &format!("--join {}", site.run("token create agent --quiet").await?))?;
+    let curl_errors = async || {
+        let (file, address) = (site.home().join("ca.pem"), format!("https://{}/", site.masters));
+        std::fs::write(&file, site.run("ca show").await?)?;
+        let ran = Command::new("curl").args(["-sS", "--noproxy", "*", &address, "--cacert"]).arg(file).output().await?;
+        anyhow::Ok(String::from_utf8(ran.stderr)?)
+    };
+    assert_eq!(site.run("run -- echo before").await?, "before");
+    let errors = curl_errors().await?;
+    assert!(errors.contains("certificate has expired"), "{errors}");
+    let is_explained = |status: &str| status.contains("authority has expired") && status.contains("proffer ca replace");
+    site.eventually("status", is_explained).await?;
+
+    site.run("ca replace").await?;
+    assert_eq!(curl_errors().await?, "");
+    site.eventually("status", |status| status.contains("still need a new certificate: 0)")).await?;
+    site.run("ca retire").await?;
+    site.eventually("status", |status| status.contains("1 connected") && !status.contains("proffer ca ")).await?;
+    assert_eq!(site.run("run -- echo after").await?, "after");
+    Ok(())
 }
