@@ -14,8 +14,3 @@ pub mod site;
 pub mod workloads;
 
 pub use harness::{ports, process, require, wait};
-
-/// Compiles the manual's example of a framework. The SDK's package cannot refer to files outside of it.
-#[cfg(doctest)]
-#[doc = include_str!("../../../docs/frameworks/rust.md")]
-struct Frameworks;

@@ -1,6 +1,6 @@
 //! The manual's example of a framework needs few crates. `tests/packaging/crates.sh` compiles it on its own.
 
-use crate::manual::markdown::{Page, Part, root};
+use crate::manual::markdown::{Page, Part, read, root};
 use anyhow::{Context, Result, ensure};
 use std::{collections::BTreeSet, fs, path::Path, process::Command};
 
@@ -14,6 +14,14 @@ fn dependencies() -> Result<String> {
     });
     let path = format!("path = '{}'", root().join("frameworks/sdk").display());
     Ok(block.context("the page lists no dependencies")?.replace(r#"git = "URL OF THIS REPOSITORY""#, &path))
+}
+
+#[test]
+fn the_example_of_a_framework_is_the_program_that_tests_run() -> Result<()> {
+    let program = read("tests/e2e/src/bin/hello-scheduler.rs")?;
+    let (_, code) = program.split_once("\n\n").context("the program has no heading")?;
+    assert!(read("docs/frameworks/rust.md")?.contains(&format!("```rust,no_run\n{code}```")), "the page differs");
+    Ok(())
 }
 
 #[test]

@@ -23,9 +23,10 @@ fn commands_with(text: &str) -> Result<&'static str> {
     blocks.find(|block| block.contains(text)).with_context(|| format!("the manual has no commands with {text}"))
 }
 
-/// Builds the sample. Its directory stays the same, because the keys of Go's cache contain paths.
-async fn build(proffer: &Path) -> Result<PathBuf> {
-    let home = Path::new(env!("CARGO_TARGET_TMPDIR")).join("go");
+/// Builds the sample. Each test names a directory that stays the same, because the keys of Go's cache contain paths.
+pub(crate) async fn build(proffer: &Path, directory: &str) -> Result<PathBuf> {
+    e2e::require!(Program("/usr/bin/go"), Program("/usr/bin/protoc-gen-go"), Program("/usr/bin/protoc-gen-go-grpc"));
+    let home = Path::new(env!("CARGO_TARGET_TMPDIR")).join(directory);
     let (project, programs) = (home.join("src/proffer"), home.join("src/bin"));
     if home.join("src").exists() {
         fs::remove_dir_all(home.join("src"))?;
@@ -71,9 +72,8 @@ impl Sample<'_> {
 
 #[harness::test]
 async fn the_go_sample_starts_at_a_standby_and_survives_a_failover() -> Result<()> {
-    e2e::require!(Program("/usr/bin/go"), Program("/usr/bin/protoc-gen-go"), Program("/usr/bin/protoc-gen-go-grpc"));
     let site = ManualCluster::new()?;
-    let sample = Sample { program: build(site.binary()).await?, site: &site };
+    let sample = Sample { program: build(site.binary(), "go").await?, site: &site };
     let ensemble = Ensemble::start(1).await?;
     // With a short session, a stall could make a standby the leader before the sample has asked it.
     let zk = format!("--zk {}", ensemble.address("/proffer"));

@@ -3,7 +3,7 @@
 mod addresses;
 mod advertising;
 mod control_machine;
-mod go;
+pub(crate) mod go;
 mod identity;
 mod links;
 mod nemesis;

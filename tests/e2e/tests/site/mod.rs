@@ -4,8 +4,13 @@ mod machines;
 mod units;
 
 use anyhow::{Context, Result, ensure};
-use e2e::site::{Session, Site};
+use e2e::{
+    binary::{self, sample},
+    site::{Session, Site},
+    wait::eventually,
+};
 use serde_json::Value;
+use std::fs;
 
 /// The path of `scripts` on the laptop and the login node.
 pub(crate) const SCRIPTS: &str = "/usr/src/tests/e2e/tests/site/scripts";
@@ -16,6 +21,16 @@ async fn run(site: &Site, steps: &[(&str, &str, &str)]) -> Result<()> {
         site.shell(user, machine).run(&format!("bash {SCRIPTS}/{script}")).await?;
     }
     Ok(())
+}
+
+/// A cluster on which ann can use `as_operator` of `scripts/prelude.sh`.
+async fn with_operator() -> Result<Site> {
+    let site = Site::with_cluster(1).await?;
+    let token = site.shell("root", "control1").run("cat /var/lib/proffer/master/security/administrator.token").await?;
+    for machine in ["laptop", "login"] {
+        site.shell("ann", machine).run(&format!("umask 077; echo {token} >operator.token")).await?;
+    }
+    Ok(site)
 }
 
 async fn leader(site: &Site) -> Result<String> {
@@ -60,4 +75,36 @@ async fn main_uses_work_from_the_login_node_and_the_laptop() -> Result<()> {
 async fn examples_that_need_programs_of_the_user_work() -> Result<()> {
     let steps = [("ann", "laptop", "frameworks.sh"), ("bob", "login", "jobs.sh")];
     run(&Site::with_cluster(1).await?, &steps).await
+}
+
+#[harness::test]
+async fn sample_frameworks_work() -> Result<()> {
+    e2e::site::image()?;
+    let programs = [
+        ("laptop", "go-sample", crate::masters::go::build(&binary::program(), "go-for-site").await?),
+        ("laptop", "hello", env!("CARGO_BIN_EXE_hello-scheduler").into()),
+        ("laptop", "work-queue", sample("work-queue")?),
+        ("login", "custom-executor", sample("custom-executor")?),
+    ];
+    let site = with_operator().await?;
+    for (machine, name, program) in programs {
+        let ann = site.shell("ann", machine);
+        ann.run("mkdir -p bin").await?;
+        fs::copy(program, ann.home().join("bin").join(name))?;
+    }
+    run(&site, &[("ann", "laptop", "compiled.sh"), ("ann", "login", "samples.sh")]).await
+}
+
+#[harness::test]
+async fn examples_that_need_an_operator_work() -> Result<()> {
+    let site = with_operator().await?;
+    let control = site.shell("root", "control1");
+    control.run("systemd-run python3 -u -m smtpd --nosetuid --class DebuggingServer localhost:25").await?;
+    let setting = site.shell("ann", "login").run("grep ^mail-server /usr/src/docs/jobs/administration.md").await?;
+    control.run(&format!("echo '{setting}' >>/etc/proffer/batch.toml && systemctl restart proffer-control")).await?;
+    eventually(async || site.shell("ann", "login").run("proffer status && proffer job list").await).await?;
+
+    run(&site, &[("ann", "laptop", "apps.sh"), ("ann", "login", "policy.sh")]).await?;
+    let is_mailed = "journalctl | grep 'To: ann@example.org' && journalctl | grep 'Name=letter Ended'";
+    eventually(async || control.run(is_mailed).await).await.map(drop)
 }

@@ -29,3 +29,15 @@ eventually() {
     done
     eval "$1"
 }
+
+# as_operator COMMAND...: runs a command with the administrator's token, if the test has provided it.
+as_operator() { PROFFER_TOKEN_FILE=~/operator.token "$@"; }
+
+# drains_queue COMMAND...: fails unless this sample of a work queue runs a good and a bad job.
+drains_queue() {
+    mkdir -p queue/waiting
+    echo true >queue/waiting/good
+    echo false >queue/waiting/bad
+    "$@" --until-empty queue
+    find queue/{done,failed} -type f | is 'queue/done/good queue/failed/bad'
+}

@@ -1,0 +1,15 @@
+# The samples that need their program or their Python on the agents, and the other samples in Python.
+# shellcheck shell=bash
+source "$(dirname "$0")/prelude.sh"
+samples=/usr/src/frameworks/python/samples
+
+~/bin/custom-executor 10.0.0.5:5050 | is '17984 primes below 200000'
+
+drains_queue python $samples/work_queue.py
+python $samples/monte_carlo.py --tolerance 0.002 | grep 'pi = 3\.1'
+
+# This environment is in the shared home.
+cp -r /opt/python .
+echo 'offer task Offer' >words
+python/bin/python $samples/word_count.py words | is '2 offer 1 task'
+python/bin/python $samples/grid_search.py --workers 2 | grep 'accuracy on unseen images: 0\.9'
