@@ -29,6 +29,8 @@ use tokio::{
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// A follower may be silent for days, so only probes show that the front's machine is gone.
 const KEEPALIVE_SECONDS: u32 = 20;
+/// How long the front may take to say why it has cut a stream.
+const CAUSE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The largest answer that is read whole.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
 
@@ -71,7 +73,10 @@ impl Front {
         }
         let mut connection = match kept {
             Some(connection) => connection,
-            None => Box::pin(handshake(&self.instances)).await.context("cannot reach `proffer docker`")?,
+            None => {
+                let opened = Box::pin(async { handshake(connect(&self.instances).await?).await });
+                opened.await.context("cannot reach `proffer docker`")?
+            }
         };
         let mut answer = pin!(connection.sender.send_request(request));
         let answer = tokio::select! {
@@ -109,18 +114,30 @@ impl Front {
         let answer = self.ask(Method::HEAD, "/_ping", Body::empty()).await?;
         Ok(answer.headers().get(PRIVILEGED_HEADER).map(|value| value == "true"))
     }
+
+    /// Why the front refuses the user now, if it does. It does not wait for a front that is away.
+    pub(super) async fn refusal(mut self) -> Option<String> {
+        let ping = async {
+            let address = self.instances.find().await.ok()?;
+            let stream = Box::pin(open(&address)).await.ok()?;
+            self.connection = Some(handshake(stream).await.ok()?);
+            self.ask(Method::GET, "/_ping", Body::empty()).await.err()?.downcast::<Refusal>().ok()
+        };
+        let Refusal(status, why) = timeout(CAUSE_TIMEOUT, Box::pin(ping)).await.ok()??;
+        [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&status).then_some(why)
+    }
 }
 
 pub(super) async fn json(body: Body) -> Result<Value> {
     Ok(serde_json::from_slice(&axum::body::to_bytes(body, ANSWER_BYTES_MAX).await?)?)
 }
 
-async fn handshake(front: &Instances) -> Result<Connection> {
+async fn handshake(stream: Stream) -> Result<Connection> {
     async fn over(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static) -> Result<Connection> {
         let (sender, connection) = http1::handshake(TokioIo::new(EarlyAnswer(stream))).await?;
         Ok(Connection { sender, task: tokio::spawn(connection.with_upgrades()) })
     }
-    match Box::pin(connect(front)).await? {
+    match stream {
         Stream::Left(plain) => over(plain).await,
         // Without its wrapper, TLS tells a cut from a proper end.
         Stream::Right(secure) => over(secure.0).await,

@@ -13,13 +13,19 @@ use axum::{
     response::IntoResponse,
 };
 use docker_front::relay::{Expected, relay};
-use hyper::{body::Incoming, server::conn::http1, service::service_fn};
+use hyper::{
+    body::{Bytes, Frame, Incoming, SizeHint},
+    server::conn::http1,
+    service::service_fn,
+};
 use hyper_util::rt::TokioIo;
 use std::{
     convert::Infallible,
     io,
     os::fd::{AsFd, OwnedFd},
+    pin::Pin,
     sync::Arc,
+    task::{Context, Poll},
     time::Duration,
 };
 use tokio::{io::AsyncWriteExt, net::UnixStream, sync::Mutex, task::JoinSet, time::timeout};
@@ -76,14 +82,52 @@ async fn answer(
     let client = hyper::upgrade::on(&mut request);
     let mut response = front.send(request).await?;
     if response.status() == StatusCode::SWITCHING_PROTOCOLS {
-        let server = hyper::upgrade::on(&mut response);
+        let (server, cause) = (hyper::upgrade::on(&mut response), Box::pin(report_cut(front.another())));
         upgraded.spawn(async move {
             if let Ok((client, server)) = tokio::try_join!(client, server) {
-                let _ = Box::pin(relay(TokioIo::new(client), TokioIo::new(server), Expected::Frames, || ())).await;
+                let (client, server) = (TokioIo::new(client), TokioIo::new(server));
+                let _ = Box::pin(relay(client, server, Expected::Frames, || (), cause)).await;
             }
         });
     }
-    Ok(response)
+    Ok(response.map(|body| Body::new(Reported { body, front: front.another() })))
+}
+
+/// Prints and returns the cause of a broken stream, if the user has lost access. The front cannot say it in the stream.
+async fn report_cut(front: Front) -> Option<String> {
+    let cause = Box::pin(front.refusal()).await?;
+    eprintln!("proffer: `proffer docker` has ended a stream: {cause}");
+    Some(cause)
+}
+
+/// The body of an answer. If it breaks, the cause is printed.
+struct Reported {
+    body: Body,
+    front: Front,
+}
+
+impl hyper::body::Body for Reported {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        let frame = Pin::new(&mut self.body).poll_frame(context);
+        if matches!(frame, Poll::Ready(Some(Err(_)))) {
+            tokio::spawn(report_cut(self.front.another()));
+        }
+        frame
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
 }
 
 fn failure(error: &anyhow::Error) -> Response<Body> {

@@ -11,7 +11,7 @@ const BUFFER_BYTES: usize = 64 << 10;
 const HEADER_BYTES: usize = 8;
 /// The kinds of frames before it are standard output and standard error.
 const ERROR_FRAME: u8 = 3;
-const CUT: &[u8] = b"the connection to the container was lost, so its output is incomplete";
+const CUT: &str = "the connection to the container was lost, so its output is incomplete";
 
 /// What the server sends next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,12 +23,13 @@ pub enum Expected {
 }
 
 /// Copies both directions. The end of one, such as that of standard input, leaves the other open. `on_complete` is
-/// called if the server's output has ended properly, before the client sees that end.
+/// called if the server's output has ended properly, before the client sees that end. Otherwise `cause` is awaited.
 pub async fn relay(
     client: impl AsyncRead + AsyncWrite,
     server: impl AsyncRead + AsyncWrite,
     mut expected: Expected,
     on_complete: impl FnOnce(),
+    cause: impl Future<Output = Option<String>>,
 ) -> io::Result<()> {
     let ((mut from_client, mut to_client), (mut from_server, mut to_server)) = (split(client), split(server));
     let input = async {
@@ -41,8 +42,13 @@ pub async fn relay(
     let output = async {
         match copy(&mut from_server, &mut to_client, &mut expected).await {
             Ok(()) => on_complete(),
-            Err(_) if expected == Expected::Frames => to_client.write_all(&frame(ERROR_FRAME, CUT)).await?,
-            Err(error) => return Err(error),
+            Err(error) => {
+                let message = cause.await.map_or_else(|| CUT.to_owned(), |cause| format!("{CUT}: {cause}"));
+                if expected == Expected::Bytes {
+                    return Err(error);
+                }
+                to_client.write_all(&frame(ERROR_FRAME, message.as_bytes())).await?;
+            }
         }
         to_client.shutdown().await
     };
@@ -103,8 +109,8 @@ mod tests {
         let end = is_reset.then(|| Err(io::Error::from(io::ErrorKind::ConnectionReset)));
         let server = StreamReader::new(stream::iter(sent.chunks(1).map(Ok).chain(end)));
         let (mut received, mut is_complete) = (Vec::new(), false);
-        let _ =
-            relay(join(empty(), &mut received), join(server, sink()), Expected::Frames, || is_complete = true).await;
+        let (client, cause) = (join(empty(), &mut received), async { Some("why".to_owned()) });
+        let _ = relay(client, join(server, sink()), Expected::Frames, || is_complete = true, cause).await;
         (received, is_complete)
     }
 
@@ -113,7 +119,7 @@ mod tests {
         let first = frame(1, b"one");
         let all = [first.clone(), frame(2, b"two")].concat();
         assert_eq!(relayed(&all, false).await, (all.clone(), true));
-        let cut = ([first.clone(), frame(ERROR_FRAME, CUT)].concat(), false);
+        let cut = ([first.clone(), frame(ERROR_FRAME, format!("{CUT}: why").as_bytes())].concat(), false);
         for length in first.len()..all.len() {
             assert_eq!(relayed(&all[..length], true).await, cut);
             assert!(length == first.len() || relayed(&all[..length], false).await == cut);

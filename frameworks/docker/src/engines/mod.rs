@@ -215,7 +215,7 @@ async fn join(client: OnUpgrade, engine: OnUpgrade, complete: oneshot::Sender<()
     let parts = engine.downcast::<TokioIo<Stream>>().ok()?;
     let mut stream = parts.io.into_inner();
     stream.unread(&parts.read_buf);
-    relay(TokioIo::new(client), stream, Expected::Frames, || _ = complete.send(())).await.ok()
+    relay(TokioIo::new(client), stream, Expected::Frames, || _ = complete.send(()), async { None }).await.ok()
 }
 
 #[cfg(test)]

@@ -2,8 +2,13 @@
 
 use super::{Caller, Denial, Gate, NO_CREDENTIAL, identify::verify_again, rate_limiter::Usage};
 use access::Kind;
-use axum::{body::Body, http::HeaderMap, response::Response};
+use axum::{
+    body::Body,
+    http::{HeaderMap, header::CONTENT_TYPE},
+    response::Response,
+};
 use bytes::Bytes;
+use futures::stream;
 use http_body::{Frame, SizeHint};
 use proffer_client::datetime;
 use std::{
@@ -12,12 +17,18 @@ use std::{
     task::{Context, Poll, Waker},
     time::Duration,
 };
-use tokio::{sync::watch::Receiver, time::timeout};
+use tokio::{
+    sync::watch::Receiver,
+    time::{sleep, timeout},
+};
 use tokio_util::task::AbortOnDropHandle;
 use tonic::Status;
 
 /// Between two checks of a task's credential, whose end nobody announces, and of one that could not be checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The time for a last comment to leave, because an error of the body discards unsent data.
+const FLUSH_TIME: Duration = Duration::from_millis(200);
 
 /// Why a caller may no longer use an open request.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -94,6 +105,8 @@ pub(super) fn watch(
     outdated: impl Future<Output = AccessLost> + Send + 'static,
     is_call: bool,
 ) -> Response {
+    let content_type = response.headers().get(CONTENT_TYPE);
+    let has_events = content_type.is_some_and(|value| value.as_bytes().starts_with(b"text/event-stream"));
     response.map(|body| {
         let shared = Arc::new(Mutex::new(Shared { body: Ok(body), waker: None }));
         let watcher = AbortOnDropHandle::new(tokio::spawn({
@@ -104,7 +117,7 @@ pub(super) fn watch(
                 waker.into_iter().for_each(Waker::wake);
             }
         }));
-        Body::new(Watched { shared, is_call, _held: (usage, watcher) })
+        Body::new(Watched { shared, is_call, has_events, _held: (usage, watcher) })
     })
 }
 
@@ -120,6 +133,7 @@ fn lock(shared: &Mutex<Shared>) -> MutexGuard<'_, Shared> {
 struct Watched {
     shared: Arc<Mutex<Shared>>,
     is_call: bool,
+    has_events: bool,
     _held: (Usage, AbortOnDropHandle<()>),
 }
 
@@ -136,6 +150,15 @@ impl http_body::Body for Watched {
             }
             Err(lost) => lost.clone(),
         };
+        if self.has_events {
+            // No empty line follows, so clients discard an event that was cut in the middle.
+            let comment = format!(": the stream ends: {lost}\n");
+            *body = Ok(Body::from_stream(stream::once(async move {
+                sleep(FLUSH_TIME).await;
+                Err::<Bytes, _>(lost)
+            })));
+            return Poll::Ready(Some(Ok(Frame::data(Bytes::from(comment)))));
+        }
         *body = Ok(Body::empty());
         if !self.is_call {
             return Poll::Ready(Some(Err(axum::Error::new(lost))));
@@ -165,5 +188,16 @@ mod tests {
         let response = watch(Response::new(body), Usage::default(), async { AccessLost::Permission }, false);
         sender.closed().await;
         assert!(axum::body::to_bytes(response.into_body(), 9).await.is_err());
+    }
+
+    #[tokio::test]
+    async fn server_sent_events_end_with_a_comment_and_an_error() {
+        use futures::StreamExt;
+        let body = Body::from_stream(stream::pending::<Result<Bytes, axum::Error>>());
+        let response = Response::builder().header(CONTENT_TYPE, "text/event-stream").body(body).unwrap();
+        let response = watch(response, Usage::default(), async { AccessLost::Permission }, false);
+        let mut parts = response.into_body().into_data_stream();
+        assert_eq!(parts.next().await.unwrap().unwrap(), ": the stream ends: the caller's permissions have changed\n");
+        assert!(parts.next().await.unwrap().is_err());
     }
 }
