@@ -88,7 +88,7 @@ pub struct Pool {
     /// The administrator's client of the front.
     pub docker: Client,
     /// The processes of `proffer docker connect`.
-    connections: Vec<Process>,
+    pub connections: Vec<Process>,
     pub front: Process,
     /// The front's address.
     pub address: String,

@@ -69,7 +69,7 @@ fn command(site: &ManualCluster, arguments: &[&str]) -> Result<Process> {
 
 #[harness::test]
 async fn streams_of_the_cluster_end_only_with_their_own_credential() -> Result<()> {
-    e2e::require!(Root, Program("curl"));
+    e2e::require!(Root, Program("curl"), Program("python3"));
     let (site, marathon) = (ManualCluster::new()?, address()?);
     let _master = site.found(MASTER_FLAGS).await?;
     let flags = "--listen 127.0.0.1:0 --resources cpus:64;mem:65536;disk:200 --stop-tasks";
@@ -93,6 +93,7 @@ async fn streams_of_the_cluster_end_only_with_their_own_credential() -> Result<(
             (Command::new("bash"), site.home().display(), if user == "ann" { &ann } else { &bob });
         bash.arg(script).envs(site.environment()).env("PROFFER_TOKEN", token);
         bash.env("PATH", format!("{home}/bin:{}", env::var("PATH")?)).env("MARATHON", format!("https://{marathon}"));
+        bash.env("MASTER", format!("https://{}", site.masters));
         bash.env("CURL", format!("{CURL} --cacert {home}/ca.pem -u :{token}"));
         Process::spawn(name, site.home(), bash.env("AGENT", agents[0]["id"].as_str().context("the agent's id")?))
     };
@@ -119,7 +120,11 @@ async fn streams_of_docker_end_only_with_their_own_credential() -> Result<()> {
         bob.run("proffer user add carl --may view; proffer token withdraw $PROFFER_TOKEN").await?;
         bob.eventually("docker ps >/dev/null || echo refused", "refused").await
     };
-    check_table(&pool.docker.directory, lasting_rows::DOCKER, start, change_credentials).await
+    check_table(&pool.docker.directory, lasting_rows::DOCKER, start, change_credentials).await?;
+    // Each of Bob's two rounds has a broken answer in all rows but the upload.
+    let (connect, cuts) = (pool.connections.last().context("Bob's socket")?, 2 * (lasting_rows::DOCKER.len() - 1));
+    let is_reported = async || (connect.printed().matches("the token was withdrawn").count() >= cuts).then_some(());
+    e2e::wait::until("`docker connect` names each cause", is_reported).await.with_context(|| connect.printed())
 }
 
 #[harness::test]

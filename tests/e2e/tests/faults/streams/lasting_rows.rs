@@ -39,6 +39,15 @@ pub(super) const CLUSTER: &[Row] = &[
         r#"app; { printf %99999s; cat app.json; } | STEP=1 pause 1 | $CURL -T - -H "$JSON" $MARATHON/v2/apps/$NAME"#,
         "proffer app show /$NAME",
     ),
+    // The web console
+    ("page-changes", "until_change $MASTER/ui/changes", "true"),
+    ("page-output", r#"task; $CURL "$MASTER/ui/output?$(ids $TASK)""#, HAS_LAST_LINE),
+    (
+        "page-terminal",
+        r#"$CURL -d "$(ids host)&rows=24&columns=80&command=sh+$WORK" $MASTER/ui/actions/terminal"#,
+        "grep -q 'exited with code 7' out",
+    ),
+    ("page-download", r#"$CURL "$MASTER/ui/download?$(ids host)&path=large" | slowly"#, HAS_ALL_BYTES),
 ];
 
 pub(super) const DOCKER: &[Row] = &[
@@ -57,12 +66,12 @@ pub(super) fn cause(row: &str) -> Option<&'static str> {
     match row {
         // Steps connect with their job's key, and a job outlives the token with which it was submitted.
         "srun" | "srun-output" => None,
-        // HTTP cannot give a reason once the answer has begun, or to a client that is still sending.
-        "events" | "request" => Some("curl: ("),
+        // HTTP cannot give a reason in the middle of a file, or to a client that is still sending.
+        "page-download" | "request" => Some("curl: ("),
+        // Only `proffer docker connect` prints the cause of these.
         "docker-logs" | "docker-events" => Some("EOF"),
-        "docker-exec" | "docker-download" => Some("its output is incomplete"),
         // `docker run` has one connection for the output and one for the exit code, and reports the first that breaks.
-        "docker-run" => Some("its output is incomplete|unexpected EOF"),
+        "docker-run" => Some("the token was withdrawn|unexpected EOF"),
         _ => Some("the token was withdrawn"),
     }
 }

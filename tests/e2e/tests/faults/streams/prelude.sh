@@ -43,7 +43,28 @@ until_line() {
     await test -e "$GO"
     "${@:2}" >action.log 2>&1 &
     await eval "grep -q $text lines || ! kill -0 $pid"
+    tail -n 1 lines
     kill $pid
+}
+
+# Succeeds if the console's stream at this address tells of a change after the fault.
+until_change() {
+    $CURL "$1" >lines &
+    local pid=$! before
+    await test -s lines
+    echo begun
+    await test -e "$GO"
+    before=$(grep -c changed lines)
+    proffer run true >action.log 2>&1 &
+    await eval "[ \$(grep -c changed lines) -gt $before ] || ! kill -0 $pid"
+    tail -n 1 lines
+    kill $pid
+}
+
+# The query by which the console finds the running task of this name.
+ids() {
+    proffer tasks --json | python3 -c "import json, sys
+print(next('framework={framework_id}&task={id}'.format(**one) for one in json.load(sys.stdin) if one['name'] == '$1'))"
 }
 
 # Starts the work as TASK, unless another row has done so.
