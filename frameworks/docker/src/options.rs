@@ -45,6 +45,7 @@ pub struct Settings {
     #[arg(long, default_value = "10min", value_name = "TIME", value_parser = humantime::parse_duration)]
     pub created_for: Duration,
     /// How long a container that its engine has started may run without room on its agent. Then the front stops it.
+    /// Containers with GPUs get at most a minute.
     #[arg(long, default_value = "5min", value_name = "TIME", value_parser = humantime::parse_duration)]
     pub adopt_within: Duration,
     /// Remove containers without a restart policy at this age, even if they run. Default: never.

@@ -7,7 +7,10 @@ use proto_types::{time::Monotonic, wording::span};
 use std::time::Duration;
 
 /// How long a container may run on GPUs without a claim. Unlike CPUs, they may be another task's by now.
-const GPUS_UNCLAIMED_MAX: Duration = Duration::from_secs(10);
+fn gpus_unclaimed_max(container: &Container) -> Duration {
+    // Without a restart policy, a stop is final. So such a container outlasts an offer that another framework holds.
+    Duration::from_secs(if container.has_restart_policy { 10 } else { 60 })
+}
 
 /// Checks deadlines, and remembers the earliest one that is still ahead.
 struct Deadlines {
@@ -167,7 +170,7 @@ impl Pool {
         // Only time with a master counts, because there are no offers without one.
         let counted_from = if self.view.subscribed { since.max(self.subscribed_at) } else { deadlines.now };
         let (has_gpus, limit) = (container.amounts.gpus > 0, self.config.adopt_within.max(SETTLE * 2));
-        let limit = if has_gpus { limit.min(GPUS_UNCLAIMED_MAX) } else { limit };
+        let limit = if has_gpus { limit.min(gpus_unclaimed_max(container)) } else { limit };
         if container.claim.is_some() || !deadlines.has_passed(counted_from + limit) {
             return deadlines.has_passed(since + SETTLE);
         }

@@ -64,6 +64,10 @@ fn a_container_with_gpus_runs_on_when_its_node_executor_is_replaced() {
     let mut world = pool();
     let training = world.run(with_gpus("training", 1, Some("3")));
     world.agents[0].kill_executor();
+    // Another framework holds the offer of the GPUs until it expires.
+    world.occupy(0, "gpus:4");
+    world.pass(35);
+    world.agents[0].free.add(&"gpus:4".parse().unwrap());
     world.pass(60);
     assert!(world.agents[0].stopped.is_empty() && world.claim(&training).is_some());
 }
