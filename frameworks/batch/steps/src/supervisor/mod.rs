@@ -131,7 +131,7 @@ pub async fn supervise() -> Result<i32, Error> {
         // Steps may use the grace period to write a checkpoint. The agent kills what is left after it.
         supervisor.connections.wait().await;
     }
-    Box::pin(supervisor.report_steps()).await;
+    supervisor.report_last_steps().await;
     Ok(exit_with_status(status))
 }
 

@@ -33,7 +33,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// The time before a report that was not answered is sent again.
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
-/// The longest time that the end of a job waits for its last report.
+/// The longest wait for one request, and for the job's last report.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How often a supervisor tries to report a failed start.
@@ -116,8 +116,13 @@ impl Supervisor {
         }
     }
 
+    /// Reports the changes before the job ends. If that fails, the framework reads them from the sandbox.
+    pub(super) async fn report_last_steps(&self) {
+        drop(timeout(TIMEOUT, Box::pin(self.report_steps())).await);
+    }
+
     /// Reports the changes so far. Returns whether the framework has answered.
-    pub(super) async fn report_steps(&self) -> bool {
+    async fn report_steps(&self) -> bool {
         let reports = self.state().records.unreported.len().div_ceil(STEPS_MAX);
         for _ in 0..reports {
             let Some(steps) = self.state().records.report() else { break };
