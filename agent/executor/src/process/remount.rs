@@ -7,6 +7,7 @@ use super::mounts::{COMMAND, absolute_mounts, bind};
 use crate::host::private_tmp::{enter, on_own_thread, path_of, refer};
 use nix::{
     sched::{CloneFlags, unshare},
+    sys::statvfs::{FsFlags, statvfs},
     unistd::fchdir,
 };
 use proto_types::executor_messages::TaskLaunch;
@@ -89,7 +90,11 @@ fn restore(namespace: &File, source: &Path, target: &str, is_read_only: bool) ->
     on_own_thread(|| {
         unshare(CloneFlags::CLONE_FS)?;
         enter(namespace)?;
-        if wanted == uncovered || !fs::metadata(target).is_ok_and(|file| id_of(&file) == uncovered) {
+        if !fs::metadata(target).is_ok_and(|file| id_of(&file) == uncovered) {
+            return Ok(());
+        }
+        // A mount of a file at its own path can only make it read-only.
+        if wanted == uncovered && (!is_read_only || statvfs(target)?.flags().contains(FsFlags::ST_RDONLY)) {
             return Ok(());
         }
         let source = File::from(refer(source)?);
