@@ -35,6 +35,7 @@ pub struct Outcome {
     pub stdout: Vec<u8>,
     /// What the last attempt wrote to standard error.
     pub stderr: Vec<u8>,
+    /// Includes the attempts that the cluster lost.
     pub attempts: u32,
     pub duration: Duration,
     /// Where the last attempt ran: the agent's hostname.

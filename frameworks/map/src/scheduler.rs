@@ -180,13 +180,11 @@ impl<'a> MapScheduler<'a> {
 
     /// Retries an attempt that the cluster lost.
     fn lost(&mut self, mut attempt: Attempt, message: &str) {
-        attempt.losses += 1;
-        if attempt.losses > LOSSES_MAX {
-            let message = format!("lost {} times; the last time: {message}", attempt.losses);
-            // The outcome's number of attempts must agree with this message.
-            attempt.failures += LOSSES_MAX;
+        if attempt.losses == LOSSES_MAX {
+            let message = format!("lost {} times; the last time: {message}", LOSSES_MAX + 1);
             return self.fail(attempt, None, message, None);
         }
+        attempt.losses += 1;
         self.queue.push(attempt);
     }
 
@@ -257,7 +255,7 @@ impl<'a> MapScheduler<'a> {
             message,
             stdout: output.stdout,
             stderr: output.stderr,
-            attempts: attempt.failures + 1,
+            attempts: attempt.failures + attempt.losses + 1,
             duration,
             agent: attempt.agent.clone(),
         };
