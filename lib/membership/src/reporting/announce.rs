@@ -54,7 +54,7 @@ impl Member {
         }
     }
 
-    /// Waits until the master lists this server, so that commands find it. A master that is away is not waited for.
+    /// Waits for the result of the first announcement, but only briefly. Commands find a server once the master lists it.
     pub async fn announced(&self) {
         if self.0.leader.is_named() {
             drop(timeout(FIRST_ANSWER_TIMEOUT, self.0.announced.cancelled()).await);
