@@ -222,7 +222,9 @@ async fn poll(
             Err(error) if error.is_passing() => {
                 let now = Instant::now();
                 if now - *away_since.get_or_insert(now) >= outage_timeout {
-                    bail!("gave up after {}: {error}; {}", span(outage_timeout), continues(id));
+                    // The cause decides the exit code.
+                    let gave_up = format!("{}; gave up after {}", continues(id), span(outage_timeout));
+                    return Err(anyhow::Error::from(error).context(gave_up));
                 }
                 match &error {
                     Refusal::Other { status: 429, message } => shown.say(message),
@@ -290,7 +292,8 @@ mod tests {
     #[tokio::test]
     async fn each_outage_has_the_whole_timeout_and_a_longer_one_fails_with_its_cause() {
         follow_states(&["running", "away", "running", "away", "running", "away", "succeeded"]).await.unwrap();
-        let why = follow_states(&["running", "away", "away", "succeeded"]).await.unwrap_err().to_string();
-        assert!(why.starts_with("gave up after ") && why.contains("no leader; deployment d continues"), "{why}");
+        let why = follow_states(&["running", "away", "away", "succeeded"]).await.unwrap_err();
+        assert!(why.to_string().starts_with("deployment d continues"), "{why}");
+        assert!(why.downcast_ref::<Refusal>().is_some_and(|cause| cause.to_string().contains("no leader")), "{why:#}");
     }
 }
