@@ -2,7 +2,7 @@
 
 use super::session::Target;
 use crate::manual::shell::Line;
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use e2e::{
     process::Process,
     site::{Shell, Site},
@@ -65,9 +65,10 @@ impl Target for Workstation {
     }
 
     fn press_ctrl_c(&self, process: &Process) -> Result<()> {
-        // The process itself is the nsenter that waits for the command.
-        let child = fs::read_to_string(format!("/proc/{0}/task/{0}/children", process.pid()))?;
-        Ok(kill(Pid::from_raw(child.trim().parse()?), Signal::SIGINT)?)
+        // The process itself is the nsenter that waits for the command. Its shell may have left it an earlier child.
+        let children = fs::read_to_string(format!("/proc/{0}/task/{0}/children", process.pid()))?;
+        let command = children.split_whitespace().last().context("the command has ended")?;
+        Ok(kill(Pid::from_raw(command.parse()?), Signal::SIGINT)?)
     }
 
     fn kill_master(&self, _last_output: &str) -> Result<()> {

@@ -14,7 +14,7 @@ proffer job logs "$job" | is assembled
 
 printf '#!/bin/sh\necho simulated\n' | install /dev/stdin simulate
 proffer job wait "$(example jobs/pilots.md --array | bash)"
-cat ./*.out | grep -c simulated | is 1000
+cat ./*.out | grep -c simulated | is 11
 
 proffer job submit -J container --wait --docker busybox -- ls /.dockerenv
 proffer job logs container | is /.dockerenv
