@@ -107,7 +107,10 @@ impl Api {
         // A fingerprint is given to those only who name one.
         let known = last.as_ref().and_then(|last| last.tag.as_deref()).unwrap_or("\"\"");
         let headers = [(header::IF_NONE_MATCH.as_str(), known)];
-        let path = format!("{}/apps?stableRange=true&embed=apps.tasks&embed=apps.readiness{}", self.root, self.embed);
+        let path = format!(
+            "{}/apps?stableRange=true&embed=apps.tasks&embed=apps.readiness&embed=apps.releases{}",
+            self.root, self.embed
+        );
         let answer = self.get(&path, Some(ANSWER_TIMEOUT), &headers).await;
         let answer = match (answer, &last) {
             (Err(Error::Refused { status: StatusCode::NOT_MODIFIED, .. }), Some(last)) => return Ok(Arc::clone(last)),
@@ -124,7 +127,7 @@ impl Api {
     pub(super) async fn app(&self, id: &AppId) -> Result<Option<ParsedApps>, Error> {
         let answer = self
             .get(
-                &format!("{}/apps{id}?embed=app.tasks&embed=app.readiness{}", self.root, self.embed),
+                &format!("{}/apps{id}?embed=app.tasks&embed=app.readiness&embed=app.releases{}", self.root, self.embed),
                 Some(ANSWER_TIMEOUT),
                 &[],
             )

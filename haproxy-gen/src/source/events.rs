@@ -30,7 +30,7 @@ pub(super) enum StreamMessage {
     Event {
         /// Whether the source numbers its events: then they come in order and none is missing.
         numbered: bool,
-        event: Event,
+        event: Box<Event>,
     },
     Closed {
         why: String,
@@ -95,7 +95,7 @@ async fn receive(
             if numbered {
                 *last = id;
             }
-            if incoming.send(StreamMessage::Event { numbered, event }).await.is_err() {
+            if incoming.send(StreamMessage::Event { numbered, event: Box::new(event) }).await.is_err() {
                 return "the event reader has stopped".to_owned();
             }
         }

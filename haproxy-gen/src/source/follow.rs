@@ -166,6 +166,7 @@ impl Follower {
                 }
             }
             StreamMessage::Event { numbered, event } => {
+                let event = *event;
                 self.metrics.events.inc();
                 let was_in_step = mem::replace(&mut self.in_step, numbered);
                 if !numbered {

@@ -352,6 +352,7 @@ fn serve(
     // A cookie needs HTTP.
     let sticky = labels.sticky && mode == Mode::Http;
     let common = ServerSettings { index: choice.index, asked, weight, sticky, options };
+    let servers = servers_of(choice.candidate, &common, reports);
     Service {
         name: choice.name(port),
         asked_as: asked_as(choice),
@@ -376,8 +377,8 @@ fn serve(
         revproxy: labels.revproxy,
         redirect: labels.redirect,
         upstream: upstream_of(app, choice.index, choice.labels),
-        check,
-        servers: servers_of(choice.candidate, &common, reports),
+        check: check.filter(|_| servers.share_check),
+        servers: servers.by_name,
     }
 }
 

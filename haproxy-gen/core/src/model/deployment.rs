@@ -3,7 +3,7 @@
 use super::Report;
 use crate::{
     labels::{Effect, Labels},
-    source::{App, HealthState, TaskId},
+    source::{App, TaskId},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -69,7 +69,7 @@ fn age(labelled: &LabelledApp) -> (&Option<String>, &str) {
 /// As many of the former tasks, by id, as healthy new ones make superfluous.
 fn retired(current: &LabelledApp, former: &[LabelledApp]) -> BTreeSet<TaskId> {
     let app = &current.app;
-    let healthy = app.tasks.values().filter(|task| app.checks.is_empty() || task.verdict == HealthState::Alive).count();
+    let healthy = app.tasks.values().filter(|task| app.is_healthy(task)).count();
     let instances: usize = former.iter().map(|labelled| labelled.app.instances as usize).sum();
     let target = current.labels.app.deployment.target.unwrap_or(app.instances) as usize;
     let mut tasks: Vec<&TaskId> = former.iter().flat_map(|labelled| labelled.app.tasks.keys()).collect();

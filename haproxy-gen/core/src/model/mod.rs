@@ -11,6 +11,7 @@ mod host_names;
 mod listeners;
 mod options;
 mod owners;
+mod releases;
 mod report;
 mod routes;
 mod selection;

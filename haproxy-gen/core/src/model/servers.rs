@@ -1,9 +1,14 @@
 //! The servers of a service.
 
-use super::{Options, Report, Server, ServerState, deployment::Candidate, health::CheckPort};
+use super::{
+    Options, Report, Server, ServerState,
+    deployment::Candidate,
+    health::CheckPort,
+    releases::{Fit, fit},
+};
 use crate::{
     labels::{Effect, shown},
-    source::{App, Digest, HealthState, Network, Task, TaskState},
+    source::{App, Digest, Task, TaskState},
 };
 use std::{collections::BTreeMap, collections::BTreeSet, net::IpAddr};
 
@@ -15,15 +20,18 @@ pub(super) struct ServerSettings<'a> {
     pub(super) options: &'a Options,
 }
 
-pub(super) fn servers_of(
-    candidate: &Candidate,
-    common: &ServerSettings<'_>,
-    reports: &mut Vec<Report>,
-) -> BTreeMap<String, Server> {
-    let mut servers: BTreeMap<String, Server> = BTreeMap::new();
+pub(super) struct Servers {
+    pub(super) by_name: BTreeMap<String, Server>,
+    /// Whether the service's health check is that of all of them. Otherwise only the source's verdicts count.
+    pub(super) share_check: bool,
+}
+
+pub(super) fn servers_of(candidate: &Candidate, common: &ServerSettings<'_>, reports: &mut Vec<Report>) -> Servers {
+    let (mut servers, mut share_check) = (BTreeMap::<String, Server>::new(), true);
     for app in candidate.former.iter().map(|former| &former.app).chain([&candidate.current.app]) {
-        for task in served(app, common.options) {
-            let place = match place_of(app, task, common) {
+        for (task, fit) in served(app, common) {
+            share_check &= !fit.has_other_check;
+            let place = match place_of(app, task, fit, common.options) {
                 Ok(Some(place)) => place,
                 Ok(None) => continue,
                 Err(why) => {
@@ -43,7 +51,7 @@ pub(super) fn servers_of(
         }
     }
     number(&mut servers);
-    servers
+    Servers { by_name: servers, share_check }
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -57,13 +65,30 @@ struct Endpoint {
 }
 
 /// The tasks that get traffic. Those that are not ready only do if no other one runs.
-fn served<'a>(app: &'a App, options: &'a Options) -> impl Iterator<Item = &'a Task> {
-    let is_healthy =
-        move |task: &&Task| !options.healthy_only || app.checks.is_empty() || task.verdict == HealthState::Alive;
-    let is_ready = move |task: &Task| app.unready.as_ref().is_none_or(|unready| !unready.contains(&task.id));
-    let healthy = move || app.tasks.values().map(|task| &**task).filter(is_healthy);
-    let has_ready = healthy().any(|task| task.state == TaskState::Running && is_ready(task));
-    healthy().filter(move |task| !has_ready || is_ready(task))
+fn served<'a>(app: &'a App, common: &ServerSettings<'_>) -> Vec<(&'a Task, Fit)> {
+    let mut tasks = fitting(app, common);
+    // Without `healthy_only`, HAProxy's own check sorts the unhealthy ones out, if it can.
+    let is_checked =
+        !common.options.healthy_only && tasks.iter().all(|(task, fit)| !fit.has_other_check || !app.is_healthy(task));
+    tasks.retain(|(task, fit)| app.is_healthy(task) || (is_checked && !fit.has_other_check));
+    let is_ready = |task: &Task| app.unready.as_ref().is_none_or(|unready| !unready.contains(&task.id));
+    if tasks.iter().any(|(task, _)| task.state == TaskState::Running && is_ready(task)) {
+        tasks.retain(|(task, _)| is_ready(task));
+    }
+    tasks
+}
+
+/// The tasks whose releases have the service's port and protocol.
+fn fitting<'a>(app: &'a App, common: &ServerSettings<'_>) -> Vec<(&'a Task, Fit)> {
+    let own = Fit { index: common.index as usize, asked: common.asked, has_other_check: false };
+    let mut by_version = BTreeMap::new();
+    let mut fit_of = |task: &'a Task| match app.release_of(task) {
+        Some(release) => {
+            *by_version.entry(&task.version).or_insert_with(|| fit(app, common.index, release, common.options))
+        }
+        None => Some(own),
+    };
+    app.tasks.values().filter_map(|task| Some((&**task, fit_of(task)?))).collect()
 }
 
 fn server_at(task: &Task, place: Endpoint, common: &ServerSettings<'_>) -> Server {
@@ -93,27 +118,22 @@ fn name_of(task: &Task, address: IpAddr, port: u16) -> String {
 }
 
 /// Where a port of a task is; nothing if the task has no such port.
-fn place_of(app: &App, task: &Task, common: &ServerSettings<'_>) -> Result<Option<Endpoint>, UnresolvedHost> {
-    let own = (app.network == Network::Container).then(|| task.addresses.first().copied()).flatten();
+fn place_of(app: &App, task: &Task, fit: Fit, options: &Options) -> Result<Option<Endpoint>, UnresolvedHost> {
+    let own = app.own_addresses(task).first().copied();
     let address = match own {
         Some(address) => address,
         None => match task.host.parse() {
             Ok(address) => address,
-            Err(_) => *common.options.hosts.get(&task.host).ok_or_else(|| UnresolvedHost(task.host.clone()))?,
+            Err(_) => *options.hosts.get(&task.host).ok_or_else(|| UnresolvedHost(task.host.clone()))?,
         },
     };
-    let port_at = |index: u32| {
-        let index = usize::try_from(index).ok()?;
-        let inside = app.ports.get(index).and_then(|port| port.container);
-        let given = task.ports.get(index).copied();
-        if own.is_some() { inside.or(given) } else { given }.filter(|port| *port != 0)
-    };
-    let Some(port) = port_at(common.index) else {
+    let port_at = |index| app.port_of(task, index, own.is_some());
+    let Some(port) = port_at(fit.index) else {
         return Ok(None);
     };
-    let check_port = match common.asked {
+    let check_port = match fit.asked {
         CheckPort::Same => None,
-        CheckPort::Index(index) => port_at(index),
+        CheckPort::Index(index) => port_at(index as usize),
         CheckPort::Fixed(port) => Some(port),
     };
     Ok(Some(Endpoint { address, port, check_port: check_port.filter(|check| *check != port) }))

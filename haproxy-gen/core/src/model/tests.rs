@@ -369,10 +369,30 @@ fn only_healthy_tasks_get_traffic_where_health_is_known() {
             .len()
     };
     assert_eq!((servers(&checked, true), servers(&checked, false)), (0, 1));
-    checked["tasks"][0]["healthCheckResults"] = json!([{"alive": false}, {"alive": true}]);
+    checked["tasks"][0]["healthCheckResults"] = json!([{"alive": true}]);
     assert_eq!(servers(&checked, true), 1);
-    checked["tasks"][0]["healthCheckResults"] = json!([{"alive": false}]);
-    assert_eq!(servers(&checked, true), 0);
+    checked["healthChecks"] = json!([{"protocol": "TCP"}, {"protocol": "HTTP"}]);
+    for (second, expected) in [(Value::Null, 0), (json!({"alive": false}), 0), (json!({"alive": true}), 1)] {
+        checked["tasks"][0]["healthCheckResults"] = json!([{"alive": true}, second]);
+        assert_eq!(servers(&checked, true), expected, "{checked}");
+    }
+}
+
+#[test]
+fn with_marathon_old_tasks_keep_the_definition_with_which_they_were_seen() {
+    let version = |number: u8, checks: Value| {
+        let mut app = app("/a", &[1], json!({}));
+        (app["version"], app["tasks"][0]["version"]) = (json!(format!("200{number}")), json!("2001"));
+        (app["versionInfo"], app["healthChecks"]) = (json!({"lastConfigChangeAt": app["version"]}), checks);
+        crate::source::read_apps(json!({"apps": [app]}).to_string().as_bytes()).unwrap()
+    };
+    let mut cache = crate::source::AppCache::default();
+    cache.merge(version(1, json!([])));
+    for number in [2, 2, 3] {
+        cache.merge(version(number, json!([{"protocol": "HTTP", "path": "/helth"}])));
+        let service = &build(cache.apps(), &Options::default()).model.services["a_1"];
+        assert_eq!((service.servers.len(), &service.check), (1, &None));
+    }
 }
 
 /// The only service of an app with these health checks.

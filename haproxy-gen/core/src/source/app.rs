@@ -1,6 +1,6 @@
 //! An app as far as traffic goes.
 
-use super::task::{Task, TaskId};
+use super::{Releases, Task, TaskId};
 use imbl::{OrdMap, OrdSet};
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
@@ -60,6 +60,7 @@ impl fmt::Display for AppId {
     }
 }
 
+/// Its labels, network, ports and checks are those of the release that decides its routes.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct App {
     pub id: AppId,
@@ -75,12 +76,16 @@ pub struct App {
     pub tasks: OrdMap<TaskId, Arc<Task>>,
     /// Those that have not passed its readiness check yet. None: it has no such check.
     pub unready: Option<OrdSet<TaskId>>,
+    /// Those whose agents are silent. They may still answer.
+    pub unreachable: OrdSet<TaskId>,
+    pub releases: Releases,
 }
 
 impl App {
-    /// Whether each instance listens on this TCP port of its agent.
+    /// Whether the instances of any release listen on this TCP port of its agent.
     pub(crate) fn needs_host_port(&self, port: u16) -> bool {
-        self.ports.iter().any(|own| own.host == Some(port) && own.protocol.has_tcp())
+        let mut ports = self.releases.definitions().chain([self]).flat_map(|definition| &definition.ports);
+        ports.any(|own| own.host == Some(port) && own.protocol.has_tcp())
     }
 }
 

@@ -68,9 +68,12 @@ impl AppCache {
         self.away = Some(why);
     }
 
-    /// The apps with instances that are not ready. No event tells when they are, so the source has to be asked.
+    /// The apps that wait for an instance to be ready, or for a release to be stable. No event tells of that, so the source
+    /// has to be asked.
     pub fn unready_apps(&self) -> impl Iterator<Item = &AppId> {
-        let waits = |app: &&Arc<App>| app.unready.iter().flatten().any(|task| app.tasks.contains_key(task));
+        let waits = |app: &&Arc<App>| {
+            app.awaits_routes() || app.unready.iter().flatten().any(|task| app.tasks.contains_key(task))
+        };
         self.apps.values().filter(waits).map(|app| &app.id)
     }
 
@@ -128,7 +131,7 @@ impl AppCache {
     /// Takes an event over as far as it goes, and says what is to be asked besides.
     pub fn apply(&mut self, event: Event) -> (Merge, Next) {
         match event {
-            Event::Task { app, id, task } => self.apply_task(&app, &id, task),
+            Event::Task { app, id, task, is_unreachable } => self.apply_task(&app, &id, task, is_unreachable),
             Event::Health { app, instance, alive } => self.apply_health(&app, &instance, alive),
             Event::AppsChanged(apps) if apps.is_empty() => (Merge::default(), Next::Nothing),
             Event::AppsChanged(apps) => (Merge::default(), Next::Apps(apps)),
@@ -137,14 +140,16 @@ impl AppCache {
         }
     }
 
-    fn apply_task(&mut self, id: &AppId, task: &TaskId, mut new: Option<Task>) -> (Merge, Next) {
-        let Some(app) = self.apps.get(id).filter(|app| !app.is_pod()) else {
+    fn apply_task(&mut self, id: &AppId, task: &TaskId, mut new: Option<Task>, is_unreachable: bool) -> (Merge, Next) {
+        let is_known = |app: &&Arc<App>| !app.is_pod() && new.as_ref().is_none_or(|new| app.knows_version_of(new));
+        let Some(app) = self.apps.get(id).filter(is_known) else {
             return (Merge::default(), Next::Apps([id.clone()].into()));
         };
         let old = app.tasks.get(task).map(Arc::as_ref);
         if let (Some(old), Some(new)) = (old, &mut new) {
             new.verdict = old.verdict;
             new.started.clone_from(&old.started);
+            new.version.clone_from(&old.version);
             // Updates about a task that is being killed may come without what it was given.
             if new.ports.is_empty() {
                 new.ports.clone_from(&old.ports);
@@ -154,46 +159,49 @@ impl AppCache {
                 new.addresses.clone_from(&old.addresses);
             }
         }
-        if old == new.as_ref() {
+        if old == new.as_ref() && app.unreachable.contains(task) == is_unreachable {
             return (Merge::default(), Next::Nothing);
         }
-        let (is_new, has_readiness) = (old.is_none(), app.unready.is_some());
-        if is_new
-            && has_readiness
-            && let Some(unready) = self.apps.get_mut(id).and_then(|app| Arc::make_mut(app).unready.as_mut())
-        {
-            unready.insert(task.clone());
+        let is_new = old.is_none();
+        // An earlier release that gets a task may have got its routes back.
+        let is_fallback =
+            is_new && new.iter().flat_map(|new| &new.version).any(|one| app.releases.listed.contains_key(one));
+        let next = if is_fallback { Next::Apps([id.clone()].into()) } else { next_after_change(app) };
+        if let Some(app) = self.apps.get_mut(id).map(Arc::make_mut) {
+            app.unready.iter_mut().filter(|_| is_new).for_each(|unready| drop(unready.insert(task.clone())));
+            if is_unreachable {
+                app.unreachable.insert(task.clone())
+            } else {
+                app.unreachable.remove(task)
+            };
         }
-        let (merge, next) = self.put_task(id, task.clone(), new);
-        // No event tells of readiness. If an old instance stops, its replacement has probably become ready.
-        (merge, if has_readiness { Next::Apps([id.clone()].into()) } else { next })
+        (self.put_task(id, task.clone(), new), next)
     }
 
-    /// Such an event tells of one check alone: of a task with several, only an answer says whether any is passed.
+    /// Such an event tells of one check alone. If a task has several, only an answer says whether all are passed.
     fn apply_health(&mut self, id: &AppId, instance: &str, alive: bool) -> (Merge, Next) {
-        let Some(app) = self.apps.get(id).filter(|app| app.checks.len() <= 1 && !app.is_pod()) else {
+        let app = self.apps.get(id).filter(|app| !app.is_pod());
+        let found = app.and_then(|app| Some((app, task_of_instance(app, instance)?)));
+        let Some((app, task)) = found.filter(|(app, task)| app.definition_of(task).checks.len() <= 1) else {
             return (Merge::default(), Next::Apps([id.clone()].into()));
         };
         let verdict = if alive { HealthState::Alive } else { HealthState::Dead };
-        match task_of_instance(app, instance) {
-            Some(task) if task.verdict == verdict => (Merge::default(), Next::Nothing),
-            Some(task) => {
-                let task = Task { verdict, ..Task::clone(task) };
-                self.put_task(id, task.id.clone(), Some(task))
-            }
-            None => (Merge::default(), Next::Apps([id.clone()].into())),
+        if task.verdict == verdict {
+            return (Merge::default(), Next::Nothing);
         }
+        let (task, next) = (Task { verdict, ..Task::clone(task) }, next_after_change(app));
+        (self.put_task(id, task.id.clone(), Some(task)), next)
     }
 
     /// Replaces or removes one task.
-    fn put_task(&mut self, app: &AppId, id: TaskId, task: Option<Task>) -> (Merge, Next) {
+    fn put_task(&mut self, app: &AppId, id: TaskId, task: Option<Task>) -> Merge {
         if let Some(app) = self.apps.get_mut(app).map(Arc::make_mut) {
             match task {
                 Some(task) => app.tasks.insert(id, Arc::new(task)),
                 None => app.tasks.remove(&id),
             };
         }
-        (Merge { changed: [app.clone()].into(), ..Merge::default() }, Next::Nothing)
+        Merge { changed: [app.clone()].into(), ..Merge::default() }
     }
 
     /// Takes the apps of an answer over. Tasks that could not be read stay as they were.
@@ -213,13 +221,16 @@ impl AppCache {
 
     /// Takes one app over, and keeps of the old one what the answer does not say.
     fn take(&mut self, id: AppId, reading: ParsedApp, merge: &mut Merge) {
-        let ParsedApp { mut app, with_tasks } = reading;
+        let ParsedApp { mut app, with_tasks, changed_at } = reading;
         let old = self.apps.get(&id);
         if let Some(old) = old
             && !with_tasks
         {
             Arc::make_mut(&mut app).tasks = old.tasks.clone();
             merge.kept.insert(id.clone());
+        }
+        if let Some((old, changed_at)) = old.zip(changed_at) {
+            Arc::make_mut(&mut app).remember_releases(old, &changed_at);
         }
         let tasks = app.tasks.clone();
         for task in tasks.values().filter(|task| task.verdict == HealthState::Unknown) {
@@ -236,6 +247,13 @@ impl AppCache {
             self.apps.insert(id, app);
         }
     }
+}
+
+/// What to ask after a task has changed. No event tells that another task has become ready, that an unreachable one is
+/// forgotten, or that a release has got the routes. But each of those comes with the change of some task.
+fn next_after_change(app: &App) -> Next {
+    let waits = app.unready.is_some() || !app.unreachable.is_empty() || app.releases.current.is_some();
+    if waits { Next::Apps([app.id.clone()].into()) } else { Next::Nothing }
 }
 
 /// What is known of the tasks' health, to be kept for the next run.

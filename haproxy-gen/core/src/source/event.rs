@@ -30,6 +30,7 @@ pub enum Event {
         app: AppId,
         id: TaskId,
         task: Option<Task>,
+        is_unreachable: bool,
     },
     Health {
         app: AppId,
@@ -104,7 +105,7 @@ fn task_event(root: &JsonNode<'_>) -> Result<Event, Malformed> {
     let id = TaskId(short_text(&root.need("taskId")?)?);
     let status = root.need("taskStatus")?;
     let Some(state) = TaskState::of(status.as_text()?) else {
-        return Ok(Event::Task { app, id, task: None });
+        return Ok(Event::Task { app, id, task: None, is_unreachable: false });
     };
     let task = Task {
         id: id.clone(),
@@ -114,7 +115,8 @@ fn task_event(root: &JsonNode<'_>) -> Result<Event, Malformed> {
         addresses: addresses_at(root)?,
         state,
         started: root.text("timestamp")?,
+        version: root.text("version")?,
         verdict: HealthState::Unknown,
     };
-    Ok(Event::Task { app, id, task: Some(task) })
+    Ok(Event::Task { app, id, task: Some(task), is_unreachable: TaskState::is_unreachable(status.as_text()?) })
 }

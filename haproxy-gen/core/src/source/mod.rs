@@ -10,6 +10,7 @@ mod read;
 mod read_app;
 mod read_ports;
 mod read_task;
+mod release;
 mod stable_address;
 mod task;
 
@@ -19,6 +20,7 @@ pub use digest::Digest;
 pub use event::{EVENT_TYPES, Event, read_event};
 pub use json::Malformed;
 pub use read::{InvalidResponse, ParsedApps, SkippedPart, read_app, read_apps};
+pub use release::{Release, Releases};
 pub use stable_address::StableAddress;
 pub use task::{HealthState, Task, TaskId, TaskState};
 

@@ -36,6 +36,8 @@ pub struct ParsedApp {
     pub(super) app: Arc<App>,
     /// Whether the answer said which tasks there are. Without `embed` it does not.
     pub(super) with_tasks: bool,
+    /// When its configuration last changed, if the answer does not list the releases.
+    pub(super) changed_at: Option<String>,
 }
 
 /// Reads the answer to `GET /v2/apps?embed=apps.tasks`.

@@ -1,7 +1,7 @@
 //! One app of an answer.
 
 use super::{
-    App, AppId, CheckProtocol, HealthCheck, SkippedPart, TaskId,
+    App, AppId, CheckProtocol, HealthCheck, Release, Releases, SkippedPart, TaskId, TaskState,
     json::{JsonNode, Malformed},
     read::ParsedApp,
     read_ports::{network_at, ports_at},
@@ -17,28 +17,18 @@ const MOST_PARTS: usize = 1_000;
 const LONGEST_SECONDS: u64 = 86_400;
 
 pub(super) fn app_at(place: &JsonNode<'_>, id: AppId, refused: &mut Vec<SkippedPart>) -> Result<ParsedApp, Malformed> {
-    let network = network_at(place)?;
-    let mut app = App {
-        instances: u32::try_from(place.count("instances", u64::from(u32::MAX))?.unwrap_or(1)).unwrap_or(u32::MAX),
-        labels: labels_at(place)?,
-        network,
-        ports: ports_at(place, network)?,
-        checks: checks_at(place)?,
-        tasks: OrdMap::new(),
-        unready: unready_at(place)?,
-        id,
-    };
-    for (what, number) in [("labels", app.labels.len()), ("ports", app.ports.len()), ("checks", app.checks.len())] {
-        if number > MOST_PARTS {
-            return Err(place.wrong(format!("has {number} {what}, and the limit is {MOST_PARTS}")));
-        }
-    }
+    let mut app = with_releases(place, definition_at(place, &id)?)?;
+    let changed_at = place.get("versionInfo").filter(|_| !place.has_key("releases"));
+    let changed_at = changed_at.map(|info| info.text("lastConfigChangeAt")).transpose()?.flatten();
     let with_tasks = place.has_key("tasks");
     if let Some(tasks) = place.get("tasks") {
         for (index, value) in place.list("tasks")? {
             let place = tasks.element(index, value);
-            match task_at(&place) {
+            match task_at(&place, &app) {
                 Ok(Some(task)) => {
+                    if place.text("state")?.is_some_and(|name| TaskState::is_unreachable(&name)) {
+                        app.unreachable.insert(task.id.clone());
+                    }
                     app.tasks.insert(task.id.clone(), Arc::new(task));
                 }
                 Ok(None) => {}
@@ -49,13 +39,70 @@ pub(super) fn app_at(place: &JsonNode<'_>, id: AppId, refused: &mut Vec<SkippedP
             }
         }
     }
-    Ok(ParsedApp { app: Arc::new(app), with_tasks })
+    Ok(ParsedApp { app: Arc::new(app), with_tasks, changed_at })
 }
 
-fn unready_at(place: &JsonNode<'_>) -> Result<Option<OrdSet<TaskId>>, Malformed> {
-    if place.list("readinessChecks")?.is_empty() {
-        return Ok(None);
+/// An app without its tasks. Its set of unready tasks only says whether it has a readiness check.
+fn definition_at(place: &JsonNode<'_>, id: &AppId) -> Result<App, Malformed> {
+    let network = network_at(place)?;
+    let app = App {
+        id: id.clone(),
+        instances: u32::try_from(place.count("instances", u64::from(u32::MAX))?.unwrap_or(1)).unwrap_or(u32::MAX),
+        labels: labels_at(place)?,
+        network,
+        ports: ports_at(place, network)?,
+        checks: checks_at(place)?,
+        tasks: OrdMap::new(),
+        unready: (!place.list("readinessChecks")?.is_empty()).then(OrdSet::new),
+        unreachable: OrdSet::new(),
+        releases: Releases::default(),
+    };
+    for (what, number) in [("labels", app.labels.len()), ("ports", app.ports.len()), ("checks", app.checks.len())] {
+        if number > MOST_PARTS {
+            return Err(place.wrong(format!("has {number} {what}, and the limit is {MOST_PARTS}")));
+        }
     }
+    Ok(app)
+}
+
+/// The app with the definition that decides its routes, and with the other releases that marathon-lite lists.
+fn with_releases(place: &JsonNode<'_>, current: App) -> Result<App, Malformed> {
+    let (mut others, mut routed) = (Vec::new(), None);
+    if let Some(list) = place.get("releases") {
+        for (index, value) in place.list("releases")? {
+            let entry = list.element(index, value);
+            let definition = definition_at(&entry.need("definition")?, &current.id)?;
+            if entry.need("hasRoutes")?.as_bool()? {
+                routed = Some(App { instances: current.instances, ..definition.clone() });
+            }
+            others.push((versions_at(&entry)?, definition));
+        }
+    }
+    let has_readiness = others.iter().map(|(_, other)| other).chain([&current]).any(|one| one.unready.is_some());
+    let (mut app, current) = match routed {
+        Some(routed) => {
+            let current = Release::new(&routed, &current);
+            (routed, current)
+        }
+        None => (current, None),
+    };
+    let mut listed = BTreeMap::new();
+    for (versions, definition) in others {
+        let release = Release::new(&app, &definition);
+        listed.extend(versions.into_iter().map(|version| (version, release.clone())));
+    }
+    app.releases = Releases { version: place.text("version")?, listed, current };
+    app.unready = has_readiness.then(|| unready_at(place)).transpose()?;
+    Ok(app)
+}
+
+fn versions_at(release: &JsonNode<'_>) -> Result<Vec<String>, Malformed> {
+    let list = release.need("versions")?;
+    let version = |(index, value)| Ok(list.element(index, value).as_text()?.to_owned());
+    release.list("versions")?.into_iter().map(version).collect()
+}
+
+fn unready_at(place: &JsonNode<'_>) -> Result<OrdSet<TaskId>, Malformed> {
     let mut unready = OrdSet::new();
     if let Some(results) = place.get("readinessCheckResults") {
         for (index, value) in place.list("readinessCheckResults")? {
@@ -65,7 +112,7 @@ fn unready_at(place: &JsonNode<'_>) -> Result<Option<OrdSet<TaskId>>, Malformed>
             }
         }
     }
-    Ok(Some(unready))
+    Ok(unready)
 }
 
 fn labels_at(place: &JsonNode<'_>) -> Result<BTreeMap<String, String>, Malformed> {

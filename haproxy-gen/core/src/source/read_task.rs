@@ -1,7 +1,7 @@
 //! One task of an answer or of an event.
 
 use super::{
-    HealthState, Task, TaskId, TaskState,
+    App, HealthState, Task, TaskId, TaskState,
     json::{JsonNode, Malformed},
 };
 
@@ -9,7 +9,7 @@ use super::{
 const LONGEST: usize = 512;
 
 /// A task, unless it gets no traffic in the state it is in.
-pub(super) fn task_at(place: &JsonNode<'_>) -> Result<Option<Task>, Malformed> {
+pub(super) fn task_at(place: &JsonNode<'_>, app: &App) -> Result<Option<Task>, Malformed> {
     let id = short_text(&place.need("id")?)?;
     let started = place.text("startedAt")?;
     let state = match place.text("state")? {
@@ -20,6 +20,8 @@ pub(super) fn task_at(place: &JsonNode<'_>) -> Result<Option<Task>, Malformed> {
     let Some(state) = state else {
         return Ok(None);
     };
+    let version = place.text("version")?;
+    let checks = app.releases.of(version.as_deref()).map_or(app, |release| &release.definition).checks.len();
     Ok(Some(Task {
         id: TaskId(id),
         host: place.get("host").map(|host| short_text(&host)).transpose()?.unwrap_or_default(),
@@ -28,7 +30,8 @@ pub(super) fn task_at(place: &JsonNode<'_>) -> Result<Option<Task>, Malformed> {
         addresses: addresses_at(place)?,
         state,
         started,
-        verdict: health_at(place)?,
+        version,
+        verdict: health_at(place, checks)?,
     }))
 }
 
@@ -66,11 +69,11 @@ pub(super) fn addresses_at(place: &JsonNode<'_>) -> Result<Vec<std::net::IpAddr>
 }
 
 /// Before 1.5 the key is absent while nothing is known, since then the list is empty.
-fn health_at(place: &JsonNode<'_>) -> Result<HealthState, Malformed> {
+fn health_at(place: &JsonNode<'_>, checks: usize) -> Result<HealthState, Malformed> {
     let Some(results) = place.get("healthCheckResults") else {
         return Ok(HealthState::Unknown);
     };
-    let mut verdict = HealthState::Unknown;
+    let mut passed = 0;
     for (index, value) in place.list("healthCheckResults")? {
         // A check that has not run yet has an empty place in the list.
         if value.is_null() {
@@ -78,10 +81,10 @@ fn health_at(place: &JsonNode<'_>) -> Result<HealthState, Malformed> {
         }
         let result = results.element(index, value);
         match result.get("alive").map(|alive| alive.as_bool()).transpose()? {
-            Some(true) => return Ok(HealthState::Alive),
-            Some(false) => verdict = HealthState::Dead,
+            Some(true) => passed += 1,
+            Some(false) => return Ok(HealthState::Dead),
             None => {}
         }
     }
-    Ok(verdict)
+    Ok(if passed >= checks.max(1) { HealthState::Alive } else { HealthState::Unknown })
 }

@@ -30,14 +30,18 @@ impl TaskState {
             _ => None,
         }
     }
+
+    pub(super) fn is_unreachable(name: &str) -> bool {
+        matches!(name, "TASK_LOST" | "TASK_UNREACHABLE")
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum HealthState {
     Unknown,
-    /// At least one is passed.
+    /// All its checks are passed.
     Alive,
-    /// None is passed.
+    /// At least one has failed.
     Dead,
 }
 
@@ -55,6 +59,8 @@ pub struct Task {
     pub state: TaskState,
     /// When it started, as Marathon writes it: texts of one length that sort by time.
     pub started: Option<String>,
+    /// The version of the app from which it was launched, in the same form.
+    pub version: Option<String>,
     pub verdict: HealthState,
 }
 

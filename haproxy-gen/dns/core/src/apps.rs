@@ -3,7 +3,7 @@
 use super::{
     Unnamed, Zone,
     table::{Entry, Owner},
-    tasks::{Layout, TaskRecords, withheld},
+    tasks::{Layout, TaskRecords, doubtful, withheld},
 };
 use haproxy_gen_core::source::{App, AppId, Task, TaskId};
 use imbl::{OrdMap, OrdSet, ordmap::DiffItem};
@@ -16,13 +16,16 @@ pub(crate) struct NamedApp {
     pub(crate) records: OrdMap<Arc<str>, Arc<TaskRecords>>,
     /// The tasks that have no records because they are not ready.
     withheld: OrdSet<TaskId>,
+    /// The tasks that only have their own names, because they are unreachable.
+    doubtful: OrdSet<TaskId>,
 }
 
 impl Zone {
     /// Takes an app as it is now, and says what of it has no name. Unchanged tasks cost nothing.
     pub fn update_app(&mut self, app: &Arc<App>) -> Option<Unnamed> {
         let is_alike = |old: &App| {
-            old.ports == app.ports && old.network == app.network && old.checks.is_empty() == app.checks.is_empty()
+            (&old.ports, old.network, old.checks.is_empty()) == (&app.ports, app.network, app.checks.is_empty())
+                && old.releases.is_like(&app.releases)
         };
         if self.apps.get(&app.id).is_some_and(|old| !is_alike(&old.app)) {
             self.remove_app(&app.id);
@@ -32,7 +35,9 @@ impl Zone {
         let mut named = old.unwrap_or_else(|| self.add_app(app));
         named.app = Arc::clone(app);
         let was_withheld = std::mem::replace(&mut named.withheld, withheld(app, self.options()));
-        for id in was_withheld.symmetric_difference(named.withheld.clone()) {
+        let was_doubtful = std::mem::replace(&mut named.doubtful, doubtful(app, &named.withheld, self.options()));
+        let changed = was_withheld.symmetric_difference(named.withheld.clone());
+        for id in changed.union(was_doubtful.symmetric_difference(named.doubtful.clone())) {
             self.set_records(&mut named, &id, app.tasks.get(&id).map(Arc::as_ref));
         }
         self.set_stable(&app.id, app.stable_addresses());
@@ -87,7 +92,13 @@ impl Zone {
     fn add_app(&mut self, app: &Arc<App>) -> NamedApp {
         let layout = Arc::new(Layout::of(app, self.options()));
         self.set_shared(&app.id, &layout);
-        NamedApp { app: Arc::clone(app), layout, records: OrdMap::new(), withheld: OrdSet::new() }
+        NamedApp {
+            app: Arc::clone(app),
+            layout,
+            records: OrdMap::new(),
+            withheld: OrdSet::new(),
+            doubtful: OrdSet::new(),
+        }
     }
 
     fn set_shared(&mut self, id: &AppId, layout: &Layout) {
@@ -126,8 +137,8 @@ impl Zone {
 
     fn set_records(&mut self, named: &mut NamedApp, id: &TaskId, task: Option<&Task>) {
         let task = task.filter(|_| !named.withheld.contains(id));
-        let new =
-            task.and_then(|task| named.layout.records(&named.app, task, &self.hosts, self.options())).map(Arc::new);
+        let new = task.and_then(|task| named.layout.records(&named.app, task, &self.hosts, self.options()));
+        let new = new.map(|all| Arc::new(if named.doubtful.contains(id) { all.without_shared() } else { all }));
         let old = match &new {
             Some(new) => named.records.insert(id.0.as_str().into(), Arc::clone(new)),
             None => named.records.remove(id.0.as_str()),

@@ -5,7 +5,7 @@ use super::{
     name::{LABEL_MAX, fit},
     table::Owner,
 };
-use haproxy_gen_core::source::{App, HealthState, Network, Task, TaskId, TaskState};
+use haproxy_gen_core::source::{App, Task, TaskId, TaskState};
 use imbl::OrdSet;
 use sha2::{Digest as _, Sha256};
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
@@ -54,6 +54,10 @@ pub(crate) struct TaskRecords {
 }
 
 impl TaskRecords {
+    pub(crate) fn without_shared(self) -> Self {
+        Self { shared: Vec::new(), ..self }
+    }
+
     pub(crate) fn of_shared(&self, number: usize) -> impl Iterator<Item = &Record> {
         let first = self.shared.partition_point(|(other, _)| *other < number);
         self.shared[first..].iter().take_while(move |(other, _)| *other == number).map(|(_, record)| record)
@@ -96,8 +100,7 @@ impl Layout {
         let end = format!("-{}{}", short(&task.id.0), agent_part(task));
         let mut records = TaskRecords::default();
         for branch in &self.branches {
-            let is_inside =
-                branch.side == AddressOwner::Task && app.network == Network::Container && !task.addresses.is_empty();
+            let is_inside = branch.side == AddressOwner::Task && !app.own_addresses(task).is_empty();
             let addresses = if is_inside { task.addresses.as_slice() } else { agent.as_slice() };
             let addresses: Vec<Record> = addresses.iter().copied().map(Record::address).collect();
             if let Some(number) = branch.addresses {
@@ -108,8 +111,7 @@ impl Layout {
                 continue;
             };
             for &(index, number) in branch.services.iter().filter(|_| !addresses.is_empty()) {
-                let given = task.ports.get(index).copied().filter(|port| *port != 0);
-                let port = app.ports[index].container.filter(|_| is_inside).or(given);
+                let port = app.index_in(task, index).and_then(|index| app.port_of(task, index, is_inside));
                 records.shared.extend(port.map(|port| (number, Record::Srv { port, target: name.clone() })));
             }
             records.own.push(((owner, name), addresses));
@@ -121,8 +123,7 @@ impl Layout {
 
 /// Clients cache names, so a task that is about to end must not be given out any more.
 fn serves(app: &App, task: &Task, options: &DnsOptions) -> bool {
-    let healthy = !options.healthy_only || app.checks.is_empty() || task.verdict == HealthState::Alive;
-    healthy && task.state == TaskState::Running
+    (!options.healthy_only || app.is_healthy(task)) && task.state == TaskState::Running
 }
 
 /// The tasks that are left out because they are not ready. As at a load balancer, they count if no other task does.
@@ -130,6 +131,14 @@ pub(crate) fn withheld(app: &App, options: &DnsOptions) -> OrdSet<TaskId> {
     let Some(unready) = &app.unready else { return OrdSet::new() };
     let has_ready = app.tasks.values().any(|task| serves(app, task, options) && !unready.contains(&task.id));
     if has_ready && options.healthy_only { unready.clone() } else { OrdSet::new() }
+}
+
+/// The unreachable tasks, if another task serves. A client cannot tell whether they still answer, unlike a load balancer.
+pub(crate) fn doubtful(app: &App, withheld: &OrdSet<TaskId>, options: &DnsOptions) -> OrdSet<TaskId> {
+    let is_certain =
+        |task: &Task| serves(app, task, options) && !app.unreachable.contains(&task.id) && !withheld.contains(&task.id);
+    let has_others = !app.unreachable.is_empty() && app.tasks.values().any(|task| is_certain(task));
+    if has_others { app.unreachable.clone() } else { OrdSet::new() }
 }
 
 /// Whose addresses a name has.
