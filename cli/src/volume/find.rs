@@ -1,6 +1,9 @@
 //! Finds the volume that a user names.
 
-use super::list::{Volume, is_on, with_apps};
+use super::{
+    apps::AppVolume,
+    list::{Volume, is_on, with_apps},
+};
 use crate::{master_option::MasterOption, services::client::Marathon};
 use anyhow::{Result, bail};
 use clap::{Args, builder::NonEmptyStringValueParser};
@@ -27,7 +30,19 @@ impl Named {
             true => records.into_iter().map(|record| Volume { record, of_app: None }).collect(),
             false => with_apps(records, &Marathon::of_cluster(&operator)).await,
         };
-        Ok(self.choose(volumes)?.record)
+        Ok(self.choose(self.without_former(volumes))?.record)
+    }
+
+    /// An app's id means the volumes that it has now, and not those that a move has left behind.
+    fn without_former(&self, mut volumes: Vec<Volume>) -> Vec<Volume> {
+        let is_usable = |volume: &Volume| volume.of_app.as_ref().is_some_and(AppVolume::is_usable);
+        let is_meant = |volume: &Volume| {
+            self.is_app_of(volume) && self.agent.as_ref().is_none_or(|agent| is_on(&volume.record, agent))
+        };
+        if volumes.iter().any(|volume| is_meant(volume) && is_usable(volume)) {
+            volumes.retain(|volume| !self.is_app_of(volume) || is_usable(volume));
+        }
+        volumes
     }
 
     pub(super) fn choose(&self, mut volumes: Vec<Volume>) -> Result<Volume> {
@@ -69,6 +84,22 @@ mod tests {
         });
         let chosen = Named { name: name.to_owned(), agent: agent.map(str::to_owned) }.choose(volumes.into());
         chosen.map_or_else(|error| error.to_string(), |one| format!("{} {}", one.record.id, one.record.agent_id))
+    }
+
+    #[test]
+    fn after_a_move_an_app_means_the_volume_that_it_has() {
+        let volumes = || {
+            Vec::from([("old", "detached"), ("new", "spare")].map(|(id, state)| Volume {
+                record: v1::VolumeRecord { id: id.to_owned(), hostname: id.to_owned(), ..Default::default() },
+                of_app: Some(AppVolume { app: "/db".to_owned(), state: state.to_owned(), ..AppVolume::default() }),
+            }))
+        };
+        for (agent, expected) in [(None, "new"), (Some("old"), "old")] {
+            let named = Named { name: "/db".to_owned(), agent: agent.map(str::to_owned) };
+            assert_eq!(named.choose(named.without_former(volumes())).unwrap().record.id, expected);
+        }
+        // `volume rm` destroys data, so it does not guess.
+        assert!(Named { name: "/db".to_owned(), agent: None }.choose(volumes()).is_err());
     }
 
     #[test]

@@ -30,8 +30,16 @@ type Visit<'a> = dyn FnMut(&Path, &Path, &Metadata) -> io::Result<()> + 'a;
 pub fn pack(directory: Option<&Path>, to: &mut dyn Write, warn: &mut dyn FnMut(String)) -> io::Result<()> {
     // The files whose other hard links are still to come, and how many these are.
     let mut first_names = HashMap::<(u64, u64), (PathBuf, u64)>::new();
+    let mut has_warned = false;
     let mut add = |path: &Path, name: &Path, found: &Metadata| {
         let (none, inode) = (Path::new(""), (found.dev(), found.ino()));
+        if !has_warned && has_attributes(path) {
+            has_warned = true;
+            warn(format!(
+                "the archive lacks the ACLs and extended attributes of {}, and of any further file that has some",
+                name.display()
+            ));
+        }
         if found.is_dir() {
             write_header(to, found, EntryType::Directory, &name.join(""), none)
         } else if found.is_symlink() {
@@ -57,6 +65,15 @@ pub fn pack(directory: Option<&Path>, to: &mut dyn Write, warn: &mut dyn FnMut(S
     }
     to.write_all(&[0; 2 * BLOCK_BYTES as usize])?;
     to.flush()
+}
+
+/// Whether a file has ACLs or extended attributes. SELinux's label does not count, because each machine sets its own.
+fn has_attributes(path: &Path) -> bool {
+    let mut names = [0; 1024];
+    match rustix::fs::llistxattr(path, &mut names[..]) {
+        Ok(bytes) => names[..bytes].split(|byte| *byte == 0).any(|name| !matches!(name, b"" | b"security.selinux")),
+        Err(error) => error == rustix::io::Errno::RANGE,
+    }
 }
 
 /// Estimates the size of the directory's archive.

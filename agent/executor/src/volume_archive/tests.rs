@@ -26,6 +26,21 @@ fn listing(directory: &Path) -> String {
     String::from_utf8_lossy(&shell(directory, script)).into_owned()
 }
 
+#[test]
+fn an_export_says_that_it_lacks_extended_attributes() {
+    let directory = tempfile::tempdir_in(env!("CARGO_MANIFEST_DIR")).unwrap();
+    shell(directory.path(), "touch plain marked");
+    let warnings = || {
+        let mut warnings = Vec::new();
+        pack(Some(directory.path()), &mut io::sink(), &mut |warning| warnings.push(warning)).unwrap();
+        warnings.concat()
+    };
+    assert_eq!(warnings(), "");
+    let marked = directory.path().join("marked");
+    rustix::fs::setxattr(marked, "user.note", b"x", rustix::fs::XattrFlags::empty()).unwrap();
+    assert!(warnings().contains("extended attributes of ./marked"), "{}", warnings());
+}
+
 /// Returns the warnings.
 fn import(archive: &[u8], root: &Path) -> io::Result<Vec<String>> {
     fs::create_dir(root)?;
