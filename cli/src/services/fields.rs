@@ -93,8 +93,12 @@ pub(super) fn update(app: &mut Value, fields: &[Field]) -> anyhow::Result<(Map<S
 fn value_of(path: &[String], text: &str) -> Value {
     let is_text = matches!(path[0].as_str(), "env" | "labels") && path.len() > 1
         || path.last().is_some_and(|last| TEXTS.contains(&last.as_str()));
+    let names_secret = |value: &Value| {
+        let is_variable = path.len() == 2 && path[0] == "env";
+        is_variable && value.as_object().is_some_and(|fields| fields.keys().eq(["secret"]))
+    };
     match json_field(path.last().map_or("", String::as_str), text) {
-        Ok(value) if !is_text || value.is_null() || value.is_string() => value,
+        Ok(value) if !is_text || value.is_null() || value.is_string() || names_secret(&value) => value,
         _ => Value::String(text.to_owned()),
     }
 }
@@ -204,6 +208,15 @@ mod tests {
         let fields = ["env.server.mode=fast", "env.db.password.secret=db", "env.KEY.secret=key"];
         let expected = json!({"server.mode": "fast", "db.password": {"secret": "db"}, "KEY": {"secret": "key"}});
         assert_eq!(changed(Value::Null, &fields), Ok(json!({"env": expected})));
+    }
+
+    #[test]
+    fn a_variable_can_name_a_secret_as_in_a_file() {
+        let fields = [r#"env.A={"secret":"p"}"#, r#"env.B={"secret":"p","x":1}"#, r#"labels.C={"secret":"p"}"#];
+        let expected = json!({
+            "env": {"A": {"secret": "p"}, "B": r#"{"secret":"p","x":1}"#}, "labels": {"C": r#"{"secret":"p"}"#},
+        });
+        assert_eq!(changed(Value::Null, &fields), Ok(expected));
     }
 
     #[test]
