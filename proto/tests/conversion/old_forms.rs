@@ -280,7 +280,15 @@ fn a_kept_place_has_a_limit_and_no_old_form() {
 
 #[test]
 fn a_resolved_image_is_checked_and_has_no_old_form() {
-    let image = |id: &str| Some(v1::ResolvedImage { id: id.to_owned(), digest: "sha256:0b".to_owned() });
+    let image = |id: &str| {
+        Some(v1::ResolvedImage {
+            id: id.to_owned(),
+            digest: "sha256:0b".to_owned(),
+            content: "sha256:0c".to_owned(),
+            user: "redis".to_owned(),
+            volumes: vec!["/data".to_owned(), "/a b".to_owned()],
+        })
+    };
     let pinned = |id| v1::TaskInfo { pinned_image: image(id), ..old(&[], &[]) };
     assert_eq!(v1::TaskInfo::from(&TaskInfo::try_from(pinned("sha256:0a")).unwrap()), pinned("sha256:0a"));
     assert_eq!(refusal(pinned("a/b")).field, "pinned_image.id");

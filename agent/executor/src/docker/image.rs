@@ -7,8 +7,13 @@ use super::{
     owners,
     pull::{self, credentials},
 };
-use bollard::{Docker, models::ImageConfig};
+use crate::fetch::hex;
+use bollard::{
+    Docker,
+    models::{ImageConfig, ImageInspect},
+};
 use proto_types::ResolvedImage;
+use sha2::{Digest, Sha256};
 
 /// An image that the engine has.
 pub(super) struct Image {
@@ -27,7 +32,8 @@ impl Engine {
         progress: &(dyn Fn(String) + Send + Sync),
     ) -> Result<Image, Error> {
         let (name, pinned) = (spec.docker.image.as_str(), spec.task.options.pinned_image.as_deref());
-        if !spec.docker.force_pull
+        // A pull cannot change what a pinned image is, so the task must not depend on the registry.
+        if (!spec.docker.force_pull || pinned.is_some())
             && let Some(image) = find(docker, spec).await?
         {
             return Ok(image);
@@ -62,16 +68,47 @@ async fn find(docker: &Docker, spec: &Spec) -> Result<Option<Image>, Error> {
             Err(error) if lacks_image(&error) => continue,
             Err(error) => return Err(Error::of("inspect the image", &error)),
         };
-        let (id, digests) = (found.id.unwrap_or_default(), digests_in(name, &found.repo_digests.unwrap_or_default()));
+        let digests = digests_in(name, found.repo_digests.as_deref().unwrap_or_default());
+        let own = describe(&found, digests.first().cloned());
         let resolved = match pinned {
-            None => ResolvedImage { id, digest: digests.into_iter().next() },
-            Some(pinned) if pinned.id == id || pinned.digest.iter().any(|one| digests.contains(one)) => pinned.clone(),
+            None => own,
+            Some(pinned) if pinned.is_same(&own) || pinned.digest.iter().any(|one| digests.contains(one)) => {
+                let content = pinned.content.clone().or(own.content);
+                ResolvedImage { content, user: own.user, volumes: own.volumes, ..pinned.clone() }
+            }
             Some(_) => continue,
         };
         owners::check_image(spec, &reference, &found.repo_tags.unwrap_or_default())?;
         return Ok(Some(Image { reference, resolved, config: found.config.unwrap_or_default() }));
     }
     Ok(None)
+}
+
+fn describe(found: &ImageInspect, digest: Option<String>) -> ResolvedImage {
+    let config = found.config.clone().unwrap_or_default();
+    let user = config.user.clone().filter(|user| !user.is_empty()).unwrap_or_else(|| "root".to_owned());
+    let mut volumes = config.volumes.clone().unwrap_or_default();
+    volumes.retain(|path| ResolvedImage::is_reportable(path));
+    volumes.sort();
+    volumes.truncate(ResolvedImage::VOLUMES_MAX);
+    ResolvedImage {
+        id: found.id.clone().unwrap_or_default(),
+        digest,
+        content: content_hash(found, &config),
+        user: Some(user).filter(|user| ResolvedImage::is_reportable(user)),
+        volumes,
+    }
+}
+
+/// A hash of the layers, and of the settings that decide what runs. The classic image store takes its id from the image's
+/// configuration and containerd's from its manifest, so one archive has two ids.
+fn content_hash(found: &ImageInspect, config: &ImageConfig) -> Option<String> {
+    let layers = found.root_fs.as_ref()?.layers.as_deref().filter(|layers| !layers.is_empty())?;
+    let lists = [&config.env, &config.entrypoint, &config.cmd].map(|list| list.as_deref().unwrap_or_default());
+    let texts =
+        [&config.user, &config.working_dir, &config.stop_signal].map(|text| text.as_deref().unwrap_or_default());
+    let hash = Sha256::digest(serde_json::json!([layers, lists, texts]).to_string());
+    Some(format!("sha256:{}", hex(&hash)))
 }
 
 fn by_digest(name: &str, pinned: Option<&ResolvedImage>) -> Option<String> {
@@ -96,6 +133,21 @@ fn short(repository: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_image_is_the_same_in_both_stores_until_a_layer_or_its_command_changes() {
+        let image = |id: &str, layer: &str, config: serde_json::Value| {
+            let found =
+                serde_json::json!({"Id": id, "RootFS": {"Type": "layers", "Layers": [layer]}, "Config": config});
+            describe(&serde_json::from_value(found).unwrap(), None)
+        };
+        let classic =
+            image("a", "1", serde_json::json!({"User": "", "Env": null, "Cmd": ["x"], "Volumes": {"/data": {}}}));
+        assert_eq!((classic.user.as_deref(), classic.volumes.as_slice()), (Some("root"), &["/data".to_owned()][..]));
+        assert!(classic.is_same(&image("b", "1", serde_json::json!({"Cmd": ["x"]}))));
+        assert!(!classic.is_same(&image("b", "2", serde_json::json!({"Cmd": ["x"]}))));
+        assert!(!classic.is_same(&image("b", "1", serde_json::json!({"Cmd": ["y"]}))));
+    }
 
     #[test]
     fn only_digests_of_the_tags_repository_count() {

@@ -24,6 +24,7 @@ pub(crate) mod tasks;
 mod usage;
 mod user_name;
 mod version;
+mod volume_owner;
 
 pub(crate) use create::init::not_started;
 

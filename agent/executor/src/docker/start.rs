@@ -10,6 +10,7 @@ use super::{
     remove::discard,
     shared_namespaces, state, user_name,
     version::EngineKind,
+    volume_owner::Unowned,
 };
 use crate::{output::retention::Rotation, sandbox::staging};
 use bollard::{
@@ -52,6 +53,14 @@ pub struct Started {
     pub ip_address: Option<String>,
     /// What the engine has warned of, such as a limit that it cannot set.
     pub warnings: Vec<String>,
+}
+
+/// What can only be done when the container exists.
+#[derive(Default)]
+struct BeforeStart {
+    /// The owner's id that gets a name.
+    id: Option<UnixId>,
+    volumes: Option<Unowned>,
 }
 
 enum Failure {
@@ -153,8 +162,9 @@ impl Engine {
         let (answer, launched) = oneshot::channel();
         let (docker, name) = (docker.clone(), spec.name.clone());
         let id = spec.user.as_deref().and_then(UnixId::parse).filter(|_| user_name::is_possible(&body));
+        let volumes = Unowned::of(spec, body.user.as_deref().or(image.config.user.as_deref()));
         tokio::spawn(async move {
-            let launched = create_and_start(&docker, &name, id.as_ref(), body).await;
+            let launched = create_and_start(&docker, &name, &BeforeStart { id, volumes }, body).await;
             drop(permit);
             if let Err(Ok(cancelled)) = answer.send(launched) {
                 discard(&docker, &cancelled.id).await;
@@ -190,14 +200,14 @@ fn begins_in_sandbox(image: &ImageConfig, spec: &Spec) -> bool {
 async fn create_and_start(
     docker: &Docker,
     name: &str,
-    id: Option<&UnixId>,
+    before: &BeforeStart,
     mut body: ContainerCreateBody,
 ) -> Result<ContainerCreateResponse, Failure> {
-    match Box::pin(try_to_start(docker, name, id, body.clone(), LONG_TIMEOUT)).await {
+    match Box::pin(try_to_start(docker, name, before, body.clone(), LONG_TIMEOUT)).await {
         Err(Failure::Other(Error::LacksInit(reason))) => {
             tracing::warn!(reason, "containers get no init process, so they may ignore SIGTERM");
             body.host_config.get_or_insert_default().init = Some(false);
-            Box::pin(try_to_start(docker, name, id, body, LONG_TIMEOUT)).await
+            Box::pin(try_to_start(docker, name, before, body, LONG_TIMEOUT)).await
         }
         started => started,
     }
@@ -206,7 +216,7 @@ async fn create_and_start(
 async fn try_to_start(
     docker: &Docker,
     name: &str,
-    id: Option<&UnixId>,
+    before: &BeforeStart,
     body: ContainerCreateBody,
     limit: Duration,
 ) -> Result<ContainerCreateResponse, Failure> {
@@ -230,8 +240,11 @@ async fn try_to_start(
             return Err(Failure::Other(timed_out));
         }
     };
-    if let Some(id) = id {
+    if let Some(id) = &before.id {
         user_name::add(docker, &created.id, id).await;
+    }
+    if let Some(volumes) = &before.volumes {
+        volumes.hand_over(docker, &created.id).await;
     }
     let started = call(limit, docker.start_container(&created.id, None)).await;
     match started.and_then(|answer| answer.map_err(|error| Error::of_start(&error))) {
@@ -286,7 +299,9 @@ mod tests {
             });
             let engine = Engine::new(crate::docker::Settings { socket: Some(socket), ..Default::default() });
             let (docker, limit) = (engine.docker().unwrap(), Duration::from_secs(1));
-            let started = Box::pin(try_to_start(&docker, "box", None, ContainerCreateBody::default(), limit)).await;
+            let started =
+                Box::pin(try_to_start(&docker, "box", &BeforeStart::default(), ContainerCreateBody::default(), limit))
+                    .await;
             let Err(Failure::Other(error)) = started else { panic!("the silence at {silent_at} was not noticed") };
             assert_eq!(error.to_string(), Error::timed_out(limit).to_string());
             let requests: Vec<String> = std::iter::from_fn(|| requests.try_recv().ok()).collect();

@@ -55,7 +55,7 @@ async fn upload(docker: &Docker, container: &str, id: &UnixId) -> Result<(), Err
 }
 
 /// The text of a file, which is empty if it is missing. None: it is too large, or no regular file.
-async fn download(docker: &Docker, container: &str, name: &str) -> Result<Option<Vec<u8>>, Error> {
+pub(super) async fn download(docker: &Docker, container: &str, name: &str) -> Result<Option<Vec<u8>>, Error> {
     let options = DownloadFromContainerOptions { path: format!("{DIRECTORY}/{name}") };
     let (mut pieces, mut bytes) = (Box::pin(docker.download_from_container(container, Some(options))), Vec::new());
     loop {

@@ -36,7 +36,7 @@ pub const MEMBERS: &str = "members";
 /// Leads to what they have in it.
 pub const FILES: &str = "files";
 /// Tasks of different users write there: who knows its name, which only they do.
-pub(super) const EVERYBODY: u32 = 0o777;
+pub(crate) const EVERYBODY: u32 = 0o777;
 /// On a secured cluster, as long as all tasks that use the files have the same user. The name alone is no protection
 /// there: everybody can read the mounts of a process.
 const ONE_USER: u32 = 0o700;

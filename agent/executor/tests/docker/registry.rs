@@ -96,6 +96,10 @@ async fn a_task_runs_its_pinned_image_or_fails() {
     let container = bench.engine.docker().unwrap().inspect_container(&started.id, None).await.unwrap();
     assert_eq!(container.image.unwrap(), pinned.id);
     bench.clear().await;
+    let mut without_registry = with_pin(&format!("localhost:{}/down:1", free_port()));
+    without_registry.docker.force_pull = true;
+    assert_eq!(bench.start(&without_registry).await.unwrap().image.id, pinned.id);
+    bench.clear().await;
     other.end().await;
 
     let image = publish(&bench, &registry).await;

@@ -97,6 +97,8 @@ pub(crate) struct Cluster {
     pub(crate) cpu_milli: Option<u64>,
     /// Which build the tags mean on each agent. Other agents report no images.
     pub(crate) builds: BTreeMap<String, u32>,
+    /// What all images have in common.
+    pub(crate) image: ResolvedImage,
     /// Whether agents may still report volumes after a restore.
     pub(crate) awaits_agents: bool,
     /// The volumes that no reservation has.
@@ -417,7 +419,8 @@ impl Cluster {
     fn image(&self, task: &TaskInfo, agent: &AgentId) -> Option<ResolvedImage> {
         let Container::Docker(docker) = task.container.as_ref()?;
         let id = format!("{}{}", docker.image, self.builds.get(agent.as_str())?);
-        Some(task.options.pinned_image.as_deref().cloned().unwrap_or(ResolvedImage { id, digest: None }))
+        let id = task.options.pinned_image.as_ref().map_or(id, |pinned| pinned.id.clone());
+        Some(ResolvedImage { id, ..self.image.clone() })
     }
 
     /// The tasks that are not over.

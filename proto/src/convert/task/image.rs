@@ -10,8 +10,16 @@ use proto_types::ResolvedImage;
 const HASH_BYTES_MAX: usize = 135;
 
 pub(super) fn resolved_image(wire: v1::ResolvedImage, at: &FieldPath<'_>) -> Result<ResolvedImage, Invalid> {
-    let digest = (!wire.digest.is_empty()).then(|| hash(wire.digest, &at.field("digest"))).transpose()?;
-    Ok(ResolvedImage { id: hash(wire.id, &at.field("id"))?, digest })
+    let optional = |text: String, field| (!text.is_empty()).then(|| hash(text, &at.field(field))).transpose();
+    // The author of an image chooses these texts, and must not be able to make an update invalid.
+    let volumes = wire.volumes.into_iter().filter(|path| ResolvedImage::is_reportable(path));
+    Ok(ResolvedImage {
+        id: hash(wire.id, &at.field("id"))?,
+        digest: optional(wire.digest, "digest")?,
+        content: optional(wire.content, "content")?,
+        user: Some(wire.user).filter(|user| ResolvedImage::is_reportable(user)),
+        volumes: volumes.take(ResolvedImage::VOLUMES_MAX).collect(),
+    })
 }
 
 fn hash(text: String, at: &FieldPath<'_>) -> Result<String, Invalid> {
@@ -24,6 +32,7 @@ fn hash(text: String, at: &FieldPath<'_>) -> Result<String, Invalid> {
 
 impl From<ResolvedImage> for v1::ResolvedImage {
     fn from(image: ResolvedImage) -> Self {
-        Self { id: image.id, digest: image.digest.unwrap_or_default() }
+        let [digest, content, user] = [image.digest, image.content, image.user].map(Option::unwrap_or_default);
+        Self { id: image.id, digest, content, user, volumes: image.volumes }
     }
 }

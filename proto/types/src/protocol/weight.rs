@@ -153,7 +153,11 @@ impl Weigh for TaskInfo {
         let described = self.name.len() + self.labels.weight() + old_forms::weight(&self.options) + self.data.len();
         let gpus = self.options.pinned_gpus.iter().chain(self.options.avoided_gpus.iter().flatten());
         let more = self.container.as_ref().map_or(0, Weigh::weight)
-            + self.options.pinned_image.as_ref().map_or(0, |image| texts(image.digest.iter().chain([&image.id])))
+            + self
+                .options
+                .pinned_image
+                .as_ref()
+                .map_or(0, |image| texts(image.digest.iter().chain(&image.content).chain([&image.id])))
             + gpus.map(|gpu| BASE + gpu.to_string().len()).sum::<usize>()
             + self.discovery.as_ref().map_or(0, Weigh::weight)
             + self.health_check.as_ref().map_or(0, Weigh::weight);

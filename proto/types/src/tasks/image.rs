@@ -6,19 +6,41 @@ use crate::TaskStatus;
 const LABEL: &str = "proffer.resolved_image";
 
 /// The image that a tag meant on one agent.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ResolvedImage {
     /// The engine's id of the image.
     pub id: String,
     /// Its digest in the tag's repository. None: it did not come from that repository.
     pub digest: Option<String>,
+    /// A hash of its layers and settings, which every kind of image store agrees on. None: unknown.
+    pub content: Option<String>,
+    /// Its `USER`, which is `root` if it names none. None: unknown.
+    pub user: Option<String>,
+    /// The paths that it declares with `VOLUME`.
+    pub volumes: Vec<String>,
 }
 
 impl ResolvedImage {
-    /// Whether both are one image. One digest has different ids on different platforms and image stores.
+    /// The most paths in [`Self::volumes`].
+    pub const VOLUMES_MAX: usize = 16;
+
+    /// Whether a user or a path is short and plain enough to be reported.
+    #[must_use]
+    pub fn is_reportable(text: &str) -> bool {
+        (1..=255).contains(&text.len()) && !text.chars().any(char::is_control)
+    }
+
+    /// Whether both are one image. One image has different ids on different platforms and image stores.
     #[must_use]
     pub fn is_same(&self, other: &Self) -> bool {
-        self.id == other.id || self.digest.is_some() && self.digest == other.digest
+        let agree = |one: &Option<String>, other: &Option<String>| one.is_some() && one == other;
+        self.id == other.id || agree(&self.digest, &other.digest) || agree(&self.content, &other.content)
+    }
+
+    /// Only what [`Self::is_same`] compares.
+    #[must_use]
+    pub fn identity(&self) -> Self {
+        Self { id: self.id.clone(), digest: self.digest.clone(), content: self.content.clone(), ..Self::default() }
     }
 }
 
@@ -27,16 +49,19 @@ impl TaskStatus {
     #[doc(hidden)]
     #[must_use]
     pub fn image(&self) -> Option<ResolvedImage> {
-        let (id, digest) = self.labels.get(LABEL)?.split_once('@')?;
-        Some(ResolvedImage { id: id.to_owned(), digest: (!digest.is_empty()).then(|| digest.to_owned()) })
+        let mut lines = self.labels.get(LABEL)?.split('\n').map(|line| (!line.is_empty()).then(|| line.to_owned()));
+        let (id, digest, content, user) = (lines.next()??, lines.next()?, lines.next()?, lines.next()?);
+        Some(ResolvedImage { id, digest, content, user, volumes: lines.flatten().collect() })
     }
 
     /// Sets [`Self::image`].
     #[doc(hidden)]
     pub fn set_image(&mut self, image: Option<&ResolvedImage>) {
         self.labels.remove(LABEL);
-        if let Some(ResolvedImage { id, digest }) = image {
-            self.labels.insert(LABEL.to_owned(), format!("{id}@{}", digest.as_deref().unwrap_or_default()));
+        if let Some(ResolvedImage { id, digest, content, user, volumes }) = image {
+            let optional = [digest, content, user].map(|line| line.as_deref().unwrap_or_default());
+            let lines = [id.as_str()].into_iter().chain(optional).chain(volumes.iter().map(String::as_str));
+            self.labels.insert(LABEL.to_owned(), lines.collect::<Vec<_>>().join("\n"));
         }
     }
 }

@@ -585,12 +585,18 @@ class ReservationInfo(_message.Message):
     def __init__(self, id: _Optional[str] = ..., role: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., volumes: _Optional[_Iterable[_Union[PersistentVolume, _Mapping]]] = ...) -> None: ...
 
 class ResolvedImage(_message.Message):
-    __slots__ = ["digest", "id"]
+    __slots__ = ["content", "digest", "id", "user", "volumes"]
+    CONTENT_FIELD_NUMBER: _ClassVar[int]
     DIGEST_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
+    USER_FIELD_NUMBER: _ClassVar[int]
+    VOLUMES_FIELD_NUMBER: _ClassVar[int]
+    content: str
     digest: str
     id: str
-    def __init__(self, id: _Optional[str] = ..., digest: _Optional[str] = ...) -> None: ...
+    user: str
+    volumes: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, id: _Optional[str] = ..., digest: _Optional[str] = ..., content: _Optional[str] = ..., user: _Optional[str] = ..., volumes: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Resource(_message.Message):
     __slots__ = ["name", "ranges", "reservation", "revocable", "scalar_milli", "set", "volume_id"]
