@@ -88,6 +88,7 @@ impl Options {
             environment_prefix: settings.env_vars_prefix.clone().unwrap_or_default(),
             framework_name: self.instance.framework_name.clone(),
             volume_retention: settings.volume_retention,
+            min_healthy_time: settings.min_healthy_time,
             ..launch::Settings::default()
         };
         let deployments_max = settings.max_running_deployments as usize;

@@ -33,6 +33,10 @@ pub struct Settings {
     /// they are idle. The label PROFFER_DRAIN_SECONDS takes precedence. Default: no draining.
     #[arg(long, env = "PROFFER_MARATHON_DRAIN", value_name = "TIME", value_parser = humantime::parse_duration)]
     pub drain: Option<Duration>,
+    /// How long the first instances of a release must stay healthy before further old ones stop. An app can set its own
+    /// time with upgradeStrategy.minHealthySeconds.
+    #[arg(long, env = "PROFFER_MARATHON_MIN_HEALTHY_TIME", default_value = "10s", value_name = "TIME", value_parser = humantime::parse_duration)]
+    pub min_healthy_time: Duration,
     /// How long a persistent volume is kept after it was detached, or its app was removed.
     #[arg(long, env = "PROFFER_MARATHON_VOLUME_RETENTION", default_value = "7days", value_name = "TIME", value_parser = retention)]
     pub volume_retention: Duration,

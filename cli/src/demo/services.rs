@@ -96,7 +96,7 @@ fn definition() -> Result<Value> {
     });
     Ok(json!({
         "id": APP, "args": [program, "demo-service"], "env": {"VERSION": "one"}, "cpus": 0.1, "mem": 16,
-        "instances": FEW, "healthChecks": [check],
+        "instances": FEW, "healthChecks": [check], "upgradeStrategy": {"minHealthySeconds": 1},
         "labels": {"HAPROXY_0_VHOST": HOST},
     }))
 }

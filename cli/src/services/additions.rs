@@ -5,7 +5,8 @@ use serde_json::Value;
 const RUN_ONCE: &str = "PROFFER_RUN_ONCE";
 
 /// Each label with its field and subfield.
-const ADDITIONS: [(&str, &str, Option<&str>); 7] = [
+const ADDITIONS: [(&str, &str, Option<&str>); 8] = [
+    ("PROFFER_MIN_HEALTHY_SECONDS", "upgradeStrategy", Some("minHealthySeconds")),
     ("PROFFER_PROGRESS_DEADLINE_SECONDS", "upgradeStrategy", Some("progressDeadlineSeconds")),
     ("PROFFER_ROLLBACK_ON_FAILURE", "upgradeStrategy", Some("rollbackOnFailure")),
     ("PROFFER_CANARY_STEPS", "upgradeStrategy", Some("canarySteps")),

@@ -15,6 +15,9 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, process::ExitCode};
 
+/// `sha256:` and twelve digits, as Docker shortens ids.
+const SHORT_DIGEST_CHARS: usize = 19;
+
 /// What has versions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -55,6 +58,8 @@ pub(super) struct Rollback {
 struct Version {
     name: String,
     state: State,
+    /// The digests of its images, as far as they are known.
+    images: Vec<String>,
     changes: Option<Vec<String>>,
 }
 
@@ -86,15 +91,21 @@ impl State {
 }
 
 impl Listed for Version {
-    const COLUMNS: &'static [&'static str] = &["version", "state", "changed"];
+    const COLUMNS: &'static [&'static str] = &["version", "state", "image", "changed"];
 
     fn cells(&self) -> Vec<String> {
         let changes = self.changes.as_ref().map_or_else(|| "-".to_owned(), |changes| changes.join("; "));
-        vec![self.name.clone(), self.state.name().to_owned(), changes]
+        let short = |digest: &String| digest.chars().take(SHORT_DIGEST_CHARS).collect::<String>();
+        let images = if self.images.is_empty() {
+            "-".to_owned()
+        } else {
+            self.images.iter().map(short).collect::<Vec<_>>().join(",")
+        };
+        vec![self.name.clone(), self.state.name().to_owned(), images, changes]
     }
 
     fn json(&self) -> Value {
-        json!({"version": self.name, "state": self.state.name(), "changes": self.changes})
+        json!({"version": self.name, "state": self.state.name(), "images": self.images, "changes": self.changes})
     }
 }
 
@@ -153,15 +164,25 @@ pub(super) async fn list(options: Options, kind: Kind) -> Result<ExitCode> {
     for name in &history.names {
         definitions.push(kind.definition(&marathon, &id, name).await?);
     }
+    let explained = match kind {
+        Kind::Group => Value::Null,
+        Kind::App | Kind::Pod => marathon.ask(Request::get(format!("explain/{id}")).with("images", true)).await?.body,
+    };
     let version = |(index, name): (usize, &String)| {
+        let images = serde_json::from_value(explained["images"][name].clone()).unwrap_or_default();
         let before = definitions.get(index + 1);
         let changes = before.map(|before| differences(before, &definitions[index]));
-        Version { name: name.clone(), state: history.state(name), changes }
+        Version { name: name.clone(), state: history.state(name), images, changes }
     };
     let mut versions: Vec<Version> = history.names.iter().enumerate().map(version).collect();
     // A group has a version for each change of anything, also elsewhere.
-    versions
-        .retain(|one| one.state == State::Current || one.changes.as_ref().is_none_or(|changes| !changes.is_empty()));
+    let mut earlier_images = versions.iter().skip(1).map(|one| one.images.clone()).collect::<Vec<_>>().into_iter();
+    versions.retain(|one| {
+        let has_other_images = earlier_images.next().is_some_and(|earlier| earlier != one.images);
+        has_other_images
+            || one.state == State::Current
+            || one.changes.as_ref().is_none_or(|changes| !changes.is_empty())
+    });
     Output::new(options.json).list(&versions)?;
     Ok(ExitCode::SUCCESS)
 }

@@ -1,11 +1,16 @@
 //! The features that apps can use on this server. They depend on its configuration and on the master.
 
-use crate::{app::PathId, group::Root, role_aliases::is_alias, secrets::Catalog};
+use crate::{
+    app::{AppDefinition, PathId},
+    group::Root,
+    role_aliases::is_alias,
+    secrets::Catalog,
+};
 use imbl::OrdSet;
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 /// What this server can do for apps.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct Capabilities {
     pub role: String,
     /// Whether the default roles of earlier releases mean that role too.
@@ -32,6 +37,8 @@ pub struct Capabilities {
     pub stable_addresses: ipnet::Ipv4Net,
     /// The top-level groups in which everything has the role that is called like the group. This comes from the groups.
     pub enforcing: OrdSet<String>,
+    /// The last good versions that load balancers still serve instead of the current ones. This comes from the state.
+    pub fallbacks: Vec<Arc<AppDefinition>>,
     /// The user of changed apps and pods that name none. This comes from the caller; none: they stay without one.
     pub user: Option<String>,
 }
@@ -71,6 +78,7 @@ impl Default for Capabilities {
             local_port_max: 20_000,
             stable_addresses: crate::group::STABLE_ADDRESSES,
             enforcing: OrdSet::new(),
+            fallbacks: Vec::new(),
             user: None,
         }
     }

@@ -2,8 +2,8 @@
 
 use crate::{
     app::{
-        AppDefinition, AppResources, Backoff, Constraint, KillSelection, PathId, RunOnce, Timestamp, UpgradeStrategy,
-        placement_strategy,
+        AppDefinition, AppResources, Backoff, Constraint, KillSelection, MIN_HEALTHY_LABEL, PathId, RunOnce, Timestamp,
+        UpgradeStrategy, placement_strategy, read_min_healthy_time,
     },
     group::Root,
     pods::PodDefinition,
@@ -233,6 +233,28 @@ impl RunSpec {
         match self {
             Self::App(app) => &app.upgrade_strategy,
             Self::Pod(pod) => &pod.upgrade_strategy,
+        }
+    }
+
+    /// How long the first instances of a release must stay healthy. None: the server's default.
+    pub(crate) fn min_healthy_time(&self) -> Option<Duration> {
+        match self {
+            Self::App(app) => app.upgrade_strategy.min_healthy_time,
+            Self::Pod(pod) => read_min_healthy_time(pod.labels.get(MIN_HEALTHY_LABEL)?).ok(),
+        }
+    }
+
+    /// The name of each container's image, and whether it is pulled at every start. An app's container has an empty name.
+    pub(crate) fn images(&self) -> BTreeMap<&str, (&str, bool)> {
+        match self {
+            Self::App(app) => {
+                let docker = app.container.iter().filter_map(|container| container.docker.as_ref());
+                docker.map(|docker| ("", (docker.image.as_str(), docker.force_pull_image))).collect()
+            }
+            Self::Pod(pod) => {
+                let images = pod.containers.iter().filter_map(|one| Some((one.name.as_str(), one.image.as_ref()?)));
+                images.map(|(name, image)| (name, (image.id.as_str(), image.force_pull == Some(true)))).collect()
+            }
         }
     }
 

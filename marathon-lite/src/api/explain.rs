@@ -9,7 +9,12 @@ use super::{
     },
 };
 use crate::clock;
-use marathon_lite_core::{app::PathId, instances::Restarts, run_spec::RunSpec, scheduler::Explanation};
+use marathon_lite_core::{
+    app::PathId,
+    instances::Restarts,
+    run_spec::RunSpec,
+    scheduler::{Explanation, View},
+};
 use serde_json::{Map, Value, json};
 
 /// Answers `GET /v2/explain/{id}`, and `GET /v2/explain`: which apps and pods had to be started again, and how far apps are
@@ -31,6 +36,10 @@ pub(crate) async fn answer(dry_runs: &DryRunContext, term: &Term, call: &Call) -
             if view.failing_requests(&spec, now).is_some() {
                 out.insert("requestsFail".to_owned(), true.into());
             }
+            let warnings = view.warnings(&spec, now);
+            if !warnings.is_empty() {
+                out.insert("warnings".to_owned(), warnings.into());
+            }
             if out.is_empty() {
                 return None;
             }
@@ -41,17 +50,32 @@ pub(crate) async fn answer(dry_runs: &DryRunContext, term: &Term, call: &Call) -
     }
     let id = call.readable(term, path_id(&call.parts()[2..])?)?;
     let missing = || Failure::not_found(format!("App '{id}' does not exist"));
-    let is_loop = RunSpec::find(&view.root, &id).is_some_and(|spec| view.is_restarting(&spec, now));
-    let mut explanation = view.explain(&id, now).ok_or_else(missing)?;
+    let (spec, mut explanation) = RunSpec::find(&view.root, &id).zip(view.explain(&id, now)).ok_or_else(missing)?;
     explanation.reasons.extend(demand_line(dry_runs, term, call, &id).await);
-    let mut out = render(&id, &explanation, is_loop);
-    if RunSpec::find(&view.root, &id).is_some_and(|spec| view.failing_requests(&spec, now).is_some()) {
+    let mut out = render(&id, &explanation, view.is_restarting(&spec, now));
+    if view.failing_requests(&spec, now).is_some() {
         out["requestsFail"] = true.into();
     }
-    if let Some(failure) = RunSpec::find(&view.root, &id).and_then(|spec| view.failed_release(&spec)) {
+    if let Some(failure) = view.failed_release(&spec) {
         out["failedRelease"] = failure.reason.as_str().into();
     }
+    let warnings = view.warnings(&spec, now);
+    if !warnings.is_empty() {
+        out["warnings"] = warnings.into();
+    }
+    if call.query.flag("images", false) {
+        out["images"] = images(&view, &id);
+    }
     ok(&out)
+}
+
+/// For each kept version of an app or pod, the digests of its images. An image without one has its id instead.
+fn images(view: &View, id: &PathId) -> Value {
+    let of_version = |spec: RunSpec| {
+        let images = view.images_of(id, spec.config_version());
+        (spec.version().to_string(), images.map(|(_, image)| image.digest.as_deref().unwrap_or(&image.id)).collect())
+    };
+    Value::Object(view.versions_of(id).map(of_version).collect())
 }
 
 /// The master's line about an app's demand: what is kept for it, and who holds the rest.

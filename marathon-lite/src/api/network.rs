@@ -29,7 +29,8 @@ use std::{
 /// The names of the fields that stay, at any depth.
 const FIELDS: &str = "actions alive app appDefinition appId container containerPort eventType healthCheckResults host \
     hostPort id instanceId instances ipAddress ipAddresses mode name networks plan port portDefinitions portMappings ports \
-    protocol readinessCheckResults ready servicePort slaveId startedAt state steps taskId taskStatus tasks timestamp";
+    protocol readinessCheckResults ready servicePort slaveId startedAt state steps taskId taskStatus tasks timestamp \
+    version";
 
 static KEPT: LazyLock<BTreeSet<&str>> = LazyLock::new(|| FIELDS.split(' ').collect());
 
@@ -61,14 +62,22 @@ pub(super) async fn answer(api: &Api, term: &Arc<Term>, call: &Call, version: Ve
 
 fn app(app: &AppDefinition, view: &View) -> Value {
     let task = |instance| TaskInfo { instance, service_ports: &[], role: "" }.render();
-    let mut shown = Value::Object(app.render());
+    let mut shown = definition(app);
     shown["tasks"] = info::all(view.instances.get(&app.id)).map(task).collect::<Vec<_>>().into();
-    shown["readinessCheckResults"] = info::readiness_results(app, view).into();
+    shown["readinessCheckResults"] = view.readiness_results(app).into();
+    reduce(&mut shown["tasks"]);
+    reduce(&mut shown["readinessCheckResults"]);
+    shown["releases"] = view.render_releases(&app.id, |spec| Some(definition(spec.app()?))).into();
+    shown
+}
+
+fn definition(app: &AppDefinition) -> Value {
+    let mut shown = Value::Object(app.render());
     reduce(&mut shown);
     shown["labels"] =
         app.labels.get(STABLE_ADDRESSES_LABEL).map_or(json!({}), |label| json!({STABLE_ADDRESSES_LABEL: label}));
     // Proxies rely on marathon-lite's results. Otherwise every agent would check every instance.
-    shown["healthChecks"] = app.health_checks.iter().take(1).map(|_| json!({"protocol": "COMMAND"})).collect();
+    shown["healthChecks"] = app.health_checks.iter().map(|_| json!({"protocol": "COMMAND"})).collect();
     shown["readinessChecks"] = app.readiness_checks.iter().take(1).map(|_| json!({})).collect();
     shown
 }

@@ -59,7 +59,7 @@ impl From<Input> for Message {
 }
 
 /// What is told of a request that was done: who asked for what.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Notice {
     subject: Subject,
     client: String,
@@ -70,7 +70,7 @@ pub(crate) struct Notice {
 pub(crate) type RequestEvent = fn(Timestamp, &str, &str) -> Event;
 
 /// What a request was about.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 enum Subject {
     /// These apps were made or changed.
     Apps(Vec<PathId>),

@@ -1,4 +1,4 @@
-//! Asks the master how large the agents with volumes are, before an edit that may not fit there.
+//! Asks the master how much room the agents with volumes have, before an edit that may not fit there.
 
 use crate::leader::term::Term;
 use access::Identity;
@@ -17,12 +17,12 @@ pub(crate) async fn describe(term: &Term, caller: &Identity, edit: &Edit) {
     if wanted.is_empty() || term.masters.is_empty() {
         return;
     }
-    let (mut operator, roles) =
-        (Operator::of(term.masters.clone()), Role::new(&term.config.launch.role).into_iter().collect());
+    let view = term.view();
+    let roles = view.root.roles().chain([term.config.launch.role.as_str()]).filter_map(|role| Role::new(role).ok());
+    let (mut operator, roles) = (Operator::of(term.masters.clone()), roles.collect::<BTreeSet<_>>());
     let asked = tokio::time::timeout(TIMEOUT, dry_run::cluster_without(&mut operator, BTreeSet::new(), &roles));
-    if let Ok(Ok(scenario)) = asked.await {
-        let agents =
-            scenario.agents.into_iter().filter(|(id, _)| wanted.contains(id)).map(|(id, agent)| (id, agent.info));
-        term.inbox().put(Input::VolumeAgents(agents.collect())).await;
+    if let Ok(Ok(mut scenario)) = asked.await {
+        scenario.agents.retain(|id, _| wanted.contains(id));
+        term.inbox().put(Input::VolumeAgents(Box::new(scenario))).await;
     }
 }

@@ -83,6 +83,8 @@ fn run_child(path: &str, directory: &Path) -> Result<ExitStatus> {
     command.args([name, "--exact", "--nocapture"]).env(TEST_DIRECTORY, directory).stdin(Stdio::null());
     // Tests read the files of ended tasks, which agents would remove at once on a nearly full disk.
     command.env("PROFFER_AGENT_GC_DISK_HEADROOM", "0");
+    // Most tests are not about releases. Those on separate machines have the default.
+    command.env("PROFFER_MARATHON_MIN_HEALTHY_TIME", "0s");
     // Without root, an agent would serve only one of a test's users.
     command.envs((!nix::unistd::geteuid().is_root()).then_some(("PROFFER_AGENT_SHARED_USER", "true")));
     // Failed attempts of a wait are errors, and a backtrace for each is slow. Panics keep theirs.

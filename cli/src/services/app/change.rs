@@ -37,7 +37,7 @@ pub(super) async fn add(Described { change, id, fields }: Described) -> Result<E
         eprintln!("app {id}: {note}");
     }
     let request = Request::new(Method::POST, "apps").json(app.into());
-    change.submit(request, &[id.to_string()], &format!("app {id} runs")).await
+    change.submit(request, &[id.to_string()], &format!("app {id} has started")).await
 }
 
 pub(super) async fn update(Described { change, id, fields }: Described) -> Result<ExitCode> {

@@ -27,6 +27,7 @@ pub(crate) fn describe(explanation: &Value) -> String {
         text.push_str("\n  ");
         text.push_str(reason);
     }
+    lines("warnings").for_each(|warning| text.push_str(&format!("\n  warning: {warning}")));
     text
 }
 

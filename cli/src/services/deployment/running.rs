@@ -7,9 +7,9 @@ use crate::{
 use anyhow::{Result, bail};
 use serde_json::Value;
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
-/// Without health checks, an instance counts as soon as its process exists, and most that fail do so within this time.
+/// Creating and scaling do not wait for the minimum healthy time. Most instances that fail do so within this shorter one.
 const RECHECK_DELAY: Duration = Duration::from_millis(500);
 
 /// An app may be replacing or moving an instance just now.
@@ -17,6 +17,8 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A standby leads well within this time.
 const FAILOVER_TIMEOUT: Duration = Duration::from_secs(30);
+
+const WARNINGS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Asks again while the leader changes.
 async fn get(marathon: &Marathon, path: &str) -> Result<Value> {
@@ -41,6 +43,20 @@ pub(super) async fn deployments_of(marathon: &Marathon, apps: &[String]) -> Resu
     let all = get(marathon, "deployments").await?;
     let concerned = all.as_array().into_iter().flatten().filter(is_concerned);
     Ok(concerned.filter_map(|one| one["id"].as_str().map(str::to_owned)).collect())
+}
+
+/// Prints the server's warnings about these apps and pods, if it answers at once.
+pub(super) async fn print_warnings(marathon: &Marathon, apps: &[String]) {
+    if apps.is_empty() {
+        return;
+    }
+    let Ok(Ok(all)) = timeout(WARNINGS_TIMEOUT, marathon.get("explain")).await else { return };
+    for one in all["explanations"].as_array().into_iter().flatten() {
+        let Some(id) = apps.iter().find(|app| one["id"] == **app) else { continue };
+        for warning in one["warnings"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+            eprintln!("proffer: warning: {id}: {warning}");
+        }
+    }
 }
 
 /// An error if any of these apps and pods does not run.

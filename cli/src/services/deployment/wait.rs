@@ -33,7 +33,7 @@ const OUTAGE_TIMEOUT: Duration = Duration::from_secs(120);
 pub(crate) struct ChangeOptions {
     #[command(flatten)]
     pub(crate) wait: WaitOptions,
-    /// Cancel conflicting deployments.
+    /// Cancel conflicting deployments. One whose release fails is cancelled anyway.
     #[arg(long)]
     force: bool,
 }
@@ -83,7 +83,7 @@ enum State {
 impl ChangeOptions {
     /// Changes something; see [`WaitOptions::submit`].
     pub(crate) async fn submit(&self, request: Request, running: &[String], done: &str) -> Result<ExitCode> {
-        self.wait.submit(request.with("force", self.force), running, done).await
+        self.wait.submit(request.with("force", self.force).with("replaceFailed", true), running, done).await
     }
 }
 
@@ -146,6 +146,11 @@ pub(crate) async fn wait(
         }
         followed = None;
         running::check(marathon, running).await
+    };
+    let waiting = async {
+        let waited = waiting.await;
+        running::print_warnings(marathon, running).await;
+        waited
     };
     tokio::select! {
         waited = Box::pin(waiting) => waited?,
@@ -246,7 +251,7 @@ async fn poll(
                 if !limits.ignore_crash_loop
                     && let Some(crash_loop) = crash_loops.find(marathon, &look.progress).await
                 {
-                    bail!("{crash_loop}; {}", continues(id));
+                    bail!("{crash_loop}; {}, and a corrected definition replaces it", continues(id));
                 }
             }
             (State::Succeeded, None) => return Ok(()),

@@ -171,10 +171,12 @@ impl AppDefinition {
     #[must_use]
     pub fn kill_policy(&self) -> KillPolicy {
         // The drain of an instance whose replacement has to wait for it would only add to the outage.
-        let has_stable_address = self.labels.contains_key(crate::group::STABLE_ADDRESSES_LABEL)
-            && !self.is_resident()
-            && !self.is_single_instance();
-        let is_balanced = || has_stable_address || self.labels.keys().any(|label| label.starts_with("HAPROXY_"));
+        let is_alone = self.is_single_instance() || (self.is_resident() && self.instances <= 1);
+        let has_stable_address = self.labels.contains_key(crate::group::STABLE_ADDRESSES_LABEL) && !self.is_resident();
+        let asks_for_balancer = |(name, value): (&String, &String)| {
+            name.starts_with("HAPROXY_") && !(name.ends_with("_ENABLED") && value.eq_ignore_ascii_case("false"))
+        };
+        let is_balanced = || !is_alone && (has_stable_address || self.labels.iter().any(asks_for_balancer));
         let drain = drain(&self.labels).or_else(|| self.balanced_drain.filter(|_| is_balanced()));
         KillPolicy { drain, grace: self.kill_grace }
     }

@@ -1,7 +1,10 @@
 //! What Marathon does not have, as labels. Its clients refuse fields that they do not know and take every label; so it is
 //! written as labels, and may be asked for in either way.
 
-use super::{AppDefinition, AppUpdate, RunOnce, placement_strategy, read::canary_steps, render};
+use super::{
+    AppDefinition, AppUpdate, MIN_HEALTHY_LABEL, RunOnce, placement_strategy, read::canary_steps,
+    read_min_healthy_time, render,
+};
 use crate::json::{Fields, Item};
 use proto_types::Labels;
 use serde_json::Value;
@@ -31,6 +34,7 @@ fn add(app: &AppDefinition, labels: &mut Labels) {
     let strategy = &app.upgrade_strategy;
     let mut put = |name: &str, value: Option<String>| labels.extend(value.map(|value| (name.to_owned(), value)));
     put(RUN_ONCE, app.run_once.map(|run_once| run_once.max_attempts.to_string()));
+    put(MIN_HEALTHY_LABEL, strategy.min_healthy_time.map(|time| time.as_secs().to_string()));
     put(PROGRESS_DEADLINE, strategy.progress_deadline.map(|deadline| deadline.as_secs().to_string()));
     put(ROLLBACK, strategy.rollback_on_failure.then(|| true.to_string()));
     put(placement_strategy::LABEL, app.placement_strategy.map(|strategy| strategy.to_string()));
@@ -50,6 +54,8 @@ pub(super) fn read(fields: &Fields<'_>, update: &mut AppUpdate) {
             .map(|max_attempts| RunOnce { max_attempts })
             .or_else(|| refuse(&item, "the maximum number of attempts per instance, from 1 to 10000", &text))
     });
+    let min_healthy_time = take(MIN_HEALTHY_LABEL)
+        .and_then(|(text, item)| read_min_healthy_time(&text).map_err(|why| item.refuse(why)).ok());
     let progress_deadline = take(PROGRESS_DEADLINE).and_then(|(text, item)| {
         let seconds = text.parse::<u32>().ok().filter(|seconds| *seconds > 0);
         let deadline = seconds.map(|seconds| Duration::from_secs(seconds.into()));
@@ -68,6 +74,7 @@ pub(super) fn read(fields: &Fields<'_>, update: &mut AppUpdate) {
         take(placement_strategy::LABEL).and_then(|(text, item)| placement_strategy::read_label(&item, &text));
     update.placement_strategy.get_or_insert(placement);
     update.run_once.get_or_insert(run_once);
+    update.extensions.min_healthy_time.get_or_insert(min_healthy_time);
     update.extensions.progress_deadline.get_or_insert(progress_deadline);
     update.extensions.rollback_on_failure.get_or_insert(rollback_on_failure);
     update.extensions.canary_steps.get_or_insert(steps.unwrap_or_default());

@@ -7,6 +7,7 @@
 //! |---|---|---|
 //! | `runOnce: true` | `PROFFER_RUN_ONCE`: `1` | an instance that ends with success is not started again |
 //! | `runOncePolicy.maxAttempts` | `PROFFER_RUN_ONCE`: so many | how often each instance is started at most; 1 if absent |
+//! | `upgradeStrategy.minHealthySeconds` | `PROFFER_MIN_HEALTHY_SECONDS` | how long the first instances of a release must stay healthy |
 //! | `upgradeStrategy.progressDeadlineSeconds` | `PROFFER_PROGRESS_DEADLINE_SECONDS` | a deployment that makes no progress for so long has failed |
 //! | `upgradeStrategy.rollbackOnFailure: true` | `PROFFER_ROLLBACK_ON_FAILURE`: `true` | what a failed deployment changed is set back |
 //! | `upgradeStrategy.canarySteps` | `PROFFER_CANARY_STEPS` | `[{"instances": 1, "pauseSeconds": 60}, {"share": 0.25, "pauseSeconds": 300}]`: how many new instances there are, and for how long, before the rest follows |
@@ -54,6 +55,7 @@ pub(crate) use policy::scaling::refuse_for_pod;
 pub use policy::scaling::{Autoscale, Metric};
 pub use policy::unreachable::UnreachableStrategy;
 pub use policy::upgrade::{CanarySize, CanaryStep, UpgradeStrategy};
+pub(crate) use policy::upgrade::{MIN_HEALTHY_LABEL, MIN_HEALTHY_SECONDS_MAX, read_min_healthy_time};
 pub use read::{Purpose, read};
 pub use request::{Change, change, changes, define, restore};
 pub use task::environment::TaskLocation;

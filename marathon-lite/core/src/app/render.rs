@@ -200,7 +200,7 @@ pub(crate) fn persistent(volume: &PersistentDisk) -> Value {
     Value::Object(out)
 }
 
-fn constraint(constraint: &Constraint) -> Value {
+pub(crate) fn constraint(constraint: &Constraint) -> Value {
     let mut parts = vec![field_text(constraint), constraint.operator.name().to_owned()];
     parts.extend(constraint.value.clone());
     json!(parts)

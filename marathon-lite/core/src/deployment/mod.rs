@@ -19,10 +19,11 @@ mod progress;
 mod stored;
 
 pub use actions::canary::Canary;
+pub use actions::decide::ReleaseState;
 pub use actions::decision::{Decision, Kill, Outcome};
 pub use actions::instance_view::InstanceView;
 pub use actions::make_room::Room;
-pub use actions::replace::{Fallback, Replace, replace};
+pub use actions::replace::{Replace, replace};
 pub use actions::scale::{Scale, scale};
 pub use actions::stop::stop;
 pub use describe::difference::{changed_fields, listed};

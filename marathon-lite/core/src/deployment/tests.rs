@@ -91,7 +91,7 @@ impl World {
         let open: Vec<PathId> = self.deployment.progress.all_open().map(|(id, _)| id.clone()).collect();
         for id in open {
             let all = self.running.entry(id.clone()).or_default().clone();
-            let decision = self.deployment.decide(&id, &all, 0, None, at(self.now)).unwrap();
+            let decision = self.deployment.decide(&id, &all, 0, ReleaseState::default(), at(self.now)).unwrap();
             self.carry_out(&id, &decision);
             self.deployment.record(&id, &decision, at(self.now));
         }

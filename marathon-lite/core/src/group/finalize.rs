@@ -1,8 +1,8 @@
 //! Completes and validates a changed root group before it is deployed.
 
-use super::{Root, host_names, service_ports, stable_addresses, users, versions};
+use super::{Root, balancer_labels, host_names, service_ports, stable_addresses, users, versions};
 use crate::{
-    app::Timestamp,
+    app::{AppDefinition, Timestamp},
     capabilities::Capabilities,
     json::{Refusal, Report},
     pods,
@@ -15,7 +15,7 @@ pub(crate) fn check_rollback(before: &Root, after: &Root) -> Result<(), Refusal>
     let report = Report::default();
     validate::root(before, after, &report);
     stable_addresses::check_rollback(before, after, &report);
-    host_names::check(before, after, &report);
+    host_names::check(before, after, &[], &report);
     report.finish()
 }
 
@@ -28,7 +28,10 @@ pub fn finalize(
     capabilities: &Capabilities,
 ) -> Result<Root, Refusal> {
     super::instance_counts::keep(before, &mut after, version);
-    service_ports::assign(before, &mut after, version, capabilities)?;
+    // Their host names and service ports are still in use.
+    let fallbacks: Vec<&AppDefinition> =
+        capabilities.fallbacks.iter().filter(|app| after.app(&app.id).is_some()).map(|app| &**app).collect();
+    service_ports::assign(before, &mut after, &fallbacks, version, capabilities)?;
     secrets::pin(before, &mut after, version, &capabilities.catalog);
     stable_addresses::assign(before, &mut after, version, capabilities.stable_addresses)?;
     if let Some(user) = &capabilities.user {
@@ -37,13 +40,14 @@ pub fn finalize(
     versions::bump(before, &mut after, version);
     let report = Report::default();
     validate::root(before, &after, &report);
-    service_ports::check(before, &after, &report);
-    host_names::check(before, &after, &report);
+    service_ports::check(before, &after, &fallbacks, &report);
+    host_names::check(before, &after, &fallbacks, &report);
     for change in after.changed_apps(before) {
         let Some(new) = change.after else { continue };
         validate::disks(change.before.as_deref(), &new, "", &report);
         if let Some(old) = &change.before {
             validate::app_change(old, &new, "", &report);
+            balancer_labels::check(old, &new, &report);
         }
         validate::limits(change.before.map(RunSpec::App).as_ref(), &RunSpec::App(new), &report);
     }
@@ -62,7 +66,7 @@ pub fn finalize(
 mod tests {
     use super::*;
     use crate::{
-        app::{AppDefinition, PathId, PortDefinition, Protocol},
+        app::{PathId, PortDefinition, Protocol},
         group::restarted,
     };
     use std::sync::Arc;
@@ -99,6 +103,17 @@ mod tests {
         assert_eq!(get(&root, "/a").service_ports(), [10_000, 10_001, 80]);
         let root = put(&root, app("/a", &[10_001, 0]), 4);
         assert_eq!(get(&root, "/a").service_ports(), [10_001, 10_000]);
+    }
+
+    #[test]
+    fn a_port_keeps_its_number_by_its_name() {
+        let named = |names: &[&str]| {
+            let mut app = app("/a", &vec![0; names.len()]);
+            app.port_definitions.iter_mut().zip(names).for_each(|(port, name)| port.name = Some((*name).to_owned()));
+            app
+        };
+        let root = put(&put(&Root::new(at(0)), named(&["http", "old"]), 1), named(&["admin", "new", "http"]), 2);
+        assert_eq!(get(&root, "/a").service_ports(), [10_001, 10_002, 10_000]);
     }
 
     #[test]

@@ -65,10 +65,15 @@ impl HostNames {
 }
 
 /// Refuses the names that are new to a group although another group has them. Groups that already share a name keep it.
-pub(super) fn check(before: &Root, after: &Root, report: &Report) {
+pub(super) fn check(before: &Root, after: &Root, fallbacks: &[&AppDefinition], report: &Report) {
+    let [earlier, later] = [before, after].map(|root| {
+        let mut names = root.host_names.clone();
+        fallbacks.iter().for_each(|app| names.count(app, true));
+        names
+    });
     for app in after.changed_apps(before).into_iter().filter_map(|change| change.after) {
-        for (name, label) in names(&app).into_iter().filter(|(name, _)| !before.host_names.0.contains_key(name)) {
-            let Some(rival) = after.host_names.rival(&name, &before.host_names) else { continue };
+        for (name, label) in names(&app).into_iter().filter(|(name, _)| !earlier.0.contains_key(name)) {
+            let Some(rival) = later.rival(&name, &earlier) else { continue };
             let why = format!(
                 "{} cannot use {name}, because {rival} belongs to the group /{}; choose another name, or move the app \
                  into that group",

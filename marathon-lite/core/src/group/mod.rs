@@ -1,5 +1,6 @@
 //! The tree of groups, with the apps and pods in it.
 
+mod balancer_labels;
 mod changed;
 mod dependency_order;
 mod finalize;
@@ -25,6 +26,7 @@ pub use node::Group;
 pub use render::{Embed, Extras};
 pub use request::{GroupChange, change};
 pub use root::Root;
+pub(crate) use stable_addresses::remaining_stable_addresses;
 pub use stable_addresses::{STABLE_ADDRESSES, STABLE_ADDRESSES_LABEL};
 pub use update::{GroupUpdate, read};
 pub(crate) use users::default_user;

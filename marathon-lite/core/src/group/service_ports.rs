@@ -15,6 +15,7 @@ use std::{
 pub(super) fn assign(
     before: &Root,
     after: &mut Root,
+    fallbacks: &[&AppDefinition],
     version: Timestamp,
     capabilities: &Capabilities,
 ) -> Result<(), Refusal> {
@@ -29,8 +30,10 @@ pub(super) fn assign(
         }
         incomplete.extend(lacks_ports(&app).then_some(app));
     }
+    let kept = owners_of(fallbacks);
     for app in incomplete {
-        let app = numbered(&app, after.free_service_ports(capabilities.local_port_min, capabilities.local_port_max));
+        let free = after.free_service_ports(capabilities.local_port_min, capabilities.local_port_max);
+        let app = numbered(&app, free.filter(|port| kept.get(port).is_none_or(|owner| **owner == app.id)));
         if lacks_ports(&app) {
             return Err(exhausted(&app, capabilities));
         }
@@ -41,12 +44,14 @@ pub(super) fn assign(
 
 /// Refuses the ports that an app newly names although another app has them. Conflicts in stored state are left alone, so
 /// that those apps can still be changed.
-pub(super) fn check(before: &Root, after: &Root, report: &Report) {
+pub(super) fn check(before: &Root, after: &Root, fallbacks: &[&AppDefinition], report: &Report) {
+    let kept = owners_of(fallbacks);
     let mut wanted: BTreeMap<Socket, Vec<Arc<AppDefinition>>> = BTreeMap::new();
     for change in after.changed_apps(before) {
         let Some(app) = change.after else { continue };
         let had = change.before.as_deref().map(sockets).unwrap_or_default();
-        for socket in sockets(&app).difference(&had).filter(|(port, _)| after.service_port_uses(*port) > 1) {
+        let is_shared = |port: &u16| after.service_port_uses(*port) > 1 || kept.contains_key(port);
+        for socket in sockets(&app).difference(&had).filter(|(port, _)| is_shared(port)) {
             wanted.entry(*socket).or_default().push(Arc::clone(&app));
         }
     }
@@ -54,7 +59,7 @@ pub(super) fn check(before: &Root, after: &Root, report: &Report) {
         return;
     }
     let mut owners: BTreeMap<Socket, &PathId> = BTreeMap::new();
-    for app in after.apps() {
+    for app in fallbacks.iter().copied().chain(after.apps().map(|app| &**app)) {
         let is_owner = |socket: &Socket| wanted.get(socket).is_some_and(|new| new.iter().all(|new| new.id != app.id));
         owners.extend(sockets(app).into_iter().filter(is_owner).map(|socket| (socket, &app.id)));
     }
@@ -69,6 +74,10 @@ pub(super) fn check(before: &Root, after: &Root, report: &Report) {
             report.refuse(field(app), why);
         }
     }
+}
+
+fn owners_of<'a>(apps: &[&'a AppDefinition]) -> BTreeMap<u16, &'a PathId> {
+    apps.iter().copied().flat_map(|app| app.service_ports().into_iter().map(move |port| (port, &app.id))).collect()
 }
 
 /// A service port with either TCP or UDP.
@@ -99,12 +108,20 @@ fn numbered(app: &AppDefinition, numbers: impl Iterator<Item = u16>) -> AppDefin
     numbered
 }
 
-/// The numbers that the app had from the server. It keeps them also if another app names them now.
+/// For each port 0, a number that the app had from the server, or 0. A port with the same name gets the same number, so
+/// that its clients still reach it. The app keeps the numbers also if another app names them now.
 fn ports_to_keep(app: &AppDefinition, before: Option<&AppDefinition>, capabilities: &Capabilities) -> Vec<u16> {
+    let Some(before) = before else { return Vec::new() };
     let range = capabilities.local_port_min..=capabilities.local_port_max;
     let named: BTreeSet<u16> = app.service_ports().into_iter().collect();
-    let had = before.map(AppDefinition::service_ports).unwrap_or_default().into_iter();
-    had.filter(|port| range.contains(port) && !named.contains(port)).collect()
+    let mut had: Vec<_> = before.service_ports().into_iter().zip(before.port_names()).collect();
+    had.retain(|(port, _)| range.contains(port) && !named.contains(port));
+    let open = app.service_ports().into_iter().zip(app.port_names()).filter(|(port, _)| *port == 0);
+    let mut take =
+        |name: Option<&str>| Some(had.remove(had.iter().position(|(_, own)| name.is_some() && *own == name)?).0);
+    let by_name: Vec<Option<u16>> = open.map(|(_, name)| take(name)).collect();
+    let mut rest = had.into_iter().map(|(port, _)| port);
+    by_name.into_iter().map(|port| port.or_else(|| rest.next()).unwrap_or(0)).collect()
 }
 
 fn service_ports_mut(app: &mut AppDefinition) -> Vec<&mut u16> {

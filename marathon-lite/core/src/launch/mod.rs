@@ -27,7 +27,7 @@ pub use explain::explain;
 pub use explain::shortage::Shortage;
 pub use make_room::OldInstances;
 pub use matching::MatchInput;
-pub(crate) use matching::needs::unmet_need;
+pub(crate) use matching::needs::{growth, unmet_need};
 pub use offers::kept::KeptForApps;
 pub use offers::offer_use::{NewInstance, OfferUse};
 pub use queue::backoff::Delay;

@@ -29,6 +29,8 @@ pub struct Settings {
     pub framework_name: String,
     /// How long a volume is kept that no app has.
     pub volume_retention: Duration,
+    /// How long the first instances of a release must stay healthy, unless its app or pod says so.
+    pub min_healthy_time: Duration,
 }
 
 impl Default for Settings {
@@ -45,6 +47,7 @@ impl Default for Settings {
             restrict_gpus: false,
             framework_name: Self::FRAMEWORK_NAME.to_owned(),
             volume_retention: Duration::from_secs(7 * 24 * 3600),
+            min_healthy_time: Duration::from_secs(10),
         }
     }
 }

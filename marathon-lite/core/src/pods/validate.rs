@@ -9,8 +9,8 @@ use crate::{
     capabilities::Capabilities,
     json::Report,
     validate::{
-        accepted_roles, disk, drain, host_path, identifier, mount_path, named_networks, patterns, repeated,
-        resident_role, role, secret_reference, secret_references, unreachable, volumes_available,
+        accepted_roles, disk, host_path, identifier, mount_path, named_networks, patterns, repeated, resident_role,
+        role, secret_reference, secret_references, time_labels, unreachable, volumes_available,
     },
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,7 +29,7 @@ pub(super) fn pod(pod: &PodDefinition, previous: Option<&str>, capabilities: &Ca
     );
     patterns(&pod.constraints, "/scheduling/placement/constraints", report);
     unreachable(&pod.unreachable_strategy, "/scheduling/unreachableStrategy", report);
-    drain(&pod.labels, "", report);
+    time_labels(&pod.labels, "", report);
     secret_references(&pod.environment, &pod.secrets, "/environment", capabilities, report);
     if pod.containers.is_empty() {
         report.refuse("/containers", "must not be empty");

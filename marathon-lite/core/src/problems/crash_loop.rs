@@ -1,6 +1,6 @@
 //! Apps and pods whose instances keep failing.
 
-use super::{excerpt, wall};
+use super::{excerpt, sentence, wall};
 use crate::{
     app::Timestamp,
     deployment::listed,
@@ -50,6 +50,7 @@ impl View {
         if !fields.is_empty() {
             reason += &format!(" The failures began {} after a change to {}.", span(began_after), listed(&fields));
         }
+        reason.extend(self.user_hint(spec, now).map(|hint| format!(" {}", sentence(&hint))));
         let mut subjects = vec![self.subject(SubjectKind::App, id), self.subject(SubjectKind::Task, &last.task)];
         // The last end may be no part of the streak, such as that of an instance on a lost agent.
         let only_agent = last.agent.as_ref().filter(|_| streak.hosts.iter().eq([&last.host]));

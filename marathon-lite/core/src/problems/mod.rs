@@ -13,6 +13,7 @@ mod stuck;
 mod unrouted;
 mod volumes;
 mod waiting;
+mod warnings;
 
 pub use restore::Restore;
 
@@ -41,6 +42,7 @@ impl View {
         let stuck = self.deployments.values().filter_map(|deployment| self.stuck(deployment, now));
         let mut all: Vec<Problem> = of_specs.chain(stuck).chain(self.restore.problem(wall(now))).collect();
         all.extend(self.unused_volumes());
+        all.extend(self.specs().filter_map(|spec| self.misplaced_volume(&spec)));
         all.sort_by_key(|problem| (problem.severity, Reverse(problem.since)));
         all
     }

@@ -59,8 +59,8 @@ impl View {
         let drains = [&deployment.original, &deployment.target].map(|root| RunSpec::find(root, id)?.drain());
         let timeout = if self.without_place(id, now).is_some() { UNPLACED_AFTER } else { STUCK_AFTER };
         let timeout = timeout.saturating_add(drains.into_iter().flatten().max().unwrap_or_default());
-        // The pause of a canary step is planned.
-        open.canary.good_since.is_none() && now.since(open.progressed_at) >= timeout
+        // The pause of a canary step is planned, and so is the minimum healthy time.
+        open.canary.good_since.is_none() && !self.is_becoming_stable(id) && now.since(open.progressed_at) >= timeout
     }
 
     /// Why a deployment waits for an app or pod, as a sentence.

@@ -78,6 +78,7 @@ impl View {
         let is_loop = self.is_restarting(&spec, now);
         reasons.extend(restarted.clone().filter(|_| is_loop));
         reasons.extend(self.explain_failed_release(&spec));
+        reasons.extend(self.explain_stability(&spec));
         let is_well = reasons.is_empty() && (serving >= wanted || is_over);
         if !is_well {
             reasons.extend(failure.filter(|failure| !reasons.iter().any(|reason| reason.contains(failure))));

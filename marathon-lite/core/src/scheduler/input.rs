@@ -53,7 +53,7 @@ pub enum Input {
         response: ReadinessResponse,
     },
     /// The master's description of the agents that [`super::View::volume_agents_for`] has named.
-    VolumeAgents(std::collections::BTreeMap<proto_types::AgentId, std::sync::Arc<proto_types::AgentInfo>>),
+    VolumeAgents(Box<Scenario>),
     /// The master has answered [`super::Body::ListFreeResources`].
     FreeResources {
         /// When it was asked.

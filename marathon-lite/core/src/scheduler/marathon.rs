@@ -11,6 +11,7 @@ use super::{
     instances::agent_drain::Drains,
     master::{demands::Demands, free_resources::FreeResourcesQuery},
     releases::fallback::Fallbacks,
+    volumes::VolumeAgents,
 };
 use crate::{
     app::{PathId, Timestamp},
@@ -22,7 +23,11 @@ use crate::{
 };
 use durable_core::{Effect, Machine, Outbox};
 use proto_types::{Now, SchedulerEvent, time::Monotonic};
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 /// Apps with more instances than this are looked at when time passes, not at every report: a report on one of ten
 /// thousand instances then costs as little as any other.
@@ -48,12 +53,13 @@ pub struct Marathon {
     pub(super) volumes: super::volumes::VolumeWork,
     pub(super) drains: Drains,
     pub(super) fallbacks: Fallbacks,
+    /// When releases become stable, if their instances stay healthy.
+    pub(super) stable_at: BTreeMap<PathId, Timestamp>,
     pub(super) demands: Demands,
     pub(super) run_once_dependencies: RunOnceDependencies,
     pub(super) scaling: super::scaling::Scaling,
     pub(super) free_query: FreeResourcesQuery,
-    /// The agents with volumes, as the master described them before the latest edit that concerned one.
-    pub(super) volume_agents: std::collections::BTreeMap<proto_types::AgentId, Arc<proto_types::AgentInfo>>,
+    pub(super) volume_agents: VolumeAgents,
     pub(super) restore_grace: Option<RestoreGrace>,
     pub(super) outbox: Outbox<Body>,
     /// The time of the input that is being handled.
@@ -103,7 +109,9 @@ impl Machine for Marathon {
             Input::Volumes(list) => self.on_volumes(list.as_ref()),
             Input::Health { instance, check, result } => self.on_health(&instance, check, &result),
             Input::Readiness { instance, response } => self.on_readiness(&instance, response),
-            Input::VolumeAgents(agents) => self.volume_agents = agents,
+            Input::VolumeAgents(scenario) => {
+                self.volume_agents = VolumeAgents { scenario: *scenario, described_at: now.monotonic };
+            }
             Input::FreeResources { asked, scenario } => self.on_free_resources(asked, *scenario),
             Input::CpuUsage(milli) => self.on_cpu_usage(milli),
             Input::Balancers(listed) => self.on_balancers(listed),
@@ -168,11 +176,12 @@ impl Marathon {
             volumes: super::volumes::VolumeWork::default(),
             drains: Drains::default(),
             fallbacks: Fallbacks::default(),
+            stable_at: BTreeMap::new(),
             demands: Demands::default(),
             run_once_dependencies: RunOnceDependencies::default(),
             scaling: super::scaling::Scaling::default(),
             free_query: FreeResourcesQuery::default(),
-            volume_agents: std::collections::BTreeMap::new(),
+            volume_agents: VolumeAgents::default(),
             restore_grace: None,
             outbox: Outbox::default(),
             now,
@@ -209,12 +218,11 @@ impl Marathon {
         let now = self.wall();
         let kills = self.instances.kills_due(now);
         self.kill(kills);
-        for transition in self.instances.give_up(now) {
-            self.apply_transition(transition);
-        }
+        self.give_up_unreachable();
         self.watch_drains();
         self.watch_scaling();
         self.watch_restore_grace();
+        self.watch_stability();
         self.watch_deployments();
         if self.subscribed && self.now.monotonic >= self.reconciled + CONFIRMATION_TIMEOUT {
             self.dirty.extend(self.unconfirmed.give_up());

@@ -33,6 +33,7 @@ pub use effect::{Answer, Body, Refused};
 pub use explain::Explanation;
 pub use input::{Command, Edit, Input, RequestId};
 pub use marathon::Marathon;
+pub(crate) use releases::PreviousGood;
 pub use releases::{ReleaseFailure, Releases};
 pub use requests::authorise::{deploys, deploys_within, holds_secrets, reports_traffic};
 pub use requests::secrets::{SecretChange, value_stored_under};

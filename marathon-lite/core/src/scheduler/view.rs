@@ -126,7 +126,8 @@ impl View {
     }
 
     /// The app or pod that an instance was launched from, as far as that is known.
-    pub(super) fn spec_of(&self, instance: &Instance) -> Option<RunSpec> {
+    #[must_use]
+    pub fn spec_of(&self, instance: &Instance) -> Option<RunSpec> {
         let (id, config) = (&instance.app, instance.config_version);
         let now = RunSpec::find(&self.root, id).filter(|spec| spec.config_version() == config);
         // What is being stopped has no versions any more.

@@ -22,4 +22,4 @@ pub(crate) use networking::{named_networks, repeated};
 pub(crate) use storage::{
     host_path, mount_path, resident_role, secret_reference, secret_references, volumes_available,
 };
-pub(crate) use strategy::{drain, unreachable};
+pub(crate) use strategy::{time_labels, unreachable};

@@ -57,12 +57,7 @@ fn check_volume(
         }
         Volume::Persistent(volume) => {
             volumes_available(&format!("{path}/persistent"), capabilities, report);
-            if volume.container_path.contains('/') {
-                report.refuse(
-                    &format!("{path}/containerPath"),
-                    "must not contain '/', because it is a name in the sandbox",
-                );
-            }
+            persistent_path(&volume.container_path, image, &format!("{path}/containerPath"), report);
             if volume.disk.max_size.is_some_and(|most| most < volume.disk.size) {
                 report.refuse(&format!("{path}/persistent/maxSize"), "must be at least 'size'");
             }
@@ -73,6 +68,20 @@ fn check_volume(
             }
             mount_path(container_path, &format!("{path}/containerPath"), report);
         }
+    }
+}
+
+/// Checks where a persistent volume is mounted: under a name in the sandbox, or at an absolute path of the image.
+fn persistent_path(mounted_at: &str, image: bool, path: &str, report: &Report) {
+    if !mounted_at.contains('/') {
+        return;
+    }
+    if !image {
+        report.refuse(path, "must not contain '/' without an image, because it is a name in the sandbox");
+    } else if !mounted_at.starts_with('/') || mounted_at.split('/').all(|part| matches!(part, "" | ".")) {
+        report.refuse(path, "must be an absolute path other than '/', or a name in the sandbox without '/'");
+    } else {
+        mount_path(mounted_at, path, report);
     }
 }
 

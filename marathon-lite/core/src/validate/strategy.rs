@@ -1,7 +1,10 @@
 //! Upgrades, single instances and lost agents.
 
 use crate::{
-    app::{AppDefinition, CanarySize, CanaryStep, DRAIN_LABEL, UnreachableStrategy, read_drain},
+    app::{
+        AppDefinition, CanarySize, CanaryStep, DRAIN_LABEL, MIN_HEALTHY_LABEL, UnreachableStrategy, read_drain,
+        read_min_healthy_time,
+    },
     json::Report,
 };
 use proto_types::Labels;
@@ -13,13 +16,16 @@ pub(super) fn check(app: &AppDefinition, at: &str, report: &Report) {
         report.refuse(&format!("{at}/upgradeStrategy/rollbackOnFailure"), why);
     }
     canary_steps(&app.upgrade_strategy.canary_steps, &format!("{at}/upgradeStrategy/canarySteps"), report);
-    drain(&app.labels, at, report);
+    time_labels(&app.labels, at, report);
     single_instance(app, at, report);
     resident(app, at, report);
 }
 
-/// Checks how long instances are drained, which a label says.
-pub(crate) fn drain(labels: &Labels, at: &str, report: &Report) {
+/// Checks the labels that contain times.
+pub(crate) fn time_labels(labels: &Labels, at: &str, report: &Report) {
+    if let Some(Err(why)) = labels.get(MIN_HEALTHY_LABEL).map(|text| read_min_healthy_time(text)) {
+        report.refuse(&format!("{at}/labels/{MIN_HEALTHY_LABEL}"), why);
+    }
     if let Err(why) = read_drain(labels) {
         report.refuse(&format!("{at}/labels/{DRAIN_LABEL}"), why.to_string());
     }

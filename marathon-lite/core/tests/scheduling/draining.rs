@@ -162,11 +162,32 @@ fn the_default_drain_also_covers_stable_addresses_unless_the_replacement_has_to_
             json!({"id": "/web", "cmd": "one", "cpus": 1, "mem": 10, "labels": labels, "upgradeStrategy": strategy}),
         );
         world.pass(5);
-        world.update("/web", json!({"cmd": "two"}));
+        world.command(kill(&world.instances()[0].id, false)).unwrap();
         world.pass(10);
         draining(&world).len()
     };
     assert_eq!(with(json!({})), 0);
     assert_eq!(with(json!({"VIP_0": "/web:80"})), 1);
     assert_eq!(with(json!({"VIP_0": "/web:80", "MARATHON_SINGLE_INSTANCE_APP": "true"})), 0);
+}
+
+#[test]
+fn the_default_drain_is_left_out_if_the_successor_has_to_wait_for_it() {
+    let volumes = json!([{"containerPath": "data", "mode": "RW", "persistent": {"size": 5}}]);
+    let database = json!({"container": {"type": "MESOS", "volumes": volumes}});
+    let fixed_port = json!({"requirePorts": true, "portDefinitions": [{"port": 31_000}]});
+    let stops_first = json!({"upgradeStrategy": {"minimumHealthCapacity": 0, "maximumOverCapacity": 0}});
+    for (fields, is_drained) in [(database, false), (fixed_port, false), (stops_first, false), (json!({}), true)] {
+        let mut config = crate::reservations::world(&[]).config;
+        config.capabilities.drain = Some(std::time::Duration::from_secs(30));
+        let mut world = World::with(config, &[("a1", "cpus:8;mem:800;disk:10;ports:[31000-31100]")]);
+        let mut app =
+            json!({"id": "/web", "cmd": "old", "labels": {"HAPROXY_0_VHOST": "web.test", "VIP_0": "/web:80"}});
+        app.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
+        world.create(app);
+        world.pass(5);
+        world.update("/web", json!({"cmd": "new"}));
+        world.pass(20);
+        assert_eq!((world.running(), draining(&world).len()), (vec!["new".to_owned()], is_drained.into()), "{fields}");
+    }
 }

@@ -2,13 +2,13 @@
 
 use crate::world::{World, path};
 use marathon_lite_core::{
-    scheduler::{Command, Edit, SecretChange},
+    scheduler::{Command, Config, Edit, SecretChange},
     secrets::{Content, Kind, Name},
 };
 use serde_json::{Value, json};
 
 fn world(builds: [u32; 2]) -> World {
-    let mut world = World::new(&[("a", "cpus:4;mem:4096"), ("b", "cpus:4;mem:4096")]);
+    let mut world = World::with_exact(Config::default(), &[("a", "cpus:4;mem:4096"), ("b", "cpus:4;mem:4096")]);
     rebuild(&mut world, builds);
     world
 }
@@ -66,12 +66,13 @@ fn each_container_of_a_pod_has_its_own_image() {
     assert!(images == ["db1", "db1", "web1", "web1"] || images == ["db2", "db2", "web2", "web2"], "{images:?}");
 }
 
+fn set_secret(world: &mut World, value: &str) {
+    let change = SecretChange::Set(Content(value.as_bytes().into()));
+    world.command(Command::Secret { name: Name::new(Kind::Secret, "/pw").unwrap(), change, force: false }).unwrap();
+}
+
 #[test]
 fn a_rollback_undoes_a_restart_that_followed_a_moved_tag() {
-    let set_secret = |world: &mut World, value: &str| {
-        let change = SecretChange::Set(Content(value.as_bytes().into()));
-        world.command(Command::Secret { name: Name::new(Kind::Secret, "/pw").unwrap(), change, force: false }).unwrap();
-    };
     for later_value in ["first", "second"] {
         let (mut world, mut web) = (world([1, 1]), app(1, 1));
         (web["secrets"], web["env"]) = (json!({"pw": {"source": "secret:/pw"}}), json!({"PW": {"secret": "pw"}}));
@@ -127,4 +128,42 @@ fn a_repeated_rollback_keeps_the_image_that_worked() {
     world.cluster.takes_what_is_free = false;
     world.deploy(Edit::RollBack { id: path("/web"), version: None });
     assert_eq!(images(&mut world), ["web1"]);
+}
+
+#[test]
+fn the_image_changes_only_when_the_user_asks_for_it() {
+    for pulls in [false, true] {
+        let (mut world, mut web) = (world([1, 1]), app(1, 1));
+        (web["secrets"], web["env"]) = (json!({"pw": {"source": "secret:/pw"}}), json!({"PW": {"secret": "pw"}}));
+        web["container"]["docker"]["forcePullImage"] = json!(pulls);
+        set_secret(&mut world, "first");
+        world.create(web);
+        assert_eq!(images(&mut world), ["web1"]);
+        rebuild(&mut world, [2, 2]);
+        world.deploy(Edit::RestartApp(path("/web")));
+        assert_eq!(images(&mut world), ["web2"]);
+        world.deploy(Edit::RollBack { id: path("/web"), version: None });
+        assert_eq!(images(&mut world), ["web1"]);
+        set_secret(&mut world, "second");
+        world.crash();
+        assert_eq!(images(&mut world), ["web1"]);
+        world.update("/web", json!({"mem": 64}));
+        assert_eq!(images(&mut world), [if pulls { "web2" } else { "web1" }]);
+        world.update("/web", json!({"container": {"type": "DOCKER", "docker": {"image": "other"}}}));
+        assert_eq!(images(&mut world), ["other2"]);
+    }
+}
+
+#[test]
+fn the_fix_of_a_failed_restart_does_not_return_to_the_old_image() {
+    let mut world = world([1, 1]);
+    world.create(app(1, 1));
+    assert_eq!(images(&mut world), ["web1"]);
+    world.pass(20);
+    rebuild(&mut world, [2, 2]);
+    let restart = world.deploy(Edit::RestartApp(path("/web")));
+    world.pass(2);
+    world.command(Command::EndDeployment { id: restart, revert: false }).unwrap();
+    world.update("/web", json!({"env": {"NEEDED": "yes"}}));
+    assert_eq!(images(&mut world), ["web2"]);
 }

@@ -3,6 +3,7 @@
 mod addresses;
 mod agent_drains;
 mod applying;
+mod changes;
 mod cluster;
 mod crashes;
 mod deployments;
@@ -26,5 +27,8 @@ mod roles;
 mod scaling;
 mod secrets;
 mod sharing;
+mod stability;
+mod unreachable;
 mod volumes;
+mod warnings;
 mod world;

@@ -186,7 +186,7 @@ fn a_stopped_release_stays_failed_until_it_is_applied_again() {
 
 #[test]
 fn a_release_that_keeps_failing_right_after_its_deployment_is_given_up() {
-    for (has_run, expected) in [(0, vec!["good"; 4]), (10, Vec::new())] {
+    for (has_run, expected) in [(0, vec!["good"; 4]), (600, Vec::new())] {
         let mut world = world(&json!({"healthChecks": []}));
         force(&mut world, json!({"cmd": "new"}));
         serve(&mut world, has_run);

@@ -527,18 +527,30 @@ fn attaching_to_an_app_with_older_data_asks_which_volume_to_replace() {
 #[test]
 fn a_change_that_cannot_start_beside_the_data_is_refused_before_anything_stops() {
     let (mut world, data, _) = running(1);
+    let constraints = json!([["hostname", "IS", data[0].0]]);
+    world.create(
+        json!({"id": "/beside", "cmd": "serve", "mem": 600, "portDefinitions": [], "constraints": constraints}),
+    );
+    world.pass(5);
     let edit = |body: Value| Edit::UpdateApp { id: path("/db"), body, partial: true, create: false };
     let at_port = |port: u16| edit(json!({"requirePorts": true, "portDefinitions": [{"port": port}]}));
     let wanted = world.view().volume_agents_for(&Identity::unchecked(), &at_port(2000));
     assert_eq!(wanted.len(), 1);
     assert_eq!(world.view().volume_agents_for(&Identity::unchecked(), &Edit::RestartApp(path("/other"))).len(), 0);
-    let agents = world.cluster.scenario(&[]).agents.into_iter().filter(|(id, _)| wanted.contains(id));
-    world.input(Input::VolumeAgents(agents.map(|(id, agent)| (id, agent.info)).collect()));
+    let mut scenario = world.cluster.scenario(&[]);
+    let role = proto_types::Role::new(world.view().role_of(&path("/db"))).unwrap();
+    scenario
+        .headrooms
+        .insert(role, [(proto_types::ResourceName::Mem, proto_types::Scalar::from_units(50))].into_iter().collect());
+    world.input(Input::VolumeAgents(Box::new(scenario)));
 
     let before = world.running();
     for (change, why) in [
         (at_port(2000), "it needs port 2000, and the agent offers the ports [1000-1009]"),
         (edit(json!({"mem": 1001})), "it needs 1001 mem, and the agent has 1000"),
+        (edit(json!({"mem": 500})), "needs 400 mem more, and the agent has 300 free"),
+        (edit(json!({"mem": 200})), "needs 100 mem more, but limits and guarantees leave role"),
+        (edit(json!({"constraints": [["hostname", "UNLIKE", data[0].0]]})), "excludes that agent"),
     ] {
         let refused = format!("{:?}", world.edit(change).unwrap_err());
         assert!(refused.contains("where its volume is") && refused.contains(why), "{refused}");
@@ -546,6 +558,7 @@ fn a_change_that_cannot_start_beside_the_data_is_refused_before_anything_stops()
     world.pass(10);
     assert_eq!(world.running(), before);
 
+    world.deploy(Edit::DeleteApp(path("/beside")));
     world.deploy(at_port(1009));
     world.pass(10);
     assert_eq!((world.instances()[0].host_ports.clone(), resident_hosts(&world)), (vec![1009], data));

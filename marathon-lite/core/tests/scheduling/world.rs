@@ -63,7 +63,13 @@ impl World {
         Self::with(Config::default(), agents)
     }
 
-    pub(crate) fn with(config: Config, agents: &[(&str, &str)]) -> Self {
+    /// A world in which a release is stable at once, for tests about something else.
+    pub(crate) fn with(mut config: Config, agents: &[(&str, &str)]) -> Self {
+        config.launch.min_healthy_time = Duration::ZERO;
+        Self::with_exact(config, agents)
+    }
+
+    pub(crate) fn with_exact(config: Config, agents: &[(&str, &str)]) -> Self {
         let now = Now { monotonic: Monotonic(Duration::from_secs(1)), wall: Wall(1_000_000) };
         let nothing: [(&str, &[u8]); 0] = [];
         let marathon = Marathon::recover(config.clone(), nothing, 1, now).expect("an empty store");

@@ -17,6 +17,8 @@ pub(crate) struct AppEmbed {
     pub(crate) task_stats: bool,
     /// Whether pods with stable addresses count as apps.
     pub(crate) stable_pods: bool,
+    /// The other releases that its instances have.
+    pub(crate) releases: bool,
 }
 
 impl AppEmbed {
@@ -29,6 +31,7 @@ impl AppEmbed {
         last_task_failure: false,
         task_stats: false,
         stable_pods: false,
+        releases: false,
     };
 
     /// What is always told of a single app.
@@ -40,6 +43,7 @@ impl AppEmbed {
         last_task_failure: true,
         task_stats: false,
         stable_pods: false,
+        releases: false,
     };
 
     /// These and those that are asked for. Unknown names mean nothing.
@@ -61,6 +65,7 @@ impl AppEmbed {
             "lastTaskFailure" => self.last_task_failure = true,
             "taskStats" => self.task_stats = true,
             "stablePods" => self.stable_pods = true,
+            "releases" => self.releases = true,
             "failures" => (self.tasks, self.deployments, self.last_task_failure) = (true, true, true),
             other => tracing::debug!(name = other, "ignoring an unknown embed"),
         }

@@ -8,13 +8,12 @@ use crate::{
 use imbl::OrdMap;
 use marathon_lite_core::{
     app::AppDefinition,
-    health::readiness_result,
     instances::{Counts, Instance, TaskInfo, statistics},
-    scheduler::View,
+    run_spec::RunSpec,
 };
 use proto_types::TaskId;
 use serde::{Serialize, Serializer, ser::SerializeMap};
-use serde_json::{Map, Value};
+use serde_json::Map;
 use std::sync::Arc;
 
 /// An app, written as Marathon's `AppInfo`.
@@ -45,7 +44,11 @@ impl Serialize for AppInfo<'_> {
             out.serialize_entry("deployments", &identified(deployment.as_slice()))?;
         }
         if self.embed.readiness {
-            out.serialize_entry("readinessCheckResults", &readiness_results(app, self.view))?;
+            out.serialize_entry("readinessCheckResults", &self.view.readiness_results(app))?;
+        }
+        if self.embed.releases {
+            let render = |spec: &RunSpec| Some(self.view.visibility.app(spec.app()?).into());
+            out.serialize_entry("releases", &self.view.render_releases(&app.id, render))?;
         }
         if self.embed.tasks {
             out.serialize_entry("tasks", &Tasks { instances, role: self.view.role_of(&app.id) })?;
@@ -78,15 +81,4 @@ impl Serialize for Tasks<'_> {
 /// The instances that are there.
 pub(crate) fn all(instances: Option<&OrdMap<TaskId, Arc<Instance>>>) -> impl Iterator<Item = &Instance> {
     instances.into_iter().flat_map(|instances| instances.values()).map(|instance| &**instance)
-}
-
-/// What readiness checks say of the instances of an app that is being deployed. Those that are not ready are always
-/// listed, because load balancers must also skip them after a drain or a failure.
-pub(crate) fn readiness_results(app: &AppDefinition, view: &View) -> Vec<Value> {
-    let Some(check) = app.readiness_checks.first() else { return Vec::new() };
-    let now = app.version_info.last_config_change_at;
-    let is_deployed = view.locks.contains_key(&app.id);
-    let is_shown = |one: &Instance| !one.readiness.ready || (is_deployed && one.config_version == now);
-    let asked = all(view.instances.get(&app.id)).filter(|one| one.runs() && is_shown(one));
-    asked.map(|instance| readiness_result(check, instance)).collect()
 }

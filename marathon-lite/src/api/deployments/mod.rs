@@ -4,7 +4,6 @@ pub(crate) mod progress;
 
 use super::{
     Term,
-    apps::info::readiness_results,
     request::{
         call::{Answered, Call, deployment_result, ok},
         errors::Failure,
@@ -50,7 +49,7 @@ fn list(view: &View) -> Answered {
 fn render(deployment: &Deployment, view: &View) -> Value {
     let readiness = |id: &PathId| {
         let app = view.root.app(id);
-        app.map(|app| readiness_results(app, view)).unwrap_or_default()
+        app.map(|app| view.readiness_results(app)).unwrap_or_default()
     };
     deployment.render(readiness)
 }

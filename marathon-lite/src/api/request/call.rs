@@ -135,11 +135,29 @@ impl Call {
             Box::pin(crate::api::secrets::take_those_in(term, self, edit)).await?;
             Box::pin(crate::master::volume_agents::describe(term, &self.caller, edit)).await;
         }
-        term.ask(self.caller.identity(), command, notice).await?.map_err(|refused| match refused {
+        let forced =
+            self.query.flag("replaceFailed", false).then(|| Some((forced(&command)?, notice.clone()))).flatten();
+        let mut answer = term.ask(self.caller.identity(), command, notice).await?;
+        if let (Err(Refused::Locked(in_the_way)), Some((command, notice))) = (&answer, forced)
+            && in_the_way.iter().all(|id| term.view().is_failing(id, crate::clock::timestamp()))
+        {
+            answer = term.ask(self.caller.identity(), command, notice).await?;
+        }
+        answer.map_err(|refused| match refused {
             Refused::Forbidden(forbidden) => self.refuse(forbidden),
             other => other.into(),
         })
     }
+}
+
+/// The same change, but it cancels the deployments in its way.
+fn forced(command: &Command) -> Option<Command> {
+    let mut command = command.clone();
+    match &mut command {
+        Command::Edit { force, .. } | Command::Secret { force, .. } => *force = true,
+        _ => return None,
+    }
+    Some(command)
 }
 
 /// How this caller reaches the servers, for addresses in answers.

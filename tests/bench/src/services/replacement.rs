@@ -18,7 +18,9 @@ pub(super) async fn measure(figures: &Figures, runs: usize) -> Result<()> {
         let setup = Setup::start().await?;
         let api = &setup.marathon.api;
         let mut rolling = app("/rolling", size.try_into()?);
-        rolling["upgradeStrategy"] = json!({"minimumHealthCapacity": 0.9, "maximumOverCapacity": 0.1});
+        // The minimum healthy time is a fixed wait, which would hide how the cost grows.
+        rolling["upgradeStrategy"] =
+            json!({"minimumHealthCapacity": 0.9, "maximumOverCapacity": 0.1, "minHealthySeconds": 0});
         api.post("/v2/apps", &rolling).await?;
         api.settles().await?;
         let mut times = Vec::new();

@@ -22,6 +22,7 @@ pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
         let mut app = app(&format!("/shop/app{number}"), 1);
         app["secrets"] = json!({"conf": {"source": "config:/shop/app.conf"}});
         app["env"] = json!({"CONF": {"secret": "conf"}});
+        app["upgradeStrategy"] = json!({"minHealthySeconds": 0});
         app
     };
     api.put("/v2/apply", &json!({"apps": (0..APPS).map(user).collect::<Vec<Value>>()})).await?;

@@ -122,6 +122,34 @@ fn waiting_ends_at_a_crash_loop_and_at_the_timeout() {
 }
 
 #[harness::test]
+fn a_fix_replaces_a_release_that_crashes_but_not_one_that_works() {
+    let cluster = LocalCluster::up(1);
+    let update = |fields: &[&str]| cluster.proffer(&[&["app", "update", "/web"], fields].concat());
+    let strategy = "upgradeStrategy.minHealthySeconds=600";
+    cluster.proffer(&["app", "add", "/web", "cmd=sleep 1000", "cpus=0.1", "mem=16", strategy]).success();
+    let tasks = || cluster.json(&["app", "show", "/web", "--json"])["tasks"].take();
+    let old = tasks()[0]["id"].take();
+    let said = failure(&update(&["cmd=echo no database >&2; sleep 2; exit 1"]).code(1));
+    assert!(said.contains("/web is in a crash loop"), "{said}");
+    assert!(tasks().as_array().unwrap().iter().any(|task| task["id"] == old));
+    let logs = cluster.proffer(&["logs", "--stderr", "/web"]).success();
+    assert!(String::from_utf8_lossy(&logs.get_output().stdout).contains("no database"));
+
+    let mut stream = TcpStream::connect(cluster.marathon.trim_start_matches("http://")).unwrap();
+    stream.write_all(b"POST /v2/apps/web/restart HTTP/1.0\r\nhost: localhost\r\n\r\n").unwrap();
+    let status = BufReader::new(stream).lines().next().unwrap().unwrap();
+    assert!(status.contains(" 409 "), "Marathon's clients still get a conflict: {status}");
+
+    update(&["cmd=sleep 2000", "--no-wait"]).success();
+    block_until("the fix waits for its healthy time", || {
+        cluster.json(&["app", "why", "/web", "--json"]).to_string().contains("must stay healthy for 10 minutes")
+    });
+    let locked = failure(&update(&["cmd=sleep 3000"]).code(1));
+    assert!(locked.contains("is being changed by deployment") && locked.contains("--force"), "{locked}");
+    cluster.down();
+}
+
+#[harness::test]
 fn who_leaves_while_waiting_ends_nothing_and_why_is_known() {
     let cluster = LocalCluster::up(1);
     let mut adding = cluster.start(&["app", "add", "/big", "cmd=sleep 1000", "cpus=1000", "mem=16"]);
@@ -136,8 +164,6 @@ fn who_leaves_while_waiting_ends_nothing_and_why_is_known() {
         cluster.json(&["app", "why", "/big", "--json"])["summary"].as_str().unwrap().starts_with(needs)
     });
     let deployment = cluster.json(&["deployment", "list", "--json"])[0]["id"].as_str().unwrap().to_owned();
-    let locked = failure(&cluster.proffer(&["app", "scale", "/big", "2"]).code(1));
-    assert!(locked.contains(&deployment) && locked.contains("--force"), "{locked}");
     cluster.proffer(&["deployment", "rollback", &deployment]).success();
     assert!(failure(&cluster.proffer(&["app", "show", "/big"]).code(1)).contains("/big"));
     cluster.down();

@@ -1,7 +1,7 @@
 //! How haproxy-gen follows marathon-lite. Events and answers travel as the JSON that the real processes exchange.
 //!
-//! It asks for all apps only when it connects or when an event calls for it. So a change without an event is noticed
-//! by the checker, and not hidden by polling.
+//! It asks for all apps only when it connects or when an event calls for it, and polls only the apps that wait for
+//! readiness. So any other change without an event is noticed by the checker.
 
 use crate::{kernel::hosts::SchedulerIndex, world::World};
 use anyhow::{Context, Result, anyhow};
@@ -42,7 +42,7 @@ impl Source {
 
     /// Reads the new events, and asks the leader what they leave open. Fails on JSON that the core cannot read.
     pub(super) fn follow(&mut self, leader: Option<(SchedulerIndex, &View)>) -> Result<()> {
-        let mut wanted = BTreeSet::new();
+        let mut wanted: BTreeSet<_> = self.known.unready_apps().cloned().collect();
         for event in std::mem::take(&mut self.unread) {
             let read = read_event(event.json.as_bytes()).with_context(|| event.json.to_string())?;
             match self.known.apply(read).1 {
@@ -81,6 +81,8 @@ fn app_info(view: &View, app: &AppDefinition) -> Value {
     let tasks = instances.map(|instance| TaskInfo { instance, service_ports: &[], role: "*" }.render());
     let mut info = app.render();
     info.insert("tasks".to_owned(), tasks.collect());
+    info.insert("readinessCheckResults".to_owned(), view.readiness_results(app).into());
+    info.insert("releases".to_owned(), view.render_releases(&app.id, |spec| Some(spec.app()?.render().into())).into());
     info.into()
 }
 

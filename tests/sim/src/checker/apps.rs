@@ -13,7 +13,7 @@ use marathon_lite_core::{
     run_spec::RunSpec,
     scheduler::{Body, RequestId, View},
 };
-use proto_types::{TaskId, TaskKey, scheduling::Acceptance};
+use proto_types::{ReservationId, ReservationInfo, TaskId, TaskKey, VolumeId, VolumeInfo, scheduling::Acceptance};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What users asked of marathon-lite, and what its instances did.
@@ -26,6 +26,10 @@ pub struct AppHistory {
     possible: BTreeMap<PathId, BTreeMap<RequestId, Option<Definition>>>,
     /// The command of every task that was launched.
     commands: BTreeMap<TaskId, String>,
+    /// The instances with a readiness check that have not passed it yet.
+    pub unready: BTreeSet<TaskId>,
+    /// The volumes that tasks have had, by their reservations.
+    used_volumes: BTreeMap<ReservationId, BTreeSet<VolumeId>>,
     /// The instances that passed a probe at some time.
     passed: BTreeSet<TaskId>,
     /// The instances that passed the last probe of a scheduler.
@@ -83,6 +87,23 @@ impl Checker {
             if self.apps.commands.insert(task.id.clone(), task.command.value.trim().to_owned()).is_some() {
                 self.violate(Invariant::TaskIdsNeverRepeat, format!("{} is launched again", task.id));
             }
+            if app_of(&task.id).is_some_and(|app| Definition::has_readiness_check(&app)) {
+                self.apps.unready.insert(task.id.clone());
+            }
+            for VolumeInfo { id, reservation, .. } in VolumeInfo::of_task(task) {
+                if let Some(reservation) = reservation {
+                    self.apps.used_volumes.entry(reservation).or_default().insert(id);
+                }
+            }
+        }
+    }
+
+    /// marathon-lite changes a reservation, or gives it back. No user ever asks for data to be removed.
+    pub fn marathon_reserves(&mut self, reservation: &ReservationId, info: Option<&ReservationInfo>) {
+        let mut used = self.apps.used_volumes.get(reservation).into_iter().flatten();
+        if let Some(lost) = used.find(|volume| info.is_none_or(|info| !info.volumes.contains_key(*volume))) {
+            let detail = format!("{lost} has data, and would be removed");
+            self.violate(Invariant::AnAppKeepsItsData, detail);
         }
     }
 
@@ -123,7 +144,8 @@ impl Checker {
                 served(one) && (spec.is_pod() || self.apps.passing.contains(&(index, one.id.clone())))
             };
             let Some(victim) = victims.iter().find(is_passing) else { continue };
-            let left = others.iter().filter(|one| spec.is_pod() || self.apps.has_passed(&one.id)).count();
+            let works = |one: &Instance| self.apps.has_passed(&one.id) && !self.apps.unready.contains(&one.id);
+            let left = others.iter().filter(|one| spec.is_pod() || works(one)).count();
             let minimum = Definition::healthy_minimum(&id, spec.instances());
             let may_lack_room =
                 !has_room && (makes_room(after, &id) || victims.iter().any(|one| one.on_draining_agent));

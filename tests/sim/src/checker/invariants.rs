@@ -118,6 +118,8 @@ invariants! {
     NoAcknowledgedAppIsLost = "no_acknowledged_app_is_lost",
     /// marathon-lite stops a healthy instance only if enough healthy ones remain, or if it is offered no room.
     MinimumHealthCapacityIsKept = "minimum_health_capacity_is_kept",
+    /// marathon-lite never gives up a volume that a task has used, unless somebody asks for that.
+    AnAppKeepsItsData = "an_app_keeps_its_data",
     /// In a drain without a deadline that lets jobs finish, only marathon-lite and the batch framework stop their tasks.
     DrainsLeaveTasksToTheirFrameworks = "drains_leave_tasks_to_their_frameworks",
     /// An acknowledged job survives every failover.

@@ -10,7 +10,7 @@ use durable_core::{
     Machine,
     dry_run::{DemandProgress, FreeResources, Scenario},
 };
-use framework_core::UserCall;
+use framework_core::{Question, UserCall};
 use marathon_lite_core::{
     capabilities::Capabilities,
     launch,
@@ -32,7 +32,7 @@ impl World {
     pub(super) fn recover_marathon(&mut self, index: SchedulerIndex, objects: &Objects) -> anyhow::Result<Core> {
         let role = self.framework(self.scheduler(index).framework).role.to_string();
         let config = Config {
-            capabilities: Capabilities { role: role.clone(), ..Capabilities::default() },
+            capabilities: Capabilities { role: role.clone(), persistent_volumes: true, ..Capabilities::default() },
             launch: launch::Settings { role, ..launch::Settings::default() },
             ..Config::default()
         };
@@ -119,15 +119,24 @@ impl World {
                 let Some(scenario) = self.free_resources(&roles) else { return };
                 return self.give_marathon(index, Input::FreeResources { asked, scenario: Box::new(scenario) });
             }
-            Body::ListVolumes => return self.give_marathon(index, Input::Volumes(Some(Default::default()))),
+            Body::ListVolumes => return self.give_marathon(index, Input::Volumes(self.volume_list(index))),
+            Body::Reserve(agent, info) => {
+                self.checker.marathon_reserves(&info.id, Some(&info));
+                return self.ask_about_reservation(index, Question::Reserve { agent, reservation: info });
+            }
+            Body::Unreserve(agent, reservation) => {
+                self.checker.marathon_reserves(&reservation, None);
+                return self.ask_about_reservation(index, Question::Unreserve { agent, reservation });
+            }
             // No simulated app scales by its CPU use.
             Body::ListCpuUsage(..) => return,
-            Body::StartHealthProbe(task, check, probe) => return self.start_probe(index, task, check, probe),
+            Body::StartHealthProbe(task, check, probe) => return self.start_probe(index, task, Some(check), probe),
+            Body::StartReadinessProbe(task, probe) => return self.start_probe(index, task, None, probe),
             Body::StopProbes(task) => return self.stop_probes(index, &task),
             Body::Reply(request, answer) => return self.on_marathon_answer(request, &answer),
             Body::Publish(event) => return self.publish_to_balancer(index, event),
-            // The simulated apps have no persistent volumes and no readiness checks, and nobody reads the history.
-            Body::Reserve(..) | Body::Unreserve(..) | Body::StartReadinessProbe(..) | Body::Record(_) => return,
+            // Nobody reads the history.
+            Body::Record(_) => return,
         };
         self.ask(index, call);
     }

@@ -11,6 +11,7 @@ mod restore;
 mod sabotage;
 mod term;
 pub mod users;
+mod volumes;
 
 pub use term::{Term, View};
 

@@ -1,4 +1,4 @@
-//! marathon-lite's health checks. A probe reaches whichever task listens at its address now.
+//! marathon-lite's health checks and readiness checks. A probe reaches whichever task listens at its address now.
 
 use crate::{
     kernel::{hosts::SchedulerIndex, time::Time},
@@ -14,11 +14,11 @@ use std::collections::BTreeMap;
 /// While there are faults, one in so many probes of a healthy instance fails.
 const FAILS_ONE_IN: u32 = 200;
 
-/// The probes of a term by instance and check, and when each is due.
-pub(super) type Probes = BTreeMap<(TaskId, usize), (Probe, Time)>;
+/// The probes of a term by instance and check, and when each is due. The readiness check has no number.
+pub(super) type Probes = BTreeMap<(TaskId, Option<usize>), (Probe, Time)>;
 
 impl World {
-    pub(super) fn start_probe(&mut self, index: SchedulerIndex, instance: TaskId, check: usize, probe: Probe) {
+    pub(super) fn start_probe(&mut self, index: SchedulerIndex, instance: TaskId, check: Option<usize>, probe: Probe) {
         let due = self.kernel.now + probe.first_after;
         let Some(term) = self.term_mut(index) else { return };
         term.probes.insert((instance, check), (probe, due));
@@ -39,6 +39,10 @@ impl World {
             targets.push((key.clone(), probe.target.clone()));
         }
         for ((instance, check), target) in targets {
+            let Some(check) = check else {
+                self.check_readiness(index, instance);
+                continue;
+            };
             let passes = self.answers_probe(&target);
             if self.checker.instance_probed(index, &instance, passes) {
                 self.kernel.note(format_args!("{index} probes {instance}: healthy: {passes}"));
@@ -46,6 +50,17 @@ impl World {
             let result = if passes { ProbeResult::Passed } else { ProbeResult::Failed("refused".to_owned()) };
             self.give_marathon(index, Input::Health { instance, check, result });
         }
+    }
+
+    /// An instance gets ready some time after it has begun to listen.
+    fn check_readiness(&mut self, index: SchedulerIndex, instance: TaskId) {
+        let is_ready = self.checker.apps.has_passed(&instance) && self.kernel.rngs.tasks.once_in(3);
+        if is_ready {
+            self.kernel.note(format_args!("{index} finds {instance} ready"));
+            self.checker.apps.unready.remove(&instance);
+        }
+        let response = Ok((if is_ready { 200 } else { 503 }, String::new(), String::new()));
+        self.give_marathon(index, Input::Readiness { instance, response });
     }
 
     fn answers_probe(&mut self, target: &ProbeTarget) -> bool {

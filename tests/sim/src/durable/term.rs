@@ -4,8 +4,9 @@ use super::probes::Probes;
 use crate::kernel::time::Time;
 use batch_core::Batch;
 use durable_core::{CommitNumber, Effect, Machine, ObjectWrite};
+use framework_core::{Question, Ticket};
 use marathon_lite_core::scheduler::{self as marathon, Marathon};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 #[derive(Debug)]
 pub(super) enum Core {
@@ -34,6 +35,8 @@ pub struct Term {
     pub shown: View,
     pub(super) core: Core,
     pub(super) probes: Probes,
+    /// The questions to the master that have no answer yet.
+    pub(super) questions: BTreeMap<Ticket, Question>,
     /// Since when the batch framework has waited for evidence about a restore.
     pub(super) checks_since: Option<Time>,
     /// When the batch framework may get the list of agents again.
@@ -61,6 +64,7 @@ impl Term {
             shown: core.view(),
             core,
             probes: Probes::default(),
+            questions: BTreeMap::new(),
             checks_since: None,
             agents_due: Time::default(),
             views: VecDeque::new(),

@@ -23,6 +23,7 @@ impl World {
             Effect::Call { call, session, body } => self.send_call(index, Some(call), session, body),
             Effect::Deliver(notice) => self.notify_scheduler(index, notice),
             Effect::Answer { ticket, result } => {
+                self.answer_term(index, ticket, &result);
                 self.answers.insert(ticket, result);
             }
             Effect::Keep { framework, cluster } => {

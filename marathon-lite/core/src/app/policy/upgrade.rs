@@ -2,13 +2,28 @@
 
 use std::time::Duration;
 
-/// `upgradeStrategy`. The last three fields are extensions and off unless asked for.
+/// The label of apps and pods for [`UpgradeStrategy::min_healthy_time`], in seconds.
+pub(crate) const MIN_HEALTHY_LABEL: &str = "PROFFER_MIN_HEALTHY_SECONDS";
+
+/// The longest `minHealthySeconds`: a day.
+pub(crate) const MIN_HEALTHY_SECONDS_MAX: u64 = 86_400;
+
+/// Reads the value of [`MIN_HEALTHY_LABEL`].
+pub(crate) fn read_min_healthy_time(text: &str) -> Result<Duration, String> {
+    let seconds = text.parse().ok().filter(|seconds| *seconds <= MIN_HEALTHY_SECONDS_MAX);
+    let why = || format!("must be a whole number of seconds from 0 to {MIN_HEALTHY_SECONDS_MAX}, but is '{text}'");
+    seconds.map(Duration::from_secs).ok_or_else(why)
+}
+
+/// `upgradeStrategy`. All fields but the first two are additions to Marathon.
 #[derive(Debug, Clone, PartialEq)]
 pub struct UpgradeStrategy {
     /// This share of the instances is healthy at any time, 0 to 1.
     pub minimum_health_capacity: f64,
     /// So many more than wanted may run for a while, as a share of the instances, 0 to 1.
     pub maximum_over_capacity: f64,
+    /// `minHealthySeconds`: how long the first new instances must stay healthy. None: the server's default.
+    pub min_healthy_time: Option<Duration>,
     /// `progressDeadlineSeconds`: a deployment of this app that makes no progress for so long has failed.
     pub progress_deadline: Option<Duration>,
     /// `rollbackOnFailure`: whether what a failed deployment changed is set back.
@@ -55,6 +70,7 @@ impl UpgradeStrategy {
         Self {
             minimum_health_capacity,
             maximum_over_capacity,
+            min_healthy_time: None,
             progress_deadline: None,
             rollback_on_failure: false,
             canary_steps: Vec::new(),

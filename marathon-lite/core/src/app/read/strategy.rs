@@ -2,7 +2,8 @@
 
 use crate::{
     app::{
-        AppUpdate, CanarySize, CanaryStep, KillSelection, Residency, TaskLostBehavior, UnreachableStrategy,
+        AppUpdate, CanarySize, CanaryStep, KillSelection, MIN_HEALTHY_SECONDS_MAX, Residency, TaskLostBehavior,
+        UnreachableStrategy,
         update::{UpgradeExtensions, UpgradeUpdate},
     },
     json::{Fields, Item},
@@ -67,6 +68,9 @@ fn upgrade_strategy(item: &Item<'_>) -> Option<(UpgradeUpdate, UpgradeExtensions
         maximum_over_capacity: fields.read("maximumOverCapacity", share),
     };
     let extensions = UpgradeExtensions {
+        min_healthy_time: fields
+            .read("minHealthySeconds", |item| item.whole(0..=MIN_HEALTHY_SECONDS_MAX))
+            .map(|seconds| Some(Duration::from_secs(seconds))),
         progress_deadline: fields
             .read("progressDeadlineSeconds", |item| item.whole(0..=i32::MAX as u64))
             .map(|seconds| (seconds > 0).then(|| Duration::from_secs(seconds))),

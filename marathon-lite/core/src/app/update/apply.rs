@@ -215,6 +215,7 @@ fn apply_strategies(update: AppUpdate, app: &mut AppDefinition, is_new: bool) {
         strategy.minimum_health_capacity = sent.minimum_health_capacity.unwrap_or(defaults.minimum_health_capacity);
         strategy.maximum_over_capacity = sent.maximum_over_capacity.unwrap_or(defaults.maximum_over_capacity);
     }
+    set(&mut strategy.min_healthy_time, update.extensions.min_healthy_time);
     set(&mut strategy.progress_deadline, update.extensions.progress_deadline);
     set(&mut strategy.rollback_on_failure, update.extensions.rollback_on_failure);
     set(&mut strategy.canary_steps, update.extensions.canary_steps);

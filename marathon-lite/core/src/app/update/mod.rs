@@ -80,6 +80,7 @@ pub(crate) struct UpgradeUpdate {
 /// The extensions of `upgradeStrategy`. Each that is absent stays as it is: clients of Marathon send the strategy without them.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct UpgradeExtensions {
+    pub(super) min_healthy_time: Option<Option<Duration>>,
     pub(super) progress_deadline: Option<Option<Duration>>,
     pub(super) rollback_on_failure: Option<bool>,
     pub(super) canary_steps: Option<Vec<CanaryStep>>,

@@ -7,12 +7,21 @@ use super::{
 };
 use crate::{
     app::{PathId, Timestamp},
-    deployment::{ActionKind, Decision, Deployment, Fallback, InstanceView, Replace, Scale, progress::OpenAction},
+    deployment::{ActionKind, Decision, Deployment, InstanceView, Replace, Scale, progress::OpenAction},
     instances::Instance,
     run_spec::RunSpec,
 };
 use proto_types::TaskId;
 use std::sync::Arc;
+
+/// What is known about the release that a deployment leads to.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct ReleaseState {
+    /// The last good version, while it replaces instances that end.
+    pub fallback: Option<Timestamp>,
+    /// Whether its first instances have yet to stay healthy for long enough. Until then, they replace no old one.
+    pub is_unstable: bool,
+}
 
 impl Deployment {
     /// The version of an app or pod that this deployment looks at: the one that it leads to; of what it ends, the last.
@@ -29,14 +38,16 @@ impl Deployment {
         id: &PathId,
         instances: impl IntoIterator<Item = &'a Arc<Instance>>,
         ended: u32,
-        fallback: Option<Fallback>,
+        ReleaseState { fallback, is_unstable }: ReleaseState,
         now: Timestamp,
     ) -> Option<Decision> {
         let open = self.progress.open(id)?;
         let Some(wanted) = self.spec_of(id, open) else { return Some(Decision::finished()) };
         let instances: Vec<&Arc<Instance>> = instances.into_iter().collect();
         let mut views = views(instances.iter().copied(), &wanted);
-        if open.kind == ActionKind::RestartApplication && wanted.is_every_agent() {
+        if open.kind == ActionKind::RestartApplication && is_unstable {
+            views.iter_mut().for_each(|view| view.ready = false);
+        } else if open.kind == ActionKind::RestartApplication && wanted.is_every_agent() {
             // The old instance that goes first is the one whose agent has a new one.
             let replaced = crate::scheduler::replaced(instances.iter().map(|one| &***one), wanted.config_version());
             views.iter_mut().for_each(|view| view.leaving |= replaced.contains(&view.id));

@@ -2,7 +2,7 @@ use super::*;
 use crate::{
     app::{AppDefinition, CanarySize, CanaryStep, UpgradeStrategy},
     deployment::{
-        Kill, Outcome,
+        Kill, Outcome, ReleaseState,
         fixtures::{app, at, deployment, instances, path, tree},
     },
     group::Root,
@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 /// Decides for an app and remembers it; whether that has to be stored, and what was decided.
 fn decide(deployment: &mut Deployment, id: &str, instances: &[Arc<Instance>], now: u64) -> (bool, Decision) {
-    let decision = deployment.decide(&path(id), instances, 0, None, at(now)).unwrap();
+    let decision = deployment.decide(&path(id), instances, 0, ReleaseState::default(), at(now)).unwrap();
     (deployment.record(&path(id), &decision, at(now)), decision)
 }
 
@@ -25,7 +25,7 @@ fn actions_finish_in_any_order_and_steps_follow() {
     let (stored, decision) = decide(&mut deployment, "/gone", &instances("/gone", "R", 1, 1), 1001);
     assert_eq!(decision.kill, Kill::These(instances("/gone", "R", 1, 1).iter().map(|one| one.id.clone()).collect()));
     assert_eq!(decision.outcome, Outcome::Waiting("waiting for 1 instance to stop".into()));
-    assert!(stored && deployment.decide(&path("/a"), &[], 0, None, at(1001)).is_none());
+    assert!(stored && deployment.decide(&path("/a"), &[], 0, ReleaseState::default(), at(1001)).is_none());
     assert!(decide(&mut deployment, "/gone", &[], 1002).1.is_finished());
     assert!(deployment.is_done() && deployment.advance(at(1003)));
 
@@ -35,7 +35,7 @@ fn actions_finish_in_any_order_and_steps_follow() {
     let (ready, half) = (instances("/b", "RR", 2, 1), instances("/a", "Rs", 2, 1));
     assert!(decide(&mut deployment, "/b", &ready, 1004).1.is_finished());
     // It is finished, whatever happens to its instances while others are waited for.
-    assert!(deployment.decide(&path("/b"), &[], 0, None, at(1005)).is_none());
+    assert!(deployment.decide(&path("/b"), &[], 0, ReleaseState::default(), at(1005)).is_none());
     assert!(!deployment.is_done() && deployment.progress.open(&path("/a")).is_some());
     assert!(!decide(&mut deployment, "/a", &half, 1005).1.is_finished());
     let both: Vec<_> = instances("/a", "R", 1, 1).into_iter().chain(instances("/a", "R", 2, 1)).collect();

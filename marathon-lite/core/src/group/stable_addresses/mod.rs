@@ -95,6 +95,20 @@ pub(super) fn check_rollback(before: &Root, after: &Root, report: &Report) {
     }
 }
 
+/// The label of an earlier version, without the names and addresses that other apps or pods have got since.
+pub(crate) fn remaining_stable_addresses(root: &Root, earlier: &RunSpec) -> Option<String> {
+    let label = stored_label(earlier)?;
+    if RunSpec::find(root, earlier.id()).is_some_and(|current| stored_label(&current) == Some(label)) {
+        return Some(label.clone());
+    }
+    let others = Owners::of(root, &[earlier.id()].into());
+    let is_free = |entry: &&str| {
+        parse(entry)
+            .is_some_and(|(name, address)| !others.names.contains_key(name) && !others.addresses.contains(&address))
+    };
+    Some(label.split(", ").filter(is_free).collect::<Vec<_>>().join(", "))
+}
+
 /// The names and addresses that are in use.
 #[derive(Default)]
 struct Owners {
@@ -165,10 +179,12 @@ fn stored_label(spec: &RunSpec) -> Option<&String> {
 }
 
 fn stored(spec: &RunSpec) -> impl Iterator<Item = (&str, Ipv4Addr)> {
-    stored_label(spec).into_iter().flat_map(|label| label.split(", ")).filter_map(|entry| {
-        let (name, rest) = entry.split_once(':')?;
-        Some((name, rest.split(' ').nth(1)?.parse().ok()?))
-    })
+    stored_label(spec).into_iter().flat_map(|label| label.split(", ")).filter_map(parse)
+}
+
+fn parse(entry: &str) -> Option<(&str, Ipv4Addr)> {
+    let (name, rest) = entry.split_once(':')?;
+    Some((name, rest.split(' ').nth(1)?.parse().ok()?))
 }
 
 /// Puts the app or pod into the tree with this value of the label. An empty value removes the label.

@@ -1,45 +1,64 @@
 //! Replaces and expunges instances whose agent is unreachable.
 
 use crate::{
-    app::{Timestamp, UnreachableStrategy},
+    app::{PathId, Timestamp, UnreachableStrategy},
     events::instance_changed,
     instances::{Condition, Instance, Instances, Transition, TransitionKind, Write},
 };
 use proto_types::{TaskId, TaskState};
-use std::sync::Arc;
+use std::{cmp::Reverse, sync::Arc};
 
 impl Instances {
     /// Gives up instances that were unreachable for too long: first they count no more, so that others are launched in
     /// their place; then they are forgotten. Costs nothing while none is due.
-    pub fn give_up(&mut self, now: Timestamp) -> Vec<Transition> {
+    ///
+    /// Those for which `may_serve` is true stay until [`Self::expunge_overdue`], because only their agent may be silent.
+    pub fn give_up(&mut self, now: Timestamp, may_serve: impl Fn(&Instance) -> bool) -> Vec<Transition> {
         let mut given_up = Vec::new();
         while let Some(id) = self.unreachable.pop(now) {
-            given_up.extend(self.give_up_one(&id, now));
+            given_up.extend(self.give_up_one(&id, now, &may_serve));
         }
         given_up
     }
 
-    fn give_up_one(&mut self, id: &TaskId, now: Timestamp) -> Option<Transition> {
+    /// Forgets the instances of an app that [`Self::give_up`] has left, except for `needed` of them.
+    pub fn expunge_overdue(&mut self, app: &PathId, needed: u32, now: Timestamp) -> Vec<Transition> {
+        if self.counts(app).unreachable == 0 {
+            return Vec::new();
+        }
+        let mut overdue: Vec<_> = self.of_app(app).filter(|one| self.overdue.contains(&one.id)).cloned().collect();
+        overdue.sort_by_key(|one| Reverse(one.unreachable_since));
+        overdue.into_iter().skip(needed as usize).map(|one| self.expunge_unchanged(&one, now)).collect()
+    }
+
+    fn give_up_one(
+        &mut self,
+        id: &TaskId,
+        now: Timestamp,
+        may_serve: impl Fn(&Instance) -> bool,
+    ) -> Option<Transition> {
         let before = self.get(id).filter(|one| one.is_unreachable()).map(Arc::clone)?;
         let strategy = *self.strategies.get(id)?;
         let UnreachableStrategy::Enabled { expunge_after, .. } = strategy else { return None };
         let since = before.unreachable_since.unwrap_or(now);
-        if now >= since.after(expunge_after) {
-            let transition = Transition {
-                before: Some(Arc::clone(&before)),
-                after: Some(Arc::clone(&before)),
-                ..Transition::nothing(id, TransitionKind::Changed)
-            };
-            return Some(self.expunge(&before, transition, now));
+        let is_overdue = now >= since.after(expunge_after);
+        if is_overdue && !may_serve(&before) {
+            return Some(self.expunge_unchanged(&before, now));
         }
         let after = Instance { condition: Condition::UnreachableInactive, ..Instance::clone(&before) };
-        let events = vec![instance_changed(now, &after)];
-        let transition = self.replace(before, after, events);
-        if let Some(after) = &transition.after {
-            let after = Arc::clone(after);
+        let events = (after.condition != before.condition).then(|| instance_changed(now, &after));
+        if is_overdue {
+            self.overdue.insert(id.clone());
+        } else {
             self.await_return(&after, strategy, now);
         }
-        Some(transition)
+        Some(self.replace(before, after, events.into_iter().collect()))
+    }
+
+    fn expunge_unchanged(&mut self, instance: &Arc<Instance>, now: Timestamp) -> Transition {
+        let known = Some(Arc::clone(instance));
+        let nothing = Transition::nothing(&instance.id, TransitionKind::Changed);
+        self.expunge(instance, Transition { before: known.clone(), after: known, ..nothing }, now)
     }
 
     /// From now on an unreachable instance is waited for as the strategy says.
@@ -59,6 +78,7 @@ impl Instances {
     pub(crate) fn forget_unreachable(&mut self, id: &TaskId) {
         self.unreachable.clear(id);
         self.strategies.remove(id);
+        self.overdue.remove(id);
     }
 
     /// Whether nobody would ever tell the end of an instance that is to be killed: it is cut off, and may be replaced.

@@ -41,6 +41,8 @@ pub struct Instances {
     pub(super) unreachable: Deadlines,
     /// The strategies of unreachable instances.
     pub(super) strategies: BTreeMap<TaskId, UnreachableStrategy>,
+    /// The unreachable instances that only stay until their replacements serve.
+    pub(super) overdue: BTreeSet<TaskId>,
     pub(super) kills: PendingKills,
     /// The load balancers that have taken an instance out of use, by their names.
     pub(super) taken_out_by: BTreeMap<TaskId, BTreeSet<String>>,

@@ -73,7 +73,7 @@ proptest! {
                 Step::Tick(seconds) => {
                     now += seconds;
                     let _ = table.kills_due(at(now));
-                    table.give_up(at(now))
+                    table.give_up(at(now), |_| false)
                 }
                 Step::Restart => {
                     let read = |(key, value): (&String, &Vec<u8>)| {

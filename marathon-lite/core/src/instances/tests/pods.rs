@@ -65,7 +65,7 @@ fn all_tasks_of_a_pod_are_killed_and_cut_off_together() {
     let mut table = Instances::default();
     let _ = table.launched(pod(), &rules, at(1));
     let _ = report(&mut table, "front", TaskState::Unreachable, &rules);
-    assert_eq!(table.give_up(at(5)).len(), 1);
+    assert_eq!(table.give_up(at(5), |_| false).len(), 1);
     let _ = report(&mut table, "back", TaskState::Unreachable, &rules);
     assert_eq!(condition(&table, 1), Some(Condition::UnreachableInactive));
     let _ = report(&mut table, "front", TaskState::Running, &rules);

@@ -37,8 +37,8 @@ fn a_new_leader_goes_on_killing_and_waiting() {
     let mut new = recovered(&table, &rules, 50);
     new.audit().unwrap();
     assert_eq!(new.kills_due(at(50)), [(id(2), KillPolicy::UNDRAINED)]);
-    assert!(new.give_up(at(69)).is_empty());
-    assert_eq!(new.give_up(at(70)).len(), 1);
+    assert!(new.give_up(at(69), |_| false).is_empty());
+    assert_eq!(new.give_up(at(70), |_| false).len(), 1);
     let newer = recovered(&new, &rules, 80);
     assert_eq!(condition(&newer, 1), Some(Condition::UnreachableInactive));
     newer.audit().unwrap();

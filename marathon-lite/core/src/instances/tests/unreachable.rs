@@ -14,15 +14,15 @@ fn first_replaced_then_forgotten() {
     assert!(lost.stopped_running() && lost.failure.is_some() && lost.write == Write::Put);
     assert_eq!(lost.after.unwrap().unreachable_since, Some(at(100)));
     assert_eq!((table.counts(&web()).wanted(), table.counts(&web()).unreachable), (1, 1));
-    assert!(table.give_up(at(159)).is_empty());
+    assert!(table.give_up(at(159), |_| false).is_empty());
 
-    let [inactive] = &table.give_up(at(160))[..] else { panic!("one is replaced") };
+    let [inactive] = &table.give_up(at(160), |_| false)[..] else { panic!("one is replaced") };
     assert_eq!((inactive.kind, inactive.write), (TransitionKind::Changed, Write::Put));
     assert_eq!((table.counts(&web()).wanted(), table.counts(&web()).unreachable), (0, 1));
     assert_eq!(lose(&mut table, &rules, 170).kind, TransitionKind::Unchanged);
-    assert!(table.give_up(at(399)).is_empty());
+    assert!(table.give_up(at(399), |_| false).is_empty());
 
-    let [expunged] = &table.give_up(at(400))[..] else { panic!("one is forgotten") };
+    let [expunged] = &table.give_up(at(400), |_| false)[..] else { panic!("one is forgotten") };
     assert_eq!((expunged.kind, expunged.write), (TransitionKind::Expunged, Write::Remove));
     assert!(table.is_empty());
     table.audit().unwrap();
@@ -35,7 +35,7 @@ fn without_periods_it_is_forgotten_at_once() {
     let rules = Rules::default();
     let mut table = running(&rules);
     let _ = lose(&mut table, &rules, 100);
-    let given_up = table.give_up(at(100));
+    let given_up = table.give_up(at(100), |_| false);
     assert_eq!(given_up.iter().map(|one| one.kind).collect::<Vec<_>>(), [TransitionKind::Expunged]);
 }
 
@@ -50,7 +50,7 @@ fn whoever_comes_back_in_time_goes_on() {
         (back.after.unwrap().unreachable_since, condition(&table, 1)),
         (None, Some(Condition::Task(TaskState::Running)))
     );
-    assert!(table.give_up(at(10_000)).is_empty());
+    assert!(table.give_up(at(10_000), |_| false).is_empty());
     table.audit().unwrap();
 }
 
@@ -59,7 +59,7 @@ fn whoever_comes_back_after_it_was_replaced_counts_again() {
     let rules = unreachable_rules(60, 300);
     let mut table = running(&rules);
     let _ = lose(&mut table, &rules, 100);
-    assert_eq!(table.give_up(at(160)).len(), 1);
+    assert_eq!(table.give_up(at(160), |_| false).len(), 1);
     let _ = table.launched(Instance { staged_at: at(161), ..instance(2) }, &rules, at(161));
     let back = table.update(&status(1, TaskState::Running), &rules, at(170));
     assert!(back.started_running());
@@ -80,7 +80,7 @@ fn whoever_is_waited_for_is_never_given_up() {
     let rules = Rules { unreachable: UnreachableStrategy::Disabled, ..Rules::default() };
     let mut table = running(&rules);
     let _ = lose(&mut table, &rules, 100);
-    assert!(table.give_up(at(1_000_000)).is_empty());
+    assert!(table.give_up(at(1_000_000), |_| false).is_empty());
     let stopped = table.stop(&id(1), &rules, at(1_000_001));
     assert_eq!((stopped.kind, table.len()), (TransitionKind::Changed, 1));
     table.audit().unwrap();
@@ -102,7 +102,7 @@ fn the_master_says_since_when() {
     report.unreachable_since = Some(Wall(50_000));
     let lost = table.update(&report, &rules, at(100));
     assert_eq!(lost.after.unwrap().unreachable_since, Some(at(50)));
-    assert_eq!(table.give_up(at(110)).len(), 1);
+    assert_eq!(table.give_up(at(110), |_| false).len(), 1);
 }
 
 #[test]

@@ -125,6 +125,16 @@ pub(crate) fn unmet_need(
     why.map(|why| (field.to_owned(), why))
 }
 
+/// How much more `count` instances of `new` need than those of `old`.
+pub(crate) fn growth(old: &RunSpec, new: &RunSpec, count: u64) -> Vec<(ResourceName, Scalar)> {
+    let before = amounts_of(old);
+    let more = |(name, needed): (ResourceName, Scalar)| {
+        let had = before.iter().find(|(same, _)| *same == name).map_or(0, |(_, had)| had.milli());
+        (needed.milli() > had).then(|| (name, Scalar::from_milli((needed.milli() - had).saturating_mul(count))))
+    };
+    amounts_of(new).into_iter().filter_map(more).collect()
+}
+
 /// The amounts of one instance that are not zero, its volumes included, in the order of the funnel.
 pub(crate) fn amounts_of(spec: &RunSpec) -> Vec<(ResourceName, Scalar)> {
     let resources = spec.resources();

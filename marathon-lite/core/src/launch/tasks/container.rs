@@ -56,7 +56,7 @@ pub(super) fn of_app<'a>(
     let network = network(&app.networks);
     let port_mappings = if network == Network::Host { Vec::new() } else { port::published(ports) };
     let volumes = volumes.iter().cloned().chain(option_volumes(docker));
-    let is_persistent = |path: &str| persistent(app).any(|(own, _)| own == path);
+    let is_persistent = |path: &str| !path.starts_with('/') && persistent(app).any(|(own, _)| own == path);
     let mounted = volumes.filter(|volume| !matches!(volume, Volume::Host(host) if is_persistent(&host.host_path)));
     let secret_file = |volume: &Volume| match volume {
         Volume::Secret(volume) => app.secret_on_agents(&volume.secret).map(str::to_owned),
@@ -94,7 +94,7 @@ pub(super) fn directories(app: &AppDefinition, instance: &Instance) -> Result<Ve
             Volume::Persistent(own) => {
                 (volume(&own.container_path)?, &own.container_path, own.mode == ReadMode::ReadOnly)
             }
-            Volume::Host(host) => match volume(&host.host_path).ok() {
+            Volume::Host(host) => match volume(&host.host_path).ok().filter(|_| !host.host_path.starts_with('/')) {
                 Some(source) => (source, &host.container_path, host.mode == ReadMode::ReadOnly),
                 None if in_image => continue,
                 None => (

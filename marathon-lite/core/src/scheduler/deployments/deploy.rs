@@ -159,7 +159,6 @@ impl Marathon {
             return;
         }
         self.watched = self.now.monotonic;
-        self.dirty.extend(self.fallbacks.take_watched());
         let all: Vec<Arc<Deployment>> = self.view.deployments.values().cloned().collect();
         for deployment in all {
             let careful = |id: &PathId| {
@@ -173,7 +172,8 @@ impl Marathon {
             self.dirty.extend(careful.cloned());
             let is_held =
                 |id: &PathId| RunSpec::find(&self.view.root, id).is_some_and(|spec| self.view.awaits_release(&spec));
-            let waits = |id: &PathId| self.view.awaited.contains_key(id) || is_held(id);
+            let waits =
+                |id: &PathId| self.view.awaited.contains_key(id) || is_held(id) || self.view.is_becoming_stable(id);
             let Some(overdue) = deployment.overdue(self.wall(), waits) else { continue };
             if !overdue.rollback {
                 // If its dependents cannot be set back, it goes on, because its end would let them start.

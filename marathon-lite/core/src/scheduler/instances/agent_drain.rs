@@ -121,7 +121,7 @@ impl Marathon {
         let (minimum, maximum) = spec.drain_bounds(wanted);
         let starting = self.instances.of_app(spec.id()).filter(|one| is_starting(one)).count() as u32;
         let replaced = if maximum > wanted { (counts.wanted() - starting).saturating_sub(wanted) } else { u32::MAX };
-        let spare = counts.serving.saturating_sub(minimum).min(replaced);
+        let spare = self.trusted_count(spec).saturating_sub(minimum).min(replaced);
         let is_settled = counts.stopping == 0 && starting == 0;
         if spec.is_exclusive() || spec.is_every_agent() {
             counts.leaving

@@ -1,7 +1,7 @@
 //! Launches and kills instances until each app has the wanted number in the wanted version.
 
 use crate::{
-    app::PathId,
+    app::{DRAIN_LABEL, PathId},
     constraints,
     deployment::{ActionKind, Decision, Deployment, Kill, Room},
     events,
@@ -22,6 +22,7 @@ impl Marathon {
     pub(crate) fn converge(&mut self, id: &PathId) {
         self.follow_scaling(id);
         self.follow_release(id);
+        self.expunge_replaced(id);
         let Some(deployment) = self.view.deployment_of(id).cloned() else {
             return self.keep(id, RunSpec::find(&self.view.root, id));
         };
@@ -51,8 +52,8 @@ impl Marathon {
         let spec = RunSpec::find(&deployment.target, id);
         let ended = spec.as_ref().map_or(0, |spec| self.view.runs_over(spec));
         spec.iter().for_each(|spec| self.stop_leaving(spec));
-        let fallback = spec.as_ref().and_then(|spec| self.fallback_for(spec));
-        let Some(mut decision) = deployment.decide(id, self.instances.of_app(id), ended, fallback, now) else { return };
+        let release = spec.as_ref().map(|spec| self.release_state(spec)).unwrap_or_default();
+        let Some(mut decision) = deployment.decide(id, self.instances.of_app(id), ended, release, now) else { return };
         if let Some(spec) = spec.as_ref().filter(|_| open.kind == ActionKind::ScaleApplication) {
             decision.launch = decision.launch.min(self.launch_limit(spec));
         }
@@ -67,7 +68,7 @@ impl Marathon {
             (None, Some(spec)) => self.want_good(spec, decision.launch),
             (None, None) => self.queue.clear_demand(id),
         }
-        let has_killed = self.kill_as_decided(spec.as_ref(), &decision);
+        let has_killed = self.kill_as_decided(spec.as_ref(), &decision, is_upgrade);
         let mut next = Deployment::clone(deployment);
         let gives_places = matches!(decision.room, Room::Made(_))
             || (is_upgrade && has_killed && spec.as_ref().is_some_and(RunSpec::is_resident));
@@ -121,7 +122,7 @@ impl Marathon {
     }
 
     /// Returns whether any instance is killed.
-    fn kill_as_decided(&mut self, spec: Option<&RunSpec>, decision: &Decision) -> bool {
+    fn kill_as_decided(&mut self, spec: Option<&RunSpec>, decision: &Decision, is_upgrade: bool) -> bool {
         let kill = match (&decision.kill, spec) {
             (Kill::These(these), _) => these.clone(),
             (Kill::Any(count), Some(spec)) => self.surplus(spec, *count as usize),
@@ -134,10 +135,19 @@ impl Marathon {
             // The cluster is full, so the master must know before the kills who gets the room.
             self.send_demands();
         }
+        let skips_drain = is_upgrade && spec.is_some_and(|spec| self.leaves_no_successor(spec, decision, &kill));
         for instance in &kill {
-            self.stop(instance);
+            if skips_drain { self.stop_undrained(instance) } else { self.stop(instance) }
         }
         !kill.is_empty()
+    }
+
+    /// Whether an upgrade stops its last instances, and can only start new ones afterwards. A drain that the app has not
+    /// asked for itself would then only add to the outage.
+    fn leaves_no_successor(&self, spec: &RunSpec, decision: &Decision, kill: &[TaskId]) -> bool {
+        let starts_afterwards = decision.launch == 0 || matches!(decision.room, Room::Made(_));
+        let is_last = self.instances.counts(spec.id()).wanted() as usize <= kill.len();
+        spec.instances() > 0 && starts_afterwards && is_last && !spec.labels().contains_key(DRAIN_LABEL)
     }
 
     /// Keeps an app or pod at its number of instances, whatever version those are of that are there. What nobody wants

@@ -2,6 +2,7 @@
 
 use crate::{
     app::{PathId, Timestamp},
+    group::Root,
     instances::Instance,
     launch::NewInstance,
     run_spec::RunSpec,
@@ -19,6 +20,13 @@ use std::{
 /// The images of an app or pod, by configuration version and container. An app's container has an empty name.
 pub(crate) type PinnedImages = BTreeMap<(Timestamp, String), ResolvedImage>;
 
+/// Why an app or pod gets a new configuration.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Cause {
+    Definition,
+    Secret,
+}
+
 impl View {
     /// Whether two versions of an app or pod are known to run different images, even if they name the same tags.
     pub(crate) fn have_different_images(&self, one: &RunSpec, other: &RunSpec) -> bool {
@@ -28,7 +36,7 @@ impl View {
     }
 
     /// The images of one configuration, by container.
-    fn images_of(&self, id: &PathId, config_version: Timestamp) -> impl Iterator<Item = (&str, &ResolvedImage)> {
+    pub fn images_of(&self, id: &PathId, config_version: Timestamp) -> impl Iterator<Item = (&str, &ResolvedImage)> {
         let all = self.images.get(id).into_iter().flat_map(|all| all.iter());
         all.filter(move |((version, _), _)| *version == config_version).map(|((_, name), image)| (name.as_str(), image))
     }
@@ -38,7 +46,7 @@ impl Marathon {
     pub(crate) fn add_pinned_images(&self, new: &mut NewInstance) {
         for task in &mut new.tasks {
             if let Some(image) = self.pinned_image(&new.instance, &task.id) {
-                Arc::make_mut(task).options.pinned_image = Some(Box::new(image.clone()));
+                Arc::make_mut(task).options.pinned_image = Some(Box::new(image.identity()));
             }
         }
     }
@@ -51,11 +59,49 @@ impl Marathon {
         };
         match self.pinned_image(&instance, &status.task) {
             None => self.pin_images(&instance.app, [(key(&instance, &status.task), image)].into()),
+            // Agents of 0.4 did not report an image's user and volumes.
+            Some(pinned) if pinned.is_same(&image) && pinned.user.is_none() && image.user.is_some() => {
+                self.pin_images(&instance.app, [(key(&instance, &status.task), image)].into());
+            }
             Some(pinned) if pinned.is_same(&image) => {}
             // One that serves already was started by an earlier release, and a migration must not stop halfway.
             Some(_) if instance.runs() || self.spec_of(&instance).is_some_and(|spec| spec.run_once().is_some()) => {}
             Some(_) => self.stop_undrained(&instance.id),
         }
+    }
+
+    /// The images that the changed apps and pods of `target` keep, although their tags may have moved. A restart follows
+    /// the tags, and so does a new definition with `forcePullImage`, unless it only gets another value of a secret.
+    pub(crate) fn kept_images(&self, target: &Root, cause: Cause) -> BTreeMap<PathId, PinnedImages> {
+        let apps = target.changed_apps(&self.view.root).into_iter().map(|change| change.id);
+        let changed = apps.chain(target.changed_pods(&self.view.root).into_iter().map(|change| change.id));
+        let kept = |id: PathId| {
+            let (before, after) = RunSpec::find(&self.view.root, &id).zip(RunSpec::find(target, &id))?;
+            let images = self.images_kept_by(before, &after, cause)?;
+            (!images.is_empty()).then_some((id, images))
+        };
+        changed.filter_map(kept).collect()
+    }
+
+    fn images_kept_by(&self, before: RunSpec, after: &RunSpec, cause: Cause) -> Option<PinnedImages> {
+        if after.config_version() != after.version() || after.runs_the_same_as(&before) {
+            return None;
+        }
+        let has_failed = self.view.failed_release(&before).is_some() || self.has_never_worked(&before);
+        let has_images = self.view.images_of(before.id(), before.config_version()).next().is_some();
+        let source = if !has_failed || (has_images && cause == Cause::Secret) {
+            before
+        } else {
+            // If the failed release had a new image, its fix must not return to the old one. The tag may be repaired.
+            self.view.last_good(&before).filter(|good| !self.view.have_different_images(&before, good))?
+        };
+        let (old, new) = (source.images(), after.images());
+        let is_kept = |container: &str| {
+            let both = old.get(container).zip(new.get(container));
+            both.is_some_and(|((old, _), (new, pulls))| old == new && (cause == Cause::Secret || !pulls))
+        };
+        let images = self.view.images_of(after.id(), source.config_version()).filter(|(name, _)| is_kept(name));
+        Some(images.map(|(name, image)| ((after.config_version(), name.to_owned()), image.clone())).collect())
     }
 
     /// Gives a configuration the images of an earlier one.
@@ -92,7 +138,7 @@ impl Marathon {
     }
 
     /// Stores these images, and drops those of versions that cannot run again.
-    fn pin_images(&mut self, id: &PathId, new: PinnedImages) {
+    pub(crate) fn pin_images(&mut self, id: &PathId, new: PinnedImages) {
         let apps = self.view.app_versions.get(id).into_iter().flat_map(|all| all.values()).map(|app| app.version_info);
         let pods = self.view.pod_versions.get(id).into_iter().flat_map(|all| all.values()).map(|pod| pod.version_info);
         let running = self.instances.of_app(id).map(|instance| instance.config_version);

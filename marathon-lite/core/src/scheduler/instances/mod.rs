@@ -6,3 +6,4 @@ pub(crate) mod images;
 pub(crate) mod run_once;
 pub(crate) mod status_updates;
 pub(crate) mod transitions;
+mod unreachable;

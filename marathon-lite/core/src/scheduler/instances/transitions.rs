@@ -1,7 +1,7 @@
 //! Carries out the transitions of instances: stores them first, then sends events and kills.
 
 use crate::{
-    app::UnreachableStrategy,
+    app::{AppDefinition, UnreachableStrategy},
     instances::{Instance, Restarts, Rules, TaskFailure, Transition, TransitionKind},
     run_spec::RunSpec,
     scheduler::{
@@ -11,7 +11,7 @@ use crate::{
     },
 };
 use proto_types::{AgentId, AgentInfo, KillPolicy, TaskId, TaskState};
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 impl Marathon {
     /// Does everything that follows from what happened to an instance.
@@ -27,6 +27,7 @@ impl Marathon {
         let Some(instance) = transition.after.as_ref().or(transition.before.as_ref()) else { return };
         self.dirty.insert(instance.app.clone());
         self.demands.note_ending(instance);
+        self.count_lost_instance(&transition);
         if transition.started_running() && !instance.goal_stopped {
             self.start_probes(instance);
         }
@@ -81,6 +82,7 @@ impl Marathon {
             let restarts = Restarts::with(self.view.restarts.get(id), instance, end, spec.backoff().max);
             self.outbox.put(&Key::Restarts(id.clone()), stored::restarts(&restarts));
             self.view.restarts.insert(id.clone(), restarts);
+            self.note_failure(id);
         }
     }
 
@@ -124,12 +126,22 @@ impl Marathon {
     /// What the policy leaves open is as the instance's app says.
     fn stop_as(&mut self, id: &TaskId, policy: KillPolicy, for_good: bool) {
         let Some(instance) = self.instances.get(id).cloned() else { return };
-        let spec = self.spec_of(&instance);
+        let spec = self.spec_of(&instance).map(|spec| self.with_present_count(spec));
         let own = rules(spec.as_ref());
         let unreachable = if for_good { UnreachableStrategy::default() } else { own.unreachable };
         let rules = Rules { kill_policy: policy.or(own.kill_policy), unreachable, ..own };
         let transition = self.instances.stop(id, &rules, self.wall());
         self.apply_transition(transition);
+    }
+
+    /// An instance with a volume only drains if its app has others, and the app may have been scaled since its launch.
+    fn with_present_count(&self, spec: RunSpec) -> RunSpec {
+        match (&spec, self.view.root.app(spec.id())) {
+            (RunSpec::App(app), Some(present)) if app.is_resident() && app.instances < present.instances => {
+                RunSpec::App(Arc::new(AppDefinition { instances: present.instances, ..AppDefinition::clone(app) }))
+            }
+            _ => spec,
+        }
     }
 
     /// What the app or pod said when an instance was launched from it; none: that version is not kept any more.

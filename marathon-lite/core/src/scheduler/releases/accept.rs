@@ -1,33 +1,29 @@
 //! Follows each release from the start of its deployment until it is accepted or has failed.
 
-use super::{ReleaseFailure, Releases};
+use super::{PreviousGood, ReleaseFailure, Releases, stability::HealthyTime};
 use crate::{
     app::PathId,
     deployment::{ActionKind, Deployment},
+    instances::Instance,
     run_spec::RunSpec,
     scheduler::{
         Marathon,
         stored::{self, Key},
     },
 };
-use std::time::Duration;
-
-/// Without health checks, even an instance that crashes serves for a moment. So one of them must run for this long.
-const STABLE_AFTER: Duration = Duration::from_secs(10);
-
-/// A shorter crash loop may end by itself, for example when a database of the same deployment is ready.
-const CRASH_LOOP_MAX: Duration = Duration::from_secs(10);
+use std::{sync::Arc, time::Duration};
 
 impl Marathon {
-    /// Accepts or gives up the current release of an app or pod, if it is time for that.
+    /// Accepts the current release of an app or pod, if it is time for that.
     pub(crate) fn follow_release(&mut self, id: &PathId) {
-        match RunSpec::find(&self.view.root, id) {
+        let spec = RunSpec::find(&self.view.root, id);
+        spec.iter().for_each(|spec| self.check_crash_loop(spec));
+        match spec {
             Some(spec) if self.is_accepted(&spec) => {}
-            Some(spec) if self.works(&spec, STABLE_AFTER) => self.accept(&spec),
             Some(spec) => {
-                self.give_up_crash_loop(&spec);
-                if self.instances.counts(id).serving > 0 {
-                    self.fallbacks.watched.insert(id.clone());
+                self.follow_stability(&spec);
+                if self.view.is_stable(&spec) && self.has_taken_over(&spec) {
+                    self.accept(&spec);
                 }
             }
             None => {
@@ -48,18 +44,25 @@ impl Marathon {
             if !is_rolling_out && before.config_version() == after.config_version() {
                 continue;
             }
-            // A release that works when the next one begins gets no more time to show it.
-            let is_restarting = self.view.is_restarting(&before, self.wall());
-            if !self.is_accepted(&before) && !is_restarting && self.works(&before, Duration::ZERO) {
+            let is_first = self.view.releases.get(&action.id).is_none_or(|all| all.last_good.is_none());
+            if self.view.is_restarting(&before, self.wall()) {
+                self.withdraw_acceptance(&before);
+            } else if is_first && self.has_taken_over(&before) {
+                // A first version that works so far is better than no version to fall back to.
                 self.accept(&before);
             }
-            self.change_releases(&action.id, |all| (all.is_rolling_out, all.failure) = (is_rolling_out, None));
+            self.change_releases(&action.id, |all| {
+                (all.is_rolling_out, all.failure) = (is_rolling_out, None);
+                if before.config_version() != after.config_version() {
+                    (all.stable, all.healthy) = (None, HealthyTime::default());
+                }
+            });
         }
     }
 
     /// A failed release gets another attempt, for which its earlier crash loop does not count.
     pub(crate) fn retry_release(&mut self, id: &PathId) {
-        self.change_releases(id, |all| all.failure = None);
+        self.change_releases(id, |all| (all.failure, all.stable, all.healthy) = (None, None, HealthyTime::default()));
         if let Some(restarts) = self.view.restarts.get_mut(id) {
             restarts.streak = None;
             self.outbox.put(&Key::Restarts(id.clone()), stored::restarts(restarts));
@@ -89,32 +92,22 @@ impl Marathon {
         self.change_releases(spec.id(), |all| all.failure = Some(failure));
     }
 
-    /// Gives up a release whose deployment has succeeded, but whose instances never keep running.
-    fn give_up_crash_loop(&mut self, spec: &RunSpec) {
-        let Some(restarts) = self.view.restarts_of(spec).filter(|_| !self.is_stable(spec)) else { return };
-        let has_lasted =
-            restarts.streak.as_ref().is_some_and(|all| all.repeats && all.until.since(all.since) >= CRASH_LOOP_MAX);
-        // The new version may have converted the data in a volume.
-        if has_lasted && !spec.is_resident() && !self.view.is_unfinished(spec) && self.view.last_good(spec).is_some() {
-            self.fail_release(spec, "its instances kept failing right after the deployment".to_owned());
-        }
-    }
-
     /// In a crash loop, an instance may serve for a moment.
     pub(crate) fn has_never_worked(&self, spec: &RunSpec) -> bool {
-        let time = if self.view.is_restarting(spec, self.wall()) { STABLE_AFTER } else { Duration::ZERO };
+        let is_restarting = self.view.is_restarting(spec, self.wall());
+        let time = if is_restarting { self.view.min_healthy_time(spec) } else { Duration::ZERO };
         let accepted = self.view.releases.get(spec.id()).map_or(&[][..], |all| &all.accepted);
         !accepted.contains(&spec.config_version()) && !self.has_run_for(spec, time)
     }
 
-    fn is_accepted(&self, spec: &RunSpec) -> bool {
+    pub(super) fn is_accepted(&self, spec: &RunSpec) -> bool {
         let current = Some(spec.config_version());
         let is_latest = |all: &Releases| all.last_good == current && all.accepted.last().copied() == current;
         self.view.releases.get(spec.id()).is_some_and(|all| is_latest(all) && all.failure.is_none())
     }
 
-    /// Whether a release has replaced the old instances, and one of its own has run for this long.
-    fn works(&self, spec: &RunSpec, time: Duration) -> bool {
+    /// Whether a release has replaced the old instances, and one of its own serves.
+    fn has_taken_over(&self, spec: &RunSpec) -> bool {
         if self.view.releases.get(spec.id()).is_some_and(|all| all.is_rolling_out) {
             return false;
         }
@@ -127,17 +120,22 @@ impl Marathon {
                 && wanted.all(|one| one.config_version == spec.config_version())
         };
         !self.unconfirmed.has(spec.id())
-            && self.has_run_for(spec, time)
+            && self.has_run_for(spec, Duration::ZERO)
             && (self.view.failed_release(spec).is_none() || is_complete())
     }
 
-    pub(super) fn is_stable(&self, spec: &RunSpec) -> bool {
-        self.has_run_for(spec, STABLE_AFTER)
+    /// Whether an instance of this release serves, and has run for this long.
+    pub(super) fn has_run_for(&self, spec: &RunSpec, time: Duration) -> bool {
+        self.serving_for(spec, time).next().is_some()
     }
 
-    fn has_run_for(&self, spec: &RunSpec, time: Duration) -> bool {
-        let mut own = self.instances.of_app(spec.id()).filter(|one| one.config_version == spec.config_version());
-        own.any(|one| one.serves() && one.started_at.is_some_and(|started| self.wall().since(started) >= time))
+    pub(super) fn serving_for<'a>(
+        &'a self,
+        spec: &'a RunSpec,
+        time: Duration,
+    ) -> impl Iterator<Item = &'a Arc<Instance>> {
+        let own = self.instances.of_app(spec.id()).filter(|one| one.config_version == spec.config_version());
+        own.filter(move |one| one.serves() && one.started_at.is_some_and(|started| self.wall().since(started) >= time))
     }
 
     pub(super) fn accept(&mut self, spec: &RunSpec) {
@@ -147,7 +145,14 @@ impl Marathon {
             earlier.filter(|one| **one != current).filter_map(|one| self.view.release(id, *one)).collect();
         earlier.pop_if(|last| !self.view.is_rollback_step(last, spec));
         let accepted = earlier.iter().map(RunSpec::config_version).chain([current]).collect();
-        self.change_releases(id, |all| *all = Releases { last_good: Some(current), accepted, ..Releases::default() });
+        let replaced_at = self.wall();
+        self.change_releases(id, |all| {
+            let replaced = all.last_good.filter(|good| *good != current);
+            let previous = replaced.map(|config_version| PreviousGood { config_version, replaced_at }).or(all.previous);
+            // A release that was rolled back must never return by itself.
+            let previous = previous.filter(|one| all.accepted.contains(&one.config_version));
+            *all = Releases { last_good: Some(current), accepted, previous, ..Releases::default() };
+        });
     }
 
     pub(super) fn change_releases(&mut self, id: &PathId, change: impl FnOnce(&mut Releases)) {

@@ -4,15 +4,12 @@
 //! blocks the release, which may be the fix for it.
 
 use crate::{
-    app::{PathId, Timestamp},
-    deployment::{Decision, Fallback},
+    app::{AppDefinition, PathId, Timestamp},
+    deployment::{Decision, ReleaseState},
     run_spec::RunSpec,
     scheduler::{Body, Marathon},
 };
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// How long the last good version looks for a place. This lets a drain find out that there is none.
 const OLD_TURN: Duration = Duration::from_secs(8);
@@ -24,8 +21,6 @@ const NEW_TURN: Duration = Duration::from_secs(40);
 #[derive(Debug, Default)]
 pub(crate) struct Fallbacks {
     active: BTreeMap<PathId, Turn>,
-    /// The apps and pods whose releases wait for time to pass.
-    pub(super) watched: BTreeSet<PathId>,
 }
 
 #[derive(Debug)]
@@ -42,12 +37,15 @@ impl Fallbacks {
         self.active.get(id).map(|turn| &turn.good)
     }
 
-    pub(crate) fn roles(&self) -> impl Iterator<Item = &str> {
-        self.active.values().filter_map(|turn| turn.good.role())
+    pub(crate) fn apps(&self) -> impl Iterator<Item = &Arc<AppDefinition>> {
+        self.active.values().filter_map(|turn| match &turn.good {
+            RunSpec::App(app) => Some(app),
+            RunSpec::Pod(_) => None,
+        })
     }
 
-    pub(crate) fn take_watched(&mut self) -> BTreeSet<PathId> {
-        std::mem::take(&mut self.watched)
+    pub(crate) fn roles(&self) -> impl Iterator<Item = &str> {
+        self.active.values().filter_map(|turn| turn.good.role())
     }
 }
 
@@ -73,10 +71,10 @@ impl Marathon {
         }
     }
 
-    /// What the upgrade to this version has to know about the last good one.
-    pub(crate) fn fallback_for(&self, spec: &RunSpec) -> Option<Fallback> {
-        let config_version = self.fallbacks.of(spec.id())?.config_version();
-        Some(Fallback { config_version, awaits_stable: self.view.restarts_of(spec).is_some() && !self.is_stable(spec) })
+    /// What a deployment to this version has to know about its release.
+    pub(crate) fn release_state(&self, spec: &RunSpec) -> ReleaseState {
+        let fallback = self.fallbacks.of(spec.id()).map(RunSpec::config_version);
+        ReleaseState { fallback, is_unstable: !self.view.is_stable(spec) }
     }
 
     /// The last good version, if it is its turn in the launch queue.

@@ -1,12 +1,16 @@
 //! The last good version of each app and pod.
 //!
-//! A release is a change of more than the number of instances, and is named by its `lastConfigChangeAt`. It is accepted
-//! when it has replaced the old instances and keeps running.
+//! A release is a change of more than the number of instances, and is named by its `lastConfigChangeAt`. It is stable
+//! when its first instances have stayed healthy, and accepted when it has also replaced the old instances.
 
 mod accept;
+mod crash_loop;
+mod failing;
 pub(crate) mod fallback;
 mod recover;
 mod rollback;
+mod routing;
+mod stability;
 
 use super::View;
 use crate::{
@@ -24,6 +28,19 @@ pub struct Releases {
     pub(crate) failure: Option<ReleaseFailure>,
     /// Whether a deployment has yet to replace the instances. A new leader reads this from the deployments.
     pub(crate) is_rolling_out: bool,
+    /// The release that is stable, but not accepted yet.
+    pub(crate) stable: Option<Timestamp>,
+    /// The last good version before the present one, for the case that the present one begins to crash.
+    pub(crate) previous: Option<PreviousGood>,
+    pub(crate) healthy: stability::HealthyTime,
+    /// Whether an instance has failed since the last check for a crash loop.
+    pub(crate) has_new_failure: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct PreviousGood {
+    pub(crate) config_version: Timestamp,
+    pub(crate) replaced_at: Timestamp,
 }
 
 /// Why a release was given up, although its definition is still the current one.
@@ -63,7 +80,7 @@ impl View {
     }
 
     /// The last good version, if it is another release and can run in the place of this one.
-    fn last_good(&self, spec: &RunSpec) -> Option<RunSpec> {
+    pub(crate) fn last_good(&self, spec: &RunSpec) -> Option<RunSpec> {
         let config_version = self.releases.get(spec.id())?.last_good.filter(|good| *good != spec.config_version())?;
         let good = self.release(spec.id(), config_version)?;
         let can_run = good.is_pod() == spec.is_pod()
@@ -75,8 +92,9 @@ impl View {
 
     /// The versions that replacements and the next rollback need.
     pub(crate) fn good_versions(&self, id: &PathId) -> Vec<Timestamp> {
-        let needed =
-            self.releases.get(id).into_iter().flat_map(|all| all.accepted.iter().rev().take(2).chain(&all.last_good));
+        let Some(all) = self.releases.get(id) else { return Vec::new() };
+        let previous = all.previous.map(|previous| previous.config_version);
+        let needed = all.accepted.iter().rev().take(2).chain(&all.last_good).chain(&previous);
         needed.filter_map(|config_version| Some(self.release(id, *config_version)?.version())).collect()
     }
 

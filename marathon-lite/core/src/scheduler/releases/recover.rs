@@ -29,9 +29,10 @@ impl Marathon {
         if spec.run_once().is_some() || self.view.is_unfinished(spec) {
             return;
         }
-        if !has_failed || self.is_stable(spec) {
-            // It may have run for months, so its next crash loop must not start the version before it.
+        if !has_failed || self.has_run_for(spec, self.view.min_healthy_time(spec)) {
             self.accept(spec);
+            // It may have run for months, so its next crash loop must not start the version before it.
+            self.change_releases(id, |all| all.previous = None);
         } else {
             self.fail_release(spec, "its deployment did not finish".to_owned());
         }

@@ -151,7 +151,10 @@ impl Marathon {
         for undone in apps.chain(pods) {
             let (id, config_version) = (undone.id(), undone.config_version());
             if RunSpec::find(&self.view.root, id).is_some_and(|now| now.config_version() != config_version) {
-                self.change_releases(id, |all| all.accepted.retain(|one| *one != config_version));
+                self.change_releases(id, |all| {
+                    all.accepted.retain(|one| *one != config_version);
+                    all.previous = all.previous.filter(|one| one.config_version != config_version);
+                });
             }
         }
     }

@@ -9,7 +9,7 @@ use crate::{
     group::STABLE_ADDRESSES_LABEL,
     instances::Instance,
     run_spec::RunSpec,
-    scheduler::{Answer, Body, Command, Edit, Marathon, Refused, RequestId},
+    scheduler::{Answer, Body, Command, Edit, Marathon, Refused, RequestId, instances::images::Cause},
 };
 use access::Identity;
 use proto_types::TaskId;
@@ -54,6 +54,7 @@ impl Marathon {
         let capabilities = Capabilities {
             user,
             catalog: self.view.secrets.clone(),
+            fallbacks: self.fallbacks.apps().cloned().collect(),
             ..self.config.capabilities.within(&self.view.root)
         };
         let editor = Editor { view: &self.view, capabilities: &capabilities, version };
@@ -80,8 +81,10 @@ impl Marathon {
         // The user may have repaired an image under its tag. A rollback must return to the image that worked.
         let applied = retried.iter().filter(|_| undone.is_none()).filter_map(|id| RunSpec::find(&edited.root, id));
         let follow_tags: Vec<RunSpec> = applied.filter(|spec| self.has_never_worked(spec)).collect();
+        let kept = if undone.is_some() { BTreeMap::new() } else { self.kept_images(&edited.root, Cause::Definition) };
         match self.deploy_with_retries(caller, edited.root, &retried, force, is_rollback) {
             Ok(deployment) => {
+                kept.into_iter().for_each(|(id, images)| self.pin_images(&id, images));
                 follow_tags.iter().for_each(|spec| self.unpin_images(spec));
                 if let Edit::RollBack { id, version } = edit {
                     self.forget_undone_releases(&before.root);

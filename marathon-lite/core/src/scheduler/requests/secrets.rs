@@ -7,6 +7,7 @@ use crate::{
     run_spec::RunSpec,
     scheduler::{
         Answer, Marathon, Refused,
+        instances::images::Cause,
         stored::{self, Key},
     },
     secrets::{self, Content, Entry, Holds, Name, Rollout, Use, Version},
@@ -143,7 +144,9 @@ impl Marathon {
             self.view.specs().filter(|spec| self.version_of_fallback(spec, name).is_some_and(|old| old != to));
         let retried = self.retried_releases(caller, lacking.map(|spec| spec.id().clone()).collect(), &root)?;
         self.check_deployment_limit(&root, &retried, force)?;
+        let kept = self.kept_images(&root, Cause::Secret);
         let deployment = self.deploy_with_retries(caller, root, &retried, force, false)?;
+        kept.into_iter().for_each(|(id, images)| self.pin_images(&id, images));
         if entry.current != to {
             entry.rollout = from.map(|from| Rollout { deployment: deployment.clone(), from });
             entry.current = to;

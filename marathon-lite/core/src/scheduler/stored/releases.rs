@@ -2,7 +2,7 @@
 
 use crate::{
     app::Timestamp,
-    scheduler::{ReleaseFailure, Releases},
+    scheduler::{PreviousGood, ReleaseFailure, Releases},
     stored::{Read, Stored, bytes, moment, or_malformed, parse, text},
 };
 use serde_json::{Value, json};
@@ -12,7 +12,13 @@ pub(crate) fn releases(releases: &Releases) -> Vec<u8> {
         json!({"configVersion": config_version.millis(), "at": at.millis(), "reason": reason})
     });
     let accepted: Vec<u64> = releases.accepted.iter().map(|one| one.millis()).collect();
-    bytes(&json!({"lastGood": releases.last_good.map(Timestamp::millis), "accepted": accepted, "failure": failure}))
+    let previous = releases.previous.map(|PreviousGood { config_version, replaced_at }| {
+        json!({"configVersion": config_version.millis(), "replacedAt": replaced_at.millis()})
+    });
+    let [last_good, stable] = [releases.last_good, releases.stable].map(|one| one.map(Timestamp::millis));
+    bytes(&json!({
+        "lastGood": last_good, "accepted": accepted, "failure": failure, "stable": stable, "previous": previous,
+    }))
 }
 
 pub(crate) fn read_releases(bytes: &[u8]) -> Read<Releases> {
@@ -22,7 +28,17 @@ pub(crate) fn read_releases(bytes: &[u8]) -> Read<Releases> {
         last_good: stored.may("lastGood", moment)?,
         accepted: stored.each("accepted", |value| or_malformed(value, moment))?,
         failure: stored.get("failure").map(failure_of).transpose()?,
-        is_rolling_out: false,
+        stable: stored.may("stable", moment)?,
+        previous: stored.get("previous").map(previous_of).transpose()?,
+        ..Releases::default()
+    })
+}
+
+fn previous_of(value: &Value) -> Read<PreviousGood> {
+    let stored = Stored::of(value)?;
+    Ok(PreviousGood {
+        config_version: stored.need("configVersion", moment)?,
+        replaced_at: stored.need("replacedAt", moment)?,
     })
 }
 

@@ -2,16 +2,31 @@
 
 use crate::{
     app::PathId,
+    constraints::{AgentView, Placed, Rules},
     group::Root,
     json::Refusal,
-    launch::unmet_need,
+    launch::{growth, unmet_need},
     reservations::Status,
     run_spec::RunSpec,
     scheduler::{Edit, Marathon, View, deploys},
 };
 use access::Identity;
-use proto_types::AgentId;
-use std::collections::BTreeSet;
+use durable_core::dry_run::Scenario;
+use proto_types::{AgentId, ResourceName, Role, Scalar, time::Monotonic};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+/// What was free on an agent counts for this long. An older description is left over from an earlier edit.
+const FREE_VALID_FOR: Duration = Duration::from_secs(10);
+
+/// The agents with volumes, as the master described them before the latest edit that concerned one.
+#[derive(Debug, Default)]
+pub(crate) struct VolumeAgents {
+    pub(crate) scenario: Scenario,
+    pub(crate) described_at: Monotonic,
+}
 
 impl View {
     /// The agents with volumes in use, if this edit may change how an app or pod with one runs.
@@ -34,25 +49,76 @@ impl View {
     }
 }
 
+/// The field that cannot work, and the reason.
+type Unmet = (String, String);
+
+/// How much more than now the apps of one edit need, on each agent and in each role.
+#[derive(Default)]
+struct Growth {
+    on_agents: BTreeMap<(AgentId, ResourceName), Scalar>,
+    in_roles: BTreeMap<(Role, ResourceName), Scalar>,
+}
+
+impl Growth {
+    fn add(&mut self, more: &[(ResourceName, Scalar)], agent: &AgentId, role: &Role, room: &Scenario) -> Option<Unmet> {
+        let free = room.agents.get(agent)?.free.unreserved();
+        more.iter().find_map(|(name, more)| {
+            let add = |sum: &mut Scalar| {
+                *sum = Scalar::from_milli(sum.milli().saturating_add(more.milli()));
+                *sum
+            };
+            let on_agent = add(self.on_agents.entry((agent.clone(), name.clone())).or_default());
+            let in_role = add(self.in_roles.entry((role.clone(), name.clone())).or_default());
+            let (free, headroom) = (free.scalar(name), room.headrooms.get(role).and_then(|all| all.get(name)));
+            let why = if on_agent > free {
+                format!("the change needs {on_agent} {name} more, and the agent has {free} free; stop other work there first")
+            } else {
+                let left = headroom.filter(|left| in_role > *left)?;
+                format!("the change needs {in_role} {name} more, but limits and guarantees leave role {role} only {left}")
+            };
+            Some((format!("/{name}"), why))
+        })
+    }
+}
+
 impl Marathon {
     /// Agents that the master has not described count as large enough.
     pub(crate) fn check_volume_agents(&self, target: &Root) -> Result<(), Refusal> {
+        let mut total = Growth::default();
         for id in self.view.reservations.apps() {
             let Some((old, new)) = RunSpec::find(&self.view.root, id).zip(RunSpec::find(target, id)) else { continue };
-            if new.instances() == 0 || new.runs_the_same_as(&old) {
-                continue;
+            if new.instances() > 0 && !new.runs_the_same_as(&old) {
+                self.check_change(&old, &new, target, &mut total)?;
             }
-            for reservation in self.view.reservations.having(id, Status::Attached) {
-                let agent = &reservation.placeholder.agent;
-                let Some(info) = self.volume_agents.get(agent) else { continue };
-                let is_taken = |port| self.keeps_port(agent, port, id, target);
-                if let Some((field, why)) = unmet_need(&old, &new, &info.resources, is_taken) {
-                    let host = &info.hostname;
-                    return Err(Refusal::invalid(
-                        field,
-                        format!("{id} could not start on {host}, where its volume is: {why}"),
-                    ));
-                }
+        }
+        Ok(())
+    }
+
+    fn check_change(&self, old: &RunSpec, new: &RunSpec, target: &Root, total: &mut Growth) -> Result<(), Refusal> {
+        let (id, role, room) = (new.id(), self.view.settings.role_of(new), &self.volume_agents.scenario);
+        let is_recent = self.now.monotonic.since(self.volume_agents.described_at) < FREE_VALID_FOR;
+        let mut counts: BTreeMap<&AgentId, u64> = BTreeMap::new();
+        for reservation in self.view.reservations.having(id, Status::Attached) {
+            *counts.entry(&reservation.placeholder.agent).or_default() += 1;
+        }
+        let (old_rules, new_rules) = (Rules::new(old.constraints()), Rules::new(new.constraints()));
+        let (mut old_placed, mut new_placed) = (Placed::new(&old_rules), Placed::new(&new_rules));
+        for (agent, count) in counts {
+            let Some(described) = room.agents.get(agent) else { continue };
+            let place = AgentView::from(&*described.info);
+            let was_excluded = first_broken(&old_rules, &mut old_placed, &place, count).is_some();
+            let broken = first_broken(&new_rules, &mut new_placed, &place, count).filter(|_| !was_excluded);
+            let is_taken = |port| self.keeps_port(agent, port, id, target);
+            let unmet = broken
+                .map(|index| (constraints_field(new), why_excluded(new, index)))
+                .or_else(|| unmet_need(old, new, &described.info.resources, is_taken))
+                .or_else(|| total.add(&growth(old, new, count), agent, &role, room).filter(|_| is_recent));
+            if let Some((field, why)) = unmet {
+                let host = &described.info.hostname;
+                return Err(Refusal::invalid(
+                    field,
+                    format!("{id} could not start on {host}, where its volume is: {why}"),
+                ));
             }
         }
         Ok(())
@@ -68,4 +134,22 @@ impl Marathon {
         let mut instances = self.view.instances.values().flat_map(|of_app| of_app.values());
         instances.any(|one| one.agent == *agent && one.host_ports.contains(&port) && stays(&one.app))
     }
+}
+
+/// Places `count` instances on an agent, and returns the index of the first constraint that this breaks.
+fn first_broken(rules: &Rules, placed: &mut Placed, place: &AgentView<'_>, count: u64) -> Option<usize> {
+    (0..count).find_map(|_| {
+        let broken = rules.evaluate(place, placed).broken;
+        placed.add(rules, place, true);
+        Some(broken?.index)
+    })
+}
+
+fn constraints_field(spec: &RunSpec) -> String {
+    if spec.is_pod() { "/scheduling/placement/constraints" } else { "/constraints" }.to_owned()
+}
+
+fn why_excluded(spec: &RunSpec, index: usize) -> String {
+    let constraint = crate::app::render::constraint(&spec.constraints()[index]);
+    format!("the constraint {constraint} excludes that agent; scale to 0 and move the volume first")
 }

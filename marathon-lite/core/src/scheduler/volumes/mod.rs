@@ -14,6 +14,7 @@ mod rows;
 
 pub use commands::{Replaced, VolumeCommand};
 pub(crate) use expire::warning_time;
+pub(crate) use fit::VolumeAgents;
 pub use rows::VolumeRow;
 
 use super::RequestId;

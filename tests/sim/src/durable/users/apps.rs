@@ -4,7 +4,7 @@ use crate::{kernel::Event, world::World};
 use marathon_lite_core::{
     app::PathId,
     run_spec::RunSpec,
-    scheduler::{Answer, Command, Edit, Refused, RequestId, View},
+    scheduler::{Answer, Command, Edit, Refused, RequestId, View, VolumeCommand},
 };
 use serde_json::{Value, json};
 
@@ -19,6 +19,8 @@ struct Template {
     failures_max: u32,
     /// The port that it asks of HAProxy, in conflict with another app. Without one, it has a host name.
     port: Option<u16>,
+    has_readiness_check: bool,
+    has_volume: bool,
 }
 
 const APP: Template = Template {
@@ -29,12 +31,22 @@ const APP: Template = Template {
     drain_seconds: 30,
     failures_max: 3,
     port: None,
+    has_readiness_check: false,
+    has_volume: false,
 };
 
-const TEMPLATES: [Template; 6] = [
+const TEMPLATES: [Template; 7] = [
     APP,
     Template { id: "/shop/api", minimum_health: 0.5, over_capacity: 0.0, drain_seconds: 10, ..APP },
-    Template { id: "/shop/cart", over_capacity: 0.0, drain_seconds: 0, failures_max: 0, ..APP },
+    Template {
+        id: "/shop/cart",
+        over_capacity: 0.0,
+        drain_seconds: 0,
+        failures_max: 0,
+        has_readiness_check: true,
+        ..APP
+    },
+    Template { id: "/shop/db", minimum_health: 0.0, over_capacity: 0.0, drain_seconds: 0, has_volume: true, ..APP },
     Template { id: "/left", port: Some(9000), failures_max: 0, ..APP },
     Template { id: "/right", port: Some(9000), ..APP },
     Template { id: "/pod", is_pod: true, over_capacity: 0.5, ..APP },
@@ -66,6 +78,11 @@ impl Definition {
         template.map_or(0, |template| (f64::from(instances) * template.minimum_health).ceil() as usize)
     }
 
+    #[must_use]
+    pub fn has_readiness_check(id: &PathId) -> bool {
+        TEMPLATES.iter().any(|template| template.id == id.as_str() && template.has_readiness_check)
+    }
+
     /// Whether tasks with this command pass health checks.
     #[must_use]
     pub fn serves(command: &str) -> bool {
@@ -90,9 +107,9 @@ impl Template {
             Some(port) => ("HAPROXY_0_PORT", port.to_string()),
             None => ("HAPROXY_0_VHOST", format!("{}.test", self.id[1..].replace('/', "-"))),
         };
-        json!({
+        let mut app = json!({
             "id": self.id, "cmd": command, "instances": instances, "cpus": 0.25, "mem": 64,
-            "portDefinitions": [{"port": 0}],
+            "portDefinitions": [{"port": 0, "name": "http"}],
             "labels": {
                 "command": command,
                 "HAPROXY_GROUP": "external",
@@ -106,7 +123,16 @@ impl Template {
             "maxLaunchDelaySeconds": 10,
             "upgradeStrategy": self.upgrade_strategy(),
             "unreachableStrategy": unreachable_strategy(),
-        })
+        });
+        if self.has_readiness_check {
+            app["readinessChecks"] = json!([{"portName": "http", "intervalSeconds": 2, "timeoutSeconds": 1}]);
+        }
+        if self.has_volume {
+            let volume = json!({"containerPath": "data", "mode": "RW", "persistent": {"size": 10}});
+            (app["container"], app["unreachableStrategy"]) =
+                (json!({"type": "MESOS", "volumes": [volume]}), json!("disabled"));
+        }
+        app
     }
 
     fn pod(&self, Definition { command, instances }: &Definition) -> Value {
@@ -134,11 +160,21 @@ fn unreachable_strategy() -> Value {
     json!({"inactiveAfterSeconds": 10, "expungeAfterSeconds": 40})
 }
 
+/// A volume of an app whose agent is gone. Its instance waits until the user gives the data up.
+fn lost_volume(view: &View, id: &PathId) -> Option<String> {
+    view.volumes_of(id).into_iter().find(|row| row.state == "waiting").map(|row| row.name.to_string())
+}
+
 impl World {
     pub(crate) fn on_app_user_acts(&mut self) {
         self.plan_request(Event::AppUserActs);
         let template = &TEMPLATES[self.kernel.rngs.users.index(TEMPLATES.len())];
         let (Some((_, view)), Ok(id)) = (self.marathon(), PathId::parse(template.id)) else { return };
+        if let Some(name) = lost_volume(view, &id).filter(|_| self.faults_over) {
+            let request = self.next_request();
+            self.kernel.note(format_args!("request {request}: detach {name}"));
+            return self.ask_marathon(RequestId(request), Command::Volume(VolumeCommand::Detach(name)));
+        }
         let present = Definition::find(view, &id);
         let instance = view.instances.get(&id).and_then(|instances| instances.keys().next().cloned());
         let (request, exists) = (self.next_request(), present.is_some());

@@ -6,23 +6,13 @@ use crate::{
     deployment::{Decision, InstanceView, Kill},
 };
 
-/// The last good version of an app or pod that is being upgraded.
-#[derive(Debug, Clone, Copy)]
-pub struct Fallback {
-    pub config_version: Timestamp,
-    /// Whether new instances don't count yet, because others have failed and none has run for long.
-    pub awaits_stable: bool,
-}
-
-pub(super) fn replace(input: &Replace<'_>, fallback: Fallback) -> Decision {
-    let is_good = |view: &InstanceView| view.config_version == fallback.config_version;
+pub(super) fn replace(input: &Replace<'_>, last_good: Timestamp) -> Decision {
+    let is_good = |view: &InstanceView| view.config_version == last_good;
     let old = || input.views.iter().filter(|view| !view.is_new && view.stays());
     let leaving = old().filter(|view| view.leaving).count();
     // The upgrade would take the starting replacements of a drain for a surplus.
     let moving: Vec<_> = old().filter(|view| is_good(view) && !view.leaving && !view.serves()).take(leaving).collect();
-    let counted = input.views.iter().filter(|view| !moving.contains(view));
-    let views: Vec<_> =
-        counted.map(|view| InstanceView { ready: view.ready && !fallback.awaits_stable, ..view.clone() }).collect();
+    let views: Vec<_> = input.views.iter().filter(|view| !moving.contains(view)).cloned().collect();
     let counted = Replace { views: &views, ..*input };
     let (mut decision, counts) = (replace_old(&counted), Counts::of(&counted));
     let bounds = Bounds::of(input, &counts, decision.canary.limit(&input.strategy.canary_steps, input.instances));

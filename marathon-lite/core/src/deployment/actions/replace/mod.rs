@@ -19,8 +19,6 @@
 
 mod fallback;
 
-pub use fallback::Fallback;
-
 use crate::{
     app::{KillSelection, Timestamp, UpgradeStrategy},
     deployment::{Canary, Decision, InstanceView, Kill, Outcome, Room},
@@ -46,8 +44,8 @@ pub struct Replace<'a> {
     pub canary: Canary,
     /// How many new ones were in service when old ones last ended to make room for others.
     pub room_made: Option<u32>,
-    /// None: new instances replace the old ones that end by themselves.
-    pub fallback: Option<Fallback>,
+    /// The last good version. None: new instances replace the old ones that end by themselves.
+    pub fallback: Option<Timestamp>,
     /// See [`crate::deployment::OpenAction::old_max`].
     pub old_max: Option<u32>,
     pub now: Timestamp,
@@ -78,7 +76,10 @@ fn replace_old(input: &Replace<'_>) -> Decision {
     let first = |new, count: u32| first_to_kill(input.views, input.kill_selection, new, count as usize);
     let mut kill = first(false, old_kills);
     kill.extend(first(true, surplus));
-    kill.extend(input.views.iter().filter(|view| !view.is_new && view.is_forgotten()).map(|view| view.id.clone()));
+    if counts.taken_over >= input.instances {
+        // Until then, an unreachable instance may be one of the few that still answer.
+        kill.extend(input.views.iter().filter(|view| !view.is_new && view.is_forgotten()).map(|view| view.id.clone()));
+    }
     let all_new = counts.taken_over >= input.instances && counts.new_active + input.ended <= input.instances;
     let remaining = input.instances.saturating_sub(counts.taken_over) + counts.old_active;
     let outcome = if all_new && counts.old_active == 0 && canary.limit(steps, input.instances).is_none() {

@@ -172,8 +172,9 @@ fn without_a_good_version_new_ones_replace_old_ones_that_die() {
 }
 
 #[test]
-fn those_that_count_no_more_are_killed_beside_the_others() {
-    assert_eq!(step(1.0, 1.0, 2, "HHi"), "kill [i2] launch 2");
+fn those_that_count_no_more_are_killed_when_the_new_ones_have_taken_over() {
+    assert_eq!(step(1.0, 1.0, 2, "HHi"), "kill [] launch 2");
+    assert_eq!(step(1.0, 1.0, 2, "NNi"), "kill [i2] launch 0 finished");
     assert_eq!(step(1.0, 1.0, 2, "NN"), "kill [] launch 0 finished");
 }
 
@@ -270,6 +271,6 @@ fn those_that_end_for_room_end_beside_the_others() {
     let (strategy, views) = (UpgradeStrategy::new(1.0, 1.0), views("HHi"));
     let decision = replace(&input(&strategy, 2, &views));
     let made = decision.clone().making_room(vec![views[0].id.clone()]);
-    assert_eq!((reported(&made).as_str(), made.room), ("kill [i2 H0] launch 2", Room::Made(0)));
+    assert_eq!((reported(&made).as_str(), made.room), ("kill [H0] launch 2", Room::Made(0)));
     assert_eq!(decision.clone().making_room(Vec::new()), decision);
 }

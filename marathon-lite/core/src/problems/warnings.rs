@@ -1,0 +1,186 @@
+//! What works otherwise than the author of an app or pod probably expects, although its instances may run.
+
+use super::{sentence, wall};
+use crate::{
+    app::{Operator, Parameter, ReadMode, Timestamp, Volume, render},
+    constraints::{AgentView, Placed, Rules},
+    run_spec::RunSpec,
+    scheduler::View,
+};
+use access::{NOBODY, OWNER};
+use proto_types::{
+    problem::{Problem, ProblemKind, Severity},
+    subject::SubjectKind,
+};
+use std::path::Path;
+
+impl View {
+    /// The warnings about an app or pod, as clauses.
+    #[must_use]
+    pub fn warnings(&self, spec: &RunSpec, now: Timestamp) -> Vec<String> {
+        let lost =
+            self.image_volumes(spec).filter(|(_, is_mounted)| !is_mounted).map(|(path, _)| lost_data(spec, path));
+        lost.chain(engine_volumes(spec))
+            .chain(unserved_pod(spec))
+            .chain(self.excluded_agent(spec))
+            .chain(self.user_hint(spec, now))
+            .collect()
+    }
+
+    /// The problem of an app or pod that has persistent volumes, but none where its images keep their data.
+    pub(super) fn misplaced_volume(&self, spec: &RunSpec) -> Option<Problem> {
+        let (path, _) = self.image_volumes(spec).next().filter(|_| spec.is_resident() && spec.instances() > 0)?;
+        let id = spec.id();
+        self.image_volumes(spec).all(|(_, is_mounted)| !is_mounted).then(|| Problem {
+            kind: ProblemKind::Volume,
+            severity: Severity::Warning,
+            since: wall(spec.config_version()),
+            subjects: vec![self.subject(SubjectKind::App, id)],
+            title: format!("{id} does not keep the data in {path}"),
+            reason: sentence(&lost_data(spec, path)),
+            remedy: super::why(spec),
+        })
+    }
+
+    /// The paths that the images declare with `VOLUME`, and whether the definition mounts something there. A mount above
+    /// such a path does not count, because the engine puts a temporary volume on top of it.
+    fn image_volumes<'a>(&'a self, spec: &'a RunSpec) -> impl Iterator<Item = (&'a str, bool)> {
+        self.images_of(spec.id(), spec.config_version()).flat_map(move |(container, image)| {
+            let mounted = mount_paths(spec, container);
+            let is_mounted = move |path: &str| mounted.iter().any(|own| Path::new(own) == Path::new(path));
+            image.volumes.iter().map(move |path| (path.as_str(), is_mounted(path)))
+        })
+    }
+
+    fn excluded_agent(&self, spec: &RunSpec) -> Option<String> {
+        if !spec.is_resident() || spec.constraints().is_empty() {
+            return None;
+        }
+        let rules = Rules::new(spec.constraints());
+        let placed = Placed::new(&rules);
+        self.instances_of(spec.id()).filter(|one| one.is_wanted()).find_map(|one| {
+            let broken = rules.evaluate(&AgentView::from(one), &placed).broken?;
+            let (host, constraint) = (&one.host, render::constraint(&spec.constraints()[broken.index]));
+            Some(format!(
+                "it runs on {host}, where its volume is, although the constraint {constraint} excludes that agent"
+            ))
+        })
+    }
+
+    /// Why the containers of an app or pod that fails may lack permissions.
+    pub(super) fn user_hint(&self, spec: &RunSpec, now: Timestamp) -> Option<String> {
+        let streak = self.restarts_of(spec)?.streak.as_ref()?;
+        let own = self.instances_of(spec.id()).filter(|one| one.config_version == spec.config_version());
+        if !streak.goes_on(own, self.queue.contains_key(spec.id()), spec.backoff().max, now) {
+            return None;
+        }
+        let mut images = self.images_of(spec.id(), spec.config_version());
+        images.find_map(|(container, image)| hint(user_of(spec, container)?, image.user.as_deref()?))
+    }
+}
+
+/// An app's persistent volumes cannot be changed, but one with a relative path can get a second path.
+fn lost_data(spec: &RunSpec, path: &str) -> String {
+    let volumes = spec.app().into_iter().flat_map(|app| app.volumes());
+    let mut own =
+        volumes.filter(|volume| matches!(volume, Volume::Persistent(_))).map(Volume::container_path).peekable();
+    let has_volumes = own.peek().is_some();
+    let remedy = match own.find(|name| !name.starts_with('/')) {
+        Some(name) => format!("add the volume {{containerPath: {path}, hostPath: {name}, mode: RW}}"),
+        None if has_volumes => format!("remove the app, and create it with a persistent volume at {path}"),
+        None => format!("mount a persistent volume at {path}"),
+    };
+    format!(
+        "its image keeps data in {path}, which is deleted with each instance; copy out what you need with `proffer cp`, \
+         then {remedy}"
+    )
+}
+
+fn unserved_pod(spec: &RunSpec) -> Option<String> {
+    let label =
+        spec.labels().keys().find(|name| spec.is_pod() && name.starts_with("HAPROXY_") && name.ends_with("_VHOST"))?;
+    Some(format!("load balancers only serve apps, so {label} has no effect; tasks can reach a pod at a stable address"))
+}
+
+/// `expected` is the image's own user.
+fn hint(user: &str, expected: &str) -> Option<String> {
+    let is_root = |user: &str| matches!(user, "" | "root" | "0");
+    // A task's user has no group.
+    let expected = expected.split(':').next().filter(|name| !is_root(name)).unwrap_or("root");
+    if [OWNER, NOBODY].contains(&user) {
+        let who = if user == OWNER { "its owner's Unix id" } else { user };
+        return (expected != user).then(|| {
+            format!(
+                "its container runs as {who}, but the image expects {expected}; if it lacks permissions, set `user: \
+                 {expected}`, which needs the permission run-as:{expected}"
+            )
+        });
+    }
+    (!is_root(user) && user.parse::<u32>().is_err()).then(|| {
+        format!(
+            "`user: {user}` means the agent's account of that name, if there is one; for the image's, write the number \
+             that `id -u {user}` prints in the image"
+        )
+    })
+}
+
+fn user_of<'a>(spec: &'a RunSpec, container: &str) -> Option<&'a str> {
+    match spec {
+        RunSpec::App(app) => {
+            let option = parameters(spec).filter(|one| one.key == "user").last();
+            option.map(|one| one.value.as_str()).or(app.user.as_deref())
+        }
+        RunSpec::Pod(pod) => {
+            pod.containers.iter().find(|one| one.name == container)?.user.as_deref().or(pod.user.as_deref())
+        }
+    }
+}
+
+fn parameters(spec: &RunSpec) -> impl Iterator<Item = &Parameter> {
+    let docker = spec.app().and_then(|app| app.container.as_ref()?.docker.as_ref());
+    docker.into_iter().flat_map(|docker| &docker.parameters)
+}
+
+fn mount_paths(spec: &RunSpec, container: &str) -> Vec<String> {
+    match spec {
+        RunSpec::App(app) => {
+            let options = parameters(spec).filter_map(|one| match one.key.as_str() {
+                "volume" => Some(one.volume()?.container_path),
+                "tmpfs" => one.value.split(':').next().map(str::to_owned),
+                _ => None,
+            });
+            app.volumes().iter().map(|volume| volume.container_path().to_owned()).chain(options).collect()
+        }
+        RunSpec::Pod(pod) => {
+            let own = pod.containers.iter().filter(|one| one.name == container);
+            own.flat_map(|one| &one.volume_mounts).map(|mount| mount.mount_path.clone()).collect()
+        }
+    }
+}
+
+/// An engine's named volume stays on one agent, but an app that is tied to none may move.
+fn engine_volumes(spec: &RunSpec) -> Vec<String> {
+    let names_agent = spec.constraints().iter().any(|one| {
+        let is_exact = matches!(one.operator, Operator::Is | Operator::Like | Operator::Cluster) && one.value.is_some();
+        is_exact && !one.preferred && one.field.trim_start_matches('@') == "hostname"
+    });
+    let may_move = !names_agent && !spec.is_resident() && !spec.is_every_agent();
+    let Some(app) = spec.app().filter(|_| may_move && parameters(spec).all(|one| one.key != "volume-driver")) else {
+        return Vec::new();
+    };
+    let listed = app.volumes().iter().filter_map(|volume| match volume {
+        Volume::Host(host) => Some(host.clone()),
+        Volume::Persistent(_) | Volume::Secret(_) => None,
+    });
+    let all = listed.chain(parameters(spec).filter(|one| one.key == "volume").filter_map(Parameter::volume));
+    let named = all.filter(|one| one.mode == ReadMode::ReadWrite && !one.host_path.contains('/'));
+    named
+        .map(|one| {
+            format!(
+                "the engine's volume {} exists on one agent only, so an instance on another agent finds {} empty; \
+                 mount a persistent volume there instead",
+                one.host_path, one.container_path
+            )
+        })
+        .collect()
+}

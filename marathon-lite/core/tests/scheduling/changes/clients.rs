@@ -1,0 +1,121 @@
+//! Clients of the load balancer, of a stable address and of DNS.
+
+use super::program::Program;
+use crate::world::World;
+use haproxy_gen_core::{
+    labels::BackendProtocol,
+    model::{Options, ServerState, Service, StableOptions, build},
+    source::{AppCache, EVENT_TYPES, Next, read_apps, read_event},
+};
+use haproxy_gen_dns_core::{Answer, DnsOptions, Kind, Name, Record, Zone};
+use marathon_lite_core::{
+    app::AppDefinition, group::STABLE_ADDRESSES, instances::TaskInfo, run_spec::RunSpec, scheduler::View,
+};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+pub(super) struct Clients {
+    known: AppCache,
+    zone: Zone,
+}
+
+impl Clients {
+    pub(super) fn new(view: &View) -> Self {
+        let mut clients =
+            Self { known: AppCache::default(), zone: Zone::new(DnsOptions::new("proffer", "marathon").unwrap()) };
+        clients.ask(view);
+        clients
+    }
+
+    /// Reads the new events, and asks only if they leave something open. Returns whether anything has happened.
+    pub(super) fn follow(&mut self, world: &mut World) -> bool {
+        let (before, has_events) = (self.known.apps().clone(), !world.events.is_empty());
+        let mut asks = self.known.unready_apps().next().is_some();
+        for event in world.events.drain(..).filter(|event| EVENT_TYPES.contains(&event.kind)) {
+            asks |= self.known.apply(read_event(event.json.as_bytes()).unwrap()).1 != Next::Nothing;
+        }
+        if asks {
+            self.ask(&world.view());
+        }
+        self.known.apps().values().for_each(|app| drop(self.zone.update_app(app)));
+        has_events || *self.known.apps() != before
+    }
+
+    fn ask(&mut self, view: &View) {
+        let apps: Vec<Value> = view.root.apps().map(|app| info(view, app)).collect();
+        assert_eq!(self.known.merge(read_apps(json!({"apps": apps}).to_string().as_bytes()).unwrap()).refused, []);
+    }
+
+    /// The agents to which the load balancer sends requests.
+    pub(super) fn hosts(&self) -> BTreeSet<String> {
+        let services = build(self.known.apps(), &Options::default()).model.services;
+        services
+            .values()
+            .flat_map(|service| service.servers.values())
+            .map(|server| server.address.to_string())
+            .collect()
+    }
+
+    /// Why a request could fail now.
+    pub(super) fn failures(&self, world: &World) -> Vec<String> {
+        let programs = Program::all(world);
+        let balancer = build(self.known.apps(), &Options::default()).model;
+        let site = balancer.routes.domains.get("shop.test").map(|name| &balancer.services[name]);
+        let stable = Some(StableOptions::new(STABLE_ADDRESSES));
+        let proxy = build(self.known.apps(), &Options { stable, ..Options::default() }).model;
+        let results = [
+            ("the load balancer", through(site, &programs, true)),
+            ("the stable address", through(proxy.services.get("web.vip_8000"), &programs, false)),
+            ("DNS", self.by_name(&programs)),
+        ];
+        results.into_iter().filter_map(|(way, result)| Some(format!("{way}: {}", result.err()?))).collect()
+    }
+
+    fn by_name(&self, programs: &[Program]) -> Result<(), &'static str> {
+        let lookup = |name: &Name, kind| match self.zone.lookup(name, kind) {
+            Answer::Records(records) => Ok(records),
+            _ => Err("no records"),
+        };
+        for record in lookup(&Name::new("_http._web._tcp.marathon.proffer").unwrap(), Kind::Srv)?.iter() {
+            let Record::Srv { port, target } = record else { panic!("{record:?}") };
+            let Record::A(address) = lookup(target, Kind::A)?[0] else { panic!("{target}") };
+            listening(programs, &address.to_string(), *port)?;
+        }
+        Ok(())
+    }
+}
+
+fn listening<'a>(programs: &'a [Program], host: &str, port: u16) -> Result<&'a Program, &'static str> {
+    programs
+        .iter()
+        .find(|one| one.instance.host == host && one.answers(port, None))
+        .ok_or("nothing answers at a server")
+}
+
+/// Each server that gets requests must answer them, and must pass HAProxy's own check.
+fn through(service: Option<&Service>, programs: &[Program], reads_requests: bool) -> Result<(), &'static str> {
+    let service = service.ok_or("no route")?;
+    let mut servers = service.servers.values().filter(|server| server.state == ServerState::Ready).peekable();
+    servers.peek().ok_or("no server")?;
+    for server in servers {
+        let program = listening(programs, &server.address.to_string(), server.port)?;
+        let protocol = if service.upstream.protocol == Some(BackendProtocol::Grpc) { "grpc" } else { "http" };
+        if reads_requests && program.setting("SPEAKS", "http") != protocol {
+            return Err("a server speaks another protocol");
+        }
+        let path = service.check.as_ref().map(|check| check.path.as_ref().map(ToString::to_string));
+        if path.is_some_and(|path| !program.answers(server.check_port.unwrap_or(server.port), path.as_deref())) {
+            return Err("a working server fails HAProxy's check");
+        }
+    }
+    Ok(())
+}
+
+fn info(view: &View, app: &AppDefinition) -> Value {
+    let mut info = Value::Object(app.render());
+    let task = |instance| TaskInfo { instance, service_ports: &[], role: "*" }.render();
+    info["tasks"] = view.instances_of(&app.id).map(task).collect();
+    info["readinessCheckResults"] = view.readiness_results(app).into();
+    info["releases"] = view.render_releases(&app.id, |spec: &RunSpec| Some(spec.app()?.render().into())).into();
+    info
+}
