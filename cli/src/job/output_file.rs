@@ -69,9 +69,12 @@ impl OutputFile<'_> {
         let jobs = vec![format!("{}{index}", self.detail.job.id).parse()?];
         // An earlier release refuses a selection with a state that it lacks.
         let selection = Selection { jobs, ..Selection::default() };
-        let listing: Listing =
-            client.ask(Method::POST, &["listing"], &[], Some(&serde_json::to_value(selection)?)).await?;
-        Ok(listing.rows.iter().all(|row| matches!(row.state, State::Ended(_))))
+        match client.ask::<Listing>(Method::POST, &["listing"], &[], Some(&serde_json::to_value(selection)?)).await {
+            Ok(listing) => Ok(listing.rows.iter().all(|row| matches!(row.state, State::Ended(_)))),
+            // The job goes on while the batch framework is away.
+            Err(refusal) if refusal.is_passing() => Ok(false),
+            Err(refusal) => Err(refusal.into()),
+        }
     }
 
     /// Prints from an offset, which counts from the end if it is negative, and advances it.

@@ -64,6 +64,14 @@ pub(crate) struct TaskLocation {
     link: Option<LinkId>,
 }
 
+impl TaskLocation {
+    fn link(&self) -> Result<LinkId, Status> {
+        let agent = &self.agent;
+        self.link
+            .ok_or_else(|| Status::unavailable(format!("agent {agent}, which has the task's files, is not connected")))
+    }
+}
+
 pub(crate) type Chunks = Pin<Box<dyn Stream<Item = Result<v1::FileChunk, Status>> + Send>>;
 type ToAgent = BoxStream<'static, v1::MasterData>;
 
@@ -99,6 +107,8 @@ impl Transfers {
         let names = [&request.framework_id, &request.task_id, &request.agent_id].map(String::as_str);
         let place = locate(handle, principal, names).await?;
         caller.set_audit_object(&place.key);
+        // A new leader learns a task's owner from its agent. Until then, it would refuse the owner.
+        place.link()?;
         let allowed = authorise(&caller, &handle.model()?.snapshot(), Action::Read(&place.key));
         if let Err(refusal) = allowed {
             let history = self.history.get().and_then(Weak::upgrade).ok_or(refusal)?;
@@ -133,13 +143,11 @@ impl Transfers {
     async fn open(
         &self,
         handle: &Handle,
-        TaskLocation { agent, link, .. }: &TaskLocation,
+        place: &TaskLocation,
         request: FileRequest,
         inputs: Option<ToAgent>,
     ) -> Result<OpenedStream, Status> {
-        let link = link.ok_or_else(|| {
-            Status::unavailable(format!("agent {agent}, which has the task's files, is not connected"))
-        })?;
+        let (agent, link) = (&place.agent, place.link()?);
         self.request(handle, (agent, link), |token| LinkMessage::OpenData(OpenData { token, request }), inputs).await
     }
 

@@ -18,12 +18,40 @@ use proffer_framework::operator::{
     Operator, OperatorError, TaskFilter,
     v1::{TaskRecord, TaskState, TaskStatus},
 };
-use std::{collections::BTreeSet, io, time::Duration};
+use std::{
+    collections::BTreeSet,
+    io,
+    time::{Duration, SystemTime, UNIX_EPOCH},
+};
 use tokio::time::{Instant, interval};
 
 /// Poll interval for new tasks.
 const POLL: Duration = Duration::from_secs(1);
 const POLL_MAX: Duration = Duration::from_secs(10);
+
+/// A failure is of interest for this long, which is the default of the longest pause between two starts.
+const FAILURE_SHOWN_FOR: Duration = Duration::from_secs(300);
+
+/// Prints the output of an app's instance that has just failed. In a crash loop, its successor may have printed nothing
+/// yet, and during a release the current instances are those of the old version.
+pub(super) async fn print_last_failure(operator: &Operator, tasks: &Tasks, output: Output) -> Result<()> {
+    let ended_at = |task: &TaskRecord| {
+        let status = task.latest.as_ref().filter(|status| status.state() == TaskState::TaskFailed)?;
+        UNIX_EPOCH.checked_add(Duration::from_millis(status.timestamp_ms))
+    };
+    let last = tasks.all.iter().filter_map(|task| Some((ended_at(task)?, task))).max_by_key(|(at, _)| *at);
+    let is_recent = |at: &SystemTime| at.elapsed().unwrap_or_default() < FAILURE_SHOWN_FOR;
+    let Some((_, task)) = last.filter(|(at, _)| is_recent(at) && matches!(tasks.owner, Owner::App(_))) else {
+        return Ok(());
+    };
+    let hint = if output.stderr { "" } else { "; --stderr prints its errors" };
+    let message = task.latest.as_ref().map(|status| printable::line(&status.message, 500)).unwrap_or_default();
+    eprintln!("proffer: {} has failed: {message}{hint}", task.id);
+    if tasks.current().iter().all(|current| current.id != task.id) {
+        show(operator.clone(), task.into(), Output { follow: false, ..output }, true).await?;
+    }
+    Ok(())
+}
 
 /// Prints the current tasks one after the other. Returns whether nothing is missing.
 pub(super) async fn print(operator: &mut Operator, tasks: &Tasks, output: Output) -> Result<bool> {

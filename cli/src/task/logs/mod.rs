@@ -1,6 +1,7 @@
 //! `proffer logs`.
 
 mod instances;
+mod outage;
 pub(crate) mod reader;
 
 use crate::{
@@ -13,6 +14,7 @@ use crate::{
 use anyhow::Result;
 use clap::Args;
 use membership::wire::STDOUT_LINES;
+use outage::Outage;
 use proffer_client::{datetime, printable};
 use proffer_framework::operator::{FileWanted, Operator, OperatorError};
 use reader::{KEEP_MORE, Lines, ReadError, Reader, Screen};
@@ -22,12 +24,8 @@ use std::{
 };
 use tokio::time::sleep;
 
-/// How long a followed output is waited for while its agent or the master is away, and how often it is tried.
-const TIMEOUT: Duration = Duration::from_secs(30);
+/// How often a followed output is tried while its agent or the master is away.
 const RETRY: Duration = Duration::from_millis(200);
-
-/// A stream that lasts this long has worked, even if its task was silent. An unreadable file fails sooner.
-const WORKING_AFTER: Duration = Duration::from_secs(15);
 
 /// What `logs` takes.
 #[derive(Debug, Args)]
@@ -63,6 +61,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
             return copy(&mut operator, &place, output, &mut lines).await.map(|_| ExitCode::SUCCESS);
         }
     };
+    Box::pin(instances::print_last_failure(&operator, &tasks, output)).await?;
     let is_complete = match tasks.current().as_slice() {
         [task] if !(output.follow && tasks.is_open()) => {
             let bytes = copy(&mut operator, &Place::from(*task), output, &mut lines).await?;
@@ -105,10 +104,10 @@ async fn read(operator: &mut Operator, place: &Place, output: Output, lines: &mu
     let path = if stderr { "stderr" } else { "stdout" };
     let offset = tail.map_or(0, |bytes| -i64::from(bytes));
     let mut reader = Reader::new(FileWanted { framework, task, agent, path: path.to_owned(), offset });
-    let (mut begun, mut removed, mut lost, mut count) = (false, 0, None, 0);
+    let (mut begun, mut removed, mut outage, mut count) = (false, 0, Outage::default(), 0);
     loop {
         let show = |bytes: &[u8], missing: u64| {
-            lost = None;
+            outage.end();
             if missing > 0 && begun {
                 eprintln!("proffer: {missing} bytes are missing here: they were removed before they could be read");
             } else if missing > 0 {
@@ -119,20 +118,10 @@ async fn read(operator: &mut Operator, place: &Place, output: Output, lines: &mu
             count += bytes.len();
             lines.write(bytes)
         };
-        let result = reader.read(operator, follow, show).await;
-        if reader.open_for() > WORKING_AFTER {
-            lost = Some(Instant::now());
-        }
-        let has_worked = reader.has_begun() || lost.is_some();
-        match result {
+        match reader.read(operator, follow, show).await {
             Ok(()) => break,
             Err(ReadError::Show(error)) => return Err(error.into()),
-            // An agent or a master that is started again comes back.
-            Err(ReadError::Read(error)) if follow && has_worked && error.is_passing() => {
-                if lost.get_or_insert_with(Instant::now).elapsed() > TIMEOUT {
-                    return Err(error.into());
-                }
-            }
+            Err(ReadError::Read(error)) if follow && outage.may_pass(&error, reader.open_for(), Instant::now()) => {}
             Err(ReadError::Read(error)) if !reader.has_begun() => {
                 let text = stored(operator, place, stderr, error).await?;
                 lines.write(text.as_bytes())?;

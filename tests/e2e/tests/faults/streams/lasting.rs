@@ -14,7 +14,7 @@ use e2e::{
     docker::PoolPlan,
     process::Process,
 };
-use nix::sys::signal::Signal::SIGKILL;
+use nix::sys::signal::Signal::{SIGCONT, SIGKILL, SIGSTOP};
 use serde_json::Value;
 use std::{env, fs, os::unix::fs::symlink, path::Path, process::Command, time::Duration};
 use tokio::time::sleep;
@@ -145,6 +145,37 @@ async fn logs_of_a_silent_task_wait_for_its_agent_in_each_outage() -> Result<()>
         site.connected(1).await?;
         sleep(pause).await;
     }
+    e2e::wait::eventually(|| site.run("exec silent -- touch go")).await?;
+    says(&logs, "last-line").await
+}
+
+#[harness::test]
+async fn an_owner_follows_a_silent_task_while_a_new_master_waits_for_its_agent() -> Result<()> {
+    let site = ManualCluster::new()?;
+    let mut master = site.found("").await?;
+    let agent = site.agent("agent", &format!("--join {}", site.run("token create agent --quiet").await?))?;
+    let token = site.run("user add bob --may developer --quiet").await?;
+    let as_bob = |arguments: &[&str]| {
+        let mut command = Command::new(site.binary());
+        Process::spawn(
+            arguments[0],
+            site.home(),
+            command.args(arguments).envs(site.environment()).env("PROFFER_TOKEN", &token),
+        )
+    };
+    let work = "echo begun; until [ -e go ]; do sleep 0.3; done; echo last-line; sleep 3600";
+    let run = as_bob(&["run", "--name", "silent", "--shell", work])?;
+    says(&run, "begun").await?;
+    let logs = as_bob(&["logs", "-f", "silent"])?;
+    says(&logs, "begun").await?;
+
+    agent.signal(SIGSTOP)?;
+    master.signal(SIGKILL)?;
+    master.ended().await?;
+    let _master = site.found("").await?;
+    // The follower asks again several times meanwhile.
+    sleep(Duration::from_secs(3)).await;
+    agent.signal(SIGCONT)?;
     e2e::wait::eventually(|| site.run("exec silent -- touch go")).await?;
     says(&logs, "last-line").await
 }
