@@ -4,6 +4,7 @@ import getpass
 import re
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 
 import pytest
@@ -12,6 +13,7 @@ import proffer
 from clusters import LocalCluster
 from processes import free_port, until
 from proffer import errors
+from proffer.connection.search import RESTART_TIME
 from proffer.v1 import operator_pb2, types_pb2
 
 
@@ -110,6 +112,22 @@ def test_jobs_work_without_security_and_across_a_restart(start_cluster):
         operator.mark_gone(cluster.agent_ids[0])
         until("the framework is removed", lambda: all(one.removed for one in operator.frameworks()))
         until("the agent is gone", lambda: operator.agents()[0].state == operator_pb2.AGENT_STATE_GONE)
+
+
+def test_a_wait_continues_while_no_master_leads(start_cluster):
+    cluster = start_cluster(batch=True)
+    with cluster.client() as client, ThreadPoolExecutor() as threads:
+        jobs = proffer.Jobs(client)
+        job = jobs.submit(["true"], held=True)
+        waiting = threads.submit(jobs.wait, job, 120)
+        assert not wait([waiting], timeout=1).done
+        cluster.kill_master(0)
+        cluster.kill("batch")
+        assert not wait([waiting], timeout=2 * RESTART_TIME).done
+        cluster.start_master(0)
+        cluster.start_batch()
+        proffer.Jobs(client).release(job)
+        assert waiting.result()["state"] == "COMPLETED"
 
 
 def test_a_task_is_listed_followed_and_killed(jobs, operator):

@@ -8,7 +8,7 @@ from typing import Any
 
 from proffer.connection import Cluster
 from proffer.connection.batch import BatchApi
-from proffer.errors import NotFound
+from proffer.errors import NotFound, Unavailable
 from proffer.operator import Operator
 from proffer.resources import mebibytes
 
@@ -51,12 +51,23 @@ class Jobs:
         return builtins.list(self._api.request("GET", "/v1/jobs", query))
 
     def wait(self, job: int, timeout: float | None = None) -> Job:
-        """Waits until a job has ended, and returns it, whatever its `state` is. It may raise `TimeoutError`."""
+        """Waits until a job has ended, and returns it, whatever its `state` is. It may raise `TimeoutError`.
+
+        Once the batch framework has answered, the wait continues through its outages and those of the masters.
+        """
         deadline = time.monotonic() + (float("inf") if timeout is None else timeout)
+        has_answered = False
         while True:
-            until = "over" if deadline - time.monotonic() > _PROGRESS_TIME else "now"
-            if self._api.request("GET", f"/v1/jobs/{job:d}/progress", {"until": until})["progress"] == "over":
-                return self.get(job)
+            until = "over" if has_answered and deadline - time.monotonic() > _PROGRESS_TIME else "now"
+            try:
+                if self._api.request("GET", f"/v1/jobs/{job:d}/progress", {"until": until})["progress"] == "over":
+                    return self.get(job)
+                if not has_answered:
+                    has_answered = True
+                    continue
+            except Unavailable:
+                if not has_answered:
+                    raise
             if time.monotonic() >= deadline:
                 raise TimeoutError(f"job {job} has not ended after {timeout} seconds")
             time.sleep(_POLL_INTERVAL)
