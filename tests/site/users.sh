@@ -11,7 +11,7 @@ cd "$here/../.."
 
 token=$(site on control1 'proffer user add ann --unix-user ann --may developer --quiet')
 for name in login laptop; do
-    tar -c --mode a+rX --exclude __pycache__ README.md docs frameworks/python tests/e2e/tests/site/scripts |
+    tar -c --mode a+rX --exclude __pycache__ README.md docs examples frameworks/python tests/e2e/tests/site/scripts |
         site on $name 'tar -x -C /usr/src && pip install --quiet --no-deps --no-build-isolation /usr/src/frameworks/python'
     site on ann@$name "umask 077; cat >token; proffer login $master <token" <<<"$token"
 done

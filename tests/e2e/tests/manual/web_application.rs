@@ -2,7 +2,7 @@
 //! `operations` on a whole cluster.
 
 use crate::manual::{
-    markdown::{Page, Part},
+    markdown::{Page, Part, read},
     shell::Line,
 };
 use anyhow::{Context, Result, ensure};
@@ -26,7 +26,10 @@ fn read_page(work: &Path) -> Result<Vec<Line>> {
             (Part::Line(line), _) => {
                 file = line.strip_prefix("<!-- file: ").and_then(|rest| rest.strip_suffix(" -->")).map(str::to_owned);
             }
-            (Part::Block { text, .. }, Some(name)) => fs::write(work.join(name), text)?,
+            (Part::Block { text, .. }, Some(name)) => {
+                ensure!(read(format!("examples/web-application/{name}"))? == text, "the page's {name} differs");
+                fs::write(work.join(name), text)?;
+            }
             (Part::Block { language, text, .. }, None) if language == "sh" => lines.extend(Line::all(&text)),
             (Part::Block { .. }, None) => {}
         }

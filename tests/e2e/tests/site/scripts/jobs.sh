@@ -2,7 +2,7 @@
 # shellcheck shell=bash
 source "$(dirname "$0")/prelude.sh"
 
-mpicc -o simulation "$scripts/sum.c"
+mpicc -o simulation /usr/src/examples/mpi/sum.c
 example jobs/jobs.md 'mpirun ./simulation' | sed "s/--ntasks 64 --nodes 4/--ntasks 4 --nodes 2/; s|/shared/run|$PWD|" >gang.sh
 proffer job submit -J gang --wait ./gang.sh
 proffer job logs gang | sort | is '0 1 2 3 node1:10 node1:10 node2:10 node2:10'

@@ -6,7 +6,7 @@ case $1 in
 mpich) export PATH=/opt/mpich/bin:$PATH MPICH_CC=gcc LD_RUN_PATH=/opt/mpich/lib ;;
 openmpi5) export PATH=/opt/conda/bin:$PATH OMPI_CC=gcc ;;
 esac
-mpicc -o sum "$scripts/sum.c"
+mpicc -o sum /usr/src/examples/mpi/sum.c
 launchers=(mpirun srun)
 # Open MPI rejects this common option beside a list of excluded interfaces.
 [ "$1" = mpich ] || launchers+=("mpirun --mca btl_tcp_if_include eth0")
