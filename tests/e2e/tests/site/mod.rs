@@ -78,6 +78,29 @@ async fn examples_that_need_programs_of_the_user_work() -> Result<()> {
 }
 
 #[harness::test]
+async fn the_files_in_examples_run_as_they_are() -> Result<()> {
+    run(&with_operator().await?, &[("ann", "login", "examples.sh")]).await
+}
+
+#[harness::test]
+async fn no_request_fails_during_wrong_and_correct_releases() -> Result<()> {
+    let site = Site::with_cluster(1).await?;
+    println!("{}", site.shell("ann", "laptop").run(&format!("bash {SCRIPTS}/releases.sh")).await?);
+    Ok(())
+}
+
+#[harness::test]
+async fn postgres_from_an_image_keeps_its_rows() -> Result<()> {
+    let site = with_operator().await?;
+    let script = include_str!("scripts/postgres-image.sh");
+    for agent in ["node1", "node2"] {
+        site.shell("root", agent).run(&format!("bash <<'SCRIPT'\n{script}SCRIPT")).await?;
+    }
+    println!("{}", site.shell("ann", "laptop").run(&format!("bash {SCRIPTS}/postgres.sh")).await?);
+    Ok(())
+}
+
+#[harness::test]
 async fn sample_frameworks_work() -> Result<()> {
     e2e::site::image()?;
     let programs = [

@@ -1,0 +1,37 @@
+# Releases an app wrongly and correctly while requests flow. None may fail, and no fix needs --force.
+# shellcheck shell=bash disable=SC2016
+source "$(dirname "$0")/prelude.sh"
+
+serve() { echo "cmd=echo $1 >index.html; touch ${2:-health}; exec ${4:-} busybox httpd -f -p \$PORT${3:-0}"; }
+check() { echo "{\"protocol\": \"HTTP\", \"path\": \"$1\", \"portIndex\": ${2:-0}, \"intervalSeconds\": 1}"; }
+get() { curl -fsS -m 10 -H 'Host: shop.test' http://10.0.0.5/; }
+fails() { if proffer app update /shop "$@" &>said; then cat said && false; fi; }
+instances() { proffer app show /shop --json | python3 -c 'import json, sys; print(*(one["id"] for one in json.load(sys.stdin)["tasks"]), sep="\n")'; }
+
+proffer app add /shop "$(serve one)" cpus=0.1 mem=32 instances=2 'portDefinitions=[{"name": "http"}]' \
+    labels.HAPROXY_0_VHOST=shop.test "healthChecks=[$(check /health)]"
+eventually 'get | is one'
+instances >first
+while :; do
+    get >>answers 2>>failures || true
+    sleep 0.05
+done &
+trap "kill $!" EXIT
+
+fails "$(serve crashing health 0 'timeout -s KILL 4')"
+grep 'is in a crash loop' said
+fails "$(serve one)" "healthChecks=[$(check /helth)]" --timeout 15s
+grep 'timed out' said
+fails "$(serve unwell other)" "healthChecks=[{\"protocol\": \"TCP\", \"intervalSeconds\": 1}, $(check /health)]" --timeout 15s
+grep 'timed out' said
+fails labels.HAPROXY_0_MODE=htp
+grep HAPROXY_0_MODE said
+instances | grep -cFf first | is 2
+
+proffer app update /shop "$(serve two moved)" "healthChecks=[$(check /moved)]"
+proffer app update /shop "$(serve three health 1)" 'portDefinitions=[{"name": "admin"}, {"name": "http"}]' \
+    labels.HAPROXY_0_VHOST=null labels.HAPROXY_1_VHOST=shop.test "healthChecks=[$(check /health 1)]"
+get | is three
+echo "$(wc -l <answers) requests"
+grep -vx crashing answers | sort -u | is 'one three two'
+is '' <failures
