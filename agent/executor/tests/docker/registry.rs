@@ -85,7 +85,9 @@ fn engine_of_an_agent(file: &Path) -> Engine {
 async fn a_task_runs_its_pinned_image_or_fails() {
     harness::require!(Docker);
     let (bench, other, registry) = (Bench::new().await, Bench::new().await, Registry::start().await);
-    let pinned = other.start(&other.spec("true")).await.unwrap().image;
+    let mut pinned = other.start(&other.spec("true")).await.unwrap().image;
+    // Both benches have built the same content, which would make their images one.
+    pinned.content = None;
     let with_pin = |image: &str| {
         let mut spec = bench.spec("true");
         (spec.docker.image, spec.docker.credentials) = (image.to_owned(), Some(registry.login()));
