@@ -36,7 +36,7 @@ done
 
 # Only the image knows this user, and PostgreSQL insists on owning its directory.
 sed 's|/shop/db$|/shop/own|; /VIP_0/d; $ a user: "999"' db.yaml | as_operator proffer apply -f - --timeout 90s
-# The warning also comes if the instance fails, here because the user's id does not own the image's directory.
+# The command prints the warning although this deployment fails.
 if proffer apply -f wrong.yaml 2>said; then false; fi
 grep 'warning: /shop/wrong: its image keeps data in /var/lib/postgresql/data' said
 proffer app rm /shop/wrong
