@@ -8,7 +8,7 @@ use crate::{
     events::Events,
     security::authorise::{Action, authorise, forbidden},
 };
-use futures::{Stream, StreamExt, stream, stream::BoxStream};
+use futures::{Stream, StreamExt, TryStreamExt, stream, stream::BoxStream};
 use master_core::{LinkId, OperatorCall, OperatorReply};
 use proffer_proto::{
     convert::Invalid,
@@ -27,7 +27,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak},
     time::Duration,
 };
-use tokio::sync::oneshot;
+use tokio::sync::{mpsc::WeakSender, oneshot};
 use tonic::{Status, Streaming};
 
 /// How long an agent has to open the stream that it was asked for.
@@ -117,7 +117,7 @@ impl Transfers {
         request.framework_id = place.key.framework.to_string();
         let slot = self.streams.take(&place.agent, &caller, false)?;
         let answer = self.open(handle, &place, FileRequest::try_from(request)?, None).await?;
-        Ok(answer.pick(place.agent, slot, |data| if let Data::Chunk(chunk) = data { Some(chunk) } else { None }))
+        Ok(answer.pick(slot, |data| if let Data::Chunk(chunk) = data { Some(chunk) } else { None }))
     }
 
     /// Has the task's agent open a stream for a session, which must be authorised, and passes on what both sides send.
@@ -137,7 +137,7 @@ impl Transfers {
             let why = format!("agent {agent} is too old for exec and cp; upgrade it (its tasks keep running)");
             return Err(Status::failed_precondition(why));
         }
-        Ok(answer.pick(agent, slot, |data| if let Data::Output(output) = data { Some(output) } else { None }))
+        Ok(answer.pick(slot, |data| if let Data::Output(output) = data { Some(output) } else { None }))
     }
 
     async fn open(
@@ -161,14 +161,11 @@ impl Transfers {
     ) -> Result<OpenedStream, Status> {
         let (asked, token) = self.ask(inputs)?;
         let open = Message::OpenData { link, request: message(token.name.clone()) };
-        handle
-            .inputs()
-            .await?
-            .send(open)
-            .await
-            .map_err(|_| Status::unavailable("this master is no longer the leader"))?;
+        let term = handle.inputs().await?;
+        term.send(open).await.map_err(|_| Status::unavailable("this master is no longer the leader"))?;
         let late = || Status::unavailable(format!("agent {agent} does not answer"));
-        tokio::time::timeout(OPEN_TIMEOUT, asked).await.map_err(|_| late())?.map_err(|_| late())
+        let opened = tokio::time::timeout(OPEN_TIMEOUT, asked).await.map_err(|_| late())?.map_err(|_| late())?;
+        Ok(opened.blaming(agent.clone(), term.downgrade()))
     }
 
     fn ask(&self, inputs: Option<ToAgent>) -> Result<(oneshot::Receiver<OpenedStream>, Token<'_>), Status> {
@@ -239,10 +236,20 @@ impl Drop for Token<'_> {
 }
 
 impl OpenedStream {
+    /// Names the cause in each error. A master that stops cuts the agent's stream itself.
+    fn blaming(self, agent: AgentId, term: WeakSender<Message>) -> Self {
+        let explain = move |status: Status| {
+            Status::unavailable(match term.upgrade().is_some_and(|term| !term.is_closed()) {
+                true => format!("agent {agent} interrupted the transfer: {}", status.message()),
+                false => "the master has stopped or no longer leads, which ends the transfer; try again".to_owned(),
+            })
+        };
+        Self { data: self.data.map_err(explain).boxed(), ..self }
+    }
+
     /// The messages of one kind, and errors.
     fn pick<T: Send + 'static>(
         self,
-        agent: AgentId,
         slot: StreamSlot,
         kind: fn(Data) -> Option<T>,
     ) -> BoxStream<'static, Result<T, Status>> {
@@ -254,10 +261,7 @@ impl OpenedStream {
                 Ok(Some(Data::Error(error))) if error.not_found => Some(Err(Status::not_found(error.message))),
                 Ok(Some(Data::Error(error))) => Some(Err(Status::failed_precondition(error.message))),
                 Ok(data) => data.and_then(kind).map(Ok),
-                Err(status) => Some(Err(Status::unavailable(format!(
-                    "agent {agent} interrupted the transfer: {}",
-                    status.message()
-                )))),
+                Err(status) => Some(Err(status)),
             })
         });
         picked.boxed()

@@ -40,6 +40,6 @@ impl Transfers {
         let inputs = stream::iter([first]).chain(rest).chain(stream::pending()).boxed();
         let slot = self.streams.take(&agent, &caller, true)?;
         let answer = self.request(handle, (&agent, link), LinkMessage::OpenVolume, Some(inputs)).await?;
-        Ok(answer.pick(agent, slot, |data| if let Data::Output(output) = data { Some(output) } else { None }))
+        Ok(answer.pick(slot, |data| if let Data::Output(output) = data { Some(output) } else { None }))
     }
 }
