@@ -1,8 +1,8 @@
 //! Prints the output of all tasks of an app, a pod or a job.
 
 use super::{
-    Output, copy,
-    reader::{Lines, Screen},
+    Output, read,
+    reader::{Lines, Reader, Screen},
 };
 use crate::{
     job,
@@ -19,7 +19,7 @@ use proffer_framework::operator::{
     v1::{TaskRecord, TaskState, TaskStatus},
 };
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     io,
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
@@ -48,7 +48,7 @@ pub(super) async fn print_last_failure(operator: &Operator, tasks: &Tasks, outpu
     let message = task.latest.as_ref().map(|status| printable::line(&status.message, 500)).unwrap_or_default();
     eprintln!("proffer: {} has failed: {message}{hint}", task.id);
     if tasks.current().iter().all(|current| current.id != task.id) {
-        show(operator.clone(), task.into(), Output { follow: false, ..output }, true).await?;
+        TaskOutput::new(task, Output { follow: false, ..output }, true).show(operator.clone()).await?;
     }
     Ok(())
 }
@@ -58,7 +58,8 @@ pub(super) async fn print(operator: &mut Operator, tasks: &Tasks, output: Output
     let mut is_complete = true;
     for task in tasks.current() {
         if has_started(task) {
-            is_complete &= show(operator.clone(), task.into(), output, true).await?;
+            is_complete &=
+                matches!(TaskOutput::new(task, output, true).show(operator.clone()).await?, Shown::Completely);
         } else {
             eprintln!("proffer: {} has not started yet", task.id);
         }
@@ -73,16 +74,20 @@ pub(super) async fn follow(master: &MasterOption, tasks: &Tasks, output: Output)
     let mut known: BTreeSet<String> =
         tasks.all.iter().filter(|task| has_started(task)).map(|task| task.id.clone()).collect();
     // Each reader has its own connection, because one connection carries only a limited number of streams.
-    let start = |task: &TaskRecord, output, has_prefix| {
-        Box::pin(show(master.operator(), Place::from(task), output, has_prefix))
-    };
+    let start = |one: TaskOutput| Box::pin(one.show(master.operator()));
+    let started = current.into_iter().filter(|task| has_started(task));
     let mut readers: FuturesUnordered<_> =
-        current.into_iter().filter(|task| has_started(task)).map(|task| start(task, output, has_prefix)).collect();
+        started.map(|task| start(TaskOutput::new(task, output, has_prefix))).collect();
+    let mut interrupted = BTreeMap::new();
     let (mut operator, mut polls, mut is_complete) = (master.operator(), interval(POLL), true);
     loop {
         tokio::select! {
             Some(shown) = readers.next() => {
-                is_complete &= shown?;
+                match shown? {
+                    Shown::Completely => {}
+                    Shown::Partly => is_complete = false,
+                    Shown::Interrupted(one) => drop(interrupted.insert(one.place.task.clone(), one)),
+                }
                 continue;
             }
             _ = polls.tick() => {}
@@ -100,26 +105,73 @@ pub(super) async fn follow(master: &MasterOption, tasks: &Tasks, output: Output)
         };
         for task in listed.iter().filter(|task| has_started(task)) {
             if known.insert(task.id.clone()) {
-                readers.push(start(task, Output { tail: None, ..output }, has_prefix || known.len() > 1));
+                let from_start = Output { tail: None, ..output };
+                readers.push(start(TaskOutput::new(task, from_start, has_prefix || known.len() > 1)));
+            } else if is_reachable(task)
+                && let Some(one) = interrupted.remove(&task.id)
+            {
+                readers.push(start(TaskOutput { is_last_attempt: is_over(task), ..*one }));
             }
         }
         if is_last && readers.is_empty() && listed.iter().all(|task| is_over(task) || known.contains(&task.id)) {
-            return Ok(is_complete);
+            return Ok(is_complete && interrupted.is_empty());
         }
     }
 }
 
-/// Shows one task's output, and returns whether it is complete. One unreadable task does not stop the others.
-async fn show(mut operator: Operator, place: Place, output: Output, has_prefix: bool) -> Result<bool> {
-    let prefix = if has_prefix { format!("{} | ", place.task) } else { String::new() };
-    match copy(&mut operator, &place, output, &mut Lines::new(Screen::new(), prefix)).await {
-        Ok(_) => Ok(true),
-        Err(error) if error.is::<io::Error>() => Err(error),
-        Err(error) => {
-            eprintln!("proffer: {}: {}", place.task, printable::line(&error.to_string(), 500));
-            Ok(false)
+/// The output of one of several tasks. One unreadable task does not stop the others.
+struct TaskOutput {
+    place: Place,
+    output: Output,
+    prefix: String,
+    reader: Reader,
+    /// Whether the user knows that it cannot be read at the moment.
+    is_reported: bool,
+    is_last_attempt: bool,
+}
+
+enum Shown {
+    Completely,
+    Partly,
+    /// The task's agent or the master is away. The output can continue when they are back.
+    Interrupted(Box<TaskOutput>),
+}
+
+impl TaskOutput {
+    fn new(task: &TaskRecord, output: Output, has_prefix: bool) -> Self {
+        let (place, prefix) = (Place::from(task), if has_prefix { format!("{} | ", task.id) } else { String::new() });
+        Self {
+            reader: output.reader(&place),
+            place,
+            output,
+            prefix,
+            is_reported: false,
+            is_last_attempt: is_over(task),
         }
     }
+
+    async fn show(mut self, mut operator: Operator) -> Result<Shown> {
+        let mut lines = Lines::new(Screen::new(), self.prefix.clone());
+        let copied = Box::pin(read(&mut operator, &self.place, self.output, &mut self.reader, &mut lines)).await;
+        lines.end()?;
+        let error = match copied {
+            Ok(_) => return Ok(Shown::Completely),
+            Err(error) if error.is::<io::Error>() => return Err(error),
+            Err(error) => error,
+        };
+        let is_away = error.downcast_ref::<OperatorError>().is_some_and(OperatorError::is_passing);
+        // A stream that opens and fails again has an unreadable file.
+        let continues = self.output.follow && is_away && self.reader.open_for().is_zero() && !self.is_last_attempt;
+        if !(continues && self.is_reported) {
+            let next = if continues { "; its output continues if it can be read again" } else { "" };
+            eprintln!("proffer: {}: {}{next}", self.place.task, printable::line(&error.to_string(), 500));
+        }
+        Ok(if continues { Shown::Interrupted(Box::new(Self { is_reported: true, ..self })) } else { Shown::Partly })
+    }
+}
+
+fn is_reachable(task: &TaskRecord) -> bool {
+    task.latest.as_ref().is_none_or(|status| status.state() != TaskState::TaskUnreachable)
 }
 
 /// Until then, a task has no output files.

@@ -94,24 +94,39 @@ pub(crate) async fn print(
 
 /// The same into `lines`. Returns the number of bytes.
 async fn copy(operator: &mut Operator, place: &Place, output: Output, lines: &mut Lines) -> Result<usize> {
-    let copied = Box::pin(read(operator, place, output, lines)).await;
+    let copied = Box::pin(read(operator, place, output, &mut output.reader(place), lines)).await;
     lines.end()?;
     copied
 }
 
-async fn read(operator: &mut Operator, place: &Place, output: Output, lines: &mut Lines) -> Result<usize> {
-    let (Output { stderr, follow, tail }, Place { framework, task, agent }) = (output, place.clone());
-    let path = if stderr { "stderr" } else { "stdout" };
-    let offset = tail.map_or(0, |bytes| -i64::from(bytes));
-    let mut reader = Reader::new(FileWanted { framework, task, agent, path: path.to_owned(), offset });
-    let (mut begun, mut removed, mut outage, mut count) = (false, 0, Outage::default(), 0);
+impl Output {
+    const fn path(self) -> &'static str {
+        if self.stderr { "stderr" } else { "stdout" }
+    }
+
+    fn reader(self, place: &Place) -> Reader {
+        let (Place { framework, task, agent }, offset) =
+            (place.clone(), self.tail.map_or(0, |bytes| -i64::from(bytes)));
+        Reader::new(FileWanted { framework, task, agent, path: self.path().to_owned(), offset })
+    }
+}
+
+/// Continues where the reader is.
+async fn read(
+    operator: &mut Operator,
+    place: &Place,
+    output: Output,
+    reader: &mut Reader,
+    lines: &mut Lines,
+) -> Result<usize> {
+    let (Output { stderr, follow, .. }, path) = (output, output.path());
+    let (mut begun, mut outage, mut count) = (reader.has_begun(), Outage::default(), 0);
     loop {
         let show = |bytes: &[u8], missing: u64| {
             outage.end();
             if missing > 0 && begun {
                 eprintln!("proffer: {missing} bytes are missing here: they were removed before they could be read");
             } else if missing > 0 {
-                removed = missing;
                 eprintln!("proffer: the first {missing} bytes of the task's {path} are no longer there; {KEEP_MORE}");
             }
             begun = true;
@@ -131,7 +146,7 @@ async fn read(operator: &mut Operator, place: &Place, output: Output, lines: &mu
         }
         sleep(RETRY).await;
     }
-    match reader.missing() - removed {
+    match reader.missing_after_start() {
         0 => Ok(count),
         missing => anyhow::bail!("{missing} bytes of the task's {path} are missing; {KEEP_MORE}"),
     }

@@ -37,13 +37,15 @@ pub(crate) struct Reader {
     /// When the agent answered the latest read. None: it did not.
     opened: Option<Instant>,
     missing: u64,
+    /// The part of those that came before the first byte.
+    missing_at_start: u64,
 }
 
 impl Reader {
     /// Begins at the wanted offset. The path is `stdout` or `stderr`.
     pub(crate) fn new(wanted: FileWanted) -> Self {
         let position = u64::try_from(wanted.offset).ok();
-        Self { wanted, position, begun: false, opened: None, missing: 0 }
+        Self { wanted, position, begun: false, opened: None, missing: 0, missing_at_start: 0 }
     }
 
     /// Reads on to the present end, or until the task is over. `show` gets the bytes, and how many are missing before them.
@@ -73,7 +75,9 @@ impl Reader {
         self.position = Some(chunk.offset);
         self.wanted.offset = i64::try_from(chunk.offset).unwrap_or(i64::MAX);
         self.missing += missing;
-        self.begun = true;
+        if !std::mem::replace(&mut self.begun, true) {
+            self.missing_at_start = missing;
+        }
         missing
     }
 
@@ -90,6 +94,10 @@ impl Reader {
     /// How many bytes are missing in all, also before the first that came.
     pub(crate) fn missing(&self) -> u64 {
         self.missing
+    }
+
+    pub(crate) fn missing_after_start(&self) -> u64 {
+        self.missing - self.missing_at_start
     }
 }
 

@@ -58,12 +58,12 @@ async fn check_table(
     Ok(())
 }
 
-async fn join(site: &ManualCluster, name: &str, kind: &str, flags: &str) -> Result<Process> {
+pub(super) async fn join(site: &ManualCluster, name: &str, kind: &str, flags: &str) -> Result<Process> {
     let token = site.run(&format!("token create {kind} --quiet")).await?;
     site.start(name, &format!("{name} {flags} --join {token}"))
 }
 
-fn command(site: &ManualCluster, arguments: &[&str]) -> Result<Process> {
+pub(super) fn command(site: &ManualCluster, arguments: &[&str]) -> Result<Process> {
     Process::spawn(arguments[0], site.home(), Command::new(site.binary()).args(arguments).envs(site.environment()))
 }
 

@@ -3,6 +3,7 @@
 mod expiry;
 mod lasting;
 mod lasting_rows;
+mod outages;
 mod round;
 mod rows;
 
