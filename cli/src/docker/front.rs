@@ -115,16 +115,21 @@ impl Front {
         Ok(answer.headers().get(PRIVILEGED_HEADER).map(|value| value == "true"))
     }
 
-    /// Why the front refuses the user now, if it does. It does not wait for a front that is away.
-    pub(super) async fn refusal(mut self) -> Option<String> {
+    /// Why the front does not serve the user now, if that is so. It does not wait for a front that is away.
+    pub(super) async fn fault(mut self) -> Option<String> {
         let ping = async {
             let address = self.instances.find().await.ok()?;
             let stream = Box::pin(open(&address)).await.ok()?;
             self.connection = Some(handshake(stream).await.ok()?);
-            self.ask(Method::GET, "/_ping", Body::empty()).await.err()?.downcast::<Refusal>().ok()
+            match self.ask(Method::GET, "/_ping", Body::empty()).await {
+                Ok(_) => Some(Ok(())),
+                Err(error) => error.downcast::<Refusal>().ok().map(Err),
+            }
         };
-        let Refusal(status, why) = timeout(CAUSE_TIMEOUT, Box::pin(ping)).await.ok()??;
-        [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&status).then_some(why)
+        match timeout(CAUSE_TIMEOUT, Box::pin(ping)).await.ok().flatten() {
+            Some(answer) => answer.err().map(|Refusal(_, why)| why),
+            None => Some("it cannot be reached, for example because its control machine restarts".to_owned()),
+        }
     }
 }
 

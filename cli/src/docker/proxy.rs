@@ -93,9 +93,9 @@ async fn answer(
     Ok(response.map(|body| Body::new(Reported { body, front: front.another() })))
 }
 
-/// Prints and returns the cause of a broken stream, if the user has lost access. The front cannot say it in the stream.
+/// Prints and returns the cause of a broken stream, if the user has lost access or the front is away.
 async fn report_cut(front: Front) -> Option<String> {
-    let cause = Box::pin(front.refusal()).await?;
+    let cause = Box::pin(front.fault()).await?;
     eprintln!("proffer: `proffer docker` has ended a stream: {cause}");
     Some(cause)
 }
