@@ -5,7 +5,7 @@ use super::{
     choose::Choice,
     pins::Pins,
     queue::{NewContainer, Waiter},
-    replace::is_compose_1_service,
+    replace::{is_compose_1_service, lasting_name},
 };
 use crate::{
     Answer, Claim, ClaimState, Container, ContainerState, Key, Placed, Pool, Port,
@@ -157,7 +157,7 @@ impl Pool {
             Err(_) => return None,
         };
         resources.add(&ports);
-        let mut task = task(id, &container.name, resources);
+        let mut task = task(id, lasting_name(container), resources);
         // The master reads the owner as the name of a user, not as a principal.
         let owner = container.owner.strip_prefix("user:").unwrap_or(&container.owner);
         task.options.owner = Some(owner.to_owned());

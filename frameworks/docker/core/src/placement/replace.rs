@@ -25,6 +25,14 @@ fn split_temporary_name(name: &str) -> Option<(&str, &str)> {
     name.split_once('_').filter(|(id, _)| id.len() == 12)
 }
 
+/// The name that a container has after Compose has finished. A task's name cannot change later.
+pub(super) fn lasting_name(container: &Container) -> &str {
+    let is_temporary = |(id, _): &(&str, &str)| {
+        container.labels.contains_key(PROJECT_LABEL) && id.bytes().all(|digit| digit.is_ascii_hexdigit())
+    };
+    split_temporary_name(&container.name).filter(is_temporary).map_or(&container.name, |(_, usual)| usual)
+}
+
 impl Pool {
     /// Compose gives the new container a temporary name, and docker-compose 1 gives one to the old container.
     pub(super) fn find_replaced(&self, name: &str, placement: &Placement) -> Option<Key> {

@@ -161,6 +161,14 @@ fn a_replacement_gets_the_room_and_the_port_of_the_old_container() {
 }
 
 #[test]
+fn the_task_of_a_replacement_has_the_name_that_compose_gives_it_later() {
+    let mut world = pool_of(&[AGENT]);
+    let old = world.run(Placement { ports: Vec::new(), ..service("projectnamed_db", 100) });
+    let new = world.run(Placement { ports: Vec::new(), ..replacement(&old, 100) });
+    assert_eq!([old, new].map(|one| world.agents[0].tasks[&one.key.0].info.name.clone()), ["projectnamed_db"; 2]);
+}
+
+#[test]
 fn a_larger_replacement_waits_for_the_difference_and_not_for_ever_for_its_start() {
     let mut world = pool_of(&[AGENT]);
     let old = world.run(service("db", 3000));
