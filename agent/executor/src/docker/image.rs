@@ -11,6 +11,7 @@ use crate::fetch::hex;
 use bollard::{
     Docker,
     models::{ImageConfig, ImageInspect},
+    query_parameters::ListImagesOptions,
 };
 use proto_types::ResolvedImage;
 use sha2::{Digest, Sha256};
@@ -50,6 +51,9 @@ impl Engine {
             Err(Error::MissingImage { reason, .. }) => reason,
             Err(error) => return Err(error),
         };
+        if let Some(image) = find_by_content(docker, spec).await? {
+            return Ok(image);
+        }
         let image = name.to_owned();
         Err(match pinned {
             Some(pinned) => Error::MissingPinnedImage { image, id: pinned.id.clone(), reason },
@@ -62,7 +66,30 @@ async fn find(docker: &Docker, spec: &Spec) -> Result<Option<Image>, Error> {
     let (name, pinned) = (spec.docker.image.as_str(), spec.task.options.pinned_image.as_deref());
     // The name comes first, because `docker ps` shows the reference.
     let references = [Some(name.to_owned()), by_digest(name, pinned), pinned.map(|pinned| pinned.id.clone())];
-    for reference in references.into_iter().flatten() {
+    find_among(docker, spec, references.into_iter().flatten().collect()).await
+}
+
+/// After its tag has moved, a loaded image has no name, and in another kind of store it has another id too. This inspects
+/// every image, so it is the last attempt.
+async fn find_by_content(docker: &Docker, spec: &Spec) -> Result<Option<Image>, Error> {
+    let Some(pinned) = spec.task.options.pinned_image.as_deref().filter(|pinned| pinned.content.is_some()) else {
+        return Ok(None);
+    };
+    let listed = call(SHORT_TIMEOUT, docker.list_images(None::<ListImagesOptions>)).await?;
+    let listed = listed.map_err(|error| Error::of("list the images", &error))?;
+    for image in listed.into_iter().filter(|image| owners::check_image(spec, &image.id, &image.repo_tags).is_ok()) {
+        // Anybody may have built this image, and the hash leaves out the health check that the engine would run.
+        let is_plain = |found: &Image| found.config.healthcheck.is_none() && found.resolved.volumes == pinned.volumes;
+        if let Some(found) = find_among(docker, spec, vec![image.id]).await?.filter(is_plain) {
+            return Ok(Some(found));
+        }
+    }
+    Ok(None)
+}
+
+async fn find_among(docker: &Docker, spec: &Spec, references: Vec<String>) -> Result<Option<Image>, Error> {
+    let (name, pinned) = (spec.docker.image.as_str(), spec.task.options.pinned_image.as_deref());
+    for reference in references {
         let found = match call(SHORT_TIMEOUT, docker.inspect_image(&reference)).await? {
             Ok(found) => found,
             Err(error) if lacks_image(&error) => continue,

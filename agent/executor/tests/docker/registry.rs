@@ -112,6 +112,43 @@ async fn a_task_runs_its_pinned_image_or_fails() {
 }
 
 #[harness::test(multi_thread)]
+async fn a_pinned_image_is_found_by_its_content_when_its_tag_and_its_id_do_not_lead_there() {
+    harness::require!(Docker);
+    let bench = Bench::new().await;
+    // The images of other tests have the same content as the bench's.
+    let (unique, mut spec) = (format!("{}-unique", bench.image), bench.spec("true"));
+    let (container, mark) = (bench.start(&spec).await.unwrap().id, format!("ENV MARK={unique}"));
+    assert!(
+        Command::new("docker").args(["commit", "--change", &mark, &container, &unique]).status().unwrap().success()
+    );
+    bench.clear().await;
+    spec.docker.image.clone_from(&unique);
+    let mut pinned = bench.start(&spec).await.unwrap().image;
+    bench.clear().await;
+
+    pinned.id = format!("sha256:{}", "0".repeat(64));
+    spec.docker.image = format!("localhost:{}/down:1", free_port());
+    std::sync::Arc::make_mut(&mut spec.task).options.pinned_image = Some(Box::new(pinned.clone()));
+    assert_eq!(bench.start(&spec).await.unwrap().image.content, pinned.content);
+    bench.clear().await;
+
+    let (planted, context) = (format!("{unique}-planted"), harness::directory("files").unwrap());
+    fs::write(context.path().join("Dockerfile"), format!("FROM {unique}\nHEALTHCHECK CMD true\n")).unwrap();
+    assert!(
+        Command::new("docker").args(["build", "-q", "-t", &planted]).arg(context.path()).status().unwrap().success()
+    );
+    forget(&bench, &unique).await;
+    let started = bench.start(&spec).await.map(|started| started.id).ok();
+    if let Some(container) = started {
+        let found = bench.engine.docker().unwrap().inspect_container(&container, None).await.unwrap();
+        assert_eq!(found.config.unwrap().healthcheck, None, "a copy with a health check is another image");
+    }
+    bench.clear().await;
+    forget(&bench, &planted).await;
+    bench.end().await;
+}
+
+#[harness::test(multi_thread)]
 async fn private_images_are_pulled_as_who_the_task_or_the_agent_is() {
     harness::require!(Docker);
     let mut bench = Bench::new().await;
