@@ -76,7 +76,7 @@ pub(crate) fn optional_filled(text: Option<String>, at: &FieldPath<'_>) -> Resul
 /// The name of a user.
 pub(crate) fn user(text: Option<String>, at: &FieldPath<'_>) -> Result<Option<String>, Invalid> {
     match optional_filled(text, at)? {
-        Some(user) if user.contains(|c: char| matches!(c, '/' | ':') || c.is_whitespace() || c.is_control()) => {
+        Some(user) if !proto_types::unix_id::is_user_name(&user) => {
             Err(at.invalid(format_args!("{user:?} is not a valid user; write a name or a number")))
         }
         user => Ok(user),

@@ -49,14 +49,18 @@ pub fn finalize(
             validate::app_change(old, &new, "", &report);
             balancer_labels::check(old, &new, &report);
         }
-        validate::limits(change.before.map(RunSpec::App).as_ref(), &RunSpec::App(new), &report);
+        let (old, new) = (change.before.map(RunSpec::App), RunSpec::App(new));
+        validate::limits(old.as_ref(), &new, &report);
+        validate::users(old.as_ref(), &new, &report);
     }
     for change in after.changed_pods(before) {
         let Some(new) = change.after else { continue };
         if let Some(old) = &change.before {
             pods::check_change(old, &new, &report);
         }
-        validate::limits(change.before.map(RunSpec::Pod).as_ref(), &RunSpec::Pod(new), &report);
+        let (old, new) = (change.before.map(RunSpec::Pod), RunSpec::Pod(new));
+        validate::limits(old.as_ref(), &new, &report);
+        validate::users(old.as_ref(), &new, &report);
     }
     report.finish()?;
     Ok(after)

@@ -10,6 +10,7 @@ mod scaling;
 mod storage;
 mod strategy;
 mod task_size;
+mod user;
 
 pub use app::{app, app_change};
 pub use disks::disks;
@@ -23,3 +24,4 @@ pub(crate) use storage::{
     host_path, mount_path, resident_role, secret_reference, secret_references, volumes_available,
 };
 pub(crate) use strategy::{time_labels, unreachable};
+pub(crate) use user::users;

@@ -5,6 +5,12 @@ use std::fmt;
 /// The user that stands for the Unix id of a task's owner. The master replaces it before a task reaches its agent.
 pub const OWNER: &str = "proffer-owner";
 
+/// Whether a task can name this user: a name or a number, without a group.
+#[must_use]
+pub fn is_user_name(user: &str) -> bool {
+    !user.contains(|one: char| matches!(one, '/' | ':') || one.is_whitespace() || one.is_control())
+}
+
 /// An owner's Unix id. As a task's user it is written `NAME=NUMBER`, which no account can be called.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UnixId {

@@ -62,7 +62,7 @@ fn fault(parameter: &Parameter) -> Option<String> {
     let (is_right, form) = match key.as_str() {
         "label" | "env" => (value.contains('='), "name=value"),
         "volume" => (parameter.volume().is_some(), "source:/path/in/container, with :ro for read-only"),
-        "user" => (!value.is_empty(), "name or name:group"),
+        "user" => (!value.is_empty(), "name or number"),
         "workdir" => (value.starts_with('/'), "/path/in/container"),
         known if PARAMETERS.contains(&known) => return None,
         known if EngineOption::NAMES.contains(&known) => return parameter.engine_option().setting().err(),

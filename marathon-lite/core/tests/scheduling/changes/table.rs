@@ -53,6 +53,7 @@ pub(super) fn rows() -> Vec<Row> {
 
 fn single_fields() -> Vec<(&'static str, Value, Value)> {
     let image = |name: &str| json!({"type": "DOCKER", "docker": {"image": name}});
+    let with_user = |user: &str| json!({"docker": {"image": "web", "parameters": [{"key": "user", "value": user}]}});
     let ready = |path: &str| json!([{"path": path, "portName": "http"}]);
     vec![
         ("cmd", json!("serve 2"), json!("crash")),
@@ -67,6 +68,8 @@ fn single_fields() -> Vec<(&'static str, Value, Value)> {
         ("env", json!({"MODE": "fast"}), json!({"MODE": "crash"})),
         ("env", json!({"LISTEN": "0"}), json!({"LISTEN": "1"})),
         ("user", json!("web"), json!("crash")),
+        ("user", json!("1000"), json!("1000:1000")),
+        ("container", with_user("1000"), with_user("1000:1000")),
         ("role", json!("*"), json!("no role")),
         ("container", image("web:2"), image("web:crash")),
         ("constraints", json!([["hostname", "GROUP_BY"]]), json!([["hostname", "IS", "nowhere"]])),
