@@ -17,7 +17,7 @@ use axum::{http::StatusCode, response::IntoResponse};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use marathon_lite_core::{
     app::PathId,
-    scheduler::{Answer, Command, Edit, SecretChange, View, deploys},
+    scheduler::{Answer, Command, Edit, Force, SecretChange, View, deploys},
     secrets::{self, Content, Entry, Kind, Name},
 };
 use proffer_proto::v1::change_secret_request::Change;
@@ -51,13 +51,16 @@ pub(super) async fn answer(api: &Api, term: &Term, call: &Call, kind: Kind) -> A
     call.changeable(name.path.clone())?;
     let (change, at_master) = match change {
         Some(SecretChange::RollBack(to)) => (SecretChange::RollBack(to), Change::RollBack(to.unwrap_or(0))),
-        Some(removal) => (removal, Change::RemoveByForce(call.force())),
+        Some(removal) => (removal, Change::RemoveByForce(call.is_forced())),
         None => value_in(call, &name).map(|value| (SecretChange::Set(seal(api, &name, &value)), Change::Set(value)))?,
     };
     let answer = match masters_for(term, &name) {
         Some(masters) if masters.change(&call.caller, &name, at_master).await? => match change {
             SecretChange::Remove => Answer::Done,
-            _ => call.ask(term, Command::Secret { name, change: SecretChange::Unused, force: false }, None).await?,
+            _ => {
+                call.ask(term, Command::Secret { name, change: SecretChange::Unused, force: Force::Never }, None)
+                    .await?
+            }
         },
         _ => Box::pin(change_here(term, call, &name, change)).await?,
     };
@@ -74,7 +77,7 @@ fn masters_for<'a>(term: &'a Term, name: &Name) -> Option<&'a ClusterSecrets> {
 }
 
 async fn change_here(term: &Term, call: &Call, name: &Name, change: SecretChange) -> Result<Answer, Failure> {
-    if change == SecretChange::Remove && !call.force() {
+    if change == SecretChange::Remove && !call.is_forced() {
         let mut views = term.views();
         let released = views.wait_for(|view| view.secrets.holds_on(name).next().is_none());
         let _ = tokio::time::timeout(HOLD_TIMEOUT, released).await.map(drop);

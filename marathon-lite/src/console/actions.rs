@@ -100,7 +100,8 @@ pub(super) async fn carry_out(term: &Term, call: &Call, name: &str, fields: &Fie
     }
     let id = call.changeable(path_id(&fields.required::<String>("app", "the path of an app")?)?)?;
     let (edit, notice) = edit(term, call, name, &id, fields)?;
-    call.ask(term, Command::Edit { edit, force: fields.get("force") == Some("true"), dry_run: false }, notice).await?;
+    call.ask(term, Command::Edit { edit, force: (fields.get("force") == Some("true")).into(), dry_run: false }, notice)
+        .await?;
     Ok(go_to(&if name == "delete" { "/ui/".to_owned() } else { page_path(SubjectKind::App, id.as_str()) }))
 }
 

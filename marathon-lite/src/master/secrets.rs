@@ -9,7 +9,7 @@ use access::Identity;
 use axum::http::StatusCode;
 use marathon_lite_core::{
     app::Timestamp,
-    scheduler::{Command, SecretChange, View},
+    scheduler::{Command, Force, SecretChange, View},
     secrets::{Catalog, Content, Entry, Kind, Name, Version},
 };
 use membership::Member;
@@ -142,7 +142,10 @@ impl ClusterSecrets {
             contents.push((version.number, Content(stored.into())));
         }
         let change = SecretChange::Take(entry_of(&record), contents);
-        Ok(term.ask(user, Command::Secret { name: name.clone(), change, force: false }, None).await?.map(drop)?)
+        Ok(term
+            .ask(user, Command::Secret { name: name.clone(), change, force: Force::Never }, None)
+            .await?
+            .map(drop)?)
     }
 
     /// Tells the masters the present state of a name.

@@ -74,8 +74,7 @@ pub enum Command {
     /// Change what is wanted.
     Edit {
         edit: Edit,
-        /// Cancel deployments that are in the way.
-        force: bool,
+        force: Force,
         /// Only say what would be done.
         dry_run: bool,
     },
@@ -117,12 +116,22 @@ pub enum Command {
     /// A framework names all versions of secrets and configuration files that its jobs need.
     HoldSecrets { framework: String, holds: crate::secrets::Holds },
     /// Change a secret or configuration file, and deploy its users.
-    Secret {
-        name: crate::secrets::Name,
-        change: super::SecretChange,
-        /// Cancel deployments that are in the way.
-        force: bool,
-    },
+    Secret { name: crate::secrets::Name, change: super::SecretChange, force: Force },
+}
+
+/// Whether a change cancels the deployments that are in its way.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Force {
+    Never,
+    /// Only if each of them waits for a release that does not work.
+    IfFailing,
+    Always,
+}
+
+impl From<bool> for Force {
+    fn from(is_forced: bool) -> Self {
+        if is_forced { Self::Always } else { Self::Never }
+    }
 }
 
 /// A change of what is wanted. Bodies are JSON as clients send it.

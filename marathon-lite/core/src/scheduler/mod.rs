@@ -31,7 +31,7 @@ pub use config::{Config, SecretStore, VERSIONS_KEPT};
 pub use dry_run::{DryRun, Placement};
 pub use effect::{Answer, Body, Refused};
 pub use explain::Explanation;
-pub use input::{Command, Edit, Input, RequestId};
+pub use input::{Command, Edit, Force, Input, RequestId};
 pub use marathon::Marathon;
 pub(crate) use releases::PreviousGood;
 pub use releases::{ReleaseFailure, Releases};

@@ -1,7 +1,7 @@
 //! Documents that describe everything at once.
 
 use crate::world::{World, path};
-use marathon_lite_core::scheduler::{Answer, Command, Edit, Refused};
+use marathon_lite_core::scheduler::{Answer, Command, Edit, Force, Refused};
 use serde_json::{Value, json};
 
 fn world() -> World {
@@ -20,7 +20,7 @@ fn documents() -> Value {
 }
 
 fn planned(world: &mut World, body: Value) -> usize {
-    let answer = world.command(Command::Edit { edit: Edit::Apply(body), force: false, dry_run: true });
+    let answer = world.command(Command::Edit { edit: Edit::Apply(body), force: Force::Never, dry_run: true });
     let Ok(Answer::Planned(plan)) = answer else { panic!("not planned: {answer:?}") };
     plan.target.changed_apps(&plan.original).len() + plan.target.changed_pods(&plan.original).len()
 }

@@ -3,7 +3,7 @@
 use crate::world::{World, path};
 use marathon_lite_core::{
     health::ProbeResult,
-    scheduler::{Command, Edit, Input},
+    scheduler::{Command, Edit, Force, Input},
 };
 use proptest::prelude::*;
 use proto_types::{TaskId, TaskState};
@@ -88,7 +88,7 @@ fn nobody_is_killed_in_favour_of_those_that_died_unnoticed() {
 /// A launch during which the leader dies after so many effects; whether it did.
 fn launch(crash_after: u64) -> bool {
     let mut world = world();
-    world.ask(Command::Edit { edit: Edit::CreateApp(app("/web", "one", 3)), force: false, dry_run: false });
+    world.ask(Command::Edit { edit: Edit::CreateApp(app("/web", "one", 3)), force: Force::Never, dry_run: false });
     world.crash_after = Some(crash_after);
     world.settle();
     if world.view().root.app(&path("/web")).is_none() {
@@ -170,7 +170,7 @@ fn event() -> impl Strategy<Value = Event> {
 const APPS: [&str; 3] = ["/a", "/g/b", "/g/c"];
 
 fn happen(world: &mut World, event: &Event) {
-    let edit = |edit| Command::Edit { edit, force: true, dry_run: false };
+    let edit = |edit| Command::Edit { edit, force: Force::Always, dry_run: false };
     match event {
         Event::Scale(one, count) => {
             let body = json!({"cmd": "first", "cpus": 1, "mem": 10, "instances": count});

@@ -3,7 +3,7 @@
 use crate::world::{World, path};
 use marathon_lite_core::{
     health::ProbeResult,
-    scheduler::{Answer, Command, Edit},
+    scheduler::{Answer, Command, Edit, Force},
 };
 use serde_json::{Value, json};
 
@@ -271,7 +271,7 @@ fn a_forced_scale_goes_on_with_the_replacement_that_it_cancels() {
     world.pass(1);
     let (id, body) = (path("/web"), json!({"instances": 3}));
     let edit = Edit::UpdateApp { id, body, partial: true, create: false };
-    world.command(Command::Edit { edit, force: true, dry_run: false }).expect("it is forced");
+    world.command(Command::Edit { edit, force: Force::Always, dry_run: false }).expect("it is forced");
     for _ in 0..5 {
         world.pass(2);
         world.answer_health(|_| ProbeResult::Passed);
@@ -296,7 +296,7 @@ fn a_forced_change_of_one_app_goes_on_with_the_others_of_what_it_cancels() {
     world.deploy(group("two"));
     world.pass(3);
     let edit = Edit::UpdateApp { id: path("/g/db"), body: json!({"cmd": "three"}), partial: true, create: false };
-    world.command(Command::Edit { edit, force: true, dry_run: false }).expect("it is forced");
+    world.command(Command::Edit { edit, force: Force::Always, dry_run: false }).expect("it is forced");
     assert!(world.edit(Edit::RestartApp(path("/g/web"))).is_err(), "it is locked");
     for _ in 0..5 {
         world.pass(2);

@@ -1,7 +1,7 @@
 //! Instances that load balancers take out of use before they are ended.
 
 use crate::world::{World, path};
-use marathon_lite_core::scheduler::{Answer, Command, Refused};
+use marathon_lite_core::scheduler::{Answer, Command, Force, Refused};
 use proto_types::{KillPolicy, TaskId, TaskState};
 use serde_json::{Value, json};
 
@@ -124,7 +124,7 @@ fn a_drain_that_is_no_time_is_refused_where_it_stands() {
     let mut world = World::new(&[]);
     let edit = |body| Command::Edit {
         edit: marathon_lite_core::scheduler::Edit::UpdateApp { id: path("/web"), body, partial: true, create: true },
-        force: false,
+        force: Force::Never,
         dry_run: false,
     };
     for wrong in ["a minute", "-1", "1.5", "", "86401"] {

@@ -4,7 +4,7 @@ use crate::{reservations, world::World};
 use durable_core::dry_run::{Scenario, TaskOutcome};
 use marathon_lite_core::{
     app::Timestamp,
-    scheduler::{Answer, Command, DryRun, Edit},
+    scheduler::{Answer, Command, DryRun, Edit, Force},
 };
 use proto_types::{ResourceName, Role, Scalar};
 use serde_json::{Value, json};
@@ -38,7 +38,7 @@ pub(crate) fn drain(world: &World, agent: &str) -> Vec<String> {
 }
 
 fn apply_in(world: &mut World, scenario: Scenario, body: Value) -> Vec<String> {
-    let answer = world.command(Command::Edit { edit: Edit::Apply(body), force: false, dry_run: true });
+    let answer = world.command(Command::Edit { edit: Edit::Apply(body), force: Force::Never, dry_run: true });
     let Ok(Answer::Planned(plan)) = answer else { panic!("not planned: {answer:?}") };
     let rehearsal = DryRun { view: &world.view(), config: &world.config, now: Timestamp::default() };
     let mut lines = Vec::new();

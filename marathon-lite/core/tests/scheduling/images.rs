@@ -2,7 +2,7 @@
 
 use crate::world::{World, path};
 use marathon_lite_core::{
-    scheduler::{Command, Config, Edit, SecretChange},
+    scheduler::{Command, Config, Edit, Force, SecretChange},
     secrets::{Content, Kind, Name},
 };
 use serde_json::{Value, json};
@@ -68,7 +68,9 @@ fn each_container_of_a_pod_has_its_own_image() {
 
 fn set_secret(world: &mut World, value: &str) {
     let change = SecretChange::Set(Content(value.as_bytes().into()));
-    world.command(Command::Secret { name: Name::new(Kind::Secret, "/pw").unwrap(), change, force: false }).unwrap();
+    world
+        .command(Command::Secret { name: Name::new(Kind::Secret, "/pw").unwrap(), change, force: Force::Never })
+        .unwrap();
 }
 
 #[test]

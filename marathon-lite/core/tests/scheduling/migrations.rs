@@ -4,7 +4,7 @@ use crate::world::{World, path};
 use marathon_lite_core::{
     app::Timestamp,
     deployment::DeploymentId,
-    scheduler::{Command, Edit},
+    scheduler::{Answer, Command, Edit, Force},
 };
 use proto_types::TaskState;
 use serde_json::{Value, json};
@@ -123,7 +123,7 @@ fn a_forced_deployment_holds_the_dependents_back_too() {
     let mut world = released();
     world.deploy(release(2));
     world.pass(5);
-    world.command(Command::Edit { edit: release(3), force: true, dry_run: false }).expect("it is forced");
+    world.command(Command::Edit { edit: release(3), force: Force::Always, dry_run: false }).expect("it is forced");
     world.pass(5);
     world.crash();
     end(&mut world, TaskState::Failed);

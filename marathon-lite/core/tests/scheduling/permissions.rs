@@ -2,7 +2,7 @@
 
 use crate::world::{World, path};
 use access::{Identity, Kind};
-use marathon_lite_core::scheduler::{Answer, Command, Edit, Refused};
+use marathon_lite_core::scheduler::{Answer, Command, Edit, Force, Refused};
 use proto_types::TaskId;
 use serde_json::{Value, json};
 
@@ -35,7 +35,7 @@ fn group(id: &str, body: Value) -> Edit {
 }
 
 fn forced(edit: Edit) -> Command {
-    Command::Edit { edit, force: true, dry_run: false }
+    Command::Edit { edit, force: Force::Always, dry_run: false }
 }
 
 /// A shop and a bank that run, and joe, who may deploy to the shop.
@@ -93,7 +93,7 @@ fn no_edit_reaches_another_group() {
         Edit::Apply(json!({"groups": [{"id": "/", "groups": [{"id": "shop"}]}]})),
     ];
     for edit in edits {
-        assert_lacks(&mut world, Command::Edit { edit: edit.clone(), force: false, dry_run: true }, "deploy:/");
+        assert_lacks(&mut world, Command::Edit { edit: edit.clone(), force: Force::Never, dry_run: true }, "deploy:/");
         assert_lacks(&mut world, forced(edit), "deploy:/");
     }
     world.caller = Some(user("ann", "view"));

@@ -4,7 +4,7 @@ use crate::world::{World, path};
 use marathon_lite_core::{
     app::Timestamp,
     health::ProbeResult,
-    scheduler::{Command, Edit},
+    scheduler::{Command, Edit, Force},
     scope::Scope,
 };
 use proto_types::{
@@ -90,7 +90,7 @@ fn dropped_launches_are_a_problem_until_one_starts_or_none_is_wanted() {
         assert!(is_shown(&world), "the next leader finds it too");
         if instances == 0 {
             let edit = Edit::Apply(json!({"apps": [app("one", 0)]}));
-            world.command(Command::Edit { edit, force: true, dry_run: false }).unwrap();
+            world.command(Command::Edit { edit, force: Force::Always, dry_run: false }).unwrap();
         }
         world.cluster.ends.clear();
         world.pass(100);

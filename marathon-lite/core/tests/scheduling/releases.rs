@@ -9,7 +9,7 @@ use marathon_lite_core::{
     deployment::DeploymentId,
     health::ProbeResult,
     run_spec::RunSpec,
-    scheduler::{Answer, Command, Config, Edit, Refused},
+    scheduler::{Answer, Command, Config, Edit, Force, Refused},
 };
 use proto_types::{TaskId, TaskState, agent::Drain};
 use serde_json::{Value, json};
@@ -59,7 +59,7 @@ fn reboot(world: &mut World) {
 
 fn force(world: &mut World, body: Value) -> DeploymentId {
     let edit = Edit::UpdateApp { id: path("/web"), body, partial: true, create: false };
-    let answer = world.command(Command::Edit { edit, force: true, dry_run: false });
+    let answer = world.command(Command::Edit { edit, force: Force::Always, dry_run: false });
     let Ok(Answer::Deployed { deployment, .. }) = answer else { panic!("{answer:?}") };
     serve(world, 8);
     deployment

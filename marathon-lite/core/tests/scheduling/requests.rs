@@ -1,7 +1,7 @@
 //! What clients ask for, and what they hear.
 
 use crate::world::{World, path};
-use marathon_lite_core::scheduler::{Answer, Command, Config, Edit, Refused};
+use marathon_lite_core::scheduler::{Answer, Command, Config, Edit, Force, Refused};
 use serde_json::{Value, json};
 
 fn app(id: &str, instances: u32) -> Value {
@@ -59,7 +59,7 @@ fn locked_apps_are_refused_unless_forced_and_others_are_not() {
     let first = world.create(app("/a", 1));
     assert_eq!(world.edit(update("/a", json!({"instances": 2}))), Err(Refused::Locked(vec![first.clone()])));
     world.create(app("/b", 1));
-    let forced = Command::Edit { edit: update("/a", json!({"instances": 2})), force: true, dry_run: false };
+    let forced = Command::Edit { edit: update("/a", json!({"instances": 2})), force: Force::Always, dry_run: false };
     assert!(world.command(forced).is_ok());
     let view = world.view();
     assert!(!view.deployments.contains_key(&first) && view.deployments.len() == 2);
@@ -89,7 +89,7 @@ fn a_group_with_too_many_deployments_blocks_no_other_group() {
     assert_eq!(world.edit(Edit::Apply(json!({"apps": [app("/shop/b", 1), app("/lab/c", 1)]}))), full);
     // A forced change takes the place of a stuck deployment.
     let edit = update("/lab/a", json!({"cmd": "other"}));
-    world.command(Command::Edit { edit, force: true, dry_run: false }).unwrap();
+    world.command(Command::Edit { edit, force: Force::Always, dry_run: false }).unwrap();
     assert_eq!(world.deployments(), 5);
 }
 
@@ -118,7 +118,7 @@ fn a_dry_run_says_the_steps_and_does_nothing() {
     let mut world = idle();
     let body = json!({"apps": [app("/g/a", 1), {"id": "/g/b", "cmd": "x", "dependencies": ["/g/a"]}]});
     let edit = Edit::UpdateGroup { id: path("/g"), body };
-    let Ok(Answer::Planned(plan)) = world.command(Command::Edit { edit, force: false, dry_run: true }) else {
+    let Ok(Answer::Planned(plan)) = world.command(Command::Edit { edit, force: Force::Never, dry_run: true }) else {
         panic!("refused")
     };
     let steps: Vec<Vec<String>> = plan
@@ -184,7 +184,7 @@ fn groups_are_scaled_unless_an_app_may_have_one_instance_only() {
     let scale = |factor: u32| Edit::UpdateGroup { id: path("/g"), body: json!({"scaleBy": factor}) };
     let Err(Refused::Request(refusal)) = world.edit(scale(2)) else { panic!("it is scaled") };
     assert!(refusal.to_string().starts_with("/scaleBy: /g/single would have 2 instances"), "{refusal}");
-    assert!(world.command(Command::Edit { edit: scale(0), force: true, dry_run: false }).is_ok());
+    assert!(world.command(Command::Edit { edit: scale(0), force: Force::Always, dry_run: false }).is_ok());
 }
 
 #[test]

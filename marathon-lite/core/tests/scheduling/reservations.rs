@@ -4,7 +4,7 @@ use crate::world::{World, path};
 use marathon_lite_core::{
     capabilities::Capabilities,
     launch::Settings,
-    scheduler::{Command, Config, Edit},
+    scheduler::{Command, Config, Edit, Force},
 };
 use proto_types::TaskState;
 use serde_json::{Value, json};
@@ -166,8 +166,8 @@ fn an_app_that_is_created_again_gets_its_data() {
     world.create(database(1));
     world.pass(5);
     let before = resident_hosts(&world);
-    world.ask(Command::Edit { edit: Edit::DeleteApp(path("/db")), force: true, dry_run: false });
-    world.ask(Command::Edit { edit: Edit::CreateApp(database(1)), force: true, dry_run: false });
+    world.ask(Command::Edit { edit: Edit::DeleteApp(path("/db")), force: Force::Always, dry_run: false });
+    world.ask(Command::Edit { edit: Edit::CreateApp(database(1)), force: Force::Always, dry_run: false });
     world.pass(90);
     assert_eq!(resident_hosts(&world)[0].1, before[0].1);
     assert_eq!(world.cluster.reservations().len(), 1);
@@ -274,7 +274,7 @@ fn a_leader_that_dies_anywhere_makes_no_reservation_twice_and_loses_none() {
         world.pass(30);
         assert_eq!((resident_hosts(&world).len(), world.cluster.reservations().len()), (2, 2), "after {after}");
         world.crash_after = Some(after);
-        let delete = || Command::Edit { edit: Edit::DeleteApp(path("/db")), force: true, dry_run: false };
+        let delete = || Command::Edit { edit: Edit::DeleteApp(path("/db")), force: Force::Always, dry_run: false };
         world.ask(delete());
         world.pass(30);
         // Who died before it was stored did not say so either.

@@ -3,7 +3,7 @@
 use crate::world::{World, path};
 use access::{Identity, Kind as Principal};
 use marathon_lite_core::{
-    scheduler::{Answer, Command, Config, Edit, Refused, SecretChange},
+    scheduler::{Answer, Command, Config, Edit, Force, Refused, SecretChange},
     secrets::{Content, Kind, Name},
 };
 use proto_types::TaskState;
@@ -16,7 +16,7 @@ fn name() -> Name {
 }
 
 fn change(world: &mut World, change: SecretChange) -> Result<Answer, Refused> {
-    let answer = world.command(Command::Secret { name: name(), change, force: false });
+    let answer = world.command(Command::Secret { name: name(), change, force: Force::Never });
     world.pass(3);
     answer
 }
@@ -123,7 +123,7 @@ fn rolling_back_a_stuck_deployment_restores_the_value_and_keeps_the_old_instance
         assert_eq!((current(&world), world.deployments()), (2, 1));
         let command = match is_by_deployment {
             true => Command::EndDeployment { id: deployment, revert: true },
-            false => Command::Secret { name: name(), change: SecretChange::RollBack(None), force: false },
+            false => Command::Secret { name: name(), change: SecretChange::RollBack(None), force: Force::Never },
         };
         world.command(command).unwrap();
         world.pass(3);
@@ -267,7 +267,7 @@ fn versions_stay_while_the_jobs_of_any_framework_need_them() {
             refusal(change(&mut world, SecretChange::Remove)).contains("job 8 of the framework other needs version 1")
         );
         hold(&mut world, "other", force.then_some(8));
-        world.command(Command::Secret { name: name(), change: SecretChange::Remove, force }).unwrap();
+        world.command(Command::Secret { name: name(), change: SecretChange::Remove, force: force.into() }).unwrap();
     }
 }
 

@@ -8,7 +8,7 @@ use access::{Identity, Kind};
 use durable_core::RESTORED_KEY;
 use marathon_lite_core::{
     app::Timestamp,
-    scheduler::{Answer, Command, Edit, Input, Refused, Replaced, VolumeCommand},
+    scheduler::{Answer, Command, Edit, Force, Input, Refused, Replaced, VolumeCommand},
 };
 use proto_types::{
     ResourceName, Scalar, TaskState,
@@ -398,7 +398,9 @@ fn found_volumes_that_could_swap_their_paths_wait_for_a_confirmation() {
         only(&mut world, &[with_volumes(&changed)]);
         assert_eq!(resident_hosts(&world), []);
         assert!(problem(&world).unwrap().reason.contains(".0 at 'log', .1 at 'data'"));
-        world.command(Command::Edit { edit: Edit::DeleteApp(path("/db")), force: true, dry_run: false }).unwrap();
+        world
+            .command(Command::Edit { edit: Edit::DeleteApp(path("/db")), force: Force::Always, dry_run: false })
+            .unwrap();
         world.pass(10);
         only(&mut world, &[with_volumes(&original)]);
         run(&mut world, attach(name, "/db")).unwrap();

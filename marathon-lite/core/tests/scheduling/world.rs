@@ -9,7 +9,7 @@ use marathon_lite_core::{
     events::{Event, Record},
     health::ProbeResult,
     instances::Instance,
-    scheduler::{Answer, Body, Command, Config, Edit, Input, Marathon, Refused, RequestId, View},
+    scheduler::{Answer, Body, Command, Config, Edit, Force, Input, Marathon, Refused, RequestId, View},
 };
 use proto_types::{
     FrameworkId, Now, SchedulerEvent, TaskId, TaskState,
@@ -294,7 +294,7 @@ impl World {
     }
 
     pub(crate) fn edit(&mut self, edit: Edit) -> Result<Answer, Refused> {
-        self.command(Command::Edit { edit, force: false, dry_run: false })
+        self.command(Command::Edit { edit, force: Force::Never, dry_run: false })
     }
 
     /// An edit that goes through.

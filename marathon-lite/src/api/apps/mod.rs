@@ -26,7 +26,7 @@ use ipnet::Ipv4Net;
 use marathon_lite_core::{
     app::{AppDefinition, LabelSelector, PathId},
     instances::TaskInfo,
-    scheduler::{Answer, Command, Edit, View},
+    scheduler::{Answer, Command, Edit, Force, View},
 };
 use serde::{Serialize, Serializer, ser::SerializeMap};
 use serde_json::{Value, json};
@@ -77,7 +77,8 @@ pub(crate) async fn answer(api: &Api, term: &Arc<Term>, call: &Call) -> Answered
         ("PUT", _) => change(term, call, path_id(below)?, call.query.flag("partialUpdate", true), true).await,
         ("PATCH", _) => change(term, call, path_id(below)?, true, false).await,
         ("DELETE", _) => {
-            let (edit, force) = (Edit::DeleteApp(path_id(below)?), call.query.flag("force", true));
+            let force = if call.query.flag("force", true) { Force::Always } else { call.force() };
+            let edit = Edit::DeleteApp(path_id(below)?);
             deploy(term, call, Command::Edit { edit, force, dry_run: false }, None).await
         }
         _ => Err(Failure::method("GET, HEAD, PUT, PATCH, DELETE")),

@@ -75,7 +75,7 @@ async fn end(term: &Term, call: &Call, id: DeploymentId) -> Answered {
     if !term.view().deployments.contains_key(&id) {
         return Err(missing(&id));
     }
-    match call.ask(term, Command::EndDeployment { id, revert: !call.force() }, None).await? {
+    match call.ask(term, Command::EndDeployment { id, revert: !call.is_forced() }, None).await? {
         Answer::Deployed { deployment, version, .. } => deployment_result(StatusCode::OK, &deployment, version),
         Answer::Done => Ok(StatusCode::ACCEPTED.into_response()),
         Answer::Planned(_) | Answer::Killed(_) | Answer::Volumes(_) => Err(unexpected()),

@@ -178,7 +178,7 @@ async fn kill_known(term: &Term, call: &Call, id: &PathId, ids: &[TaskId]) -> Re
         return Ok(Vec::new());
     }
     let wipe = call.query.flag("wipe", false);
-    let command = Command::KillInstances { instances, scale: false, wipe, force: call.force() };
+    let command = Command::KillInstances { instances, scale: false, wipe, force: call.is_forced() };
     let Answer::Killed(killed) = call.ask(term, command, None).await? else { return Err(unexpected()) };
     let show = |instance: &Arc<Instance>| {
         json!({

@@ -21,7 +21,7 @@ use marathon_lite_core::{
     app::{PathId, Timestamp},
     deployment::DeploymentId,
     json,
-    scheduler::{Answer, Command, Refused, deploys},
+    scheduler::{Answer, Command, Force, Refused, deploys},
 };
 use proffer_server::gate::Caller;
 use serde::Serialize;
@@ -78,9 +78,14 @@ impl Call {
         accept::preferred(&headers.filter_map(|value| value.to_str().ok()).collect::<Vec<_>>(), offered)
     }
 
-    /// Whether deployments in the way are cancelled.
-    pub(crate) fn force(&self) -> bool {
+    pub(crate) fn is_forced(&self) -> bool {
         self.query.flag("force", false)
+    }
+
+    /// Which deployments in the way of a change are cancelled.
+    pub(crate) fn force(&self) -> Force {
+        let replaces_failed = !self.is_forced() && self.query.flag("replaceFailed", false);
+        if replaces_failed { Force::IfFailing } else { self.is_forced().into() }
     }
 
     /// What the caller sees now.
@@ -135,29 +140,12 @@ impl Call {
             Box::pin(crate::api::secrets::take_those_in(term, self, edit)).await?;
             Box::pin(crate::master::volume_agents::describe(term, &self.caller, edit)).await;
         }
-        let forced =
-            self.query.flag("replaceFailed", false).then(|| Some((forced(&command)?, notice.clone()))).flatten();
-        let mut answer = term.ask(self.caller.identity(), command, notice).await?;
-        if let (Err(Refused::Locked(in_the_way)), Some((command, notice))) = (&answer, forced)
-            && in_the_way.iter().all(|id| term.view().is_failing(id, crate::clock::timestamp()))
-        {
-            answer = term.ask(self.caller.identity(), command, notice).await?;
-        }
+        let answer = term.ask(self.caller.identity(), command, notice).await?;
         answer.map_err(|refused| match refused {
             Refused::Forbidden(forbidden) => self.refuse(forbidden),
             other => other.into(),
         })
     }
-}
-
-/// The same change, but it cancels the deployments in its way.
-fn forced(command: &Command) -> Option<Command> {
-    let mut command = command.clone();
-    match &mut command {
-        Command::Edit { force, .. } | Command::Secret { force, .. } => *force = true,
-        _ => return None,
-    }
-    Some(command)
 }
 
 /// How this caller reaches the servers, for addresses in answers.

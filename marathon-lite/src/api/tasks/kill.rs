@@ -30,8 +30,11 @@ struct How {
 
 impl How {
     fn of(call: &Call) -> Result<Self, Failure> {
-        let how =
-            Self { scale: call.query.flag("scale", false), wipe: call.query.flag("wipe", false), force: call.force() };
+        let how = Self {
+            scale: call.query.flag("scale", false),
+            wipe: call.query.flag("wipe", false),
+            force: call.is_forced(),
+        };
         if how.scale && how.wipe {
             return Err(Failure::new(StatusCode::BAD_REQUEST, "You cannot use scale and wipe at the same time."));
         }

@@ -1,6 +1,7 @@
 //! What clients cannot do without, beyond what the API's description says.
 
 use super::*;
+use marathon_lite_core::scheduler::Force;
 
 /// Keys that the objects of Marathon's Python client take, by where they stand in answers. It fails on every other key.
 const KNOWN: [(&str, &str, &str); 6] = [
@@ -75,7 +76,7 @@ async fn slashes_bodies_and_booleans_are_taken_as_clients_write_them() {
     ] {
         assert_eq!(world.send(method, uri, &[], body).await.status, 200, "{uri}");
     }
-    let forced = |command: &Command| matches!(command, Command::Edit { force: true, .. });
+    let forced = |command: &Command| matches!(command, Command::Edit { force: Force::Always, .. });
     let commands = world.commands();
     assert_eq!(commands.iter().map(forced).collect::<Vec<_>>(), [false, false, true]);
     assert!(matches!(&commands[1], Command::KillInstances { scale: true, wipe: false, .. }));

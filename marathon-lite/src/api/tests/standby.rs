@@ -2,6 +2,7 @@
 
 use super::*;
 use coordination::{Leader, LeaderState};
+use marathon_lite_core::scheduler::Force;
 use proto_types::Epoch;
 use tokio::{net::TcpListener, sync::watch};
 
@@ -39,7 +40,7 @@ async fn requests_are_passed_on_to_the_leader() {
     assert_eq!((got.status.as_u16(), got.header("location")), (201, "/new"));
     assert_eq!((got.header("x-marathon-leader"), got.header("via")), ("http://h0:8080", "1.1 h1:8080"));
     let edit = marathon_lite_core::scheduler::Edit::CreateApp(json!({"id": "/new"}));
-    assert_eq!(leader.commands(), [Command::Edit { edit, force: true, dry_run: false }]);
+    assert_eq!(leader.commands(), [Command::Edit { edit, force: Force::Always, dry_run: false }]);
     let missing = standby.get("/v2/apps/none").await;
     assert_eq!(
         (missing.status.as_u16(), missing.json()),

@@ -1,7 +1,10 @@
 //! What is changed.
 
 use super::*;
-use marathon_lite_core::{json::Refusal, scheduler::Edit};
+use marathon_lite_core::{
+    json::Refusal,
+    scheduler::{Edit, Force},
+};
 
 #[tokio::test]
 async fn a_new_app_is_answered_as_it_was_sent() {
@@ -16,7 +19,7 @@ async fn a_new_app_is_answered_as_it_was_sent() {
     );
     assert_eq!(body["portDefinitions"][0]["port"], 0);
     let edit = Edit::CreateApp(json!({"id": "/new", "cmd": "x"}));
-    assert_eq!(world.commands(), [Command::Edit { edit, force: true, dry_run: false }]);
+    assert_eq!(world.commands(), [Command::Edit { edit, force: Force::Always, dry_run: false }]);
 }
 
 #[tokio::test]
@@ -38,7 +41,7 @@ async fn apps_are_changed_and_removed() {
             (200, result.clone(), "d-2")
         );
     }
-    let edit = |edit, force| Command::Edit { edit, force, dry_run: false };
+    let edit = |edit, force: bool| Command::Edit { edit, force: force.into(), dry_run: false };
     let (id, body) = (path("/shop/web"), json!({}));
     let update = |create| Edit::UpdateApp { id: id.clone(), body: body.clone(), partial: true, create };
     let updates = |partial, create| Edit::UpdateApps { body: body.clone(), partial, create };
@@ -170,7 +173,7 @@ async fn groups_are_changed() {
     assert_eq!(world.send(Method::PUT, "/v2/groups", &[], "{}").await.status, 200);
     assert_eq!(world.send(Method::DELETE, "/v2/groups/?force=true", &[], "").await.status, 200);
     assert_eq!(world.send(Method::PUT, "/v2/groups/shop/versions/v?force=False", &[], "").await.status, 200);
-    let edit = |edit, force| Command::Edit { edit, force, dry_run: false };
+    let edit = |edit, force: bool| Command::Edit { edit, force: force.into(), dry_run: false };
     let expected = [
         edit(Edit::CreateGroup { id: path("/shop"), body: json!({"id": "eu"}) }, false),
         edit(Edit::UpdateGroup { id: PathId::root(), body: json!({}) }, false),
@@ -202,7 +205,7 @@ async fn documents_are_applied_and_planned() {
     let got = world.send(Method::PUT, "/v2/apply?force=true", &[], r#"{"apps": []}"#).await;
     assert_eq!((got.status.as_u16(), &got.json()["deploymentId"]), (200, &json!("d-2")));
     let edit = Edit::Apply(json!({"apps": []}));
-    assert_eq!(world.commands(), [Command::Edit { edit, force: true, dry_run: false }]);
+    assert_eq!(world.commands(), [Command::Edit { edit, force: Force::Always, dry_run: false }]);
     assert_eq!(world.get("/v2/apply").await.status, 405);
     let planned = World::answering(Ok(Answer::Planned(Box::new(plan()))));
     let got = planned.send(Method::PUT, "/v2/apply?dryRun=true", &[], "{}").await.json();

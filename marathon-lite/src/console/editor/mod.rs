@@ -126,7 +126,7 @@ impl Draft {
             definition["instances"] = Value::Null;
         }
         let (edit, dry_run) = (Edit::Apply(json!({"apps": [definition]})), checked != Some(fingerprint.as_str()));
-        let command = Command::Edit { edit, force: in_the_way.is_some(), dry_run };
+        let command = Command::Edit { edit, force: in_the_way.is_some().into(), dry_run };
         let Answer::Planned(plan) = call.ask(term, command, Some(Notice::of_app(call, &id))).await? else {
             return Ok(Outcome::Applied(id));
         };

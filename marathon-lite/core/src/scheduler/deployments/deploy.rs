@@ -7,7 +7,7 @@ use crate::{
     group::{Root, check_rollback},
     run_spec::RunSpec,
     scheduler::{
-        Body, Marathon, Refused,
+        Body, Force, Marathon, Refused,
         stored::{Changes, Key},
     },
 };
@@ -42,10 +42,7 @@ impl Marathon {
         let id = DeploymentId(self.ids.uuid());
         let version = self.next_version();
         let mut deployment = plan(&self.view.root, &target, retried, id.clone(), version);
-        let in_the_way: BTreeSet<DeploymentId> = deployment
-            .actions()
-            .filter_map(|action| Some(self.view.locks.get(&action.id)?.deployment.clone()))
-            .collect();
+        let in_the_way = self.in_the_way_of(&deployment);
         if !force && !in_the_way.is_empty() {
             return Err(Refused::Locked(in_the_way.into_iter().collect()));
         }
@@ -78,6 +75,20 @@ impl Marathon {
         self.put_step(deployment);
         self.begin_step(&id);
         Ok(id)
+    }
+
+    fn in_the_way_of(&self, deployment: &Deployment) -> BTreeSet<DeploymentId> {
+        deployment.actions().filter_map(|action| Some(self.view.locks.get(&action.id)?.deployment.clone())).collect()
+    }
+
+    /// Whether a deployment to `target` cancels those in its way.
+    pub(crate) fn is_forced(&self, force: Force, target: &Root, retried: &BTreeSet<PathId>) -> bool {
+        if force != Force::IfFailing || self.view.locks.is_empty() {
+            return force == Force::Always;
+        }
+        let planned = plan(&self.view.root, target, retried, DeploymentId(String::new()), self.next_version());
+        let in_the_way = self.in_the_way_of(&planned);
+        !in_the_way.is_empty() && in_the_way.iter().all(|id| self.view.is_failing(id, self.wall()))
     }
 
     /// What these deployments have not replaced yet. Whoever takes their place has to, even if it only scales or is about

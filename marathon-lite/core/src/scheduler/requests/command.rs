@@ -9,7 +9,7 @@ use crate::{
     group::STABLE_ADDRESSES_LABEL,
     instances::Instance,
     run_spec::RunSpec,
-    scheduler::{Answer, Body, Command, Edit, Marathon, Refused, RequestId, instances::images::Cause},
+    scheduler::{Answer, Body, Command, Edit, Force, Marathon, Refused, RequestId, instances::images::Cause},
 };
 use access::Identity;
 use proto_types::TaskId;
@@ -48,7 +48,7 @@ impl Marathon {
         self.outbox.push(Body::Reply(request, answer));
     }
 
-    fn edit(&mut self, caller: Option<&Identity>, edit: &Edit, force: bool, dry_run: bool) -> Result<Answer, Refused> {
+    fn edit(&mut self, caller: Option<&Identity>, edit: &Edit, force: Force, dry_run: bool) -> Result<Answer, Refused> {
         let version = self.next_version();
         let user = caller.map(|caller| crate::group::default_user(caller).to_owned());
         let capabilities = Capabilities {
@@ -60,10 +60,11 @@ impl Marathon {
         let editor = Editor { view: &self.view, capabilities: &capabilities, version };
         let edited = editor.edit(edit)?;
         let undone = if let Edit::RollBack { id, .. } = edit { Some(id) } else { None };
-        let force = force || undone.is_some_and(|id| self.view.only_releases(id));
         let named =
             if matches!(edit, Edit::Apply(_) | Edit::RollBack { .. }) { edit.named().specs } else { Vec::new() };
         let retried = self.retried_releases(caller, named, &edited.root)?;
+        let force =
+            self.is_forced(force, &edited.root, &retried) || undone.is_some_and(|id| self.view.only_releases(id));
         self.authorise(caller, Intent::Deploy { target: &edited.root, force })?;
         // Only now, so that a refusal does not tell which secrets others have.
         crate::secrets::check(&self.view.root, &edited.root, &self.view.secrets).map_err(Refused::Request)?;

@@ -6,7 +6,7 @@ use crate::{
     deployment::Deployment,
     run_spec::RunSpec,
     scheduler::{
-        Answer, Marathon, Refused,
+        Answer, Force, Marathon, Refused,
         instances::images::Cause,
         stored::{self, Key},
     },
@@ -37,12 +37,12 @@ impl Marathon {
         caller: Option<&Identity>,
         name: &Name,
         change: SecretChange,
-        force: bool,
+        force: Force,
     ) -> Result<Answer, Refused> {
         match change {
             SecretChange::Set(content) => self.set_secret(caller, name, content, force),
             SecretChange::RollBack(to) => self.roll_back_secret(caller, name, to, force),
-            SecretChange::Remove => self.remove_secret(name, force),
+            SecretChange::Remove => self.remove_secret(name, force == Force::Always),
             SecretChange::Take(entry, contents) => Ok(self.take_secret(name, entry, contents)),
             SecretChange::Unused => {
                 let (version, root) = (self.next_version(), self.view.root.clone());
@@ -73,7 +73,7 @@ impl Marathon {
         caller: Option<&Identity>,
         name: &Name,
         content: Content,
-        force: bool,
+        force: Force,
     ) -> Result<Answer, Refused> {
         let mut entry = self.view.secrets.entries.get(name).map(|entry| Entry::clone(entry)).unwrap_or_default();
         let current = self.view.secrets.content(name, None).ok();
@@ -110,7 +110,7 @@ impl Marathon {
         caller: Option<&Identity>,
         name: &Name,
         to: Option<u32>,
-        force: bool,
+        force: Force,
     ) -> Result<Answer, Refused> {
         let entry = self.view.secrets.entry(name).map_err(Refused::NotFound)?.clone();
         let to = to.or_else(|| entry.versions.get(&entry.current)?.replaced);
@@ -132,17 +132,18 @@ impl Marathon {
         name: &Name,
         mut entry: Entry,
         to: u32,
-        force: bool,
+        force: Force,
     ) -> Result<Answer, Refused> {
         let version = self.next_version();
         let editor = Editor { view: &self.view, capabilities: &self.config.capabilities, version };
         let root = editor.finalized(secrets::move_users(&self.view.root, name, to, version))?.root;
-        // A value can decide what a program does, so this needs the same permissions as any other change of the apps.
-        self.authorise(caller, Intent::Deploy { target: &root, force })?;
         let from = Some(self.working_version(name, &entry)).filter(|from| entry.versions.contains_key(from));
         let lacking =
             self.view.specs().filter(|spec| self.version_of_fallback(spec, name).is_some_and(|old| old != to));
         let retried = self.retried_releases(caller, lacking.map(|spec| spec.id().clone()).collect(), &root)?;
+        let force = self.is_forced(force, &root, &retried);
+        // A value can decide what a program does, so this needs the same permissions as any other change of the apps.
+        self.authorise(caller, Intent::Deploy { target: &root, force })?;
         self.check_deployment_limit(&root, &retried, force)?;
         let kept = self.kept_images(&root, Cause::Secret);
         let deployment = self.deploy_with_retries(caller, root, &retried, force, false)?;

@@ -9,7 +9,7 @@ use crate::world::{World, path};
 use clients::Clients;
 use marathon_lite_core::{
     run_spec::RunSpec,
-    scheduler::{Command, Config, Edit, SecretChange},
+    scheduler::{Command, Config, Edit, Force, SecretChange},
     secrets::{Content, Kind, Name},
 };
 use serde_json::{Value, json};
@@ -26,7 +26,7 @@ impl Site {
     fn serving(app: &Value) -> Self {
         let mut world = World::with_exact(Config::default(), &[("10.0.0.1", SIZE), ("10.0.0.2", SIZE)]);
         let (name, change) = (Name::new(Kind::Secret, "/pw").unwrap(), SecretChange::Set(Content([b'x'].into())));
-        world.command(Command::Secret { name, change, force: false }).unwrap();
+        world.command(Command::Secret { name, change, force: Force::Never }).unwrap();
         world.create(json!({"id": "/other", "cmd": "serve", "instances": 0}));
         world.deploy(Edit::Apply(json!({"apps": [app]})));
         let mut site = Self { clients: Clients::new(&world.view()), world };
@@ -100,7 +100,7 @@ fn a_wrong_change_of_any_field_is_refused_or_leaves_the_old_instances_serving() 
             }
         }
         let fix = Edit::Apply(json!({"apps": [changed(&before, &row.correct)]}));
-        site.world.command(Command::Edit { edit: fix, force: true, dry_run: false }).unwrap();
+        site.world.command(Command::Edit { edit: fix, force: Force::Always, dry_run: false }).unwrap();
         assert_eq!((site.pass(40), site.world.deployments()), (BTreeSet::new(), 0), "the fix of {}", row.wrong);
     }
 }

@@ -6,7 +6,7 @@ use marathon_lite_core::{
     capabilities::Capabilities,
     launch::Settings,
     reservations::{ListedVolume, Presence, ReservationOutcome, VolumeList},
-    scheduler::{Body, Command, Config, Edit, Input, Marathon, RequestId, View},
+    scheduler::{Body, Command, Config, Edit, Force, Input, Marathon, RequestId, View},
 };
 use proto_types::{
     AgentId, AgentInfo, FrameworkId, Now, Offer, OfferId, Resources, Role, SchedulerEvent, TaskId, TaskState,
@@ -138,7 +138,7 @@ impl World {
 /// The request that deploys these apps.
 pub(super) fn request(apps: impl IntoIterator<Item = Value>) -> Input {
     let edit = Edit::UpdateApps { body: apps.into_iter().collect(), partial: false, create: true };
-    Input::Command { request: RequestId(1), command: Command::Edit { edit, force: false, dry_run: false } }
+    Input::Command { request: RequestId(1), command: Command::Edit { edit, force: Force::Never, dry_run: false } }
 }
 
 /// An app with one instance that takes a whole offer. No two apps need the same resources.

@@ -190,7 +190,7 @@ impl World {
             (Some(old), 2..=3) if !template.is_pod => release("hang", old.instances),
             (Some(old), 4..=7) => Some(Definition { instances: count, ..old }),
             (Some(_), 8) if !template.is_pod => {
-                let restart = Command::Edit { edit: Edit::RestartApp(id.clone()), force, dry_run: false };
+                let restart = Command::Edit { edit: Edit::RestartApp(id.clone()), force: force.into(), dry_run: false };
                 self.kernel.note(format_args!("request {request}: restart {id}"));
                 return self.ask_marathon(RequestId(request), restart);
             }
@@ -209,7 +209,7 @@ impl World {
         };
         self.kernel.note(format_args!("request {request}: make {id} {wanted:?}, force: {force}"));
         self.checker.app_requested(RequestId(request), id, wanted);
-        self.ask_marathon(RequestId(request), Command::Edit { edit, force, dry_run: false });
+        self.ask_marathon(RequestId(request), Command::Edit { edit, force: force.into(), dry_run: false });
     }
 
     pub(crate) fn on_marathon_answer(&mut self, request: RequestId, answer: &Result<Answer, Refused>) {

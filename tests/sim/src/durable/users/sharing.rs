@@ -13,7 +13,7 @@ use batch_core::{
 };
 use marathon_lite_core::{
     app::PathId,
-    scheduler::{Command, Edit, RequestId},
+    scheduler::{Command, Edit, Force, RequestId},
 };
 use serde_json::json;
 
@@ -56,7 +56,7 @@ impl World {
         self.kernel.note(format_args!("request {request}: scale {id} to {instances}"));
         self.checker.app_requested(RequestId(request), id.clone(), wanted);
         let edit = Edit::UpdateApp { id, body, partial: false, create: true };
-        self.ask_marathon(RequestId(request), Command::Edit { edit, force: true, dry_run: false });
+        self.ask_marathon(RequestId(request), Command::Edit { edit, force: Force::Always, dry_run: false });
     }
 
     pub(crate) fn act_on_shared_jobs(&mut self) {
