@@ -230,7 +230,9 @@ async fn plan_rollback(
     };
     for candidate in candidates {
         let planned = marathon.ask(candidate.with("dryRun", true)).await?.body;
-        if !searches || !plan::changes(&planned["changes"]).is_empty() {
+        // A version also contains the failed releases of earlier deployments.
+        let has_worked = planned["unproven"].as_array().is_none_or(Vec::is_empty);
+        if !searches || (has_worked && !plan::changes(&planned["changes"]).is_empty()) {
             return Ok((request.with("version", planned["version"].as_str().unwrap_or_default()), planned));
         }
     }

@@ -13,6 +13,7 @@ use super::{
 use crate::leader::driver::Notice;
 use axum::http::StatusCode;
 use marathon_lite_core::{
+    app::PathId,
     events::pod_updated,
     run_spec::RunSpec,
     scheduler::{Answer, Command, Edit},
@@ -33,7 +34,11 @@ pub(super) async fn answer(term: &Term, call: &Call) -> Answered {
     let (edit, dry_run) = (Edit::RollBack { id, version }, call.query.flag("dryRun", false));
     match call.ask(term, Command::Edit { edit, force: call.force(), dry_run }, notice).await? {
         Answer::Deployed { deployment, version, .. } => deployment_result(StatusCode::OK, &deployment, version),
-        Answer::Planned(plan) => ok(&json!({"version": target.map(|one| one.to_string()), "changes": changes(&plan)})),
+        Answer::Planned(plan) => {
+            let unproven = version.map(|version| term.view().unproven_in(&plan, version)).unwrap_or_default();
+            let unproven: Vec<&str> = unproven.iter().map(PathId::as_str).collect();
+            ok(&json!({"version": target.map(|one| one.to_string()), "changes": changes(&plan), "unproven": unproven}))
+        }
         _ => Err(unexpected()),
     }
 }

@@ -167,3 +167,22 @@ fn a_failed_migration_is_one_problem_until_it_runs_again() {
     end(&mut world, TaskState::Finished);
     assert_eq!(problems(&world), []);
 }
+
+#[test]
+fn a_group_version_with_a_failed_migration_is_unproven_whoever_has_made_it() {
+    let mut world = released();
+    let good = world.view().root.version();
+    world.deploy(release(2));
+    end(&mut world, TaskState::Failed);
+    let undone = world.view().root.version();
+    world.create(json!({"id": "/other", "cmd": "other"}));
+    let of_other_team = world.view().root.version();
+    world.deploy(release(3));
+    end(&mut world, TaskState::Finished);
+    for (version, expected) in [(good, None), (undone, Some("/shop/migrate")), (of_other_team, Some("/shop/migrate"))] {
+        let edit = Edit::RollBack { id: path("/shop"), version: Some(version) };
+        let answer = world.command(Command::Edit { edit, force: Force::Never, dry_run: true });
+        let Ok(Answer::Planned(plan)) = answer else { panic!("{answer:?}") };
+        assert_eq!(world.view().unproven_in(&plan, version), Vec::from_iter(expected.map(path)));
+    }
+}

@@ -36,6 +36,25 @@ impl View {
         !self.restored(earlier, current).runs_the_same_as(current) || self.have_different_images(earlier, current)
     }
 
+    /// The apps and pods of a rollback to this version that would get a release that has failed or was undone.
+    #[must_use]
+    pub fn unproven_in(&self, rollback: &Deployment, version: Timestamp) -> Vec<PathId> {
+        let Some(root) = self.root_versions.get(&version) else { return Vec::new() };
+        let earlier = rollback.affected().into_iter().filter_map(|id| RunSpec::find(root, id));
+        earlier.filter(|one| one.instances() > 0 && self.is_unproven(one)).map(|one| one.id().clone()).collect()
+    }
+
+    fn is_unproven(&self, earlier: &RunSpec) -> bool {
+        let id = earlier.id();
+        let Some((current, releases)) = RunSpec::find(&self.root, id).zip(self.releases.get(id)) else { return false };
+        // Services may be older than the list. A migration must not run again on a guess.
+        let is_known = releases.accepted.first().is_some_and(|first| *first < earlier.config_version());
+        let mut accepted = releases.accepted.iter().filter_map(|one| self.release(id, *one));
+        let restored = self.restored(earlier, &current);
+        (is_known || earlier.run_once().is_some())
+            && !accepted.any(|good| self.restored(&good, &current).runs_the_same_as(&restored))
+    }
+
     /// An earlier version with the number of instances and the secrets of today.
     fn restored(&self, earlier: &RunSpec, current: &RunSpec) -> RunSpec {
         let today = |text: &String| {
