@@ -182,25 +182,27 @@ impl Deployment {
             let strategy = wanted.upgrade_strategy();
             // While an instance is drained nothing moves, and nothing is wrong.
             let drains = [&self.original, &self.target].map(|root| RunSpec::find(root, id)?.drain());
-            let deadline =
-                strategy.progress_deadline?.saturating_add(drains.into_iter().flatten().max().unwrap_or_default());
+            let (deadline, drain) =
+                (strategy.progress_deadline?, drains.into_iter().flatten().max().unwrap_or_default());
             let idle = now.since(open.progressed_at);
-            if idle < deadline || open.canary.good_since.is_some() || open.kind == ActionKind::StopApplication {
+            let is_paused = open.canary.good_since.is_some();
+            if idle < deadline.saturating_add(drain) || is_paused || open.kind == ActionKind::StopApplication {
                 return None;
             }
             let rollback = strategy.rollback_on_failure && !self.is_rollback;
-            Some(Overdue { id: id.clone(), rollback, reason: why(id, open, idle, deadline) })
+            Some(Overdue { id: id.clone(), rollback, reason: why(id, open, idle, deadline, drain) })
         })
     }
 }
 
-fn why(id: &PathId, open: &OpenAction, idle: Duration, deadline: Duration) -> String {
+fn why(id: &PathId, open: &OpenAction, idle: Duration, deadline: Duration, drain: Duration) -> String {
+    let drain = if drain.is_zero() { String::new() } else { format!(", plus {} s for draining", drain.as_secs()) };
     let (idle, deadline) = (idle.as_secs(), deadline.as_secs());
     let left = match open.least_remaining {
         Some(left) => format!("{} must still start or stop", count(left.into(), "instance")),
         None => "nothing was started".to_owned(),
     };
-    format!("{id} made no progress for {idle} s, and its progress deadline is {deadline} s; {left}")
+    format!("{id} made no progress for {idle} s, and its progress deadline is {deadline} s{drain}; {left}")
 }
 
 #[cfg(test)]

@@ -304,3 +304,14 @@ fn a_forced_change_of_one_app_goes_on_with_the_others_of_what_it_cancels() {
     }
     assert_eq!((world.running(), world.deployments()), (vec!["three".to_owned(), "two".to_owned()], 0));
 }
+
+#[test]
+fn a_missed_deadline_names_the_time_for_draining_apart() {
+    let mut world = World::new(&[("a1", "cpus:1;mem:100;ports:[31000-31100]")]);
+    world.create(json!({"id": "/web", "cmd": "one", "mem": 10, "labels": {"PROFFER_DRAIN_SECONDS": "30"}}));
+    world.pass(5);
+    let id = world.update("/web", json!({"cpus": 2, "upgradeStrategy": {"progressDeadlineSeconds": 15}}));
+    world.pass(60);
+    let why = world.view().ended[&id].failure.clone().unwrap();
+    assert!(why.contains("its progress deadline is 15 s, plus 30 s for draining"), "{why}");
+}
