@@ -42,7 +42,9 @@ impl View {
         let (wanted, waiting) = (spec.instances(), self.queue.get(id));
         let serving = all.iter().map(|one| u32::from(one.serves())).sum::<u32>();
         let restarts = self.restarts_of(&spec);
-        let last = restarts.map(|restarts| &restarts.last).into_iter().chain(self.failures.get(id));
+        // A failure from before this release says nothing about it.
+        let recent = self.failures.get(id).filter(|failure| failure.timestamp >= spec.config_version());
+        let last = restarts.map(|restarts| &restarts.last).into_iter().chain(recent);
         let last = last.max_by_key(|failure| failure.timestamp);
         let failure = last.map(|last| failed(last, now));
         // What is delayed waits because of its last failure.
