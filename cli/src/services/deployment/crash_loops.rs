@@ -52,9 +52,10 @@ impl CrashLoops {
             let count = restarts["count"].as_u64().unwrap_or_default();
             if now - since >= DURATION_MIN && count >= FAILURES_MIN {
                 let last = restarts["last"]["message"].as_str().unwrap_or_default();
+                let down = if parts.iter().any(|part| part.is_down(id)) { "; no instance is in service" } else { "" };
                 found = Some(format!(
-                    "{id} is in a crash loop: {count} instances have failed, the last one with: {last}; `proffer logs \
-                     --stderr {id}` shows its errors"
+                    "{id} is in a crash loop: {count} instances have failed, the last one with: {last}{down}; `proffer \
+                     logs --stderr {id}` shows its errors"
                 ));
             }
         }

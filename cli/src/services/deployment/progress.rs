@@ -109,6 +109,11 @@ impl Part {
         self.id == id && self.instances > 0 && !self.reasons.is_empty()
     }
 
+    /// Whether this is the app or pod, and neither old nor new instances serve.
+    pub(super) fn is_down(&self, id: &str) -> bool {
+        self.id == id && self.old == 0 && self.serving == 0
+    }
+
     /// With the reasons why it goes no further.
     pub(super) fn in_full(&self) -> String {
         let reasons = self.reasons.iter().map(|reason| format!("\n    {reason}"));

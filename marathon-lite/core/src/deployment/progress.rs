@@ -33,7 +33,7 @@ pub struct OpenAction {
     pub old_max: Option<u32>,
 }
 
-/// An app or pod that made no progress for longer than its `progressDeadlineSeconds`: its deployment has failed.
+/// An app or pod for which its deployment waits no longer, for example after its `progressDeadlineSeconds`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Overdue {
     pub id: PathId,

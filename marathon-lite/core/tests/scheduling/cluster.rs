@@ -246,7 +246,7 @@ impl Cluster {
             };
             self.tasks.insert(task.id.clone(), task_of);
             let end = self.ends.iter().find(|(part, _)| command.contains(part)).map(|(_, state)| *state);
-            if end != Some(TaskState::Dropped) {
+            if end != Some(TaskState::Dropped) && !command.contains("unstartable") {
                 self.update(&task.id, TaskState::Running, wall);
             }
             if let Some(end) = end {

@@ -23,9 +23,9 @@ fn app(cmd: &str, fields: &Value) -> Value {
     app
 }
 
-/// `/web` runs `good`. The command `crash` fails at once, and `hang` never becomes healthy.
+/// `/web` runs `good`. The command `crash` fails at once, `unstartable` never runs, and `hang` never becomes healthy.
 fn start(mut world: World, fields: &Value) -> World {
-    world.cluster.ends.push(("crash".to_owned(), TaskState::Failed));
+    world.cluster.ends.extend(["crash", "unstartable"].map(|cmd| (cmd.to_owned(), TaskState::Failed)));
     world.create(app("good", fields));
     serve(&mut world, 8);
     assert_eq!(world.deployments(), 0);
@@ -210,6 +210,40 @@ fn instances_with_volumes_return_except_those_that_the_release_has_stopped() {
     assert_eq!(world.running(), ["good", "good", "hang", "hang"]);
     roll_back(&mut world).unwrap();
     assert_eq!((tasks(&world, "good").len(), reservations::resident_hosts(&world)), (4, before));
+}
+
+#[test]
+fn an_only_instance_that_had_to_stop_first_returns_unless_the_release_may_have_changed_its_data() {
+    let volumes = json!([{"containerPath": "data", "mode": "RW", "persistent": {"size": 5}}]);
+    let with_volume = json!({"instances": 1, "container": {"type": "MESOS", "volumes": volumes}});
+    let with_port = json!({"instances": 1, "requirePorts": true, "portDefinitions": [{"port": 31_000}]});
+    for (fields, releases, returns) in [
+        (&with_port, &["crash"][..], true),
+        (&strategy(0.0, 0.0), &["crash"], true),
+        (&with_volume, &["unstartable"], true),
+        (&with_volume, &["unstartable", "unstartable again"], true),
+        (&with_volume, &["crash"], false),
+        (&with_volume, &["crash", "unstartable"], false),
+    ] {
+        let mut world = start(reservations::world(&[("a1", SIZE)]), fields);
+        let before = world.running();
+        let last = releases.iter().fold(None, |_, cmd| Some(force(&mut world, json!({"cmd": cmd})))).unwrap();
+        world.crash();
+        serve(&mut world, 60);
+        let failure = world.view().ended.get(&last).and_then(|ended| ended.failure.clone());
+        assert_eq!(world.running(), if returns { before } else { Vec::new() }, "{fields} {releases:?}");
+        assert_eq!(failure.is_some_and(|why| why.contains("/web was down")), returns, "{fields} {releases:?}");
+    }
+}
+
+#[test]
+fn a_crash_loop_of_both_versions_does_not_end_the_release() {
+    let mut world = world(&json!({}));
+    world.cluster.ends.push(("good".to_owned(), TaskState::Failed));
+    force(&mut world, json!({"cmd": "crash"}));
+    reboot(&mut world);
+    serve(&mut world, 120);
+    assert_eq!((world.deployments(), has_failed(&world)), (1, false));
 }
 
 #[test]

@@ -28,6 +28,7 @@ impl Marathon {
         self.dirty.insert(instance.app.clone());
         self.demands.note_ending(instance);
         self.count_lost_instance(&transition);
+        self.note_started_release(instance);
         if transition.started_running() && !instance.goal_stopped {
             self.start_probes(instance);
         }

@@ -17,7 +17,9 @@ impl Marathon {
     /// Accepts the current release of an app or pod, if it is time for that.
     pub(crate) fn follow_release(&mut self, id: &PathId) {
         let spec = RunSpec::find(&self.view.root, id);
-        spec.iter().for_each(|spec| self.check_crash_loop(spec));
+        if let Some(spec) = &spec {
+            self.check_crash_loop(spec);
+        }
         match spec {
             Some(spec) if self.is_accepted(&spec) => {}
             Some(spec) => {
@@ -52,6 +54,8 @@ impl Marathon {
                 self.accept(&before);
             }
             self.change_releases(&action.id, |all| {
+                let was_settled = all.last_good == Some(before.config_version()) && !all.is_rolling_out;
+                all.has_untouched_volumes |= was_settled && before.is_resident();
                 (all.is_rolling_out, all.failure) = (is_rolling_out, None);
                 if before.config_version() != after.config_version() {
                     (all.stable, all.healthy) = (None, HealthyTime::default());
@@ -96,8 +100,7 @@ impl Marathon {
     pub(crate) fn has_never_worked(&self, spec: &RunSpec) -> bool {
         let is_restarting = self.view.is_restarting(spec, self.wall());
         let time = if is_restarting { self.view.min_healthy_time(spec) } else { Duration::ZERO };
-        let accepted = self.view.releases.get(spec.id()).map_or(&[][..], |all| &all.accepted);
-        !accepted.contains(&spec.config_version()) && !self.has_run_for(spec, time)
+        !self.view.was_accepted(spec) && !self.has_run_for(spec, time)
     }
 
     pub(super) fn is_accepted(&self, spec: &RunSpec) -> bool {

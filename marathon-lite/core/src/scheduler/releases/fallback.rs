@@ -37,6 +37,11 @@ impl Fallbacks {
         self.active.get(id).map(|turn| &turn.good)
     }
 
+    /// Whether there is a last good version, but the upgrade leaves no place for another instance of it.
+    pub(super) fn is_idle(&self, id: &PathId) -> bool {
+        self.active.get(id).is_some_and(|turn| turn.missing == 0)
+    }
+
     pub(crate) fn apps(&self) -> impl Iterator<Item = &Arc<AppDefinition>> {
         self.active.values().filter_map(|turn| match &turn.good {
             RunSpec::App(app) => Some(app),

@@ -7,6 +7,7 @@ mod accept;
 mod crash_loop;
 mod failing;
 pub(crate) mod fallback;
+mod outage;
 mod recover;
 mod rollback;
 mod routing;
@@ -33,6 +34,8 @@ pub struct Releases {
     /// The last good version before the present one, for the case that the present one begins to crash.
     pub(crate) previous: Option<PreviousGood>,
     pub(crate) healthy: stability::HealthyTime,
+    /// Whether only the last good version has run on the persistent volumes since it was last the current one.
+    pub(crate) has_untouched_volumes: bool,
     /// Whether an instance has failed since the last check for a crash loop.
     pub(crate) has_new_failure: bool,
 }
@@ -88,6 +91,11 @@ impl View {
             && (!good.is_resident() || good.persistent_volumes() == spec.persistent_volumes())
             && Use::all_of(&good).iter().all(|one| self.secrets.content(&one.name, Some(one.version)).is_ok());
         can_run.then_some(good)
+    }
+
+    /// Whether this release has been the last good version, and was not given up since.
+    pub(crate) fn was_accepted(&self, spec: &RunSpec) -> bool {
+        self.releases.get(spec.id()).is_some_and(|all| all.accepted.contains(&spec.config_version()))
     }
 
     /// The versions that replacements and the next rollback need.

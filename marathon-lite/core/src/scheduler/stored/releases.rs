@@ -18,6 +18,7 @@ pub(crate) fn releases(releases: &Releases) -> Vec<u8> {
     let [last_good, stable] = [releases.last_good, releases.stable].map(|one| one.map(Timestamp::millis));
     bytes(&json!({
         "lastGood": last_good, "accepted": accepted, "failure": failure, "stable": stable, "previous": previous,
+        "untouchedVolumes": releases.has_untouched_volumes,
     }))
 }
 
@@ -30,6 +31,7 @@ pub(crate) fn read_releases(bytes: &[u8]) -> Read<Releases> {
         failure: stored.get("failure").map(failure_of).transpose()?,
         stable: stored.may("stable", moment)?,
         previous: stored.get("previous").map(previous_of).transpose()?,
+        has_untouched_volumes: stored.may("untouchedVolumes", Value::as_bool)?.unwrap_or(false),
         ..Releases::default()
     })
 }
