@@ -116,8 +116,8 @@ fn a_failed_release_gets_the_repaired_image_when_it_is_applied_again() {
     assert_eq!(images(&mut world), ["web3"]);
 }
 
-#[test]
-fn a_repeated_rollback_keeps_the_image_that_worked() {
+/// The rollback from `web2` to `web1` was cancelled before an instance started.
+fn after_a_failed_rollback() -> World {
     let mut world = world([1, 1]);
     world.create(app(1, 1));
     assert_eq!(images(&mut world), ["web1"]);
@@ -128,7 +128,20 @@ fn a_repeated_rollback_keeps_the_image_that_worked() {
     let id = world.deploy(Edit::RollBack { id: path("/web"), version: None });
     world.command(Command::EndDeployment { id, revert: false }).unwrap();
     world.cluster.takes_what_is_free = false;
+    world
+}
+
+#[test]
+fn a_repeated_rollback_keeps_the_image_that_worked() {
+    let mut world = after_a_failed_rollback();
     world.deploy(Edit::RollBack { id: path("/web"), version: None });
+    assert_eq!(images(&mut world), ["web1"]);
+}
+
+#[test]
+fn a_change_after_a_failed_rollback_does_not_take_the_undone_image() {
+    let mut world = after_a_failed_rollback();
+    world.update("/web", json!({"mem": 64}));
     assert_eq!(images(&mut world), ["web1"]);
 }
 

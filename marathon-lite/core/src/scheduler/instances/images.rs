@@ -87,7 +87,9 @@ impl Marathon {
         if after.config_version() != after.version() || after.runs_the_same_as(&before) {
             return None;
         }
-        let has_failed = self.view.failed_release(&before).is_some() || self.has_never_worked(&before);
+        // A rollback that has failed still says which image the user wants.
+        let has_failed = !self.view.was_accepted(&before)
+            && (self.view.failed_release(&before).is_some() || self.has_never_worked(&before));
         let has_images = self.view.images_of(before.id(), before.config_version()).next().is_some();
         let source = if !has_failed || (has_images && cause == Cause::Secret) {
             before
