@@ -156,6 +156,11 @@ impl Generator {
         Ok(Generated { built, rendered })
     }
 
+    /// The unfinished releases that this machine could not serve. `served` comes from [`Self::generate`].
+    pub(crate) fn objections(&self, apps: &Apps, served: &Model) -> model::Objections {
+        model::objections(apps, served, &self.options)
+    }
+
     /// A `--certificate` that never worked has no copy. HAProxy then gets the original, and keeps its previous
     /// configuration if it rejects that.
     fn params_with_copies(&self) -> Params {

@@ -13,7 +13,9 @@ impl Driver {
             let earlier = self.old_workers.sessions(self.parts.haproxy.master(), &self.status.old_workers).await;
             let period = self.load_meter.finish_period(model, &earlier, read_at);
             self.parts.metrics.apps.add(&period);
-            self.parts.load_reports.send_replace(period.without_idle(apps));
+            self.parts
+                .load_reports
+                .send_replace((period.without_idle(apps), self.parts.generator.objections(apps, model)));
         }
     }
 }

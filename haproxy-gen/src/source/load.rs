@@ -1,4 +1,5 @@
 //! Reports the load of apps to marathon-lite, which scales them by it, charts it and notices failing requests.
+//! The same report has the objections to unfinished releases.
 
 use super::{
     Source,
@@ -7,6 +8,7 @@ use super::{
 };
 use haproxy_gen_core::{
     load::{Load, Period},
+    model::{Objection, Objections},
     source::{AppId, Digest},
 };
 use proffer_server::shutdown::CancellationToken;
@@ -18,7 +20,7 @@ use tokio::sync::watch;
 const PAUSE_AFTER_REFUSAL: Duration = Duration::from_secs(60);
 
 /// Takes the newest measurement. One that was not sent yet is replaced.
-pub(crate) type LoadReports = watch::Sender<Period>;
+pub(crate) type LoadReports = watch::Sender<(Period, Objections)>;
 
 /// Sends each measurement to the source until it is asked to stop.
 pub(crate) fn report_load(
@@ -30,19 +32,16 @@ pub(crate) fn report_load(
     // marathon-lite adds up the reports by name, so the name must be unique and stay the same after a restart.
     let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     let name = format!("{}-{:016x}", host.trim(), Digest::of(&(&identity.balancer, directory)).number());
-    let (sender, loads) = watch::channel(Period::default());
+    let (sender, loads) = watch::channel((Period::default(), Objections::new()));
     tokio::spawn(stop.run_until_cancelled_owned(keep_reporting(Api::new(source), name, loads)));
     sender
 }
 
-async fn keep_reporting(mut api: Api, name: String, mut periods: watch::Receiver<Period>) {
+async fn keep_reporting(mut api: Api, name: String, mut reports: watch::Receiver<(Period, Objections)>) {
     let mut is_failing = false;
-    while periods.changed().await.is_ok() {
-        let apps = render(&periods.borrow_and_update());
-        if apps.is_empty() {
-            continue;
-        }
-        let sent = api.post_json("/v2/load", &json!({"balancer": name, "apps": apps})).await;
+    while reports.changed().await.is_ok() {
+        let Some(report) = render(&name, &reports.borrow_and_update()) else { continue };
+        let sent = api.post_json("/v2/load", &report).await;
         if let Err(error) = &sent {
             let refusal = if let Error::Refused { status, .. } = error { Some(status.as_u16()) } else { None };
             let is_unknown_route = matches!(refusal, Some(404 | 405));
@@ -59,7 +58,17 @@ async fn keep_reporting(mut api: Api, name: String, mut periods: watch::Receiver
     }
 }
 
-fn render(period: &Period) -> Map<String, Value> {
+/// None: there is nothing to report.
+fn render(name: &str, (period, objections): &(Period, Objections)) -> Option<Value> {
+    let entry = |(app, Objection { version, reason }): (&AppId, &Objection)| {
+        (app.to_string(), json!({"version": version, "reason": reason}))
+    };
+    let (apps, objections) = (render_loads(period), objections.iter().map(entry).collect::<Map<_, _>>());
+    (!apps.is_empty() || !objections.is_empty())
+        .then(|| json!({"balancer": name, "apps": apps, "objections": objections}))
+}
+
+fn render_loads(period: &Period) -> Map<String, Value> {
     let seconds = period.length.as_secs_f64();
     let entry = |(app, load): (&AppId, &Load)| {
         let numbers = json!({

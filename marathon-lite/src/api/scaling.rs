@@ -12,15 +12,23 @@ use crate::clock;
 use axum::{http::StatusCode, response::IntoResponse};
 use framework_durable::dry_run::{self, Permit};
 use marathon_lite_core::{
-    app::PathId,
+    app::{PathId, Timestamp},
     json::{Item, Report},
-    scheduler::{Command, DryRun, MOVES_MAX, Move, Moves, Traffic},
+    scheduler::{Command, DryRun, MOVES_MAX, Move, Moves, Objection, Traffic},
 };
+use proffer_client::printable;
 use serde_json::{Value, json};
-use std::{collections::BTreeSet, num::NonZeroU32, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    num::NonZeroU32,
+    sync::Arc,
+    time::Duration,
+};
 
 /// The longest name of a load balancer, in bytes.
 const NAME_MAX: usize = 255;
+
+const REASON_CHARS_MAX: usize = 1000;
 
 /// The time that a report covers, unless it says so.
 const REPORT_PERIOD: Duration = Duration::from_secs(2);
@@ -33,12 +41,13 @@ pub(super) async fn load(term: &Term, call: &Call) -> Answered {
     if call.method != "POST" {
         return Err(Failure::method("POST"));
     }
-    let command = read_load(&call.json()?)?;
-    call.ask(term, command, None).await?;
+    for command in read_load(&call.json()?)? {
+        call.ask(term, command, None).await?;
+    }
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-fn read_load(body: &Value) -> Result<Command, Failure> {
+fn read_load(body: &Value) -> Result<Vec<Command>, Failure> {
     let report = Report::default();
     let fields = Item::body(body, &report).object();
     let balancer = fields.as_ref().and_then(|fields| fields.required("balancer")?.non_empty_text()).unwrap_or_default();
@@ -61,10 +70,23 @@ fn read_load(body: &Value) -> Result<Command, Failure> {
         };
         Some((id, traffic))
     };
-    let apps = fields.and_then(|fields| fields.required("apps")?.object());
+    let apps = fields.as_ref().and_then(|fields| fields.required("apps")?.object());
     let apps = apps.map(|apps| apps.entries().filter_map(traffic).collect()).unwrap_or_default();
+    let objections = fields.and_then(|fields| fields.get("objections")?.object());
+    let objections = objections.map(|all| all.entries().filter_map(read_objection).collect::<BTreeMap<_, _>>());
     report.finish()?;
-    Ok(Command::ReportTraffic { balancer, apps })
+    let objections = objections.filter(|apps| !apps.is_empty());
+    let objections = objections.map(|apps| Command::ReportObjections { balancer: balancer.clone(), apps });
+    Ok([Command::ReportTraffic { balancer, apps }].into_iter().chain(objections).collect())
+}
+
+fn read_objection((id, item): (&str, Item<'_>)) -> Option<(PathId, Objection)> {
+    let id = PathId::parse(id).map_err(|error| item.refuse(error.to_string())).ok()?;
+    let fields = item.object()?;
+    let version = fields.required("version")?;
+    let version = version.text()?.parse::<Timestamp>().map_err(|error| version.refuse(error.to_string())).ok()?;
+    let reason = printable::line(&fields.required("reason")?.non_empty_text()?, REASON_CHARS_MAX).to_string();
+    Some((id, Objection { version, reason }))
 }
 
 pub(super) async fn rebalance(api: &Api, term: &Term, call: &Call) -> Answered {
@@ -136,7 +158,7 @@ mod tests {
             Traffic { requests_per_second: 1.5, connections: 2.0, period: REPORT_PERIOD, ..Traffic::default() },
         )]
         .into();
-        assert_eq!(report("a", valid.clone()), Some(Command::ReportTraffic { balancer: "a".into(), apps }));
+        assert_eq!(report("a", valid.clone()), Some(vec![Command::ReportTraffic { balancer: "a".into(), apps }]));
         assert_eq!(report("", valid.clone()), None);
         assert_eq!(report(&"a".repeat(256), valid), None);
         assert_eq!(report("a", json!({"connections": 2})), None);

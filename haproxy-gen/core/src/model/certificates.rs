@@ -13,7 +13,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub fn certificates_named(apps: &Apps, options: &Options) -> BTreeMap<String, FileKind> {
     let naming = |key: &String| key.ends_with("_SSL_CERT") || key.ends_with("_BIND_OPTIONS");
     let mut named = BTreeMap::new();
-    for app in apps.values().filter(|app| app.labels.keys().any(naming)) {
+    let pending = apps.values().filter_map(|app| Some(&app.pending_release()?.1.definition));
+    for app in apps.values().map(|app| &**app).chain(pending).filter(|app| app.labels.keys().any(naming)) {
         for port in parse(&app.labels, app.ports.len(), &options.policy).labels.ports.into_values() {
             let certificates = port.certificates.iter().map(|path| (FileKind::Certificate, path.as_str()));
             for (kind, path) in certificates.chain(port.bind_options.iter().filter_map(BindOption::file)) {

@@ -142,6 +142,11 @@ impl App {
             || self.tasks.values().any(|other| other.version == task.version)
     }
 
+    /// The current version and its release, while an earlier release still decides the routes.
+    pub(crate) fn pending_release(&self) -> Option<(&str, &Release)> {
+        self.releases.version.as_deref().zip(self.releases.current.as_deref())
+    }
+
     /// Whether the current release may get the routes at any time.
     pub(super) fn awaits_routes(&self) -> bool {
         let is_current = |task: &Task| task.version.as_ref().is_none_or(|own| !self.releases.listed.contains_key(own));

@@ -1,7 +1,10 @@
 //! Refuses a change whose labels would make load balancers drop a port. Its instances would be healthy, so the
 //! deployment would not notice.
 
-use crate::{app::AppDefinition, json::Report};
+use crate::{
+    app::{AppDefinition, CheckedPort, HealthCheck, HealthProtocol},
+    json::Report,
+};
 use haproxy_gen_core::labels::{Effect, Fault, OverrideLabels, Policy, parse};
 
 /// Mistakes that the app had before are left alone, so that it can still be changed.
@@ -22,7 +25,25 @@ pub(super) fn check(old: &AppDefinition, new: &AppDefinition, report: &Report) {
 fn faults(app: &AppDefinition) -> Vec<Fault> {
     let policy = Policy { overrides: OverrideLabels::Ignore, ..Policy::default() };
     let names_files = |fault: &Fault| ["_SSL_CERT", "_BIND_OPTIONS"].iter().any(|end| fault.label.ends_with(end));
-    let mut faults = parse(&app.labels, app.service_ports().len(), &policy).faults;
+    let parsed = parse(&app.labels, app.service_ports().len(), &policy);
+    let with_tls = parsed.labels.ports.iter().filter(|(_, labels)| labels.upstream.tls == Some(true));
+    let mut faults = parsed.faults;
+    faults.extend(with_tls.filter_map(|(index, _)| tls_fault(app, *index)));
     faults.retain(|fault| matches!(fault.effect, Effect::PortLeftOut | Effect::AppLeftOut) && !names_files(fault));
     faults
+}
+
+/// A port that passes a check in plain HTTP does not speak TLS.
+fn tls_fault(app: &AppDefinition, index: u32) -> Option<Fault> {
+    let is_plain = |check: &HealthCheck| {
+        matches!(check.protocol, HealthProtocol::Http | HealthProtocol::MesosHttp)
+            && matches!(check.port, Some(CheckedPort::Index(asked)) if u32::from(asked) == index)
+    };
+    app.health_checks.iter().any(is_plain).then(|| Fault {
+        label: format!("HAPROXY_{index}_BACKEND_TLS"),
+        port: Some(index),
+        why: "this label makes them connect with TLS, but a health check asks the same port in plain HTTP".to_owned(),
+        remedy: "remove the label, or check the port with HTTPS".to_owned(),
+        effect: Effect::PortLeftOut,
+    })
 }

@@ -107,6 +107,8 @@ pub enum Command {
     Promote(DeploymentId),
     /// A load balancer says how much traffic it sends to apps.
     ReportTraffic { balancer: String, apps: std::collections::BTreeMap<PathId, super::Traffic> },
+    /// A load balancer names the unfinished releases that it could not serve.
+    ReportObjections { balancer: String, apps: std::collections::BTreeMap<PathId, super::Objection> },
     /// Spread the apps and pods at or below a path evenly. Without a limit: stop doing that.
     Rebalance { path: PathId, max_per_hour: Option<std::num::NonZeroU32> },
     /// Change a persistent volume.

@@ -34,7 +34,7 @@ pub use explain::Explanation;
 pub use input::{Command, Edit, Force, Input, RequestId};
 pub use marathon::Marathon;
 pub(crate) use releases::PreviousGood;
-pub use releases::{ReleaseFailure, Releases};
+pub use releases::{Objection, ReleaseFailure, Releases};
 pub use requests::authorise::{deploys, deploys_within, holds_secrets, reports_traffic};
 pub use requests::secrets::{SecretChange, value_stored_under};
 pub use requests::targets::Named;

@@ -6,7 +6,7 @@ use marathon_lite_core::{
     deployment::DeploymentId,
     health::ProbeResult,
     run_spec::RunSpec,
-    scheduler::{Config, Edit},
+    scheduler::{Command, Config, Edit, Force, Objection},
 };
 use proto_types::TaskState;
 use serde_json::{Value, json};
@@ -188,7 +188,53 @@ fn only_a_deployment_whose_release_does_not_work_counts_as_failing() {
         assert!(!is_failing(&world, &id), "{change}");
         run(&mut world, 20);
         assert_eq!((is_failing(&world, &id), world.deployments()), (expected, 1), "{change}");
+        let edit = Edit::UpdateApp { id: path("/web"), body: json!({"cmd": "fix"}), partial: true, create: false };
+        let answer = world.command(Command::Edit { edit, force: Force::IfFailing, dry_run: false });
+        assert_eq!(answer.is_ok(), expected, "{change}");
     }
+}
+
+#[test]
+fn a_release_waits_while_a_load_balancer_repeats_its_objection() {
+    let mut world = world(&json!({}));
+    let object = |world: &mut World, version| {
+        let apps = [(path("/web"), Objection { version, reason: "no file".to_owned() })].into();
+        world.command(Command::ReportObjections { balancer: "lb".to_owned(), apps }).unwrap();
+    };
+    let id = world.update("/web", json!({"cmd": "new"}));
+    let version = world.view().root.version();
+    for _ in 0..12 {
+        object(&mut world, version);
+        run(&mut world, 5);
+    }
+    let reasons = world.view().explain(&path("/web"), Timestamp::default()).unwrap().reasons;
+    assert_eq!(reasons, ["the load balancer lb could not serve the new version: no file"]);
+    assert_eq!((count(&world, "good"), is_failing(&world, &id)), (4, true));
+    assert_eq!(seconds_until_done(&mut world), 7 + 10);
+
+    world.update("/web", json!({"cmd": "newer"}));
+    object(&mut world, version);
+    assert_eq!(seconds_until_done(&mut world), 11, "the objection is about another version");
+
+    world.update("/web", json!({"cmd": "newest"}));
+    let version = world.view().root.version();
+    object(&mut world, version);
+    world.deploy(Edit::RollBack { id: path("/web"), version: None });
+    run(&mut world, 2);
+    assert_eq!(world.view().explain(&path("/web"), Timestamp::default()).unwrap().reasons, [""; 0]);
+}
+
+#[test]
+fn the_failure_of_a_replaced_release_does_not_explain_the_next_one() {
+    let mut world = world(&json!({}));
+    world.update("/web", json!({"cmd": "crash 0"}));
+    run(&mut world, 5);
+    world.deploy(Edit::RollBack { id: path("/web"), version: None });
+    run(&mut world, 5);
+    world.update("/web", json!({"cpus": 1000}));
+    run(&mut world, 5);
+    let reasons = world.view().explain(&path("/web"), Timestamp::default()).unwrap().reasons.join("\n");
+    assert!(reasons.contains("1000 cpus") && !reasons.contains("failed"), "{reasons}");
 }
 
 #[test]

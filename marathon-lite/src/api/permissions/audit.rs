@@ -37,7 +37,9 @@ pub(crate) fn describe(caller: &Caller, command: &Command) {
         Command::Promote(id) => caller.set_audit_object(id),
         Command::HoldSecrets { framework, .. } => caller.set_audit_object(framework),
         Command::Secret { name, .. } => caller.set_audit_object(&name.path),
-        Command::ReportTraffic { balancer, .. } => caller.set_audit_object(balancer),
+        Command::ReportTraffic { balancer, .. } | Command::ReportObjections { balancer, .. } => {
+            caller.set_audit_object(balancer);
+        }
         Command::Rebalance { path, .. } => caller.set_audit_object(path),
         Command::Volume(VolumeCommand::Create { app, .. }) => caller.set_audit_object(app),
         Command::Volume(VolumeCommand::Attach { name, app, .. }) => caller.set_audit_object(format!("{name} to {app}")),

@@ -19,6 +19,7 @@ impl Marathon {
         let spec = RunSpec::find(&self.view.root, id);
         if let Some(spec) = &spec {
             self.check_crash_loop(spec);
+            self.follow_objection(spec);
         }
         match spec {
             Some(spec) if self.is_accepted(&spec) => {}

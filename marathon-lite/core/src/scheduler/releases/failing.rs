@@ -34,6 +34,6 @@ impl View {
                 || (one.config_version == spec.config_version() && (one.serves() || one.condition.is_starting()))
         };
         let is_stalled = now.since(action.progressed_at) >= STALLED_AFTER && !self.awaited.contains_key(id);
-        has_crashed || (is_stalled && !self.instances_of(id).any(is_promising))
+        has_crashed || self.objection(id).is_some() || (is_stalled && !self.instances_of(id).any(is_promising))
     }
 }

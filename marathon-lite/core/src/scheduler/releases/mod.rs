@@ -7,11 +7,14 @@ mod accept;
 mod crash_loop;
 mod failing;
 pub(crate) mod fallback;
+mod objections;
 mod outage;
 mod recover;
 mod rollback;
 mod routing;
 mod stability;
+
+pub use objections::Objection;
 
 use super::View;
 use crate::{
@@ -36,6 +39,8 @@ pub struct Releases {
     pub(crate) healthy: stability::HealthyTime,
     /// Whether only the last good version has run on the persistent volumes since it was last the current one.
     pub(crate) has_untouched_volumes: bool,
+    /// A load balancer's objection to the current release, and the time until which it holds.
+    pub(crate) objection: Option<(Objection, Timestamp)>,
     /// Whether an instance has failed since the last check for a crash loop.
     pub(crate) has_new_failure: bool,
 }
@@ -91,6 +96,10 @@ impl View {
             && (!good.is_resident() || good.persistent_volumes() == spec.persistent_volumes())
             && Use::all_of(&good).iter().all(|one| self.secrets.content(&one.name, Some(one.version)).is_ok());
         can_run.then_some(good)
+    }
+
+    pub(crate) fn objection(&self, id: &PathId) -> Option<&Objection> {
+        self.releases.get(id)?.objection.as_ref().map(|(objection, _)| objection)
     }
 
     /// Whether this release has been the last good version, and was not given up since.

@@ -55,6 +55,9 @@ impl View {
     }
 
     pub(crate) fn explain_stability(&self, spec: &RunSpec) -> Option<String> {
+        if let Some(objection) = self.objection(spec.id()) {
+            return Some(objection.reason.clone());
+        }
         self.releases.get(spec.id()).filter(|all| all.is_rolling_out)?.healthy.since?;
         Some(format!("the first new instances must stay healthy for {}", span(self.min_healthy_time(spec))))
     }
@@ -68,7 +71,7 @@ impl Marathon {
         let (id, now, needed) = (spec.id(), self.wall(), self.view.min_healthy_time(spec));
         let (serving, proven) =
             (self.serving_for(spec, Duration::ZERO).count(), self.serving_for(spec, needed).count());
-        let is_healthy = serving > 0 && !self.unconfirmed.has(id);
+        let is_healthy = serving > 0 && self.view.objection(id).is_none() && !self.unconfirmed.has(id);
         let healthy = &mut self.view.releases.entry(id.clone()).or_default().healthy;
         if healthy.has_lost_too_many(serving) {
             *healthy = HealthyTime::INTERRUPTED;

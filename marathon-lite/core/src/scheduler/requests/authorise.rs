@@ -70,7 +70,7 @@ impl Marathon {
             }
             Command::HoldSecrets { .. } => return holds_secrets(caller),
             Command::Secret { name, .. } => deploys(caller, &name.path)?,
-            Command::ReportTraffic { .. } => return reports_traffic(caller),
+            Command::ReportTraffic { .. } | Command::ReportObjections { .. } => return reports_traffic(caller),
             Command::Rebalance { path, .. } => deploys(caller, path)?,
             Command::Volume(VolumeCommand::Create { app, .. } | VolumeCommand::Attach { app, .. }) => {
                 deploys(caller, app)?
@@ -133,7 +133,7 @@ pub fn reports_traffic(caller: &Identity) -> Result<(), Forbidden> {
 }
 
 /// Load balancers join as services that only view. What they say only shortens the wait of a task that is being killed,
-/// or scales an app within its bounds.
+/// scales an app within its bounds, or delays a release. Only an operator can admit a service.
 fn is_balancer(caller: &Identity) -> bool {
     caller.may(if caller.kind == Kind::Service { &Permission::View } else { &Permission::Operate })
 }

@@ -42,6 +42,7 @@ impl Marathon {
             Command::HoldSecrets { framework, holds } => Ok(self.hold_secrets(framework, holds)),
             Command::Secret { name, change, force } => self.change_secret(caller, &name, change, force),
             Command::ReportTraffic { balancer, apps } => Ok(self.on_traffic(&balancer, apps)),
+            Command::ReportObjections { balancer, apps } => Ok(self.on_objections(&balancer, apps)),
             Command::Rebalance { path, max_per_hour } => self.rebalance(&path, max_per_hour),
             Command::ResetDelay(app) => self.reset_delay(&app),
         };

@@ -1,15 +1,19 @@
 //! Clients of the load balancer, of a stable address and of DNS.
 
 use super::program::Program;
-use crate::world::World;
+use crate::world::{World, path};
 use haproxy_gen_core::{
     labels::BackendProtocol,
-    model::{Options, ServerState, Service, StableOptions, build},
+    model::{Options, ServerState, Service, StableOptions, build, objections},
     source::{AppCache, EVENT_TYPES, Next, read_apps, read_event},
 };
 use haproxy_gen_dns_core::{Answer, DnsOptions, Kind, Name, Record, Zone};
 use marathon_lite_core::{
-    app::AppDefinition, group::STABLE_ADDRESSES, instances::TaskInfo, run_spec::RunSpec, scheduler::View,
+    app::AppDefinition,
+    group::STABLE_ADDRESSES,
+    instances::TaskInfo,
+    run_spec::RunSpec,
+    scheduler::{Command, Objection, View},
 };
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -41,6 +45,17 @@ impl Clients {
         has_events || *self.known.apps() != before
     }
 
+    pub(super) fn send_objections(&self, world: &mut World) {
+        let (apps, mut options) = (self.known.apps(), balancer_options());
+        let served = build(apps, &options).model;
+        options.owners.clone_from(&served.owners);
+        let all = objections(apps, &served, &options).into_iter();
+        let apps = all.map(|(id, one)| {
+            (path(id.as_str()), Objection { version: one.version.parse().unwrap(), reason: one.reason })
+        });
+        world.command(Command::ReportObjections { balancer: "lb".to_owned(), apps: apps.collect() }).unwrap();
+    }
+
     fn ask(&mut self, view: &View) {
         let apps: Vec<Value> = view.root.apps().map(|app| info(view, app)).collect();
         assert_eq!(self.known.merge(read_apps(json!({"apps": apps}).to_string().as_bytes()).unwrap()).refused, []);
@@ -48,7 +63,7 @@ impl Clients {
 
     /// The agents to which the load balancer sends requests.
     pub(super) fn hosts(&self) -> BTreeSet<String> {
-        let services = build(self.known.apps(), &Options::default()).model.services;
+        let services = build(self.known.apps(), &balancer_options()).model.services;
         services
             .values()
             .flat_map(|service| service.servers.values())
@@ -59,7 +74,7 @@ impl Clients {
     /// Why a request could fail now.
     pub(super) fn failures(&self, world: &World) -> Vec<String> {
         let programs = Program::all(world);
-        let balancer = build(self.known.apps(), &Options::default()).model;
+        let balancer = build(self.known.apps(), &balancer_options()).model;
         let site = balancer.routes.domains.get("shop.test").map(|name| &balancer.services[name]);
         let stable = Some(StableOptions::new(STABLE_ADDRESSES));
         let proxy = build(self.known.apps(), &Options { stable, ..Options::default() }).model;
@@ -83,6 +98,12 @@ impl Clients {
         }
         Ok(())
     }
+}
+
+/// The load balancer lacks one certificate. By default, it uses port 9090 itself.
+fn balancer_options() -> Options {
+    let unusable_certificates = [("/etc/ssl/missing.pem".to_owned(), "it does not exist".to_owned())].into();
+    Options { unusable_certificates, ..Options::default() }
 }
 
 fn listening<'a>(programs: &'a [Program], host: &str, port: u16) -> Result<&'a Program, &'static str> {

@@ -46,6 +46,7 @@ impl Site {
                     failures.extend(self.clients.failures(&self.world));
                 }
             }
+            self.clients.send_objections(&mut self.world);
         }
         failures.extend(self.clients.failures(&self.world));
         failures
@@ -119,6 +120,32 @@ fn the_table_has_every_field_of_an_app() {
     }
     missing.retain(|field| !table::NO_SETTINGS.contains(&field.as_str()));
     assert_eq!(missing, BTreeSet::new());
+}
+
+#[test]
+fn a_load_balancer_only_objects_to_the_loss_of_a_port_that_it_serves() {
+    let ports = json!([{"name": "http"}, {"name": "admin"}, {"name": "broken"}]);
+    let before = changed(&table::app(), &json!({"portDefinitions": ports, "labels": {"HAPROXY_2_PORT": "9090"}}));
+    for (labels, waits) in [
+        (json!({"HAPROXY_1_ENABLED": "false"}), false),
+        (json!({"HAPROXY_1_PORT": "9090", "HAPROXY_2_PORT": "9002"}), true),
+        (json!({"HAPROXY_1_PORT": "10000"}), true),
+    ] {
+        let mut site = Site::serving(&before);
+        site.world.deploy(Edit::Apply(json!({"apps": [changed(&before, &json!({"labels": labels}))]})));
+        assert_eq!((site.pass(60), site.world.deployments()), (BTreeSet::new(), usize::from(waits)), "{labels}");
+    }
+}
+
+#[test]
+fn a_rollback_brings_its_routes_back_as_soon_as_an_instance_serves() {
+    let mut site = Site::serving(&table::app());
+    let renamed = changed(&table::app(), &json!({"labels": {"HAPROXY_0_VHOST": "shoop.test"}}));
+    site.world.deploy(Edit::Apply(json!({"apps": [renamed]})));
+    assert_eq!(site.pass(60), ["the load balancer: no route".to_owned()].into());
+    site.world.deploy(Edit::RollBack { id: path("/web"), version: None });
+    let _ = site.pass(2);
+    assert_eq!(site.pass(60), BTreeSet::new());
 }
 
 #[test]

@@ -124,5 +124,8 @@ fn routes() -> Vec<(Value, Value)> {
         (label("HAPROXY_0_VHOST", "shop.test,www.shop.test"), renamed),
         (label("HAPROXY_0_STICKY", "true"), label("HAPROXY_0_STICKY", "always")),
         (label("HAPROXY_0_PORT", "9000"), label("HAPROXY_0_PORT", "ninety")),
+        (label("HAPROXY_0_PORT", "9001"), label("HAPROXY_0_PORT", "9090")),
+        (label("HAPROXY_0_SSL_CERT", "/etc/ssl/shop.pem"), label("HAPROXY_0_SSL_CERT", "/etc/ssl/missing.pem")),
+        (label("HAPROXY_0_BACKEND_TLS", "false"), label("HAPROXY_0_BACKEND_TLS", "true")),
     ]
 }

@@ -26,9 +26,13 @@ fails "$(serve unwell other)" "healthChecks=[{\"protocol\": \"TCP\", \"intervalS
 grep 'timed out' said
 fails labels.HAPROXY_0_MODE=htp
 grep HAPROXY_0_MODE said
+fails labels.HAPROXY_0_BACKEND_TLS=true
+grep 'plain HTTP' said
+fails "$(serve one)" "healthChecks=[$(check /health)]" labels.HAPROXY_0_SSL_CERT=/etc/ssl/missing.pem --timeout 25s
+grep 'could not serve the new version: HAPROXY_0_SSL_CERT' said
 instances | grep -cFf first | is 2
 
-proffer app update /shop "$(serve two moved)" "healthChecks=[$(check /moved)]"
+proffer app update /shop "$(serve two moved)" "healthChecks=[$(check /moved)]" labels.HAPROXY_0_SSL_CERT=null
 proffer app update /shop "$(serve three health 1)" 'portDefinitions=[{"name": "admin"}, {"name": "http"}]' \
     labels.HAPROXY_0_VHOST=null labels.HAPROXY_1_VHOST=shop.test "healthChecks=[$(check /health 1)]"
 get | is three
