@@ -15,8 +15,7 @@ use regex::Regex;
 use std::{fs, path::PathBuf};
 
 /// The reader is a developer, and needs an operator for these commands.
-const FOR_OPERATORS: &str =
-    "^(proffer (agent|audit|maintenance|role|task-users|user|server)|sacctmgr -i|scontrol create)( |$)";
+const FOR_OPERATORS: &str = "^(proffer (agent|audit|job policy apply|maintenance|role|task-users|user|server)|sacctmgr -i|scontrol create)( |$)";
 
 /// What a reader changes in the examples, which are written for `proffer up`.
 const REPLACEMENTS: [(&str, &str); 6] = [

@@ -45,7 +45,7 @@ eventually "python order.py | is 'placed tea'"
 {
     example services/dns.md VIP_0
     example operate/agents.md resourceLimits
-    example services/volumes.md 'type: MESOS'
+    example services/volumes.md 'size: 100'
     echo "fetch: $fetch"
 } >db.yaml
 proffer apply -f db.yaml
