@@ -135,7 +135,7 @@ fn view() -> View {
         message: "exited with code 1".into(),
         host: "h9".into(),
         agent: None,
-        timestamp: at(900),
+        timestamp: at(1900),
         version: at(800),
     };
     let failures = [
