@@ -127,7 +127,8 @@ mod tests {
     #[test]
     fn the_manuals_example_is_valid_and_is_shown_as_it_is_read() {
         let manual = include_str!("../../../docs/jobs/policy.md");
-        let examples = manual.split("```toml\n").skip(1).filter_map(|rest| rest.split("```").next());
+        let mut examples = manual.split("```toml\n").skip(1).filter_map(|rest| rest.split("```").next());
+        assert_eq!(parse(examples.next().unwrap()).unwrap().partitions.len(), 1);
         let text: String = examples.collect();
         let policy = parse(&text).unwrap();
         assert!(!policy.partitions.is_empty() && !policy.reservations.is_empty());
