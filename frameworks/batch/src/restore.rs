@@ -156,6 +156,8 @@ fn count(records: &[v1::AgentRecord]) -> Agents {
 
 impl Release for Term {
     async fn release(&self) -> Result<Option<Problem>, RequestError> {
+        // Before that check, there is nothing to release, and the queue would be held a moment later.
+        self.await_restore_check().await;
         let problem = self.view().restore_problem();
         let answer = self.request(|answer| Message::Command { command: Command::ReleaseQueue, answer }).await?;
         Ok(problem.filter(|_| answer != Ok(Answer::Done(0))))
