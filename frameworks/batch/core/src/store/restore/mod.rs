@@ -93,6 +93,8 @@ pub(crate) struct Check {
     /// When the term began. None: the shell sends no evidence.
     began: Option<Wall>,
     has_evidence: bool,
+    /// Whether an operator has released the queue. The times cannot tell, because the restore had another clock.
+    was_released: bool,
     /// The last job that this term found in the store.
     pub(crate) last_recovered: Option<JobId>,
     /// Answers that a task is not there. The evidence may tell how the task ended.
@@ -174,7 +176,8 @@ impl Batch {
     fn on_evidence(&mut self, Evidence { mut tasks, last_job, registry_restored }: Evidence) {
         if let Some(at) = registry_restored.filter(|at| at.0 > self.view.restore.record.registry_restored_ms) {
             // Only a leader that was there before the restore knows that its own state is current.
-            if self.view.restore.is_checking && !self.check.has_evidence && !self.view.restore.is_held() {
+            let is_known = self.check.has_evidence || self.check.was_released || self.view.restore.is_held();
+            if self.view.restore.is_checking && !is_known {
                 self.hold_queue();
             }
             self.record_mut().registry_restored_ms = at.0;
@@ -283,6 +286,7 @@ impl Batch {
         if !self.view.restore.is_held() {
             return Answer::Done(0);
         }
+        self.check.was_released = true;
         let now_ms = self.now.wall.0;
         let record = self.record_mut();
         (record.hold, record.registry_restored_ms) = (None, record.registry_restored_ms.max(now_ms));
