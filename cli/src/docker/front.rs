@@ -128,7 +128,7 @@ impl Front {
         };
         match timeout(CAUSE_TIMEOUT, Box::pin(ping)).await.ok().flatten() {
             Some(answer) => answer.err().map(|Refusal(_, why)| why),
-            None => Some("it cannot be reached, for example because its control machine restarts".to_owned()),
+            None => Some("the Docker front cannot be reached; its machine may be restarting".to_owned()),
         }
     }
 }

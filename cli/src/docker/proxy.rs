@@ -96,7 +96,7 @@ async fn answer(
 /// Prints and returns the cause of a broken stream, if the user has lost access or the front is away.
 async fn report_cut(front: Front) -> Option<String> {
     let cause = Box::pin(front.fault()).await?;
-    eprintln!("proffer: `proffer docker` has ended a stream: {cause}");
+    eprintln!("proffer: a stream from the Docker front has broken: {cause}");
     Some(cause)
 }
 

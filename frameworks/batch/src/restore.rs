@@ -156,7 +156,7 @@ fn count(records: &[v1::AgentRecord]) -> Agents {
 
 impl Release for Term {
     async fn release(&self) -> Result<Option<Problem>, RequestError> {
-        // Before that check, there is nothing to release, and the queue would be held a moment later.
+        // The check for a restore may still hold the queue, and a release before that would have no effect.
         self.await_restore_check().await;
         let problem = self.view().restore_problem();
         let answer = self.request(|answer| Message::Command { command: Command::ReleaseQueue, answer }).await?;

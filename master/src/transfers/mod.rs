@@ -165,7 +165,7 @@ impl Transfers {
         term.send(open).await.map_err(|_| Status::unavailable("this master is no longer the leader"))?;
         let late = || Status::unavailable(format!("agent {agent} does not answer"));
         let opened = tokio::time::timeout(OPEN_TIMEOUT, asked).await.map_err(|_| late())?.map_err(|_| late())?;
-        Ok(opened.blaming(agent.clone(), term.downgrade()))
+        Ok(opened.with_causes(agent.clone(), term.downgrade()))
     }
 
     fn ask(&self, inputs: Option<ToAgent>) -> Result<(oneshot::Receiver<OpenedStream>, Token<'_>), Status> {
@@ -237,7 +237,7 @@ impl Drop for Token<'_> {
 
 impl OpenedStream {
     /// Names the cause in each error. A master that stops cuts the agent's stream itself.
-    fn blaming(self, agent: AgentId, term: WeakSender<Message>) -> Self {
+    fn with_causes(self, agent: AgentId, term: WeakSender<Message>) -> Self {
         let explain = move |status: Status| {
             Status::unavailable(match term.upgrade().is_some_and(|term| !term.is_closed()) {
                 true => format!("agent {agent} interrupted the transfer: {}", status.message()),

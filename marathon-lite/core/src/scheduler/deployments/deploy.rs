@@ -83,12 +83,13 @@ impl Marathon {
 
     /// Whether a deployment to `target` cancels those in its way.
     pub(crate) fn is_forced(&self, force: Force, target: &Root, retried: &BTreeSet<PathId>) -> bool {
-        if force != Force::IfFailing || self.view.locks.is_empty() {
+        let is_failing = |id: &DeploymentId| self.view.is_failing(id, self.wall());
+        if force != Force::IfFailing || !self.view.deployments.keys().any(is_failing) {
             return force == Force::Always;
         }
         let planned = plan(&self.view.root, target, retried, DeploymentId(String::new()), self.next_version());
         let in_the_way = self.in_the_way_of(&planned);
-        !in_the_way.is_empty() && in_the_way.iter().all(|id| self.view.is_failing(id, self.wall()))
+        !in_the_way.is_empty() && in_the_way.iter().all(is_failing)
     }
 
     /// What these deployments have not replaced yet. Whoever takes their place has to, even if it only scales or is about

@@ -47,7 +47,7 @@ impl View {
     fn is_unproven(&self, earlier: &RunSpec) -> bool {
         let id = earlier.id();
         let Some((current, releases)) = RunSpec::find(&self.root, id).zip(self.releases.get(id)) else { return false };
-        // Services may be older than the list. A migration must not run again on a guess.
+        // The list of accepted releases may begin later. A service then counts as good, but a migration does not.
         let is_known = releases.accepted.first().is_some_and(|first| *first < earlier.config_version());
         let mut accepted = releases.accepted.iter().filter_map(|one| self.release(id, *one));
         let restored = self.restored(earlier, &current);
