@@ -158,7 +158,7 @@ impl Generator {
 
     /// The unfinished releases that this machine could not serve. `served` comes from [`Self::generate`].
     pub(crate) fn objections(&self, apps: &Apps, served: &Model) -> model::Objections {
-        model::objections(apps, served, &self.options)
+        model::objections(apps, served, &self.options, &|(port, at)| is_taken_for(self.own_address(), at, port))
     }
 
     /// A `--certificate` that never worked has no copy. HAProxy then gets the original, and keeps its previous

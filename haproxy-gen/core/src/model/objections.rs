@@ -1,12 +1,15 @@
 //! Tries the labels of unfinished releases before they decide the routes. Only a load balancer knows its own files and
 //! ports, so marathon-lite would otherwise replace the working instances with some that get no traffic.
 
-use super::{Model, Options, build};
+use super::{Listener, Model, Options, Report, build, is_in_use};
 use crate::{
     labels::Effect,
     source::{AppId, Apps},
 };
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 /// Why a version of an app would lose a port that is served now.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,9 +20,9 @@ pub struct Objection {
 
 pub type Objections = BTreeMap<AppId, Objection>;
 
-/// `served` is the model of these apps and options.
+/// `served` is the model of these apps and options. `is_taken` says whether any program listens somewhere.
 #[must_use]
-pub fn objections(apps: &Apps, served: &Model, options: &Options) -> Objections {
+pub fn objections(apps: &Apps, served: &Model, options: &Options, is_taken: &dyn Fn(Listener) -> bool) -> Objections {
     let mut next = apps.clone();
     // The new index of each port that is served now.
     let mut kept = BTreeMap::new();
@@ -32,7 +35,7 @@ pub fn objections(apps: &Apps, served: &Model, options: &Options) -> Objections 
         ports.extend(release.index_of(service.index as usize));
     }
     let mut objections = Objections::new();
-    let reports = if kept.is_empty() { Vec::new() } else { build(&next, options).reports };
+    let reports = if kept.is_empty() { Vec::new() } else { try_out(&next, served, options, is_taken) };
     for report in reports.iter().filter(|one| matches!(one.effect, Effect::PortLeftOut | Effect::AppLeftOut)) {
         let Some((version, ports)) = kept.get(&report.app) else { continue };
         if report.port.is_none_or(|port| ports.contains(&(port as usize))) {
@@ -41,4 +44,18 @@ pub fn objections(apps: &Apps, served: &Model, options: &Options) -> Objections 
         }
     }
     objections
+}
+
+/// What the load balancer would report about these apps.
+fn try_out(apps: &Apps, served: &Model, options: &Options, is_taken: &dyn Fn(Listener) -> bool) -> Vec<Report> {
+    let listeners = |model: &Model| -> BTreeSet<Listener> {
+        model.services.values().filter(|one| one.listens).map(|one| (one.port, one.address)).collect()
+    };
+    let (trial, own) = (build(apps, options), listeners(served));
+    let mut taken = listeners(&trial.model);
+    taken.retain(|listener| !is_in_use(&own, *listener) && is_taken(*listener));
+    if taken.is_empty() {
+        return trial.reports;
+    }
+    build(apps, &Options { taken_ports: &options.taken_ports | &taken, ..options.clone() }).reports
 }

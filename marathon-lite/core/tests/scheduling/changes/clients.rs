@@ -18,6 +18,9 @@ use marathon_lite_core::{
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
+/// Another program listens here on the load balancer's machine.
+const TAKEN_PORT: u16 = 5432;
+
 pub(super) struct Clients {
     known: AppCache,
     zone: Zone,
@@ -49,7 +52,7 @@ impl Clients {
         let (apps, mut options) = (self.known.apps(), balancer_options());
         let served = build(apps, &options).model;
         options.owners.clone_from(&served.owners);
-        let all = objections(apps, &served, &options).into_iter();
+        let all = objections(apps, &served, &options, &|(port, _)| port == TAKEN_PORT).into_iter();
         let apps = all.map(|(id, one)| {
             (path(id.as_str()), Objection { version: one.version.parse().unwrap(), reason: one.reason })
         });

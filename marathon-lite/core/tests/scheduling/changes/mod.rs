@@ -130,6 +130,8 @@ fn a_load_balancer_only_objects_to_the_loss_of_a_port_that_it_serves() {
         (json!({"HAPROXY_1_ENABLED": "false"}), false),
         (json!({"HAPROXY_1_PORT": "9090", "HAPROXY_2_PORT": "9002"}), true),
         (json!({"HAPROXY_1_PORT": "10000"}), true),
+        (json!({"HAPROXY_1_PORT": "5432"}), true),
+        (json!({"HAPROXY_2_PORT": "5432"}), false),
     ] {
         let mut site = Site::serving(&before);
         site.world.deploy(Edit::Apply(json!({"apps": [changed(&before, &json!({"labels": labels}))]})));
