@@ -79,7 +79,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
 }
 
 /// Prints what a task wrote, named by its framework, its id and its agent. If its files cannot be read, it prints
-/// the last lines from the history.
+/// the last lines from the history, and fails.
 ///
 /// # Errors
 /// It cannot be read or shown, or some of it was removed while it was followed.
@@ -140,7 +140,7 @@ async fn read(
             Err(ReadError::Read(error)) if !reader.has_begun() => {
                 let text = stored(operator, place, stderr, error).await?;
                 lines.write(text.as_bytes())?;
-                return Ok(text.len());
+                anyhow::bail!("the rest of the task's {path} is missing");
             }
             Err(ReadError::Read(error)) => return Err(error.into()),
         }

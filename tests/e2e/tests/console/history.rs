@@ -78,7 +78,8 @@ async fn the_history_shows_a_task_that_ended_two_leaders_ago() -> Result<()> {
 
     let stored = site.run_as(&ann, "logs doomed").await?;
     assert!(stored.output.starts_with("21\n") && stored.errors.contains("last lines from the history"), "{stored:?}");
-    assert_eq!(site.run("logs --stderr doomed").await?, "last \x1b[2Jwords");
+    assert!(stored.code == Some(1) && stored.errors.contains("stdout is missing"), "{stored:?}");
+    assert_eq!(site.run_as(&ann, "logs --stderr doomed").await?.output.trim_end(), "last \x1b[2Jwords");
 
     let _agent = site.agent("agent", "--hostname node1")?;
     site.connected(1).await?;
