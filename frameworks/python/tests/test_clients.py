@@ -48,6 +48,14 @@ def test_a_job_is_submitted_awaited_and_read(jobs):
     assert [one["id"] for one in jobs.list(name="echo", ended=True)] == [job]
 
 
+@pytest.mark.slow
+def test_the_output_of_a_job_outlasts_the_masters_memory_of_its_task(jobs):
+    job = jobs.submit("echo old")
+    jobs.wait(job)
+    jobs.wait(jobs.submit(["true"], array="1-1100", cpus=0.1, mem=16))
+    assert jobs.output(job) == "old\n"
+
+
 def test_a_job_is_held_released_requeued_and_cancelled(jobs):
     job = jobs.submit(["sleep", "1000"], held=True)
     with pytest.raises(TimeoutError):

@@ -78,7 +78,8 @@ class Jobs:
         runs = [run for run in details["runs"] if index in (None, run["index"]) and run["tasks"]]
         if not runs:
             raise NotFound(f"job {job if index is None else f'{job}_{index}'} has not started", "404")
-        chunks = Operator(self.cluster).read_file(details["framework"], runs[0]["tasks"][0]["id"], stream)
+        task = runs[0]["tasks"][0]
+        chunks = Operator(self.cluster).read_file(details["framework"], task["id"], stream, agent_id=task["agent"])
         return b"".join(chunks).decode(errors="replace")
 
     def cancel(self, job: int, elements: str | None = None) -> None:

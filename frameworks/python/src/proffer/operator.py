@@ -72,10 +72,16 @@ class Operator:
         request = pb.ExplainSubjectRequest(framework_id=framework_id, task=task, role=role, agent_id=agent_id)
         return self._call(lambda stub: stub.ExplainSubject, request)
 
-    def read_file(self, framework_id: str, task_id: str, path: str = "stdout", follow: bool = False) -> Iterator[bytes]:
-        """Reads a file in a task's sandbox, in chunks. With `follow`, it keeps reading until the task has ended."""
+    def read_file(
+        self, framework_id: str, task_id: str, path: str = "stdout", follow: bool = False, *, agent_id: str = ""
+    ) -> Iterator[bytes]:
+        """Reads a file in a task's sandbox, in chunks. With `follow`, it keeps reading until the task has ended.
+
+        The master forgets old tasks long before their agents do, so give `agent_id` if you know it.
+        """
         action = agent_pb2.FILE_ACTION_FOLLOW if follow else agent_pb2.FILE_ACTION_READ
         request = agent_pb2.FileRequest(framework_id=framework_id, task_id=task_id, path=path, action=action)
+        request.agent_id = agent_id
         request.whole_output = path in ("stdout", "stderr")
         with self.cluster.connect() as connection:
             try:
