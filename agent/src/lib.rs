@@ -11,6 +11,7 @@
 
 mod clock;
 mod completed_tasks;
+pub mod conditions;
 mod driver;
 mod event;
 mod exec;

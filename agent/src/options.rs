@@ -157,10 +157,11 @@ pub struct Options {
     /// Time to keep the sandboxes of ended tasks. The agent removes them earlier if the disk is getting full.
     #[arg(long, value_name = "DURATION", default_value = "7days", value_parser = humantime::parse_duration)]
     pub gc_delay: Duration,
-    /// Fraction of the disk to keep free. The agent removes old sandboxes earlier to achieve this.
+    /// Fraction of the disk's bytes and inodes to keep free. Below it, the agent warns, and removes caches and then old
+    /// sandboxes. It removes unused images below twice this fraction of the engine's disk.
     #[arg(long, value_name = "PART", default_value_t = 0.1)]
     pub gc_disk_headroom: f64,
-    /// Interval between checks of the disk.
+    /// Interval between removals of old sandboxes, and between measurements of volumes.
     #[arg(long, value_name = "DURATION", default_value = "1min", value_parser = humantime::parse_duration)]
     pub disk_watch_interval: Duration,
     /// Interval between measurements of the resources that tasks use, from 1s to 3min.

@@ -1,7 +1,7 @@
 //! The read model: what everything outside the driver sees of the agent.
 
-use agent_core::{AgentView, Body, Change, Effect, ExecutorView, TaskView};
-use proto_types::{ExecutorId, FrameworkId, TaskKey, TaskState};
+use agent_core::{AgentView, Change, ExecutorView, TaskView};
+use proto_types::{ConditionKind, ExecutorId, FrameworkId, TaskKey, TaskState, time::Wall};
 use std::{
     collections::BTreeMap,
     sync::{Arc, PoisonError, RwLock, RwLockReadGuard},
@@ -14,6 +14,8 @@ pub struct ModelData {
     pub agent: Option<AgentView>,
     /// The address of the master that admitted it last. Empty: none has yet.
     pub master: String,
+    /// When each kind of the agent's conditions began.
+    pub conditions_since: BTreeMap<ConditionKind, Wall>,
     pub tasks: BTreeMap<TaskKey, Box<TaskView>>,
     pub executors: BTreeMap<(FrameworkId, ExecutorId), ExecutorView>,
     /// Tasks launched since the start of this process.
@@ -69,18 +71,6 @@ impl Model {
         (data.agent, data.tasks, data.executors) = Default::default();
     }
 
-    /// Shows what a core knows that could not begin. It is counted when it does.
-    pub(crate) fn set_recovered(&self, effects: Vec<Effect>) {
-        let mut known = ModelData::default();
-        for effect in effects {
-            if let Body::Changed(change) = effect.body {
-                known.apply(change);
-            }
-        }
-        let mut data = self.data.write().unwrap_or_else(PoisonError::into_inner);
-        (data.agent, data.tasks, data.executors) = (known.agent, known.tasks, known.executors);
-    }
-
     /// Looks at the state. Hold it briefly: the driver waits.
     pub fn read(&self) -> RwLockReadGuard<'_, ModelData> {
         self.data.read().unwrap_or_else(PoisonError::into_inner)
@@ -109,7 +99,17 @@ impl Model {
 impl ModelData {
     fn apply(&mut self, change: Change) {
         match change {
-            Change::Agent(agent) => self.agent = Some(*agent),
+            Change::Agent(agent) => {
+                crate::conditions::log_changes(
+                    self.agent.as_ref().map_or(&[], |old| &old.conditions),
+                    &agent.conditions,
+                );
+                let since = |kind| {
+                    self.conditions_since.get(&kind).copied().unwrap_or_else(|| Wall(proffer_client::datetime::now()))
+                };
+                self.conditions_since = agent.conditions.iter().map(|one| (one.kind, since(one.kind))).collect();
+                self.agent = Some(*agent);
+            }
             Change::Task(key, task) => {
                 let over = task.latest.state.is_terminal();
                 let state = task.latest.state.name();
@@ -139,7 +139,7 @@ impl Model {
             info: Arc::default(),
             used: proto_types::Resources::default(),
             registered: false,
-            disk_full: false,
+            conditions: Vec::new(),
         };
         model.apply(vec![Change::Agent(Box::new(view))]);
         model

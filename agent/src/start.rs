@@ -3,6 +3,7 @@
 use crate::{
     clock::Clock,
     completed_tasks::CompletedTasks,
+    conditions::{self, Checks},
     driver::terms::Terms,
     event::Event,
     executors::{
@@ -13,6 +14,7 @@ use crate::{
     },
     gc::{
         containers::{self, Owners},
+        images::Images,
         sandboxes::{self, Policy},
     },
     http::{self, console},
@@ -24,7 +26,8 @@ use crate::{
     read_model::Model,
     resources::{
         cores::{self, Claim},
-        cpu_shares, detect, disk,
+        cpu_shares, detect,
+        disk::Disk,
         gpus::{self, Gpus},
         missing_limits,
     },
@@ -218,6 +221,7 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     };
     tokio::spawn(stop.clone().run_until_cancelled_owned(machine_files::run(layout.clone(), launcher.resolver.clone())));
     let locks = Locks::new(events.clone());
+    let hostname = config.info.hostname.clone();
     let terms = Terms {
         config,
         layout: layout.clone(),
@@ -237,9 +241,9 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     // It looks at once, which makes room where there was none to begin.
     let collector = tokio::spawn(sandboxes::run(marks, layout.clone(), model.clone(), completed_tasks.clone(), policy));
     let (disk_sender, disk) = watch::channel(None);
-    let disk_watch = disk::run(layout.root().to_owned(), events.clone(), disk_sender);
-    tokio::spawn(stop.clone().run_until_cancelled_owned(disk_watch));
     let usages = Usages::new(model.clone(), disk, options.usage_interval);
+    let images = Images { engine: engine.clone(), layout: layout.clone(), model: model.clone(), policy };
+    Box::pin(watch_machine(images, hostname, (usages.clone(), disk_sender), events.clone(), &stop)).await;
     tokio::spawn(stop.clone().run_until_cancelled_owned(terms.supervisor.limits.clone().watch(layout.clone())));
     tokio::spawn(
         stop.clone().run_until_cancelled_owned(cpu_shares::run(isolation.hierarchy().cloned(), model.clone())),
@@ -250,7 +254,14 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
         tokio::spawn(stop.clone().run_until_cancelled_owned(network.run(of_network)));
     }
     usages.start(
-        Sources { isolation, engine: engine.clone(), layout: layout.clone(), problems, network_problems },
+        Sources {
+            isolation,
+            engine: engine.clone(),
+            layout: layout.clone(),
+            disk_interval: policy.interval,
+            problems,
+            network_problems,
+        },
         member.clone(),
         &stop,
     );
@@ -294,6 +305,23 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
         _scope: scope,
         directory,
     })
+}
+
+/// Starts the checks of the machine, and the removal of images, which follows those of the engine.
+async fn watch_machine(
+    images: Images,
+    hostname: String,
+    (usages, disk): (Usages, watch::Sender<Option<Disk>>),
+    events: mpsc::Sender<Event>,
+    stop: &CancellationToken,
+) {
+    let (layout, headroom) = (images.layout.clone(), images.policy.headroom);
+    let (address, address_checks) = conditions::address::watch(layout.clone(), hostname);
+    let (engine_state, engine) = watch::channel(Default::default());
+    let engine_checks = conditions::engine::run(images.engine.clone(), engine_state);
+    let checks = Checks { layout, headroom, usages, address, engine: engine.clone(), disk, events }.start().await;
+    let all = async move { tokio::join!(checks, address_checks, engine_checks, images.run(engine)) };
+    tokio::spawn(stop.clone().run_until_cancelled_owned(Box::pin(all)));
 }
 
 impl Running {

@@ -14,7 +14,7 @@ use prometheus_client::{
     metrics::MetricType,
     registry::Registry,
 };
-use proto_types::{TaskState, agent::AdminState, resources::Quantities};
+use proto_types::{ConditionKind, TaskState, agent::AdminState, resources::Quantities};
 use std::{fmt, sync::Arc};
 
 pub(crate) fn registry(shared: &Shared, driver: &Metrics) -> Arc<Registry> {
@@ -63,7 +63,13 @@ fn show(encoder: &mut DescriptorEncoder<'_>, counts: &Counts) -> fmt::Result {
     family(encoder, "agents", "Agents by state", agents)?;
     let duties = AdminState::NAMES.map(|name| (name, counts.duties.get(name)));
     family(encoder, "agent_duties", "Agents by the state that operators have set, excluding gone agents", duties)?;
-    gauge(encoder, "agents_disk_full", "Connected agents whose disk is full", counts.full_disks)?;
+    let with = |kind| counts.conditions.get(&kind).copied().unwrap_or(0);
+    gauge(encoder, "agents_disk_full", "Connected agents whose disk is full", with(ConditionKind::DiskFull))?;
+    let help = "Connected agents with each kind of condition";
+    let mut conditions = encoder.encode_descriptor("agent_conditions", help, None, MetricType::Gauge)?;
+    for kind in ConditionKind::ALL {
+        conditions.encode_family(&[("kind", kind.name())])?.encode_gauge(&narrow(with(*kind)))?;
+    }
     let tasks = TaskState::ALL.map(|state| (state.name(), counts.tasks.get(&state)));
     family(encoder, "tasks", "Tasks by state, including ended tasks that the master still keeps", tasks)?;
     let frameworks =

@@ -35,7 +35,14 @@ pub fn agent(record: &v1::AgentRecord) -> Value {
         "reservations": record.reservations.iter().map(reservation).collect::<Vec<_>>(),
         "tasks": record.tasks,
         "disk_full": record.disk_full,
+        "conditions": record.conditions.iter().map(condition).collect::<Vec<_>>(),
     })
+}
+
+/// A condition of an agent.
+#[must_use]
+pub fn condition(condition: &v1::AgentCondition) -> Value {
+    json!({ "kind": condition.kind, "subject": condition.subject, "message": condition.message })
 }
 
 /// A reservation made at run time.

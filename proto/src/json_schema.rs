@@ -8,12 +8,13 @@ use prost_types::{
 use serde_json::{Map, Value, json};
 
 /// The fields of each record, as paths in its message. `name=` gives a field or a record another name than its source.
-const RECORDS: [(&str, &str); 12] = [
+const RECORDS: [(&str, &str); 13] = [
     (
         "AgentRecord",
         "id info.hostname info.address state since_ms duty drain unavailability info.version info.isolation \
-         info.attributes info.region info.zone info.resources used offered reservations tasks disk_full",
+         info.attributes info.region info.zone info.resources used offered reservations tasks disk_full conditions",
     ),
+    ("AgentCondition", "kind subject message"),
     ("AgentDrain", "max_grace_ms deadline_ms mark_gone maintenance let_jobs_finish"),
     ("Unavailability", "start_ms end_ms"),
     ("ReservationInfo", "id role resources volumes_mib=volumes"),

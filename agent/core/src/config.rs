@@ -22,6 +22,8 @@ pub struct Config {
     pub has_amd_gpus: bool,
     /// The cores that tasks may be pinned to, in the order of preference. Empty: no task is pinned.
     pub cores: Vec<u32>,
+    /// The kernel's boot id. Empty: unknown.
+    pub boot_id: String,
     /// A secret that differs in every run of this agent. The tokens of executors are derived from it.
     pub nonce: String,
     /// From the polite to the hard kill where a task says nothing.
@@ -59,6 +61,7 @@ impl Default for Config {
             gpu_indexes: BTreeMap::new(),
             has_amd_gpus: false,
             cores: Vec::new(),
+            boot_id: String::new(),
             nonce: String::new(),
             kill_grace: Duration::from_secs(5),
             registration_timeout: Duration::from_secs(60),

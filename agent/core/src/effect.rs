@@ -5,8 +5,8 @@ use crate::{
     journal::fact::{ExecutorStart, Fact},
 };
 use proto_types::{
-    AgentId, AgentInfo, ClusterId, Epoch, ExecutorId, FrameworkId, Resources, Role, TaskInfo, TaskKey, TaskStatus,
-    VolumeId,
+    AgentCondition, AgentId, AgentInfo, ClusterId, Epoch, ExecutorId, FrameworkId, Resources, Role, TaskInfo, TaskKey,
+    TaskStatus, VolumeId,
     executor_messages::ToExecutor,
     link::{FromAgent, PastTask, RefusedReason},
 };
@@ -65,6 +65,12 @@ pub enum Body {
     RetireSandbox(Box<PastTask>),
     /// Remove the data of a volume, and say what came of it.
     WipeVolume(VolumeId),
+    /// Look up a Unix user, and say what came of it.
+    LookUpUser {
+        name: String,
+        /// Whether the master has asked.
+        for_master: bool,
+    },
     Changed(Change),
 }
 
@@ -115,7 +121,8 @@ pub struct AgentView {
     pub used: Resources,
     /// Whether a master has admitted it on the present link.
     pub registered: bool,
-    pub disk_full: bool,
+    /// The worst first.
+    pub conditions: Vec<AgentCondition>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -151,6 +158,7 @@ impl Effect {
             | Body::WatchExecutor { .. }
             | Body::KillExecutor { .. }
             | Body::RetireSandbox(_)
+            | Body::LookUpUser { .. }
             | Body::WipeVolume(_) => Recipient::Machine,
             Body::Changed(_) => Recipient::ReadModel,
         }

@@ -99,7 +99,7 @@ impl Agent {
             info: Arc::clone(&self.info),
             used: self.frameworks.used.clone(),
             registered: self.link.as_ref().is_some_and(|link| link.registration_state == RegistrationState::Accepted),
-            disk_full: self.disk_full,
+            conditions: self.conditions.list(),
         }
     }
 }

@@ -1,6 +1,8 @@
 //! Everything that an agent reacts to.
 
-use proto_types::{Epoch, ExecutorId, FrameworkId, VolumeId, executor_messages::FromExecutor, link::ToAgent};
+use proto_types::{
+    AgentCondition, Epoch, ExecutorId, FrameworkId, VolumeId, executor_messages::FromExecutor, link::ToAgent,
+};
 use std::collections::BTreeSet;
 
 /// A link to a master: one control stream, numbered by the shell, never used twice, later ones higher.
@@ -44,14 +46,16 @@ pub enum Input {
         /// How, for people.
         message: String,
     },
-    /// An executor cannot be started, because the disk is full.
-    ExecutorLacksSpace {
+    /// An executor cannot be started, and the machine is at fault.
+    ExecutorCannotStart {
         framework: FrameworkId,
         executor: ExecutorId,
         /// Which start of it.
         token: String,
-        /// What could not be written, for people.
+        /// Why, for people.
         message: String,
+        /// Its Unix user, if the lookup of that user has failed.
+        unknown_user: Option<String>,
     },
     /// A custom executor has ended after the kernel killed some of its processes for lack of memory. Its exit follows.
     ExecutorOomKilled {
@@ -75,9 +79,17 @@ pub enum Input {
     },
     /// All volumes that are being exported or imported.
     VolumesInTransfer(BTreeSet<VolumeId>),
-    /// Somebody looked at the disk with the work directory.
-    Disk {
-        full: bool,
+    /// All conditions that the regular checks of the machine have found.
+    Checked(Vec<AgentCondition>),
+    /// Whether the journal can be written. While it cannot, the shell stores no facts.
+    Journal {
+        error: Option<String>,
+    },
+    /// The result of [`crate::Body::LookUpUser`].
+    UserLookedUp {
+        name: String,
+        is_known: bool,
+        for_master: bool,
     },
     /// End all tasks and executors, and take no more.
     EndAll,

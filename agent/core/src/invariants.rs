@@ -111,7 +111,7 @@ fn check_tasks(id: &FrameworkId, framework: &Framework, violations: &mut Vec<Vio
     for (task_id, task) in &framework.tasks {
         let numbers: Vec<u64> = task.unacknowledged.iter().map(|status| status.sequence).collect();
         // Only a restart of the machine leaves a gap, before the end that it brings.
-        let follows = |pair: &[u64]| pair[1] == pair[0] + 1 || pair[1] == pair[0] + 1 + UPDATES_LOST_MAX;
+        let follows = |pair: &[u64]| pair[1] == pair[0] + 1 || pair[1] > pair[0] + UPDATES_LOST_MAX;
         let in_order = numbers.windows(2).all(follows) && numbers.last().is_none_or(|last| *last == task.sequence);
         if !in_order {
             let detail = format!("{id}/{task_id}: {numbers:?}, the newest is {}", task.sequence);

@@ -20,6 +20,7 @@
 //! obeyed, the launch before the executor has it, the update before anybody receives it; and a master receives nothing
 //! that a crash of the machine could undo ([`Durability`]).
 
+mod conditions;
 pub mod config;
 pub mod effect;
 mod effect_queue;
@@ -86,7 +87,8 @@ pub struct Agent {
     /// Whether the agent has less than is used since its resources were taken away from it.
     shrunk: bool,
     last_ping: u64,
-    disk_full: bool,
+    conditions: conditions::Conditions,
+    was_refused_as_copy: bool,
     /// Whether the agent itself is to be shown anew.
     touched: bool,
 }
@@ -105,8 +107,8 @@ impl Agent {
             Input::ExecutorExited { framework, executor, token, message } => {
                 self.on_executor_exited(&framework, &executor, &token, &message);
             }
-            Input::ExecutorLacksSpace { framework, executor, token, message } => {
-                self.on_executor_lacks_space(&framework, &executor, &token, &message);
+            Input::ExecutorCannotStart { framework, executor, token, message, unknown_user } => {
+                self.on_executor_cannot_start(&framework, &executor, &token, &message, unknown_user.as_deref());
             }
             Input::ExecutorOomKilled { framework, executor, token, message } => {
                 self.on_executor_oom_killed(&framework, &executor, &token, &message);
@@ -116,7 +118,9 @@ impl Agent {
             }
             Input::VolumeWiped { volume, gone } => self.on_volume_wiped(volume, gone),
             Input::VolumesInTransfer(volumes) => self.in_transfer = volumes,
-            Input::Disk { full } => self.on_disk(full),
+            Input::Checked(conditions) => self.on_checked(conditions),
+            Input::Journal { error } => self.on_journal(error),
+            Input::UserLookedUp { name, is_known, for_master } => self.on_user_looked_up(name, is_known, for_master),
             Input::EndAll => self.on_end_all(),
         }
         self.advance_chains();
@@ -147,6 +151,7 @@ impl Agent {
 
     fn on_tick(&mut self) {
         self.send_deferred();
+        self.review_conditions();
         while let Some(timer) = self.timers.pop(self.now.monotonic) {
             match timer {
                 Timer::MasterTimeout => self.on_master_timeout(),

@@ -1,7 +1,7 @@
 //! The link to the master: registration, pings and fencing. Masters with a lower epoch than the highest seen are ignored.
 
 use crate::{
-    Agent, Closed, LinkId,
+    Agent, Body, Closed, LinkId,
     frameworks::FrameworkState,
     journal::fact::Fact,
     sabotage::Switch,
@@ -9,7 +9,7 @@ use crate::{
 };
 use proto_types::{
     AgentId, ClusterId, Epoch, TASK_FORMAT, TaskKey,
-    link::{AgentExecutor, AgentTask, FromAgent, REGISTRATION_PING, RefusedReason, Registration, ToAgent},
+    link::{AgentExecutor, AgentTask, Boot, FromAgent, REGISTRATION_PING, RefusedReason, Registration, ToAgent},
     task::ExecutorInfo,
 };
 use std::time::Duration;
@@ -25,6 +25,8 @@ pub(crate) enum RegistrationState {
 pub(crate) struct Link {
     pub(crate) id: LinkId,
     pub(crate) registration_state: RegistrationState,
+    /// Whether the master has asked about a user on this link.
+    pub(crate) asks_for_users: bool,
     master_timeout: Duration,
     timer: Option<TimerKey>,
 }
@@ -35,8 +37,13 @@ impl Agent {
             self.close_link(old, Closed::Replaced);
         }
         let master_timeout = self.config.master_timeout;
-        self.link =
-            Some(Link { id: link, registration_state: RegistrationState::NotSent, master_timeout, timer: None });
+        self.link = Some(Link {
+            id: link,
+            registration_state: RegistrationState::NotSent,
+            asks_for_users: false,
+            master_timeout,
+            timer: None,
+        });
     }
 
     pub(crate) fn on_link_closed(&mut self, link: LinkId) {
@@ -106,22 +113,15 @@ impl Agent {
             ToAgent::Message(message) => self.on_message_for_executor(message),
             ToAgent::ControlTask(framework, control) => self.on_control_task(&framework, control),
             ToAgent::WipeVolumes(volumes) => self.on_wipe(volumes),
+            ToAgent::LookUpUser(name) => {
+                self.link.iter_mut().for_each(|link| link.asks_for_users = true);
+                self.out.push(None, Body::LookUpUser { name, for_master: true });
+            }
         }
     }
 
-    fn pong(&mut self) {
-        self.send_to_master(None, FromAgent::Pong { number: self.last_ping, disk_full: self.disk_full });
-    }
-
-    /// The disk with the work directory is full, or no longer. The master need not ask.
-    pub(crate) fn on_disk(&mut self, full: bool) {
-        if std::mem::replace(&mut self.disk_full, full) == full {
-            return;
-        }
-        self.touched = true;
-        if self.link.as_ref().is_some_and(|link| link.registration_state == RegistrationState::Accepted) {
-            self.pong();
-        }
+    pub(crate) fn pong(&mut self) {
+        self.send_to_master(None, FromAgent::Pong { number: self.last_ping, conditions: self.conditions.list() });
     }
 
     fn is_stale_epoch(&self, epoch: Epoch) -> bool {
@@ -163,7 +163,9 @@ impl Agent {
         }
         self.touched = true;
         self.reset_master_timeout();
-        if self.disk_full {
+        self.was_refused_as_copy = false;
+        // A master before 0.5 only learns it in this way.
+        if self.conditions.is_disk_full() {
             self.pong();
         }
     }
@@ -176,6 +178,7 @@ impl Agent {
             return;
         }
         self.drop_link();
+        self.was_refused_as_copy |= reason == RefusedReason::Copy;
         if reason == RefusedReason::Gone && self.id.is_some() {
             self.abandon();
         }
@@ -247,6 +250,8 @@ impl Agent {
             places: self.places.report(self.now.monotonic),
             // The driver reads them from the disk.
             volumes: Vec::new(),
+            conditions: self.conditions.list(),
+            boot: Boot { id: self.config.boot_id.clone(), was_refused_as_copy: self.was_refused_as_copy },
         };
         self.send_to_master(written, FromAgent::Register(Box::new(registration)));
         for key in self.frameworks.select(|task| !task.unacknowledged.is_empty()) {

@@ -27,6 +27,8 @@
 //! past                                  tasks that are over and whose sandboxes are still here
 //! proffer-job-tools/                    links to this binary under the names of Slurm's commands, for batch jobs
 //! cache/                                fetched files that are kept
+//! images/pulled/, images/kept/          notes on the images that executors have pulled, and on those that apps need
+//! own-address                           the agent's host name, once it has led to this machine
 //! ```
 
 use proto_types::{ExecutorId, FrameworkId, TaskId};
@@ -212,6 +214,24 @@ impl Layout {
     #[must_use]
     pub fn past(&self) -> PathBuf {
         self.root.join("past")
+    }
+
+    /// Notes on the images that executors have pulled.
+    #[must_use]
+    pub fn pulled_images(&self) -> PathBuf {
+        self.root.join("images/pulled")
+    }
+
+    /// Notes on the images that apps need.
+    #[must_use]
+    pub fn kept_images(&self) -> PathBuf {
+        self.root.join("images/kept")
+    }
+
+    /// The file with the agent's host name, once that has led to this machine.
+    #[must_use]
+    pub fn own_address(&self) -> PathBuf {
+        self.root.join("own-address")
     }
 
     /// Fetched files that are kept for the next task.

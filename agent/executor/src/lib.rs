@@ -23,6 +23,7 @@ pub mod output;
 mod process;
 pub mod sandbox;
 pub mod scripts;
+mod start_failure;
 pub mod volume_archive;
 
 pub use driver::run;

@@ -30,6 +30,13 @@ impl Connection {
         !self.held.is_empty()
     }
 
+    /// An empty acknowledgement, which executors of all releases can read.
+    pub(super) fn send_heartbeat(&self) {
+        if self.is_built_in {
+            let _ = self.events.try_send(Ok(vec![ToExecutor::Acknowledged(Vec::new())]));
+        }
+    }
+
     /// Returns what to send now. Acknowledgements that come alone are held until the next call with other messages, or
     /// with none.
     pub(super) fn hold_or_release(&mut self, mut messages: Vec<ToExecutor>) -> Vec<ToExecutor> {

@@ -5,6 +5,7 @@
 mod connection;
 mod outbox;
 pub(crate) mod terms;
+mod unwritable;
 mod volumes;
 
 use crate::{
@@ -31,6 +32,7 @@ use proto_types::{
 use std::{
     collections::{BTreeMap, VecDeque},
     io,
+    time::Duration,
 };
 use tokio::{
     sync::{mpsc, oneshot},
@@ -39,13 +41,18 @@ use tokio::{
 };
 use tonic::Status;
 use tracing::{debug, info, warn};
+use unwritable::Unwritable;
 
 /// Events taken at once at most: enough to write and send in large groups, few enough to answer a ping meanwhile.
 const BATCH: usize = 1024;
 
+/// Between two signs of life to built-in executors, which would not notice a frozen agent otherwise.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
+
 pub(crate) struct Driver {
     pub(crate) agent: Agent,
-    pub(crate) journal: Journal,
+    pub(crate) journal: Result<Journal, Unwritable>,
+    pub(crate) boot_id: String,
     pub(crate) clock: Clock,
     pub(crate) layout: Layout,
     pub(crate) model: Model,
@@ -80,6 +87,8 @@ impl Driver {
         self.locked_volumes.mark_changed();
         let mut tick = tokio::time::interval(TICK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut heartbeat = tokio::time::interval(HEARTBEAT_INTERVAL);
+        heartbeat.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut batch = Vec::with_capacity(BATCH);
         let mut effects = Vec::new();
         let mut hold = std::pin::pin!(tokio::time::sleep(HOLD_MAX));
@@ -92,7 +101,9 @@ impl Driver {
             }
             tokio::select! {
                 biased;
+                _ = heartbeat.tick() => self.executors.values().for_each(Connection::send_heartbeat),
                 _ = tick.tick() => {
+                    self.retry_journal(&mut effects).await;
                     self.agent.handle(self.clock.now(), Input::Tick, &mut effects);
                     self.sync_in_background();
                 }
@@ -200,6 +211,11 @@ impl Driver {
                     self.gone.check_closed(&why);
                     self.close_link(link, why);
                 }
+                Body::ToExecutor(connection, ToExecutor::Acknowledged(numbers))
+                    if let Err(unwritable) = &mut self.journal =>
+                {
+                    unwritable.withhold(connection, numbers);
+                }
                 Body::ToExecutor(connection, message) => outbox.add_for_executor(connection, message),
                 Body::CloseExecutor(connection, why) => {
                     if let Some(queue) = outbox.executors.remove(&connection) {
@@ -215,6 +231,9 @@ impl Driver {
                     requests.push(SupervisorRequest::Kill { framework, executor, token });
                 }
                 Body::WipeVolume(volume) => requests.push(SupervisorRequest::Wipe(volume)),
+                Body::LookUpUser { name, for_master } => {
+                    requests.push(SupervisorRequest::LookUpUser { name, for_master })
+                }
                 Body::RetireSandbox(completed_tasks) => retired.push(EndedSandbox(completed_tasks)),
                 Body::Changed(change) => changes.push(change),
             }
@@ -246,30 +265,35 @@ impl Driver {
             Body::Append(_, fact) => Some(fact),
             _ => None,
         });
-        for fact in facts.clone() {
-            self.journal.add(fact)?;
+        facts.clone().for_each(|fact| self.durability.wrote(fact));
+        let Ok(journal) = &mut self.journal else {
+            self.durability.synced_all();
+            return Ok(());
+        };
+        for fact in facts {
+            journal.add(fact)?;
             must |= fact.must_be_synced();
         }
-        self.journal.flush()?;
-        facts.for_each(|fact| self.durability.wrote(fact));
+        journal.flush()?;
         if must {
             self.sync_now().await?;
         }
-        if self.journal.is_large() && self.compact().await? {
+        if self.compact().await? {
             self.durability.synced_all();
         }
         Ok(())
     }
 
-    /// Compacts the journal on the blocking pool, because the agent has one thread. Says whether there is a new file.
+    /// Compacts a large journal on the blocking pool, because the agent has one thread. Says whether there is a new file.
     ///
     /// `self.journal` is outdated if this fails or is cancelled. Both end [`Self::run`], which drops it.
     async fn compact(&mut self) -> Result<bool, JournalError> {
-        let (mut journal, snapshot) = (self.journal.clone(), self.agent.snapshot());
+        let Some(present) = self.journal.as_mut().ok().filter(|journal| journal.is_large()) else { return Ok(false) };
+        let (mut journal, snapshot) = (present.clone(), self.agent.snapshot());
         let compacting =
             tokio::task::spawn_blocking(move || journal.compact(&snapshot).map(|is_new| (journal, is_new)));
-        let (journal, is_new) = compacting.await.map_err(|broken| self.journal.unsynced(broken.into()))??;
-        let old = std::mem::replace(&mut self.journal, journal);
+        let (journal, is_new) = compacting.await.map_err(|broken| present.unsynced(broken.into()))??;
+        let old = std::mem::replace(present, journal);
         // Closing the removed file frees its blocks, which can be slow too.
         drop(tokio::task::spawn_blocking(move || drop(old)));
         Ok(is_new)
@@ -349,7 +373,7 @@ impl Driver {
     /// Syncs everything written so far, and waits for it.
     async fn sync_now(&mut self) -> Result<(), JournalError> {
         let synced = finished(&mut Some(self.start_sync())).await;
-        synced.map_err(|error| self.journal.unsynced(error))?;
+        synced.map_err(|error| JournalError::Write(self.layout.journal(), error))?;
         self.durability.synced_all();
         Ok(())
     }
@@ -363,12 +387,12 @@ impl Driver {
     }
 
     fn start_sync(&self) -> JoinHandle<io::Result<()>> {
-        let file = self.journal.file();
-        tokio::task::spawn_blocking(move || file.sync_data())
+        let file = self.journal.as_ref().ok().map(Journal::file);
+        tokio::task::spawn_blocking(move || file.map_or(Ok(()), |file| file.sync_data()))
     }
 
     fn on_synced(&mut self, synced: io::Result<()>) -> Result<(), JournalError> {
-        synced.map_err(|error| self.journal.unsynced(error))?;
+        synced.map_err(|error| JournalError::Write(self.layout.journal(), error))?;
         self.durability.end_sync();
         Ok(())
     }

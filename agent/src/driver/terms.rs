@@ -3,7 +3,10 @@
 
 use crate::{
     clock::Clock,
-    driver::Driver,
+    driver::{
+        Driver,
+        unwritable::{BACKOFF, Unwritable},
+    },
     event::Event,
     executors::supervisor::Supervisor,
     gc::sandboxes::EndedSandbox,
@@ -14,16 +17,10 @@ use crate::{
 };
 use agent_core::{Agent, Config, Durability, Effect, Input, Recovered};
 use agent_executor::layout::Layout;
-use proto_types::retry::Backoff;
-use std::{
-    collections::{BTreeMap, VecDeque},
-    time::Duration,
-};
+use proffer_client::exit::chain;
+use std::collections::{BTreeMap, VecDeque};
 use tokio::{sync::mpsc, time::Instant};
 use tracing::{error, info, warn};
-
-/// The pauses before the journal is tried again.
-const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(10));
 
 /// What outlives a term.
 pub(crate) struct Terms {
@@ -42,32 +39,42 @@ impl Terms {
     /// Reads the journal; the driver and what it does first. After an error with the file a new one is begun: what can be
     /// read of the old one may still not be on the disk.
     pub(crate) fn begin(&self, after_error: bool) -> Result<(Driver, Vec<Effect>), JournalError> {
-        let (mut journal, opened) = Journal::open(&self.layout.journal(), &self.boot_id)?;
+        let can_do_without = |error: &JournalError| error.is_full() || after_error && error.is_unwritable();
+        let (mut journal, opened) = match Journal::open(&self.layout.journal(), &self.boot_id) {
+            Ok((journal, opened)) => (Ok(journal), opened),
+            Err(error) if can_do_without(&error) => (Err(error), Journal::read_only(&self.layout.journal())?),
+            Err(error) => return Err(error),
+        };
         for report in &opened.reports {
             warn!("journal: {report}");
         }
         let rebooted = !opened.boot_id.is_empty() && opened.boot_id != self.boot_id;
         let nonce = format!("{:016x}{:016x}", rand::random::<u64>(), rand::random::<u64>());
-        let config = Config { nonce, ..self.config.clone() };
+        let config = Config { nonce, boot_id: self.boot_id.clone(), ..self.config.clone() };
         let incomplete = opened.incomplete;
         let recovered = Recovered { facts: opened.facts, rebooted, incomplete };
-        let (agent, first) = Agent::recover(config, recovered, self.clock.now());
+        let (mut agent, mut first) = Agent::recover(config, recovered, self.clock.now());
         if rebooted {
             info!("the machine has restarted, so its earlier tasks have ended");
         }
         // The new file says that records are missing, and so do all that come after it.
-        if (rebooted || after_error || incomplete)
-            && let Err(error) = journal.rotate(&agent.snapshot())
-        {
-            // On a full disk room can be made only by those who know what still runs.
-            self.model.set_recovered(first);
-            return Err(error);
+        if rebooted || after_error || incomplete {
+            journal = journal.and_then(|mut journal| journal.rotate(&agent.snapshot()).map(|()| journal));
         }
+        let journal = match journal {
+            Ok(journal) => Ok(journal),
+            Err(error) if can_do_without(&error) => {
+                agent.handle(self.clock.now(), Input::Journal { error: Some(chain(&error)) }, &mut first);
+                Err(Unwritable::begin(&self.layout.journal()))
+            }
+            Err(error) => return Err(error),
+        };
         self.gone.check_recovered(&agent);
         self.model.clear();
         let driver = Driver {
             agent,
             journal,
+            boot_id: self.boot_id.clone(),
             clock: self.clock,
             layout: self.layout.clone(),
             model: self.model.clone(),
@@ -98,20 +105,15 @@ impl Terms {
                 Err(error) => Err(error),
             };
             let Err(error) = ended else { return };
-            let way_out = if error.is_full() { " (free some space on that disk)" } else { "" };
-            error!(
-                "{}{way_out}; the agent pauses until it can write the journal again",
-                proffer_client::exit::chain(&error)
-            );
+            error!("{}; the agent takes no tasks until it can write the journal again", chain(&error));
             match self.begin_again(&mut events).await {
                 Some(begun) => next = Ok(begun),
                 None => return,
             }
-            info!("the journal can be written again");
         }
     }
 
-    /// Tries to begin until it succeeds. What comes meanwhile is let go of: links and executors come again, and the end
+    /// Tries to begin until the journal can at least be read. What comes meanwhile is let go of: links and executors come again, and the end
     /// of a process is found at the beginning. Only the request to end everything is kept.
     async fn begin_again(&self, events: &mut mpsc::Receiver<Event>) -> Option<(Driver, Vec<Effect>)> {
         let mut backoff = BACKOFF;
@@ -137,7 +139,7 @@ impl Terms {
                     }
                     return Some((driver, first));
                 }
-                Err(error) => warn!("{}", proffer_client::exit::chain(&error)),
+                Err(error) => warn!("{}", chain(&error)),
             }
         }
     }

@@ -105,7 +105,7 @@ pub(super) fn append(path: &Path) -> io::Result<File> {
 }
 
 fn remove(path: &Path) -> io::Result<()> {
-    match fs::remove_dir_all(path) {
+    match agent_executor::sandbox::replacement::remove_tree(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         _ => Ok(()),
     }

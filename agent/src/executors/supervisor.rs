@@ -42,6 +42,7 @@ pub(crate) enum SupervisorRequest {
     Watch { framework: FrameworkId, executor: ExecutorId, token: String },
     Kill { framework: FrameworkId, executor: ExecutorId, token: String },
     Wipe(VolumeId),
+    LookUpUser { name: String, for_master: bool },
 }
 
 #[derive(Debug, Clone)]
@@ -142,6 +143,12 @@ async fn carry_out(request: SupervisorRequest, launcher: Launcher, known: Starts
             let _ = events.send(Event::Input(Input::VolumeWiped { volume, gone })).await;
             return;
         }
+        SupervisorRequest::LookUpUser { name, for_master } => {
+            if let Some(is_known) = crate::conditions::users::is_known(name.clone()).await {
+                let _ = events.send(Event::Input(Input::UserLookedUp { name, is_known, for_master })).await;
+            }
+            return;
+        }
     };
     if !executor.is_built_in() {
         let (limits, start) = (launcher.limits.clone(), token.clone());
@@ -184,15 +191,21 @@ async fn run(start: ExecutorStart, launcher: &Launcher, known: &StartsByToken, e
         _ => CancellationToken::new(),
     };
     let what = command_and_user(&start).filter(|_| start.info.command.shell);
+    let user = start.info.command.user.clone().or_else(|| start.user.clone());
     let spawned = spawn(launcher, start, &stop).await;
     let mut child = match spawned {
         Ok(child) => child,
         Err(error) => {
-            let kind = error.downcast_ref::<std::io::Error>().map(std::io::Error::kind);
+            let cause = error.downcast_ref::<std::io::Error>();
+            let of_user = cause.and_then(|cause| cause.get_ref()?.downcast_ref::<agent_executor::host::users::Error>());
+            let unknown_user = user.filter(|_| of_user.is_some_and(|error| error.is_failed_lookup()));
+            let kind = cause.map(std::io::Error::kind);
             let error = proffer_client::exit::chain(&*error);
             warn!(%framework, %executor, %error, "cannot start an executor");
-            if matches!(kind, Some(ErrorKind::StorageFull | ErrorKind::QuotaExceeded)) {
-                let input = Input::ExecutorLacksSpace { framework, executor, token, message: error.clone() };
+            let is_full = matches!(kind, Some(ErrorKind::StorageFull | ErrorKind::QuotaExceeded));
+            if is_full || kind == Some(ErrorKind::ReadOnlyFilesystem) || unknown_user.is_some() {
+                let message = if is_full { format!("its disk is full: {error}") } else { error.clone() };
+                let input = Input::ExecutorCannotStart { framework, executor, token, message, unknown_user };
                 let _ = events.send(Event::Input(input)).await;
             }
             return format!("it cannot be started: {error}");

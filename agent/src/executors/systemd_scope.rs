@@ -89,6 +89,8 @@ fn join(scope: &Path) -> io::Result<Child> {
 async fn create() -> io::Result<Child> {
     let mut command = Command::new("systemd-run");
     command.args(["--scope", "--quiet", "--collect", "--unit", SCOPE, "--slice", SLICE]);
+    // At a shutdown, the agent then stops first, and cannot report the signals to tasks as their results.
+    command.arg("--property=Before=proffer-agent.service");
     command.args(["--description=Proffer's tasks", "--property=Delegate=yes", "--property=TasksMax=infinity", "cat"]);
     let mut placeholder = spawn(&mut command)?;
     // `cat` only runs, and echoes, once the scope exists.

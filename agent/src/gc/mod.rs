@@ -1,4 +1,5 @@
-//! Garbage collection of sandboxes and containers.
+//! Garbage collection of sandboxes, caches, containers and images.
 
 pub(crate) mod containers;
+pub(crate) mod images;
 pub(crate) mod sandboxes;

@@ -13,6 +13,7 @@ use prometheus_client::{
     },
     registry::Registry,
 };
+use proto_types::ConditionKind;
 use proto_types::resources::Value;
 use std::sync::atomic::{AtomicU32, AtomicU64};
 
@@ -52,8 +53,15 @@ fn register(registry: &mut Registry, model: &Model) {
     registry.register("registered", "Whether a master has admitted the agent", registered);
 
     let full: Gauge<u32, AtomicU32> = Gauge::default();
-    full.set(u32::from(data.agent.as_ref().is_some_and(|agent| agent.disk_full)));
+    full.set(u32::from(data.conditions_since.contains_key(&ConditionKind::DiskFull)));
     registry.register("disk_full", "Whether the disk with the work directory is full", full);
+
+    let conditions = Family::<Labels, Gauge>::default();
+    for kind in ConditionKind::ALL {
+        let is_present = data.conditions_since.contains_key(kind);
+        conditions.get_or_create(&vec![("kind".to_owned(), kind.name().to_owned())]).set(is_present.into());
+    }
+    registry.register("conditions", "Whether the agent has each kind of condition", conditions);
 
     let tasks = Family::<Labels, Gauge>::default();
     for task in data.tasks.values() {

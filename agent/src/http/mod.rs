@@ -28,6 +28,7 @@ struct AgentState {
     epoch: u64,
     registered: bool,
     disk_full: bool,
+    conditions: Vec<serde_json::Value>,
     hostname: String,
     version: String,
     isolation: String,
@@ -128,7 +129,12 @@ async fn state(State(model): State<Model>) -> Json<AgentState> {
         cluster: agent.and_then(|agent| agent.cluster.as_ref().map(ToString::to_string)),
         epoch: agent.map_or(0, |agent| agent.epoch.0),
         registered: agent.is_some_and(|agent| agent.registered),
-        disk_full: agent.is_some_and(|agent| agent.disk_full),
+        disk_full: data.conditions_since.contains_key(&proto_types::ConditionKind::DiskFull),
+        conditions: agent
+            .iter()
+            .flat_map(|agent| &agent.conditions)
+            .map(|one| proffer_proto::json::condition(&one.into()))
+            .collect(),
         hostname: info.map(|info| info.hostname.clone()).unwrap_or_default(),
         version: info.map(|info| info.version.clone()).unwrap_or_default(),
         isolation: info.map(|info| info.isolation.clone()).unwrap_or_default(),

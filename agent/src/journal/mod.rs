@@ -107,6 +107,10 @@ pub struct Journal {
 }
 
 impl JournalError {
+    pub(crate) const fn is_unwritable(&self) -> bool {
+        matches!(self, Self::Directory(..) | Self::Write(..))
+    }
+
     pub(crate) fn is_full(&self) -> bool {
         let (Self::Directory(_, error) | Self::Write(_, error)) = self else { return false };
         matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
@@ -188,6 +192,28 @@ impl Journal {
         }
         remove_replaced(directory, &journal.path);
         Ok((journal, opened))
+    }
+
+    /// Reads the newest file without writing anything.
+    ///
+    /// # Errors
+    /// It cannot be read.
+    pub(crate) fn read_only(directory: &Path) -> Result<Opened, JournalError> {
+        let mut opened = Opened::default();
+        let Some((_, path)) = newest(directory)? else { return Ok(opened) };
+        let bytes = fs::read(&path).map_err(|error| JournalError::Read(path.clone(), error))?;
+        let whole = read(&path, &bytes, &Cipher::of(directory)?, &mut opened)?;
+        opened.incomplete |= whole < bytes.len() as u64 || !opened.reports.is_empty();
+        Ok(opened)
+    }
+
+    /// Makes the newest file end in an incomplete record, so that the next run knows that records are missing. A longer
+    /// file needs no room until it is written.
+    pub(crate) fn mark_incomplete(directory: &Path) -> Result<(), JournalError> {
+        let is_marked = Self::read_only(directory)?.incomplete;
+        let Some((_, path)) = newest(directory)?.filter(|_| !is_marked) else { return Ok(()) };
+        let extend = |file: File| file.set_len(file.metadata()?.len() + 1);
+        OpenOptions::new().write(true).open(&path).and_then(extend).map_err(|error| JournalError::Write(path, error))
     }
 
     /// Begins a new file with what all before it amounts to.

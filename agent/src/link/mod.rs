@@ -220,7 +220,7 @@ impl Connector {
                     self.member.refused();
                 }
                 warn!(%address, ?reason, "the master refused the agent: {message}");
-                if matches!(reason, RefusedReason::WrongCluster | RefusedReason::Invalid) {
+                if matches!(reason, RefusedReason::WrongCluster | RefusedReason::Invalid | RefusedReason::Copy) {
                     return reconnect::REFUSED_PAUSE;
                 }
             }

@@ -87,6 +87,8 @@ mod tests {
             capabilities: Default::default(),
             places: Vec::new(),
             volumes: Vec::new(),
+            conditions: Vec::new(),
+            boot: Default::default(),
         }))
     }
 

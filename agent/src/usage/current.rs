@@ -3,7 +3,7 @@
 use super::{ExecutorKey, Usages, meter::Meter};
 use crate::resources::disk::Disk;
 use proffer_proto::v1;
-use proto_types::{Resources, TaskKey};
+use proto_types::{ConditionKind, Resources, TaskKey, time::Wall};
 use std::{collections::BTreeMap, time::Duration};
 
 /// Values are stale after this many intervals, but not before [`AGE_MIN`].
@@ -22,6 +22,7 @@ pub(crate) struct Current {
     /// The requests of all tasks and executors, and the usage of the whole machine.
     pub(crate) machine: Amounts,
     pub(crate) disk: Option<Disk>,
+    pub(crate) conditions_since: BTreeMap<ConditionKind, Wall>,
     /// The tasks that have not ended.
     pub(crate) tasks: BTreeMap<TaskKey, Amounts>,
     /// A framework's own executor includes its tasks.
@@ -48,7 +49,8 @@ impl Usages {
         };
         let used = data.agent.as_ref().map(|agent| agent.used.clone()).unwrap_or_default();
         let machine = amounts(&used, Some(&meters.machine), disk.map(|disk| disk.used_bytes));
-        let mut current = Current { machine, disk, ..Current::default() };
+        let mut current =
+            Current { machine, disk, conditions_since: data.conditions_since.clone(), ..Current::default() };
         for (key, executor) in &data.executors {
             current.executors.insert(key.clone(), amounts(&executor.resources, meters.executors.get(key), None));
         }

@@ -6,6 +6,7 @@
 mod cgroups;
 mod containers;
 mod current;
+mod directories;
 mod local;
 mod machine;
 mod meter;
@@ -14,7 +15,7 @@ mod processes;
 mod report;
 mod rounds;
 mod sandboxes;
-mod walk;
+pub(crate) mod walk;
 
 pub(crate) use current::{Amounts, Current};
 
@@ -53,6 +54,8 @@ pub(crate) struct Sources {
     pub(crate) isolation: Isolation,
     pub(crate) engine: Engine,
     pub(crate) layout: Layout,
+    /// Between two measurements of volumes and temporary files.
+    pub(crate) disk_interval: Duration,
     /// What is wrong with the machine, for `proffer status`.
     pub(crate) problems: Vec<v1::AgentProblem>,
     pub(crate) network_problems: watch::Receiver<Vec<v1::AgentProblem>>,
@@ -63,6 +66,7 @@ struct Meters {
     machine: Meter,
     tasks: BTreeMap<TaskKey, Meter>,
     sandboxes: BTreeMap<TaskKey, u64>,
+    directories: Vec<(directories::Directory, u64)>,
     executors: BTreeMap<ExecutorKey, Meter>,
     has_news: bool,
 }
@@ -91,6 +95,7 @@ impl Usages {
         };
         spawn(stop, local::keep_measuring(self.clone(), hierarchy, rounds()));
         spawn(stop, containers::keep_measuring(self.clone(), sources.engine, rounds()));
+        spawn(stop, directories::keep_measuring(self.clone(), sources.layout.clone(), sources.disk_interval));
         spawn(stop, sandboxes::keep_measuring(self.clone(), sources.layout, rounds()));
         spawn(stop, oom_order::keep_adjusting(self.model.clone()));
         spawn(stop, report::keep_reporting(self.clone(), member, sources.problems, sources.network_problems));

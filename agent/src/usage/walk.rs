@@ -19,7 +19,7 @@ const BLOCK_BYTES: u64 = 512;
 
 /// A walk through a directory. It follows no links, and stays on the directory's file system.
 #[derive(Debug)]
-pub(super) struct Walk {
+pub(crate) struct Walk {
     /// The open directories from the top down. The paths of their entries lead through the descriptors.
     levels: Vec<(File, ReadDir)>,
     device: u64,
@@ -28,13 +28,13 @@ pub(super) struct Walk {
 }
 
 impl Walk {
-    pub(super) fn begin(directory: &Path) -> io::Result<Self> {
+    pub(crate) fn begin(directory: &Path) -> io::Result<Self> {
         let top = open(directory)?;
         Ok(Self { device: top.0.metadata()?.dev(), levels: vec![top], entries: 0, bytes: 0 })
     }
 
     /// Looks at no more than this many entries. Returns the occupied bytes once the walk is complete.
-    pub(super) fn advance(&mut self, entries: u64) -> Option<u64> {
+    pub(crate) fn advance(&mut self, entries: u64) -> Option<u64> {
         for _ in 0..entries {
             let Some((_, level)) = self.levels.last_mut().filter(|_| self.entries < ENTRIES_MAX) else {
                 return Some(self.bytes);

@@ -69,6 +69,10 @@ impl WorkDirectory {
         {
             fs::create_dir_all(directory).map_err(unwritable)?;
         }
+        for directory in [layout.pulled_images(), layout.kept_images()] {
+            // An agent whose disk was full at its upgrade must still start. It then removes no images.
+            let _ = make(&directory, 0o700);
+        }
         // Tasks of other users must get through to their sandboxes, and see nothing else on the way.
         fs::set_permissions(&path, fs::Permissions::from_mode(0o711)).map_err(unwritable)?;
         // Descriptions of tasks hold secrets.

@@ -9,7 +9,10 @@ use super::{
     wait,
 };
 use access::{Kind, token::Token};
-use agent::network::{RESOLVER_PORT, STABLE_ADDRESSES};
+use agent::{
+    conditions::address,
+    network::{RESOLVER_PORT, STABLE_ADDRESSES},
+};
 use agent_executor::layout::Layout;
 use anyhow::{Context, Result, ensure};
 use clap::Args;
@@ -70,7 +73,8 @@ pub(super) async fn run(Options { joining, load_balancer }: Options) -> Result<(
         unit.mark_changed()?;
     }
     let own_name = nix::unistd::gethostname()?.to_string_lossy().into_owned();
-    if joining.machine.address.is_some() {
+    let is_lost = |name: String| name.parse::<IpAddr>().is_ok() && address::is_lost(&Layout::new(&directory), &name);
+    if joining.machine.address.is_some() || unit.settings.text("hostname").is_some_and(is_lost) {
         unit.settings.set("hostname", address.to_string())?;
     } else if unit.settings.text("hostname").is_none()
         && !Box::pin(leads_here(&own_name, as_agent(&joining, &directory)?)).await?

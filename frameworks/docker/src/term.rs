@@ -63,7 +63,7 @@ impl Term {
         Ok(answer?)
     }
 
-    /// Only the master knows that an agent is deactivated, drained or reserved.
+    /// Only the master knows that an agent is deactivated, drained, broken or reserved.
     async fn why_not_offered(&self, agent: &AgentId) -> Option<String> {
         let asked = self.member.ask(|channel| {
             let request = ExplainSubjectRequest { subject: Some(Subject::AgentId(agent.to_string())) };
@@ -72,6 +72,9 @@ impl Term {
         let mut reasons = timeout(MASTER_TIMEOUT, asked).await.ok()?.ok()?.reasons.into_iter();
         reasons.find_map(|reason| match reason.code.as_str() {
             "duty" => Some(reason.message),
+            code if proto_types::ConditionKind::named(code).is_some_and(|kind| !kind.is_warning()) => {
+                Some(reason.message)
+            }
             // The caller may lack the permission to see for whom.
             "reserved" => Some("it is reserved by another framework".to_owned()),
             _ => None,

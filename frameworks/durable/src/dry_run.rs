@@ -151,7 +151,15 @@ pub async fn cluster_without(
         let key = (wire.framework_id.parse().map_err(of_master)?, wire.demand_id);
         Ok((key, DemandProgress { is_stalled: wire.stalled }))
     };
+    let unfit = |wire: v1::UnfitAgent| {
+        let conditions = proffer_proto::convert::conditions_from_wire(&wire.conditions);
+        Ok((
+            wire.agent_id.parse().map_err(of_master)?,
+            durable_core::dry_run::UnfitAgent { hostname: wire.hostname, conditions },
+        ))
+    };
     Ok(Scenario {
+        unfit: listed.unfit_agents.into_iter().map(unfit).collect::<Result<_, Error>>()?,
         without,
         agents: listed.vacancies.into_iter().map(agent).collect::<Result<_, Error>>()?,
         headrooms: listed.headrooms.into_iter().map(headroom).collect::<Result<_, Error>>()?,

@@ -11,7 +11,7 @@ pub(crate) struct Attempt {
     pub(crate) failures: u32,
     /// Earlier attempts that the cluster lost.
     pub(crate) losses: u32,
-    /// Earlier attempts that were successors and never started. They count against no limit.
+    /// Earlier attempts that never started. They count against no limit.
     pub(crate) unstarted: u32,
     /// Earlier attempts that the master stopped for another role. They count against no limit either.
     pub(crate) reclaims: u32,
@@ -37,11 +37,12 @@ impl Attempt {
         }
     }
 
-    /// Whether this update ends a successor that was still waiting. A drain, for example, kills those too.
+    /// Whether this update ends a task that its machine could not start, or a successor that was still waiting. A drain,
+    /// for example, kills those too.
     pub(crate) fn ends_unstarted(&self, status: &TaskStatus) -> bool {
         let has_run = self.running_since.is_some() || status.exit_code.is_some() || status.signal.is_some();
         let is_result = matches!(status.state, TaskState::Finished | TaskState::Failed | TaskState::Error);
-        self.successor_of.is_some() && !has_run && !is_result
+        status.machine_fault().is_some() || self.successor_of.is_some() && !has_run && !is_result
     }
 }
 

@@ -340,6 +340,7 @@ impl Scheduler for MapScheduler<'_> {
                 let message = format!("{} {}", rejection.field, rejection.message);
                 self.fail(attempt, None, message.trim().to_owned(), None);
             }
+            RejectionKind::AgentGone => self.queue.push(Attempt { unstarted: attempt.unstarted + 1, ..attempt }),
             _ => self.lost(attempt, &rejection.message),
         }
         self.settle(context);

@@ -53,8 +53,9 @@ pub use task::{TaskBuilder, task};
 pub use task_queue::TaskQueue;
 
 pub use proto_types::{
-    AgentId, AgentInfo, ClusterId, DirectoryId, ExecutorId, Filters, FrameworkId, KillPolicy, Offer, OfferId,
-    Rejection, RejectionKind, ResourceName, Resources, Role, Scalar, TaskId, TaskState, TaskStatus,
+    AgentCondition, AgentId, AgentInfo, ClusterId, ConditionKind, DirectoryId, ExecutorId, Filters, FrameworkId,
+    KillPolicy, Offer, OfferId, Rejection, RejectionKind, ResourceName, Resources, Role, Scalar, TaskId, TaskState,
+    TaskStatus,
     agent::{Drain, Unavailability},
     constraints, container,
     demand::{Demand, KeptFor, KeptRoom, OfferDetails, ReleaseRequest},

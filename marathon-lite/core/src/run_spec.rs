@@ -244,6 +244,31 @@ impl RunSpec {
         }
     }
 
+    /// The first of an agent's conditions that keeps an instance away.
+    pub(crate) fn condition_against<'a>(
+        &self,
+        conditions: &'a [proto_types::AgentCondition],
+    ) -> Option<&'a proto_types::AgentCondition> {
+        let tasks = self.images_and_users();
+        conditions
+            .iter()
+            .find(|condition| tasks.iter().any(|(image, user)| condition.affects(image.as_deref(), user.as_deref())))
+    }
+
+    /// The image and the Unix user of each task.
+    pub(crate) fn images_and_users(&self) -> Vec<(Option<String>, Option<String>)> {
+        let images = self.images();
+        let image = |container: &str| images.get(container).map(|(name, _)| (*name).to_owned());
+        match self {
+            Self::App(app) => vec![(image(""), app.user.clone())],
+            Self::Pod(pod) => pod
+                .containers
+                .iter()
+                .map(|one| (image(&one.name), one.user.clone().or_else(|| pod.user.clone())))
+                .collect(),
+        }
+    }
+
     /// The name of each container's image, and whether it is pulled at every start. An app's container has an empty name.
     pub(crate) fn images(&self) -> BTreeMap<&str, (&str, bool)> {
         match self {

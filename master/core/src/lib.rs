@@ -83,6 +83,7 @@ pub struct Master {
     shared_resources: SharedResources,
     last_marked: Option<Monotonic>,
     missing_agents: Option<MissingAgents>,
+    unknown_users: agents::unknown_users::UnknownUsers,
     /// The last write that removed a framework or says that an agent is lost: whoever is told of that, such as where a task
     /// is asked about, is told after it.
     last_removal: Option<LogIndex>,
@@ -186,7 +187,8 @@ impl Master {
         match message {
             FromAgent::Register(_) => {}
             FromAgent::Updates(updates) => self.on_updates(&id, updates),
-            FromAgent::Pong { number, disk_full } => self.on_pong(&id, number, disk_full),
+            FromAgent::Pong { number, conditions } => self.on_pong(&id, number, conditions),
+            FromAgent::UserLookedUp { name, is_known } => self.on_user_looked_up(&id, &name, is_known),
             FromAgent::Message(message) => self.on_executor_message(&id, message),
             FromAgent::ExecutorExited { framework, executor, message } => {
                 self.on_executor_exited(&id, framework, executor, message);

@@ -59,7 +59,9 @@ pub(super) fn state(agent: &AgentView) -> (Tone, &'static str) {
     match (agent.state, agent.duty) {
         (AgentState::Gone, _) => (Tone::Off, "gone"),
         _ if agent.is_silent() => (Tone::Warn, "does not answer"),
-        (AgentState::Connected, _) if agent.disk_full => (Tone::Bad, "disk full"),
+        _ if let Some(worst) = agent.conditions.iter().find(|one| !one.kind.is_warning()) => {
+            (if worst.kind.stops_all_work() { Tone::Bad } else { Tone::Warn }, worst.kind.title())
+        }
         (AgentState::Connected, AdminState::Active) => (Tone::Good, "active"),
         (AgentState::Connected, AdminState::Draining(_)) => (Tone::Busy, "draining"),
         (AgentState::Connected, duty) => (Tone::Off, duty.name()),

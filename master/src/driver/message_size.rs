@@ -62,6 +62,7 @@ impl Item for LinkMessage {
             Self::Control(ToAgent::Acknowledge(known)) => known.len() * ACKNOWLEDGEMENT,
             Self::Control(ToAgent::Message(message)) => message.data.len(),
             Self::Control(ToAgent::WipeVolumes(volumes)) => volumes.len() * BASE,
+            Self::Control(ToAgent::LookUpUser(name)) => name.len(),
             Self::Control(
                 ToAgent::Registered { .. }
                 | ToAgent::Refused { .. }

@@ -31,7 +31,7 @@ pub(super) fn agent(id: &AgentId, old: Option<&AgentView>, new: &AgentView) -> V
         let joined = || ("connected", format!("joined with {}", new.info.resources), false);
         return (new.state == AgentState::Connected).then(joined).map(described).into_iter().collect();
     };
-    [state(old, new), admin_state(old, new), disk(old, new)].into_iter().flatten().map(described).collect()
+    [state(old, new), admin_state(old, new)].into_iter().flatten().chain(conditions(old, new)).map(described).collect()
 }
 
 /// The new state, the words for it, and whether it is a failure.
@@ -64,14 +64,19 @@ fn admin_state(old: &AgentView, new: &AgentView) -> Step {
     Some((new.duty.name(), words, false))
 }
 
-fn disk(old: &AgentView, new: &AgentView) -> Step {
-    // The master knows nothing about the disk of an agent that is away.
-    let is_known = old.state == AgentState::Connected && new.state == AgentState::Connected;
-    match (old.disk_full, new.disk_full) {
-        (false, true) if is_known => Some(("disk_full", "has a full disk".to_owned(), true)),
-        (true, false) if is_known => Some(("disk_free", "has free disk space again".to_owned(), false)),
-        _ => None,
+fn conditions(old: &AgentView, new: &AgentView) -> Vec<(&'static str, String, bool)> {
+    // The master knows nothing about the machine of an agent that is away.
+    if new.state != AgentState::Connected {
+        return Vec::new();
     }
+    let (before, after) = (old.condition_kinds(), new.condition_kinds());
+    let begun = new.conditions.iter().filter(|one| !before.contains(&one.kind));
+    let begun = begun.map(|one| (one.kind.name(), format!("{}. {}", one.kind.title(), one.message), true));
+    let ended = before.difference(&after).map(|kind| match kind {
+        proto_types::ConditionKind::DiskFull => ("disk_free", "has free disk space again".to_owned(), false),
+        kind => ("condition_ended", format!("no longer has the condition {}", kind.name()), false),
+    });
+    begun.chain(ended).collect()
 }
 
 #[derive(Default)]
@@ -127,7 +132,8 @@ pub(super) mod tests {
             reservations: Vec::new(),
             volume_details: Default::default(),
             duty: AdminState::Active,
-            disk_full: false,
+            conditions: Vec::new(),
+            conditions_since: Wall(0),
             silent_since: None,
             unavailability: None,
             used: Resources::default(),

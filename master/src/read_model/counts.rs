@@ -1,7 +1,7 @@
 //! How much there is of what, kept up with each change.
 
 use master_core::effect::{AgentState, AgentView, FrameworkView, TaskView};
-use proto_types::{TaskState, resources::Quantities};
+use proto_types::{ConditionKind, TaskState, resources::Quantities};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// How much there is of what. Amounts are those of connected agents, and only such as can be added up over agents: ports
@@ -11,7 +11,8 @@ pub(crate) struct Counts {
     pub(crate) agents: BTreeMap<AgentState, u64>,
     /// Agents that are not gone, by the name of what operators want of them.
     pub(crate) duties: BTreeMap<&'static str, u64>,
-    pub(crate) full_disks: u64,
+    /// Connected agents by the kinds of their conditions.
+    pub(crate) conditions: BTreeMap<ConditionKind, u64>,
     pub(crate) silent_agents: u64,
     pub(crate) tasks: BTreeMap<TaskState, u64>,
     pub(crate) frameworks_connected: u64,
@@ -45,7 +46,7 @@ impl Counts {
         let (old, new) = (old.filter(connected), new.filter(connected));
         let same = old.zip(new).is_some_and(|(old, new)| Arc::ptr_eq(&old.info, &new.info));
         if let Some(old) = old {
-            self.full_disks -= u64::from(old.disk_full);
+            old.condition_kinds().into_iter().for_each(|kind| *self.conditions.entry(kind).or_default() -= 1);
             self.silent_agents -= u64::from(old.is_silent());
             self.used.subtract(&old.used);
             self.offered.subtract(&old.offered);
@@ -54,7 +55,7 @@ impl Counts {
             }
         }
         if let Some(new) = new {
-            self.full_disks += u64::from(new.disk_full);
+            new.condition_kinds().into_iter().for_each(|kind| *self.conditions.entry(kind).or_default() += 1);
             self.silent_agents += u64::from(new.is_silent());
             self.used.add(&new.used);
             self.offered.add(&new.offered);

@@ -2,10 +2,10 @@
 
 use master_core::effect::{AgentState, AgentView, FrameworkView, RoleView, TaskView, VolumeState, VolumeView};
 use proffer_proto::{
-    convert::{limits_to_wire, quantities_to_wire, resources_to_wire},
+    convert::{conditions_to_wire, limits_to_wire, quantities_to_wire, resources_to_wire},
     v1,
 };
-use proto_types::{AgentId, FrameworkId, Role, TaskInfo, TaskKey, agent::AdminState};
+use proto_types::{AgentId, ConditionKind, FrameworkId, Role, TaskInfo, TaskKey, agent::AdminState, condition};
 
 pub(crate) fn agent_record(id: &AgentId, view: &AgentView) -> v1::AgentRecord {
     v1::AgentRecord {
@@ -20,7 +20,9 @@ pub(crate) fn agent_record(id: &AgentId, view: &AgentView) -> v1::AgentRecord {
         drain: view.duty.drain().map(Into::into),
         unavailability: view.unavailability.map(Into::into),
         reservations: view.reservations.iter().map(|info| (&**info).into()).collect(),
-        disk_full: view.disk_full,
+        disk_full: condition::has(&view.conditions, ConditionKind::DiskFull),
+        conditions: conditions_to_wire(&view.conditions),
+        conditions_since_ms: view.conditions_since.0,
         silent_since_ms: view.silent_since.filter(|_| view.is_silent()).map(|since| since.0),
     }
 }

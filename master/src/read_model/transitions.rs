@@ -25,7 +25,7 @@ pub(crate) enum Transition {
 
 impl Transition {
     pub(super) fn of_agent(id: &AgentId, old: Option<Arc<AgentView>>, new: &Arc<AgentView>) -> Option<Self> {
-        let gist = |view: &AgentView| (view.state, view.duty.name(), view.disk_full);
+        let gist = |view: &AgentView| (view.state, view.duty.name(), view.condition_kinds());
         (old.as_deref().map(gist) != Some(gist(new))).then(|| Self::Agent(id.clone(), old, Arc::clone(new)))
     }
 

@@ -132,7 +132,14 @@ fn free_resources(
             stalled: demand.is_stalled,
         })
     });
+    let unfit = snapshot.agents.iter().filter(|(_, agent)| agent.conditions.iter().any(|one| !one.kind.is_warning()));
+    let unfit = unfit.map(|(id, agent)| v1::UnfitAgent {
+        agent_id: id.to_string(),
+        hostname: agent.info.hostname.clone(),
+        conditions: proffer_proto::convert::conditions_to_wire(&agent.conditions),
+    });
     Ok(v1::ListFreeResourcesResponse {
+        unfit_agents: unfit.collect(),
         demands: demands.collect(),
         agents: imagined.free().iter().filter_map(vacancy).collect(),
         headrooms: roles.iter().map(headroom).filter(|headroom| !headroom.most.is_empty()).collect(),

@@ -20,6 +20,7 @@ fn number(capability: Capability) -> i32 {
         Capability::UnixIds => v1::Capability::UnixIds,
         Capability::SwitchesUsers => v1::Capability::SwitchesUsers,
         Capability::PrivateTmp => v1::Capability::PrivateTmp,
+        Capability::UserLookups => v1::Capability::UserLookups,
     })
 }
 

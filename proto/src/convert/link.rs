@@ -2,7 +2,10 @@
 
 use super::{
     Invalid,
-    agent::own_agent_info,
+    agent::{
+        condition::{self, conditions_from_wire, conditions_to_wire},
+        own_agent_info,
+    },
     capabilities,
     field_path::{FieldPath, list, required},
     files::open_data,
@@ -21,15 +24,19 @@ use super::{
 };
 use crate::v1::{self, agent_message::Message as WireFromAgent, master_message::Message as WireFromMaster};
 use proto_types::{
-    Epoch, FrameworkId, Labels, TaskKey, TaskOptions, TaskStatus,
+    ConditionKind, Epoch, FrameworkId, Labels, TaskKey, TaskOptions, TaskStatus,
     files::OpenData,
     link::{
-        AgentExecutor, AgentLaunch, AgentTask, ExecutorMessage, FromAgent, KeptPlace, PastTask, RefusedReason,
+        AgentExecutor, AgentLaunch, AgentTask, Boot, ExecutorMessage, FromAgent, KeptPlace, PastTask, RefusedReason,
         Registration, ToAgent,
     },
     old_forms,
     status::Source,
+    weight::shortened,
 };
+
+/// The kernel's boot ids have 36 bytes.
+const BOOT_ID_BYTES_MAX: usize = 64;
 
 /// What an agent hears from a master, beside the epoch.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -61,7 +68,8 @@ fn from_agent_message(wire: v1::AgentMessage, at: &FieldPath<'_>) -> Result<From
         WireFromAgent::Updates(wire) => {
             FromAgent::Updates(list(wire.updates, &at.field("updates").field("updates"), update)?)
         }
-        WireFromAgent::Pong(wire) => FromAgent::Pong { number: wire.number, disk_full: wire.disk_full },
+        WireFromAgent::Pong(wire) => FromAgent::Pong { number: wire.number, conditions: condition::of_pong(&wire) },
+        WireFromAgent::UserLookedUp(v1::UserLookup { name, is_known }) => FromAgent::UserLookedUp { name, is_known },
         WireFromAgent::ExecutorMessage(wire) => {
             FromAgent::Message(executor_message(wire, &at.field("executor_message"))?)
         }
@@ -112,6 +120,8 @@ fn registration(wire: v1::Register, at: &FieldPath<'_>) -> Result<Registration, 
         capabilities: capabilities::from_wire(&wire.capabilities),
         places: list(wire.places, &at.field("places"), kept_place)?,
         volumes: list(wire.volumes, &at.field("volumes"), volume_info)?,
+        conditions: conditions_from_wire(&wire.conditions),
+        boot: Boot { id: shortened(wire.boot_id, BOOT_ID_BYTES_MAX), was_refused_as_copy: wire.was_refused_as_copy },
     })
 }
 
@@ -220,6 +230,7 @@ fn from_master_message(wire: v1::MasterMessage, at: &FieldPath<'_>) -> Result<(E
         WireFromMaster::WipeVolumes(wire) => {
             ToAgent::WipeVolumes(ids(wire.volume_ids, &at.field("wipe_volumes").field("volume_ids"))?)
         }
+        WireFromMaster::LookUpUser(name) => ToAgent::LookUpUser(name),
         WireFromMaster::OpenVolume(token) => return Ok((epoch, FromMaster::OpenVolume(token))),
         WireFromMaster::OpenData(wire) => {
             let wish = if wire.session { FromMaster::OpenSession } else { FromMaster::OpenData };
@@ -250,6 +261,7 @@ fn refused_reason(number: i32) -> RefusedReason {
         Ok(v1::RefusedReason::WrongCluster) => RefusedReason::WrongCluster,
         Ok(v1::RefusedReason::Gone) => RefusedReason::Gone,
         Ok(v1::RefusedReason::Invalid) => RefusedReason::Invalid,
+        Ok(v1::RefusedReason::Copy) => RefusedReason::Copy,
         Ok(v1::RefusedReason::NotLeader | v1::RefusedReason::Unspecified) | Err(_) => RefusedReason::NotLeader,
     }
 }
@@ -265,7 +277,14 @@ impl From<FromAgent> for v1::AgentMessage {
                 };
                 WireFromAgent::Updates(v1::AgentUpdates { updates: updates.into_iter().map(update).collect() })
             }
-            FromAgent::Pong { number, disk_full } => WireFromAgent::Pong(v1::Pong { number, disk_full }),
+            FromAgent::Pong { number, conditions } => WireFromAgent::Pong(v1::Pong {
+                number,
+                disk_full: proto_types::condition::has(&conditions, ConditionKind::DiskFull),
+                conditions: conditions_to_wire(&conditions),
+            }),
+            FromAgent::UserLookedUp { name, is_known } => {
+                WireFromAgent::UserLookedUp(v1::UserLookup { name, is_known })
+            }
             FromAgent::Message(message) => WireFromAgent::ExecutorMessage(message.into()),
             FromAgent::ExecutorExited { framework, executor, message } => {
                 WireFromAgent::ExecutorExited(v1::ExecutorExited {
@@ -299,6 +318,9 @@ impl From<Registration> for v1::Register {
             capabilities: capabilities::to_wire(registration.capabilities),
             places: registration.places.into_iter().map(Into::into).collect(),
             volumes: registration.volumes.into_iter().map(Into::into).collect(),
+            conditions: conditions_to_wire(&registration.conditions),
+            boot_id: registration.boot.id,
+            was_refused_as_copy: registration.boot.was_refused_as_copy,
         }
     }
 }
@@ -405,6 +427,7 @@ impl From<(Epoch, ToAgent)> for v1::MasterMessage {
                 let acknowledgements = acknowledgements.into_iter().map(acknowledgement).collect();
                 WireFromMaster::Acknowledge(v1::AgentAcknowledge { acknowledgements })
             }
+            ToAgent::LookUpUser(name) => WireFromMaster::LookUpUser(name),
             ToAgent::Ping(number) => WireFromMaster::Ping(v1::Ping { number }),
             ToAgent::ShutdownFramework(framework) => {
                 WireFromMaster::ShutdownFramework(v1::ShutdownFramework { framework_id: framework.to_string() })
@@ -440,6 +463,7 @@ impl From<RefusedReason> for v1::RefusedReason {
             RefusedReason::WrongCluster => Self::WrongCluster,
             RefusedReason::Gone => Self::Gone,
             RefusedReason::Invalid => Self::Invalid,
+            RefusedReason::Copy => Self::Copy,
             RefusedReason::NotLeader => Self::NotLeader,
         }
     }

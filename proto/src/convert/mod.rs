@@ -39,7 +39,11 @@ pub fn demand_from_wire(wire: crate::v1::Demand, field: &'static str) -> Result<
     offer::demand::demand(wire, &field_path::FieldPath::root().field(field))
 }
 
-pub use agent::{drain::unavailability_from_wire, reservation::reservation_from_wire};
+pub use agent::{
+    condition::{conditions_from_wire, conditions_to_wire},
+    drain::unavailability_from_wire,
+    reservation::reservation_from_wire,
+};
 pub use field_path::Invalid;
 pub use resources::{
     limits_from_wire, limits_to_wire, quantities_from_wire, quantities_to_wire, resources_from_wire, resources_to_wire,

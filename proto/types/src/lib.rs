@@ -20,7 +20,7 @@ pub mod time;
 pub mod wording;
 
 // The folders only group the files. Programs import each module from the root.
-pub use agents::{agent, attributes, drain, host_list};
+pub use agents::{agent, attributes, condition, drain, host_list};
 pub use cluster::{problem, registry, release, server, subject};
 pub use offers::{constraints, demand, offer, verdict};
 pub use protocol::{capabilities, executor_messages, files, link, reconcile, scheduling, weight};
@@ -35,6 +35,7 @@ pub use agents::{
     volume::VolumeInfo,
 };
 pub use attributes::{Attribute, Attributes};
+pub use condition::{AgentCondition, ConditionKind};
 pub use framework::FrameworkInfo;
 pub use ids::{
     AgentId, ClusterId, DirectoryId, Epoch, ExecutorId, FrameworkId, OfferId, Principal, RequestId, ReservationId,

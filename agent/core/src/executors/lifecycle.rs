@@ -172,17 +172,18 @@ impl Agent {
         self.on_executor_dead(framework, id, message);
     }
 
-    /// Fails the tasks that wait for this start: another try would meet the same disk.
-    pub(crate) fn on_executor_lacks_space(
+    /// Fails the tasks that wait for this start: another try would meet the same machine.
+    pub(crate) fn on_executor_cannot_start(
         &mut self,
         framework: &FrameworkId,
         id: &ExecutorId,
         token: &str,
         message: &str,
+        unknown_user: Option<&str>,
     ) {
         if self.frameworks.executor(framework, id).is_some_and(|executor| executor.token == token) {
-            let why = format!("the agent's disk is full, so it cannot start the task's executor: {message}");
-            self.fail_queued(framework, id, Reason::ContainerLaunchFailed, &why);
+            let why = format!("the agent cannot start the task's executor: {message}");
+            self.fail_queued(framework, id, (Reason::ContainerLaunchFailed, &why), unknown_user);
         }
     }
 
@@ -226,7 +227,7 @@ impl Agent {
             return;
         }
         if let Some((reason @ Reason::ExecutorRegistrationTimeout, why)) = &fault {
-            self.fail_queued(framework, id, *reason, why);
+            self.fail_queued(framework, id, (*reason, why), None);
         }
         self.restart_or_remove(framework, id, message);
     }
@@ -237,12 +238,12 @@ impl Agent {
     fn restart_or_remove(&mut self, framework: &FrameworkId, id: &ExecutorId, message: &str) {
         let Some(executor) = self.frameworks.executor(framework, id) else { return };
         let (restarts, restart_delay) = (executor.restarts, executor.restart_delay(self.config.restart_backoff));
-        if self.disk_full && restarts > 1 {
+        if self.conditions.is_disk_full() && restarts > 1 {
             let why = format!("the agent's disk is full, and the built-in executor keeps ending: {message}");
-            self.fail_queued(framework, id, Reason::ExecutorTerminated, &why);
+            self.fail_queued(framework, id, (Reason::ExecutorTerminated, &why), None);
         } else if restarts > self.config.restarts_max {
             let why = format!("the built-in executor ended {restarts} times in a row; the last time: {message}");
-            self.fail_queued(framework, id, Reason::ExecutorTerminated, &why);
+            self.fail_queued(framework, id, (Reason::ExecutorTerminated, &why), None);
         }
         if self.tasks_of(framework, id).is_empty() {
             self.remove_executor(framework, id);
@@ -254,10 +255,17 @@ impl Agent {
     }
 
     /// Tasks that wait for an executor that does not come are not started any more.
-    fn fail_queued(&mut self, framework: &FrameworkId, id: &ExecutorId, reason: Reason, why: &str) {
+    fn fail_queued(
+        &mut self,
+        framework: &FrameworkId,
+        id: &ExecutorId,
+        (reason, why): (Reason, &str),
+        unknown_user: Option<&str>,
+    ) {
         for key in self.tasks_of(framework, id) {
             if self.frameworks.task(&key).is_some_and(|task| task.delivery == Delivery::Queued) {
-                self.make_update(&key, TaskState::Failed, reason, why);
+                let fault = self.note_executor_fault(why, unknown_user);
+                self.make_update_with(&key, (TaskState::Failed, reason, why), fault.as_ref());
             }
         }
     }

@@ -57,7 +57,8 @@ impl Agent {
             ending: false,
             shrunk: false,
             last_ping: 0,
-            disk_full: false,
+            conditions: Default::default(),
+            was_refused_as_copy: false,
             touched: true,
         };
         for fact in recovered.facts {
@@ -152,7 +153,8 @@ impl Agent {
     fn skip_lost_sequence_numbers(&mut self) {
         for key in self.frameworks.select(|task| !task.is_over()) {
             if let Some(task) = self.frameworks.change_task(&key) {
-                task.sequence += UPDATES_LOST_MAX;
+                // An earlier run may have skipped too, without a journal in which to say so.
+                task.sequence = (task.sequence + UPDATES_LOST_MAX).max(self.now.wall.0);
             }
         }
     }

@@ -102,6 +102,10 @@ impl Agent {
         if self.ending {
             return dropped(Reason::AgentDisconnected, "the agent is stopping");
         }
+        if let Some(fault) = &self.conditions.unwritable {
+            // After a restart, the agent would not know the task.
+            return dropped(Reason::AgentDisconnected, &fault.message);
+        }
         let Some(known) = self.frameworks.all.get(framework) else { return Ok(()) };
         if known.state != FrameworkState::Active {
             return dropped(Reason::FrameworkRemoved, "the framework is being shut down on this agent");
@@ -235,7 +239,8 @@ impl Agent {
     ) {
         let staging = TaskStatus::new(key.task.clone(), TaskState::Staging, Source::Agent, self.now.wall);
         self.frameworks.insert_task(key, Task::new(executor.clone(), role.clone(), staging));
-        self.make_update(key, state, reason, message);
+        let fault = self.conditions.unwritable.clone().filter(|_| state == TaskState::Dropped);
+        self.make_update_with(key, (state, reason, message), fault.as_ref());
     }
 
     fn record_launch(&mut self, record: LaunchRecord) {

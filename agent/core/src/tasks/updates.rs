@@ -10,7 +10,7 @@ use crate::{
     timers::Timer,
 };
 use proto_types::{
-    ExecutorId, FrameworkId, Role, TaskId, TaskKey, TaskState, TaskStatus,
+    AgentCondition, ExecutorId, FrameworkId, Role, TaskId, TaskKey, TaskState, TaskStatus,
     executor_messages::{NumberedStatus, ToExecutor},
     link::{FromAgent, PastTask},
     retry::Backoff,
@@ -85,6 +85,7 @@ impl Agent {
         // The output is only passed on. It is in the sandbox already, so neither the journal nor the tables keep it.
         let is_wanted = status.state.is_terminal() && task.info.as_ref().is_some_and(|info| info.reports_output());
         let output = status.take_output().filter(|_| is_wanted);
+        self.note_machine_fault(executor, &mut status);
         let mut status = self.record_update(key, number, status);
         if let Some(output) = output {
             status.set_output(&output);
@@ -93,7 +94,18 @@ impl Agent {
     }
 
     pub(crate) fn make_update(&mut self, key: &TaskKey, state: TaskState, reason: Reason, message: &str) {
-        let status = TaskStatus::new(key.task.clone(), state, Source::Agent, self.now.wall).because(reason, message);
+        self.make_update_with(key, (state, reason, message), None);
+    }
+
+    pub(crate) fn make_update_with(
+        &mut self,
+        key: &TaskKey,
+        (state, reason, message): (TaskState, Reason, &str),
+        machine_fault: Option<&AgentCondition>,
+    ) {
+        let mut status =
+            TaskStatus::new(key.task.clone(), state, Source::Agent, self.now.wall).because(reason, message);
+        status.set_machine_fault(machine_fault);
         let status = self.record_update(key, 0, status);
         let written = self.frameworks.task(key).and_then(|task| task.written);
         self.send_updates(written, vec![(key.framework.clone(), status)]);

@@ -71,8 +71,17 @@ fn a_full_disk_fails_waiting_tasks_at_once_and_spares_running_ones() {
     world.launch(&[task("b", "cpus:1")]);
     world.done();
     let (executor, token) = ("built-in".parse().unwrap(), world.token("built-in"));
-    world.give(Input::ExecutorLacksSpace { framework: framework(), executor, token, message: String::new() });
-    assert_eq!(world.done(), ["master: b#1 FAILED ContainerLaunchFailed"]);
+    world.give(Input::ExecutorCannotStart {
+        framework: framework(),
+        executor,
+        token,
+        message: String::new(),
+        unknown_user: None,
+    });
+    assert_eq!(
+        world.done(),
+        ["master: pong 0 cannot_launch", "master: b#1 FAILED ContainerLaunchFailed cannot_launch"]
+    );
 }
 
 #[test]

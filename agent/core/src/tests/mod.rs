@@ -1,5 +1,6 @@
 //! Tests of the whole core.
 
+mod conditions;
 mod controls;
 mod cores;
 mod executors;

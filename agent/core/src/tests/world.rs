@@ -404,6 +404,7 @@ fn line(body: &Body) -> Option<String> {
         Body::WatchExecutor { executor, .. } => format!("machine: watch {executor}"),
         Body::KillExecutor { executor, .. } => format!("machine: kill {executor}"),
         Body::WipeVolume(volume) => format!("machine: wipe {volume}"),
+        Body::LookUpUser { name, .. } => format!("machine: look up {name}"),
         Body::RetireSandbox(_) | Body::Append(..) | Body::StartExecutor(_) => return None,
         Body::Changed(Change::TaskForgotten(key)) => format!("forgot {}", key.task),
         Body::Changed(_) => return None,
@@ -425,12 +426,15 @@ fn master_line(message: &FromAgent) -> String {
         FromAgent::Updates(updates) => {
             let updates = updates.iter().map(|(_, status)| {
                 let reason = status.reason.map(|reason| format!(" {reason:?}")).unwrap_or_default();
-                format!("{}#{} {}{reason}", status.task, status.sequence, status.state)
+                let fault = status.machine_fault().map(|fault| format!(" {}", fault.kind.name())).unwrap_or_default();
+                format!("{}#{} {}{reason}{fault}", status.task, status.sequence, status.state)
             });
             updates.collect::<Vec<_>>().join(", ")
         }
-        FromAgent::Pong { number, disk_full: false } => format!("pong {number}"),
-        FromAgent::Pong { number, disk_full: true } => format!("pong {number}, disk full"),
+        FromAgent::Pong { number, conditions } => {
+            conditions.iter().fold(format!("pong {number}"), |line, condition| line + " " + condition.kind.name())
+        }
+        FromAgent::UserLookedUp { name, is_known } => format!("{name} is known: {is_known}"),
         FromAgent::Message(message) => format!("message from {}", message.executor),
         FromAgent::ExecutorExited { executor, .. } => format!("executor {executor} exited"),
         FromAgent::VolumesWiped(volumes) => format!("wiped {volumes:?}"),

@@ -2,7 +2,7 @@
 
 use crate::{Script, ScriptError};
 use proto_types::{
-    ResolvedImage, TaskId,
+    ConditionKind, ResolvedImage, TaskId,
     executor_messages::{FromExecutor, TaskLaunch, ToExecutor},
     metering::Usage,
     status::ContainerStatus,
@@ -52,6 +52,12 @@ pub enum Input {
     },
     StartFailed {
         task: TaskId,
+        message: String,
+    },
+    /// The task's sandbox or start has failed, and the machine may be at fault.
+    MachineFailed {
+        task: TaskId,
+        kind: ConditionKind,
         message: String,
     },
     /// A task's usage is known. Its end follows.

@@ -7,7 +7,7 @@ use crate::{
     task::{KillReason, Phase, Task},
 };
 use proto_types::{
-    KillPolicy, Labels, ResolvedImage, Resources, TaskId, TaskInfo, TaskState,
+    AgentCondition, ConditionKind, KillPolicy, Labels, ResolvedImage, Resources, TaskId, TaskInfo, TaskState,
     executor_messages::{TaskLaunch, ToExecutor},
     status::{ContainerStatus, Reason},
     task::Command,
@@ -156,6 +156,25 @@ impl Executor {
         } else {
             self.fail(id, Reason::ContainerLaunchFailed, message);
         }
+    }
+
+    /// The agent and the master decide whether the machine really is at fault.
+    pub(crate) fn on_machine_failed(&mut self, id: &TaskId, kind: ConditionKind, message: String) {
+        let is_unstarted = |task: &&Task| matches!(task.phase, Phase::Prolog | Phase::Preparing | Phase::Starting);
+        let Some(task) = self.tasks.get(id).filter(is_unstarted) else { return };
+        if task.kill.is_some() {
+            return self.end_killed(id, None);
+        }
+        let subject = match kind {
+            ConditionKind::UnknownUser => task.launch.task.command.user.as_deref().or(task.launch.user.as_deref()),
+            ConditionKind::NoRoomForImage => task.launch.task.image_name(),
+            _ => None,
+        };
+        let fault = AgentCondition::of_launch(kind, subject.unwrap_or_default(), &message);
+        let mut status = status(task, TaskState::Failed, self.now.wall).because(Reason::ContainerLaunchFailed, message);
+        // A condition with a changed name would match no task.
+        status.set_machine_fault(Some(&fault).filter(|_| subject.is_none_or(|subject| subject == fault.subject)));
+        self.end(id, status);
     }
 
     pub(crate) fn on_adopted(&mut self, id: &TaskId, adoption: Adoption) {

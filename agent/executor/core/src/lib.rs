@@ -12,6 +12,7 @@
 //! **Architecture invariant:** no clock, no process, no socket. It stores nothing: what must outlive it is written by the
 //! launcher and the engine, and comes back as an adoption.
 
+mod agent_watch;
 mod control;
 mod health;
 mod input;
@@ -67,6 +68,7 @@ pub struct Executor {
     subscribed: bool,
     /// Whether the agent does not know it: nobody will acknowledge its updates.
     unknown: bool,
+    agent_watch: agent_watch::AgentWatch,
     kill_grace: Duration,
     /// The scripts that the agent has.
     scripts: Vec<Script>,
@@ -90,6 +92,7 @@ impl Executor {
             connected: false,
             subscribed: false,
             unknown: false,
+            agent_watch: agent_watch::AgentWatch::default(),
             kill_grace: KILL_GRACE,
             scripts: Vec::new(),
             tasks: Tasks::default(),
@@ -118,9 +121,15 @@ impl Executor {
 
     fn on_input(&mut self, input: Input) {
         match input {
-            Input::FromAgent(message) => self.on_agent(message),
+            Input::FromAgent(message) => {
+                self.agent_watch.on_message(&message, self.now.monotonic);
+                self.on_agent(message);
+            }
             Input::Connected => self.on_connected(),
-            Input::Disconnected => self.connected = false,
+            Input::Disconnected => {
+                self.connected = false;
+                self.agent_watch.on_disconnected(self.now.monotonic);
+            }
             Input::Tick => self.on_tick(),
             Input::Unreadable { task, message } => self.on_unreadable(task, message),
             Input::Prepared { task, result } => self.on_prepared(&task, result),
@@ -130,6 +139,7 @@ impl Executor {
             Input::ImageResolved { task, image } => self.on_image_resolved(&task, image),
             Input::Started { task, container } => self.on_running(&task, container, Duration::ZERO),
             Input::StartFailed { task, message } => self.on_start_failed(&task, message),
+            Input::MachineFailed { task, kind, message } => self.on_machine_failed(&task, kind, message),
             Input::Measured { task, usage } => self.on_measured(&task, usage),
             Input::OomKilled { task, count, is_machine_full } => self.on_oom_killed(&task, count, is_machine_full),
             Input::Exited { task, exit } => self.on_exited(&task, exit),
@@ -141,7 +151,7 @@ impl Executor {
     /// When the next [`Input::Tick`] is due; none: not before something else happens.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Monotonic> {
-        self.tasks.next_deadline()
+        self.tasks.next_deadline().into_iter().chain(self.agent_watch.next_deadline()).min()
     }
 
     /// Whether all its tasks are over, although their last updates may not be acknowledged.

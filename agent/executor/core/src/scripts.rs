@@ -4,7 +4,7 @@
 //! job's owner does can make them fail.
 
 use crate::{Effect, Executor, status_updates::status, task::Phase};
-use proto_types::{TaskId, TaskState, TaskStatus, executor_messages::TaskLaunch, status::Reason};
+use proto_types::{ConditionKind, TaskId, TaskState, TaskStatus, executor_messages::TaskLaunch, status::Reason};
 use std::sync::Arc;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,7 +55,9 @@ impl Executor {
                 self.end(id, status);
             }
             (Phase::Prolog, _) if task.kill.is_some() => self.end_killed(id, None),
-            (Phase::Prolog, Err(ScriptError::UnknownUser(why))) => self.fail(id, Reason::ContainerLaunchFailed, why),
+            (Phase::Prolog, Err(ScriptError::UnknownUser(why))) => {
+                self.on_machine_failed(id, ConditionKind::UnknownUser, why)
+            }
             (Phase::Prolog, Ok(())) => self.begin(id),
             (Phase::Epilog(status), result) => {
                 let mut status = TaskStatus::clone(status);

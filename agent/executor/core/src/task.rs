@@ -74,6 +74,8 @@ pub(crate) enum KillReason {
     /// Another task of its group ended otherwise than well.
     Group,
     TooLong,
+    /// The agent has been away for longer than the task allows.
+    NoAgent,
     /// Its health check failed too often; with the last answer.
     Unhealthy(String),
 }

@@ -9,6 +9,7 @@ use proto_types::{KillPolicy, TaskId, TaskState, TaskStatus, metering::Usage, st
 
 impl Executor {
     pub(crate) fn on_tick(&mut self) {
+        self.stop_tasks_without_agent();
         for id in self.tasks.due(self.now.monotonic) {
             self.on_deadline(&id);
             self.probe_if_due(&id);
@@ -136,6 +137,9 @@ impl Executor {
             },
             (KillReason::Group, _) => {
                 status = status.because(Reason::TaskGroupInvalid, "killed because another task of its group ended");
+            }
+            (KillReason::NoAgent, _) => {
+                status = status.because(Reason::AgentDisconnected, "killed because its agent was down for too long");
             }
             (KillReason::TooLong, _) => {
                 let time = task.time_limit().unwrap_or_default();

@@ -9,6 +9,7 @@ use proto_types::{
 };
 use std::{sync::Arc, time::Duration};
 
+mod agent_watch;
 mod control;
 mod scripts;
 
@@ -85,7 +86,7 @@ impl World {
         self.effects.clear();
         self.executor.handle(self.now, [input], &mut self.effects);
         let earliest = self.executor.tasks.values().filter_map(crate::Task::next_deadline).min();
-        assert_eq!(self.executor.next_deadline(), earliest, "the index matches the tasks");
+        assert_eq!(self.executor.tasks.next_deadline(), earliest, "the index matches the tasks");
         for effect in &self.effects {
             if let Effect::ToAgent(FromExecutor::Updates(updates)) = effect {
                 self.updates.extend(updates.iter().map(|update| (update.number, update.status.clone())));
@@ -160,6 +161,17 @@ fn a_task_runs_and_finishes() {
     world.exited("t", Exit::Code(0));
     assert_eq!(world.states("t"), [TaskState::Running, TaskState::Finished]);
     assert_eq!(world.updates.iter().map(|(number, _)| *number).collect::<Vec<_>>(), [1, 2]);
+}
+
+#[test]
+fn a_failed_start_names_the_fault_of_the_machine() {
+    let (mut world, mut info) = (World::new(), task("t"));
+    info.command.user = Some("ann".to_owned());
+    world.launch(&[info], false, false);
+    let kind = proto_types::ConditionKind::UnknownUser;
+    world.give(Input::MachineFailed { task: id("t"), kind, message: "no such user".to_owned() });
+    let fault = world.last("t").machine_fault().unwrap();
+    assert_eq!((world.states("t"), fault.kind, &*fault.subject), (vec![TaskState::Failed], kind, "ann"));
 }
 
 #[test]

@@ -27,6 +27,7 @@ const PULLS: usize = 4;
 /// Creating and starting may take long on a busy machine.
 pub(crate) const LONG_TIMEOUT: Duration = Duration::from_secs(120);
 pub(crate) const SHORT_TIMEOUT: Duration = Duration::from_secs(30);
+const PING_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// A Docker engine. Clones are the same one.
 #[derive(Debug, Clone)]
@@ -90,6 +91,17 @@ impl Engine {
     /// The engine's version, such as `20.10.24`. None: it has not answered within the limit.
     pub async fn version(&self, limit: Duration) -> Option<String> {
         call(limit, self.docker().ok()?.version()).await.ok()?.ok()?.version
+    }
+
+    /// # Errors
+    /// The engine does not answer.
+    pub async fn ping(&self) -> Result<(), Error> {
+        call(PING_TIMEOUT, self.docker()?.ping()).await?.map(drop).map_err(|error| Error::of("be reached", &error))
+    }
+
+    /// The directory in which the engine keeps images and containers.
+    pub async fn data_directory(&self) -> Option<PathBuf> {
+        call(SHORT_TIMEOUT, self.ready().await.ok()?.info()).await.ok()?.ok()?.docker_root_dir.map(PathBuf::from)
     }
 
     /// Waits until a container has ended and its output is in the files.

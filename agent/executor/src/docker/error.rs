@@ -47,6 +47,9 @@ pub enum Error {
     Volume { volume: String, reason: String },
     #[error("cannot write the output to {}", .path.display())]
     Output { path: PathBuf, source: io::Error },
+    /// The start has failed after the engine may have started the container.
+    #[error(transparent)]
+    MayHaveRun(Box<Self>),
 }
 
 impl Error {
@@ -54,6 +57,13 @@ impl Error {
     #[must_use]
     pub fn is_transient(&self) -> bool {
         matches!(self, Self::Unreachable(_))
+    }
+
+    /// Whether the engine's disk had no room.
+    pub(crate) fn lacks_space(&self) -> bool {
+        use Error::{MissingImage, MissingPinnedImage, Pull, Refused};
+        matches!(self, MissingImage { reason, .. } | MissingPinnedImage { reason, .. } | Pull { reason, .. } | Refused { reason, .. }
+            if reason.to_ascii_lowercase().contains("no space left on device"))
     }
 
     pub(crate) fn timed_out(limit: Duration) -> Self {

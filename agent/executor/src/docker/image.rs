@@ -4,10 +4,11 @@ use super::{
     Spec,
     engine::{Engine, SHORT_TIMEOUT, call},
     error::{Error, lacks_image},
+    image_notes::{self, PulledImage},
     owners,
     pull::{self, credentials},
 };
-use crate::fetch::hex;
+use crate::{fetch::hex, layout::Layout};
 use bollard::{
     Docker,
     models::{ImageConfig, ImageInspect},
@@ -15,6 +16,8 @@ use bollard::{
 };
 use proto_types::ResolvedImage;
 use sha2::{Digest, Sha256};
+use std::sync::Arc;
+use tokio::task::spawn_blocking;
 
 /// An image that the engine has.
 pub(super) struct Image {
@@ -34,18 +37,25 @@ impl Engine {
     ) -> Result<Image, Error> {
         let (name, pinned) = (spec.docker.image.as_str(), spec.task.options.pinned_image.as_deref());
         // A pull cannot change what a pinned image is, so the task must not depend on the registry.
-        if (!spec.docker.force_pull || pinned.is_some())
-            && let Some(image) = find(docker, spec).await?
-        {
-            return Ok(image);
-        }
+        let present = match find(docker, spec).await {
+            found if spec.docker.force_pull && pinned.is_none() => found.ok().flatten().map(|image| image.resolved.id),
+            Ok(None) => None,
+            Ok(Some(image)) => return Ok(image),
+            Err(error) => return Err(error),
+        };
         let _permit = self.permit(&self.shared.pulls).await?;
         let of_agent = self.shared.settings.credentials.clone();
         let credentials = credentials::search(&self.shared.searches, spec, of_agent).await;
+        let had_login = credentials.is_ok();
         let source = by_digest(name, pinned).unwrap_or_else(|| name.to_owned());
         let reason = match pull::pull(docker, &source, credentials, !spec.docker.force_pull, progress).await {
             Ok(()) => match find(docker, spec).await? {
-                Some(image) => return Ok(image),
+                Some(image) => {
+                    if present.as_ref() != Some(&image.resolved.id) {
+                        note_pull(spec, &image.resolved, had_login).await;
+                    }
+                    return Ok(image);
+                }
                 None => "the pull did not bring this image".to_owned(),
             },
             Err(Error::MissingImage { reason, .. }) => reason,
@@ -59,6 +69,22 @@ impl Engine {
             Some(pinned) => Error::MissingPinnedImage { image, id: pinned.id.clone(), reason },
             None => Error::MissingImage { image, reason },
         })
+    }
+}
+
+async fn note_pull(spec: &Spec, image: &ResolvedImage, had_login: bool) {
+    let Some(digest) = image.digest.clone() else { return };
+    let pulled = PulledImage { id: image.id.clone(), name: spec.docker.image.clone(), digest, had_login };
+    let layout = Layout::around(&spec.sandbox);
+    if let Ok(Err(error)) = spawn_blocking(move || pulled.note(&layout)).await {
+        tracing::warn!(%error, image = spec.docker.image, "cannot note a pulled image, so the agent will never remove it");
+    }
+}
+
+pub(super) async fn note_use(spec: &Spec, image: &ResolvedImage) {
+    let (layout, task, image) = (Layout::around(&spec.sandbox), Arc::clone(&spec.task), image.clone());
+    if let Ok(Err(error)) = spawn_blocking(move || image_notes::note_use(&layout, &task, &image)).await {
+        tracing::warn!(%error, task = %spec.task.id, "cannot note which images an app needs");
     }
 }
 
@@ -148,12 +174,12 @@ fn digests_in(name: &str, entries: &[String]) -> Vec<String> {
     entries.filter(|(from, _)| short(from) == short(repository(name))).map(|(_, digest)| digest.to_owned()).collect()
 }
 
-fn repository(name: &str) -> &str {
+pub(super) fn repository(name: &str) -> &str {
     let name = name.split_once('@').map_or(name, |(name, _)| name);
     name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(name, |(repository, _)| repository)
 }
 
-fn short(repository: &str) -> &str {
+pub(super) fn short(repository: &str) -> &str {
     repository.trim_start_matches("index.docker.io/").trim_start_matches("docker.io/").trim_start_matches("library/")
 }
 

@@ -4,7 +4,7 @@ use super::{
     create::{self, SANDBOX, gpus, init::add_init},
     engine::{Engine, LONG_TIMEOUT, call},
     error::{Error, lacks_image, lacks_init, status},
-    image::Image,
+    image::{Image, note_use},
     logs::Output,
     owners,
     remove::discard,
@@ -87,7 +87,7 @@ impl Engine {
         let (ContainerCreateResponse { id, warnings }, image) = launched?;
         if let Err(source) = moved {
             discard(&docker, &id).await;
-            return Err(Error::Output { path: spec.sandbox.clone(), source });
+            return Err(Error::MayHaveRun(Box::new(Error::Output { path: spec.sandbox.clone(), source })));
         }
         self.follow(&docker, &id, spec.sandbox.clone(), self.rotation(&spec.task));
         let has_address = !matches!(spec.docker.network, container::Network::Host | container::Network::None);
@@ -116,6 +116,7 @@ impl Engine {
         // On the heap: what they wait for has room for every kind of answer.
         let find_image = || unless_cancelled(cancelled, Box::pin(self.image(docker, spec, progress)));
         let mut image = find_image().await?;
+        note_use(spec, &image.resolved).await;
         unless_cancelled(cancelled, Box::pin(shared_namespaces::wait(docker, spec))).await?;
         let mut launched = self.launch(docker, spec, &image, body.clone(), cancelled).await;
         if let Err(Failure::LacksImage(_)) = launched {
@@ -251,7 +252,7 @@ async fn try_to_start(
         Ok(()) => Ok(created),
         Err(error) => {
             discard(docker, &created.id).await;
-            Err(Failure::Other(error))
+            Err(Failure::Other(if error.is_transient() { Error::MayHaveRun(Box::new(error)) } else { error }))
         }
     }
 }

@@ -17,6 +17,7 @@ use crate::{
     },
     sandbox::prepare,
     scripts::Scripts,
+    start_failure::StartFailure,
 };
 use executor_core::{Input, Script};
 use nix::sys::signal::Signal;
@@ -108,8 +109,12 @@ impl Runtimes {
         let (events, cache) = (self.events.clone(), self.options.cache.clone());
         let task = launch.task.id.clone();
         let fetch = tokio::spawn(async move {
-            let result = prepare::fill(&launch, group, &cache).await.map_err(|error| chain(&error));
-            let _ = events.send(Event::Input(Input::Prepared { task: launch.task.id.clone(), result })).await;
+            let task = launch.task.id.clone();
+            let input = match prepare::fill(&launch, group, &cache).await {
+                Err(error) if error.condition().is_some() => error.to_input(task),
+                result => Input::Prepared { task, result: result.map_err(|error| chain(&error)) },
+            };
+            let _ = events.send(Event::Input(input)).await;
         });
         self.fetches.insert(task, fetch.abort_handle());
     }
@@ -126,7 +131,9 @@ impl Runtimes {
         self.fetches.remove(&launch.task.id);
         let rotation = match self.options.docker.rotation.of(&launch.task) {
             Ok(rotation) => rotation,
-            Err(error) => return self.fail(launch.task.id.clone(), chain(&error)),
+            Err(error) => {
+                return self.fail(Input::StartFailed { task: launch.task.id.clone(), message: chain(&error) });
+            }
         };
         if launch.task.container.is_some() {
             self.contained.insert(launch.task.id.clone(), Arc::clone(&launch));
@@ -135,25 +142,23 @@ impl Runtimes {
         }
         let namespaces = match self.open_namespaces(&launch) {
             Ok(namespaces) => namespaces,
-            Err(error) => return self.fail(launch.task.id.clone(), chain(&error)),
+            Err(error) => return self.fail(error.to_input(launch.task.id.clone())),
         };
         self.rotations.add(launch.task.id.clone(), launch.sandbox.clone(), rotation);
         let (client, events, context) = (self.processes().clone(), self.events.clone(), self.context.clone());
         // The launcher only makes a sandbox for the right user if it switches to that user itself.
         let needs_sandbox = self.has_old_launcher && namespaces.of_user.is_some();
         tokio::spawn(async move {
+            let task = || launch.task.id.clone();
             let spec = async {
                 if needs_sandbox {
-                    prepare::make_sandbox(&launch, group).await.map_err(|error| chain(&error))?;
+                    prepare::make_sandbox(&launch, group).await.map_err(|error| error.to_input(task()))?;
                 }
-                process::spec(&context, &launch, namespaces).await.map_err(|error| chain(&error))
+                process::spec(&context, &launch, namespaces).await.map_err(|error| error.to_input(task()))
             };
             match spec.await {
                 Ok(spec) => client.start(spec).await,
-                Err(message) => {
-                    let task = launch.task.id.clone();
-                    let _ = events.send(Event::Input(Input::StartFailed { task, message })).await;
-                }
+                Err(failure) => drop(events.send(Event::Input(failure)).await),
             }
         });
     }
@@ -167,9 +172,9 @@ impl Runtimes {
         Ok(TaskNamespaces { of_user, ipc: ipc.or_else(|| Some(["/proc/self/ns/ipc".to_owned(), for_old_launcher?])) })
     }
 
-    fn fail(&self, task: TaskId, message: String) {
+    fn fail(&self, failure: Input) {
         let events = self.events.clone();
-        tokio::spawn(async move { events.send(Event::Input(Input::StartFailed { task, message })).await });
+        tokio::spawn(async move { events.send(Event::Input(failure)).await });
     }
 
     pub(crate) fn adopt(&mut self, launch: Arc<TaskLaunch>) {

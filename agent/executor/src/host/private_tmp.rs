@@ -30,7 +30,7 @@ use std::{
 const PRIVATE: [(&str, Option<&str>); 3] = [("/tmp", Some("tmp")), ("/var/tmp", Some("var-tmp")), ("/dev/shm", None)];
 
 /// In an executor's directory: those of all users.
-pub(crate) const USERS: &str = "private";
+pub const USERS: &str = "private";
 
 /// Whether the tasks of this user get such a namespace.
 #[must_use]

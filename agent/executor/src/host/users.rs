@@ -34,6 +34,14 @@ pub enum Error {
     Interrupted(#[from] tokio::task::JoinError),
 }
 
+impl Error {
+    /// Whether the machine does not know the user, or cannot ask.
+    #[must_use]
+    pub const fn is_failed_lookup(&self) -> bool {
+        matches!(self, Self::Unknown(_) | Self::Lookup { .. })
+    }
+}
+
 fn describe(errno: &Errno) -> &'static str {
     // This is how the modules for LDAP and SSSD say that their daemon does not run.
     if *errno == Errno::ENOENT { "a service in /etc/nsswitch.conf is not available" } else { errno.desc() }

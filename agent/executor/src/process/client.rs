@@ -4,7 +4,7 @@ use super::{
     adoption::{RecordsCache, kill_unrecorded},
     launcher::{ARGUMENTS, Frames, SOCKET, read_records},
 };
-use crate::{event::Event, isolation::Choice};
+use crate::{event::Event, isolation::Choice, start_failure};
 use executor_core::{Exit, Input};
 use proffer_client::{
     exit::chain,
@@ -15,7 +15,7 @@ use proffer_proto::storage::v1::{
     LauncherEnd, LauncherRecord, LauncherRequest, ProcessExited, ProcessFailed, ProcessForgotten, ProcessSignal,
     ProcessSpec, ProcessStarted, launcher_record::Record, launcher_request::Request,
 };
-use proto_types::{TaskId, metering::Usage, status::ContainerStatus};
+use proto_types::{ConditionKind, TaskId, metering::Usage, status::ContainerStatus};
 use std::{
     collections::BTreeMap,
     os::unix::process::CommandExt,
@@ -179,8 +179,8 @@ impl Connection {
 
     async fn fail(&self, request: Request, error: &Error) {
         if let Request::Start(spec) = request {
-            let message = chain(error);
-            report(&self.events, &spec.task_id, |task| Input::StartFailed { task, message }).await;
+            let (kind, message) = (ConditionKind::CannotLaunch, chain(error));
+            report(&self.events, &spec.task_id, |task| Input::MachineFailed { task, kind, message }).await;
         }
     }
 
@@ -301,8 +301,8 @@ async fn on_record(record: Record, events: &mpsc::Sender<Event>) {
             report(events, &started.task_id, |task| Input::Started { task, container }).await;
         }
         Record::Failed(failed) => {
-            let message = failed.message;
-            report(events, &failed.task_id, |task| Input::StartFailed { task, message }).await;
+            let condition = failed.is_machine_fault.then_some(ConditionKind::CannotLaunch);
+            report(events, &failed.task_id, |task| start_failure::input(task, condition, failed.message)).await;
         }
         Record::Exited(exited) => {
             if let Some(usage) = usage(&exited) {

@@ -4,6 +4,7 @@ use super::Error;
 use crate::{
     host::{account_files::AccountFiles, private_tmp, recent_users::FileVersions},
     layout::Layout,
+    sandbox::replacement::remove_tree,
 };
 use proto_types::{TaskId, executor_messages::TaskLaunch, task::DirectorySource, unix_id::UnixId};
 use std::{
@@ -108,7 +109,7 @@ impl OwnerNamespaces {
             let files = private_tmp::directory(&self.run, &name);
             let removed = files.with_extension(uuid::Uuid::new_v4().to_string());
             if fs::rename(files, &removed).is_ok() {
-                tokio::task::spawn_blocking(move || fs::remove_dir_all(removed));
+                tokio::task::spawn_blocking(move || remove_tree(&removed));
             }
         }
     }
@@ -118,7 +119,7 @@ impl OwnerNamespaces {
         self.by_user.clear();
         let all = self.run.join(private_tmp::USERS);
         if all.exists() {
-            let _ = tokio::task::spawn_blocking(move || fs::remove_dir_all(all)).await;
+            let _ = tokio::task::spawn_blocking(move || remove_tree(&all)).await;
         }
     }
 }

@@ -33,6 +33,9 @@ const CLOSED: u32 = 0o700;
 pub(crate) enum Error {
     #[error("cannot create the sandbox {}", .path.display())]
     Create { path: PathBuf, source: io::Error },
+    /// The directories that the task names.
+    #[error("cannot create the sandbox {}", .path.display())]
+    Directories { path: PathBuf, source: io::Error },
     #[error("cannot change the owner of the sandbox {} to the task's user", .path.display())]
     Chown { path: PathBuf, source: io::Error },
     #[error("cannot create the secret file {path}")]
@@ -119,7 +122,7 @@ pub(crate) fn make_closed(sandbox: &Path) -> io::Result<()> {
     match create(sandbox, CLOSED) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists && !is_closed(sandbox)? => {
             // An earlier task had this id. Its user may still reach into what it left.
-            fs::remove_dir_all(sandbox)?;
+            replacement::remove_tree(sandbox)?;
             create(sandbox, CLOSED)
         }
         Err(error) if error.kind() == ErrorKind::AlreadyExists => Ok(()),

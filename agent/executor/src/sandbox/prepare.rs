@@ -40,8 +40,9 @@ fn make(
     by: impl FnOnce(&Path, Access) -> io::Result<()>,
 ) -> Result<Access, Error> {
     let access = Access::to(launch)?;
-    let made = by(&launch.sandbox, access).and_then(|()| volumes::prepare(launch, group, access));
-    made.map_err(|source| Error::Create { path: launch.sandbox.clone(), source })?;
+    let path = || launch.sandbox.clone();
+    by(&launch.sandbox, access).map_err(|source| Error::Create { path: path(), source })?;
+    volumes::prepare(launch, group, access).map_err(|source| Error::Directories { path: path(), source })?;
     Ok(access)
 }
 

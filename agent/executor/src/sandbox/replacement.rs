@@ -109,7 +109,7 @@ fn mark_unused(volume: &Path, files: &Path) -> io::Result<PathBuf> {
 }
 
 /// Also removes read-only directories, which stop an agent that is not root.
-pub(super) fn remove_tree(directory: &Path) -> io::Result<()> {
+pub fn remove_tree(directory: &Path) -> io::Result<()> {
     match fs::remove_dir_all(directory) {
         Err(error) if error.kind() == ErrorKind::PermissionDenied && users::own() != 0 => {
             fs::set_permissions(directory, Permissions::from_mode(0o700))?;

@@ -53,6 +53,13 @@ pub fn open(layout: &Layout, owner: Option<Owner>, framework: &str) -> io::Resul
     Ok(files)
 }
 
+/// Whether one of the frameworks that have used the cache at `place` passes this test, or the disk gives no answer.
+pub fn has_framework(place: &Path, test: impl Fn(&str) -> bool) -> bool {
+    let passes =
+        |entry: io::Result<fs::DirEntry>| entry.map_or(true, |entry| test(&entry.file_name().to_string_lossy()));
+    fs::read_dir(place.join(FRAMEWORKS)).map_or(true, |mut frameworks| frameworks.any(passes))
+}
+
 /// Whether a framework that has used the cache at `place` still has sandboxes, or has asked for it within `recent`.
 /// Forgets the other frameworks. If the disk gives no answer, the cache counts as used.
 #[must_use]

@@ -1,7 +1,10 @@
 //! Images that a registry gives only to those it knows.
 
 use super::{Bench, free_port};
-use agent_executor::docker::{Engine, Rotation, Settings};
+use agent_executor::{
+    docker::{Engine, Removal, Rotation, Settings, image_notes::PulledImage},
+    layout::Layout,
+};
 use bollard::{
     auth::DockerCredentials,
     query_parameters::{PushImageOptionsBuilder, RemoveImageOptions, TagImageOptionsBuilder},
@@ -182,5 +185,51 @@ async fn private_images_are_pulled_as_who_the_task_or_the_agent_is() {
     assert_eq!(bench.run(&spec).await.0.code, 0);
     bench.clear().await;
     forget(&bench, &image).await;
+    bench.end().await;
+}
+
+#[harness::test(multi_thread)]
+async fn a_pulled_image_is_removed_only_if_it_is_unused_and_can_be_pulled_again() {
+    harness::require!(Docker);
+    let (bench, registry) = (Bench::new().await, Registry::start().await);
+    let (layout, mut spec) = (Layout::new(bench.sandbox.path()), bench.spec("true"));
+    spec.sandbox = layout.root().join("sandboxes/framework/task");
+    [&spec.sandbox, &layout.pulled_images()].into_iter().for_each(|path| fs::create_dir_all(path).unwrap());
+    let container = bench.start(&spec).await.unwrap().id;
+    assert_eq!(PulledImage::list(&layout), [], "it was there before");
+
+    // An image with one name, which no other test has.
+    let (name, login) = (format!("localhost:{}/private:1", registry.port), layout.root().join("config.json"));
+    fs::write(&login, registry.login()).unwrap();
+    let docker = |words: &[&str]| {
+        let output = Command::new("docker").arg("--config").arg(layout.root()).args(words).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+    };
+    docker(&["commit", "--change", &format!("ENV MARK={name}"), &container, &name]);
+    docker(&["push", &name]);
+    bench.clear().await;
+    forget(&bench, &name).await;
+
+    let agent = engine_of_an_agent(&login);
+    (spec.docker.image, spec.docker.credentials) = (name.clone(), Some(registry.login()));
+    let pull = async || {
+        bench.start(&spec).await.unwrap();
+        PulledImage::list(&layout).remove(0)
+    };
+    let image = pull().await;
+    assert_eq!(agent.remove_image(&image).await.unwrap(), Removal::Needed, "a container has it");
+    bench.clear().await;
+    let other_name = format!("{name}-mine");
+    docker(&["tag", &name, &other_name]);
+    assert_eq!(agent.remove_image(&image).await.unwrap(), Removal::Needed, "somebody has named it");
+    docker(&["rmi", &other_name]);
+    assert_eq!(agent.remove_image(&image).await.unwrap(), Removal::Removed);
+    assert_eq!(agent.remove_image(&image).await.unwrap(), Removal::Absent);
+
+    let image = pull().await;
+    bench.clear().await;
+    drop(registry);
+    agent.remove_image(&image).await.unwrap_err();
+    forget(&bench, &name).await;
     bench.end().await;
 }

@@ -82,6 +82,28 @@ impl Ages {
         }
         (removed, gone)
     }
+
+    /// Removes chosen sandboxes of ended tasks, the oldest first, while room is needed. Returns their tasks.
+    pub(super) fn remove_oldest(
+        &mut self,
+        layout: &Layout,
+        model: &Model,
+        is_chosen: &mut dyn FnMut(&TaskKey) -> bool,
+        needs_room: &dyn Fn() -> bool,
+    ) -> BTreeSet<TaskKey> {
+        let mut gone = BTreeSet::new();
+        for (_, key) in self.by_time.iter().filter(|(_, key)| !model.may_be_active(key) && is_chosen(key)) {
+            if !needs_room() {
+                break;
+            }
+            let path = layout.sandbox(&key.framework, &key.task);
+            if !path.exists() || remove(&path) > 0 {
+                gone.insert(key.clone());
+            }
+        }
+        self.by_time.retain(|(_, key)| !gone.contains(key));
+        gone
+    }
 }
 
 #[cfg(test)]

@@ -1,19 +1,20 @@
-//! Removes the sandboxes of ended tasks after a delay. The fuller the disk is, the shorter the delay.
+//! Removes the sandboxes of ended tasks after a delay, or earlier if the disk is getting full.
 
 mod ages;
 mod ended;
+mod pressure;
 
-use crate::{
-    completed_tasks::CompletedTasks, read_model::Model, resources::disk::used_fraction, sandbox::executor_files,
-};
+use crate::{completed_tasks::CompletedTasks, read_model::Model, resources::disk, sandbox::executor_files};
 use agent_executor::{
     layout::Layout,
     sandbox::{
+        replacement::remove_tree,
         user_cache,
         volumes::{MEMBERS, leads_to},
     },
 };
 use ages::Ages;
+use pressure::Pressure;
 use proto_types::{ExecutorId, FrameworkId, link::PastTask};
 use std::{
     collections::BTreeSet,
@@ -41,19 +42,12 @@ pub(crate) struct EndedSandbox(pub(crate) Box<PastTask>);
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Policy {
-    /// How long they are kept on an empty disk.
+    /// How long they are kept while the disk has its headroom.
     pub(crate) delay: Duration,
     /// The part of the disk that is to stay free.
     pub(crate) headroom: f64,
     /// How often it is looked.
     pub(crate) interval: Duration,
-}
-
-impl Policy {
-    /// How long sandboxes are kept when this part of the disk is in use.
-    fn keep(self, used: f64) -> Duration {
-        self.delay.mul_f64((1.0 - self.headroom - used).clamp(0.0, 1.0))
-    }
 }
 
 /// The channel that notifies the collector of sandboxes whose tasks are over.
@@ -69,7 +63,7 @@ pub(crate) async fn run(
     completed_tasks: CompletedTasks,
     policy: Policy,
 ) {
-    let (mut marks, mut ages) = (Vec::new(), Ages::default());
+    let (mut marks, mut ages, mut pressure) = (Vec::new(), Ages::default(), Pressure::default());
     let mut ticker = tokio::time::interval(policy.interval);
     loop {
         let (layout, completed_tasks) = (layout.clone(), completed_tasks.clone());
@@ -92,10 +86,10 @@ pub(crate) async fn run(
             _ = ticker.tick() => {
                 let model = model.clone();
                 let work = move || {
-                    collect(&layout, &model, policy, &completed_tasks, &mut ages);
-                    ages
+                    collect(&layout, &model, policy, &completed_tasks, (&mut ages, &mut pressure));
+                    (ages, pressure)
                 };
-                ages = tokio::task::spawn_blocking(work).await.unwrap_or_default();
+                (ages, pressure) = tokio::task::spawn_blocking(work).await.unwrap_or_default();
             }
         }
     }
@@ -110,11 +104,23 @@ fn mark(layout: &Layout, retired: &[EndedSandbox], ages: &mut Ages) {
     }
 }
 
-fn collect(layout: &Layout, model: &Model, policy: Policy, completed_tasks: &CompletedTasks, ages: &mut Ages) {
+fn collect(
+    layout: &Layout,
+    model: &Model,
+    policy: Policy,
+    completed_tasks: &CompletedTasks,
+    (ages, pressure): (&mut Ages, &mut Pressure),
+) {
     ended::collect(layout, model);
-    let keep = policy.keep(used_fraction(layout.root()));
     let scanned = ages.scan_if_due(layout);
-    let (mut removed, gone) = ages.collect(layout, model, keep);
+    let (mut removed, mut gone) = ages.collect(layout, model, policy.delay);
+    let mut relief = pressure.relieve((layout, model, policy), ages, &|part| disk::has_less_than(layout.root(), part));
+    if !relief.gone.is_empty() {
+        warn!(removed = relief.gone.len(), "removed sandboxes of ended tasks early, because the disk is getting full");
+    }
+    let has_relieved = !relief.gone.is_empty();
+    gone.append(&mut relief.gone);
+    let keep = if relief.is_urgent { Duration::ZERO } else { policy.delay };
     if scanned {
         completed_tasks.retain(|key| {
             layout.sandbox(&key.framework, &key.task).exists() || executor_files::are_kept(layout, completed_tasks, key)
@@ -123,7 +129,7 @@ fn collect(layout: &Layout, model: &Model, policy: Policy, completed_tasks: &Com
         completed_tasks.retain(|key| !gone.contains(key) || executor_files::are_kept(layout, completed_tasks, key));
     }
     // A shared directory becomes due with its last sandbox, or later if it was still new then.
-    if scanned || removed > 0 || keep < AGE_MIN {
+    if scanned || removed > 0 || has_relieved || keep < AGE_MIN {
         removed += collect_shared(layout) + sweep_shared(layout) + collect_user_caches(layout);
     }
     if ages.are_executors_due(keep) {
@@ -256,7 +262,7 @@ fn modified(path: &Path) -> Option<SystemTime> {
 }
 
 fn remove(path: &Path) -> u32 {
-    match fs::remove_dir_all(path) {
+    match remove_tree(path) {
         Ok(()) => 1,
         Err(error) => {
             warn!(path = %path.display(), %error, "cannot remove a sandbox");
@@ -285,7 +291,13 @@ mod tests {
 
     /// The first collection after a start.
     fn collect(layout: &Layout, model: &Model, policy: Policy) {
-        super::collect(layout, model, policy, &CompletedTasks::open(layout.root().join("past")), &mut Ages::default());
+        super::collect(
+            layout,
+            model,
+            policy,
+            &CompletedTasks::open(layout.root().join("past")),
+            (&mut Ages::default(), &mut Pressure::default()),
+        );
     }
 
     fn key(task: &str) -> TaskKey {
@@ -319,12 +331,10 @@ mod tests {
         let layout = Layout::new(directory.path());
         let paths =
             [("old", 8 * DAY), ("new", DAY / 2), ("running", 8 * DAY)].map(|(task, age)| sandbox(&layout, task, age));
-        // However full the disk is that the test runs on, an eighth of this is more than half a day.
         let policy = Policy { delay: 7 * DAY, headroom: 0.0, interval: DAY };
-        let keep = policy.keep(used_fraction(directory.path()));
         collect(&layout, &model("running", TaskState::Running), policy);
         let there = paths.map(|path| path.exists());
-        assert_eq!(there, [false, keep > DAY / 2, true]);
+        assert_eq!(there, [false, true, true]);
     }
 
     #[test]
@@ -402,14 +412,6 @@ mod tests {
         assert!(path.exists());
         collect(&layout, &Model::empty(), policy);
         assert!(!path.exists());
-    }
-
-    #[test]
-    fn the_fuller_the_disk_the_shorter_they_are_kept() {
-        let policy = Policy { delay: 10 * DAY, headroom: 0.1, interval: DAY };
-        assert_eq!(policy.keep(0.0), 9 * DAY);
-        assert!(policy.keep(0.5) > 3 * DAY && policy.keep(0.5) < 5 * DAY);
-        assert_eq!(policy.keep(0.95), Duration::ZERO);
     }
 
     #[test]

@@ -4,8 +4,8 @@ use crate::{resources::disk::Disk, usage::Current};
 use agent_core::AgentView;
 use proffer_proto::v1;
 use proto_types::{
-    problem::{Problem, ProblemKind, Severity},
     subject::Subject,
+    time::Wall,
     wording::{bytes, count, cpus, shell_word},
 };
 use web_console::{Body, Cell, Figure, Page, Places, Section, Tone};
@@ -13,16 +13,16 @@ use web_console::{Body, Cell, Figure, Page, Places, Section, Tone};
 /// `agent` is none while the journal is read.
 pub(super) fn page(agent: Option<&AgentView>, current: &Current, places: &Places) -> Page {
     let Some(agent) = agent else { return Page::new("Agent").state(Tone::Busy, "starting") };
-    let problem = current.disk.and_then(|disk| full_disk(agent, disk));
-    let (tone, state) = match (agent.registered, &problem) {
+    let failing = agent.conditions.iter().find(|condition| !condition.kind.is_warning());
+    let (tone, state) = match (agent.registered, failing) {
         (false, _) => (Tone::Bad, "not connected"),
-        (true, Some(_)) => (Tone::Bad, "disk full"),
+        (true, Some(condition)) => (Tone::Bad, condition.kind.title()),
         (true, None) => (Tone::Good, "connected"),
     };
     let mut page = Page::new(&agent.info.hostname)
         .state(tone, state)
         .summary(count(current.tasks.len() as u64, "task"))
-        .section(Section::new("Problems", Body::problems(&problem, places)));
+        .section(Section::new("Problems", Body::problems(&problems(agent, current), places)));
     if !agent.registered {
         let why = [
             "Its tasks keep running, but the agent gets no new ones.",
@@ -35,25 +35,15 @@ pub(super) fn page(agent: Option<&AgentView>, current: &Current, places: &Places
     page.section(resources)
 }
 
-fn full_disk(agent: &AgentView, disk: Disk) -> Option<v1::Problem> {
-    let (hostname, free, size) = (&agent.info.hostname, bytes(disk.free_bytes), bytes(disk.size_bytes));
-    let files =
-        disk.free_files.map(|files| format!(", and room for {}", count(files, "more file"))).unwrap_or_default();
-    let problem = Problem {
-        kind: ProblemKind::DiskFull,
-        severity: Severity::Critical,
-        since: disk.full_since?,
-        subjects: agent.id.iter().map(|id| Subject::agent(id, hostname)).collect(),
-        title: format!("{hostname} has a full disk"),
-        reason: format!(
-            "The disk with the work directory has {free} of {size} free{files}. The agent offers no disk until there is room."
-        ),
-        remedy: format!(
-            "proffer top --agent {} --sort disk",
-            shell_word(agent.id.as_ref().map_or(hostname, |id| id.as_str()))
-        ),
-    };
-    Some(problem.into())
+fn problems(agent: &AgentView, current: &Current) -> Vec<v1::Problem> {
+    let Some(id) = &agent.id else { return Vec::new() };
+    let (subject, argument) = (Subject::agent(id, &agent.info.hostname), shell_word(id.as_str()));
+    let since = |kind| current.conditions_since.get(&kind).copied().unwrap_or(Wall(0));
+    let problems = agent
+        .conditions
+        .iter()
+        .map(|one| one.problem(subject.clone(), &argument, since(one.kind), !current.tasks.is_empty()));
+    problems.map(Into::into).collect()
 }
 
 fn figures(agent: &AgentView, current: &Current) -> Body {

@@ -38,6 +38,7 @@ impl Listed for Measured<v1::AgentRecord> {
         json!({
             "id": agent.id, "hostname": info.hostname, "address": info.address, "state": state(agent),
             "duty": duty(agent), "since_ms": agent.since_ms, "disk_full": agent.disk_full, "drain": agent.drain.map(drain),
+            "conditions": agent.conditions.iter().map(proffer_proto::json::condition).collect::<Vec<_>>(),
             "silent_since_ms": agent.silent_since_ms,
             "unavailability": agent.unavailability.map(unavailability), "tasks": agent.tasks, "total": resources(&info.resources),
             "used": resources(&agent.used), "offered": resources(&agent.offered), "region": info.region,
@@ -65,7 +66,11 @@ pub(crate) fn condition(agent: &v1::AgentRecord) -> String {
         (_, v1::AgentDuty::Active) => state(agent),
         _ => format!("{}, {}", duty(agent), state(agent)),
     };
-    if agent.disk_full { format!("{condition}, DISK FULL") } else { condition }
+    // A master before 0.5 only knows full disks.
+    match agent.conditions.first().map(|worst| worst.kind.as_str()).or(agent.disk_full.then_some("disk_full")) {
+        Some(kind) => format!("{condition}, {}", kind.replace('_', " ").to_uppercase()),
+        None => condition,
+    }
 }
 
 fn drain(drain: v1::AgentDrain) -> Value {

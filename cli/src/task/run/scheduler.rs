@@ -52,6 +52,8 @@ pub(super) struct RunScheduler {
     handle: Handle,
     interrupts: mpsc::Receiver<()>,
     interrupted: u32,
+    /// How many launches have failed because of their machines.
+    relaunches: u32,
     prefixes: bool,
     framework: Option<FrameworkId>,
     followers: JoinSet<io::Result<bool>>,
@@ -81,6 +83,7 @@ impl RunScheduler {
             handle,
             interrupts,
             interrupted: 0,
+            relaunches: 0,
             prefixes,
             framework: None,
             followers: JoinSet::new(),
@@ -198,6 +201,23 @@ impl RunScheduler {
         context.revive();
     }
 
+    /// Launches a task again that its machine could not start. Each launch needs a new id.
+    fn try_elsewhere(&mut self, context: &mut Context<'_>, status: &TaskStatus) {
+        let Some(mut launched) = self.launched.remove(&status.task) else { return };
+        launched.progress.send_modify(|progress| progress.over = true);
+        let message = proffer_client::printable::lines(&status.message);
+        eprintln!("proffer: {}: its agent cannot start it: {message}; trying another", status.task);
+        self.relaunches += 1;
+        let first = status.task.as_str().split(".launch-").next().unwrap_or_default();
+        launched.info.id = TaskId::new(format!("{first}.launch-{}", self.relaunches + 1)).unwrap_or(launched.info.id);
+        self.waiting.push_back(launched.info);
+        context.revive();
+        // While other tasks wait, the timer runs already.
+        if self.waiting.len() == 1 {
+            context.after(EXPLAIN_INTERVAL, EXPLAIN_TIMER);
+        }
+    }
+
     fn running(&self) -> impl Iterator<Item = &TaskId> {
         self.launched.iter().filter(|(_, launched)| launched.ended.is_none()).map(|(task, _)| task)
     }
@@ -264,6 +284,9 @@ impl Scheduler for RunScheduler {
     }
 
     fn update(&mut self, context: &mut Context<'_>, status: TaskStatus) {
+        if status.machine_fault().is_some() && self.interrupted == 0 && self.output_error.is_none() {
+            return self.try_elsewhere(context, &status);
+        }
         if status.agent.is_some() && !matches!(status.state, TaskState::Staging) {
             self.follow(&status.task, &status.agent.as_ref().map(ToString::to_string).unwrap_or_default());
         }

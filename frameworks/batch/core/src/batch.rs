@@ -114,6 +114,9 @@ pub struct View {
     pub(crate) maintenance: Maintenance,
     /// The agents that are out of service, by hostname.
     pub(crate) outages: OrdMap<String, crate::node_states::Outage>,
+    /// The conditions in the last offer of each agent that had any.
+    pub(crate) conditions: OrdMap<AgentId, Vec<proto_types::AgentCondition>>,
+    pub(crate) start_failures: Vec<crate::node_states::unfit::StartFailure>,
     /// The records that the accounting database has not confirmed.
     pub(crate) backlog: crate::accounting::Backlog,
     pub(crate) step_files: OrdMap<crate::accounting::RecordKey, crate::slurm::StepFile>,
@@ -386,6 +389,7 @@ impl Batch {
         self.follow_hostnames();
         self.give_up_lost();
         self.follow_outages();
+        self.forget_start_failures();
         self.notify_time_limits();
         self.find_unknown_tasks();
         self.kill_again();

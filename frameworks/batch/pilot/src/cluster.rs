@@ -115,7 +115,7 @@ pub(super) fn pilot(job: &Job, agents: &Agents) -> Pilot {
     let state = match (agent.state(), agent.duty()) {
         (v1::AgentState::Gone, _) => State::Stopping,
         _ if agent.drain.is_some_and(|drain| drain.mark_gone) => State::Stopping,
-        (v1::AgentState::Connected, v1::AgentDuty::Active) if agent.tasks == 0 => State::Idle,
+        (v1::AgentState::Connected, v1::AgentDuty::Active) if agent.tasks == 0 && agent.is_in_service() => State::Idle,
         (v1::AgentState::Connected, _) if agent.tasks == 0 => State::OutOfService,
         _ => State::Busy,
     };

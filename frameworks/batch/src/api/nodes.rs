@@ -9,12 +9,9 @@ use crate::{agents::Agent, term::Term};
 use axum::{Extension, Json, body::Body};
 use batch_core::{
     Command, NodeChange, NodeUpdate, View,
-    listing::{Amounts, Node, NodeState},
+    listing::{Amounts, Node, NodeReason, NodeState},
 };
-use proffer_proto::{
-    convert::resources_from_wire,
-    v1::{AgentDuty, AgentState},
-};
+use proffer_proto::{convert::resources_from_wire, v1::AgentState};
 use proto_types::{
     ResourceName, Resources,
     attributes::{DOCKER_ENGINE, RESOLVER},
@@ -69,8 +66,13 @@ fn node(view: &View, Agent { info, record }: &Agent) -> Node {
     let custom = quantities.iter().filter(|(name, _)| matches!(name, ResourceName::Custom(_))).map(|(name, all)| {
         (name.as_str().to_owned(), (all.milli() / 1000, in_use.scalar(name).milli().div_ceil(1000)))
     });
-    let is_in_service = matches!(record.duty(), AgentDuty::Active | AgentDuty::Unspecified);
-    let state = match (record.state(), is_in_service) {
+    let conditions = proffer_proto::convert::conditions_from_wire(&record.conditions);
+    let reason = conditions.iter().find(|condition| !condition.kind.is_warning()).map(|condition| NodeReason {
+        text: format!("{}. {}", condition.kind.title(), condition.reason()),
+        user: "root".to_owned(),
+        since_ms: record.conditions_since_ms,
+    });
+    let state = match (record.state(), record.is_in_service()) {
         _ if record.silent_since_ms.is_some() => NodeState::Down,
         (AgentState::Connected, true) if used.cpus == 0 => NodeState::Idle,
         (AgentState::Connected, true) if used.cpus < total.cpus => NodeState::Mixed,
@@ -92,7 +94,7 @@ fn node(view: &View, Agent { info, record }: &Agent) -> Node {
         features: features.map(|one| format!("{}={}", one.name, one.value)).collect(),
         since_ms: record.since_ms,
         partitions: view.policy.partitions_of(info),
-        reason: None,
+        reason,
         is_set_down: false,
     })
 }

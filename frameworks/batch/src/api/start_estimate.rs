@@ -11,7 +11,7 @@ use batch_core::{Answer, Command, FreeAgent, StartEstimate};
 use framework_durable::now;
 use proffer_proto::{
     convert::resources_from_wire,
-    v1::{AgentDuty, AgentState, DemandExplanation},
+    v1::{AgentState, DemandExplanation},
 };
 use proto_types::AgentId;
 use std::time::Duration;
@@ -74,8 +74,8 @@ fn add_explanation(estimate: &mut StartEstimate, explanation: DemandExplanation)
 
 /// None unless the agent takes jobs.
 fn free(Agent { info, record }: &Agent) -> Option<FreeAgent<'_>> {
-    let is_in_service = matches!(record.duty(), AgentDuty::Active | AgentDuty::Unspecified);
-    let id = AgentId::new(&record.id).ok().filter(|_| is_in_service && record.state() == AgentState::Connected)?;
+    let id =
+        AgentId::new(&record.id).ok().filter(|_| record.is_in_service() && record.state() == AgentState::Connected)?;
     let used = resources_from_wire(record.used.clone(), "used").ok()?;
     Some(FreeAgent { id, info, free: info.resources.quantities().minus(&used.quantities()) })
 }

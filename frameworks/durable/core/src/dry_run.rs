@@ -1,7 +1,8 @@
 //! Dry runs: what a framework is asked, and what it answers. Nothing changes.
 
 use proto_types::{
-    AgentId, AgentInfo, FrameworkId, Offer, OfferId, Resources, Role, TaskId, agent::Unavailability, resources::Limits,
+    AgentCondition, AgentId, AgentInfo, FrameworkId, Offer, OfferId, Resources, Role, TaskId, agent::Unavailability,
+    resources::Limits,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,6 +21,14 @@ pub struct Scenario {
     pub let_jobs_finish: bool,
     /// The demands of services for which the master is collecting room, by framework and id.
     pub demands: BTreeMap<(FrameworkId, String), DemandProgress>,
+    /// The agents whose conditions keep work away. Those that take no work at all are missing in `agents`.
+    pub unfit: BTreeMap<AgentId, UnfitAgent>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct UnfitAgent {
+    pub hostname: String,
+    pub conditions: Vec<AgentCondition>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

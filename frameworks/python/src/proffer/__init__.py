@@ -53,6 +53,7 @@ _EXPORTS = {
     "Mount": "task_settings",
     "PrivateIpc": "task_settings",
     "Uri": "task_settings",
+    "AgentCondition": "types",
     "AgentInfo": "types",
     "AgentNotice": "types",
     "DrainPolicy": "types",
@@ -120,6 +121,7 @@ if TYPE_CHECKING:
     from proffer.task_settings import Mount as Mount
     from proffer.task_settings import PrivateIpc as PrivateIpc
     from proffer.task_settings import Uri as Uri
+    from proffer.types import AgentCondition as AgentCondition
     from proffer.types import AgentInfo as AgentInfo
     from proffer.types import AgentNotice as AgentNotice
     from proffer.types import DrainPolicy as DrainPolicy

@@ -167,6 +167,21 @@ class KeptRoom:
 
 
 @dataclass(frozen=True)
+class AgentCondition:
+    """Something that is wrong with an agent's machine."""
+
+    kind: str
+    """Such as `disk_full` or `unknown_user`."""
+    subject: str = ""
+    """The user, image or volume that it is about."""
+    message: str = ""
+
+    @classmethod
+    def from_proto(cls, condition: types_pb2.AgentCondition) -> AgentCondition:
+        return cls(condition.kind, condition.subject, condition.message)
+
+
+@dataclass(frozen=True)
 class Offer:
     """Free resources of one agent, offered for one of the framework's roles."""
 
@@ -183,6 +198,8 @@ class Offer:
     """The parts that the master has kept for this framework. Declined parts stay kept."""
     time_limit: float | None = None
     """Another demand waits for this room, so tasks need a `max_completion_time` of at most this."""
+    conditions: tuple[AgentCondition, ...] = ()
+    """Conditions that keep some tasks away from the agent. The master rejects the tasks that they affect."""
 
     @property
     def hostname(self) -> str:
@@ -202,6 +219,7 @@ class Offer:
             executors=tuple(offer.executor_ids),
             kept=tuple(map(KeptRoom.from_proto, offer.kept)),
             time_limit=offer.time_limit_ms / 1000 if offer.HasField("time_limit_ms") else None,
+            conditions=tuple(map(AgentCondition.from_proto, offer.conditions)),
         )
 
 
@@ -262,6 +280,8 @@ class TaskStatus:
     """Set in the terminal update of a task with `report_usage`."""
     output: TaskOutput | None = None
     """Set in the terminal update of a task with `report_output`, unless the output is large or the update is late."""
+    machine_fault: AgentCondition | None = None
+    """Why the task's machine could not start it. The task is DROPPED, so launch it again: it will go elsewhere."""
 
     @classmethod
     def from_proto(cls, status: types_pb2.TaskStatus) -> TaskStatus:
@@ -287,6 +307,7 @@ class TaskStatus:
             labels=dict(status.labels),
             usage=_usage(status),
             output=TaskOutput(status.output.stdout, status.output.stderr) if has("output") else None,
+            machine_fault=AgentCondition.from_proto(status.machine_fault) if has("machine_fault") else None,
         )
 
 

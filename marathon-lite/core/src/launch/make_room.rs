@@ -262,7 +262,9 @@ impl<'a> Search<'a> {
     /// Free resources of an agent, by its last offer that was refused. None if the agent can take no instance, whatever
     /// is free.
     fn free(&self, agent: &AgentId) -> Option<Free> {
-        let never = |shortage: &Shortage| matches!(shortage, Shortage::Maintenance { .. } | Shortage::Scarce);
+        let never = |shortage: &Shortage| {
+            matches!(shortage, Shortage::Maintenance { .. } | Shortage::Condition(_) | Shortage::Scarce)
+        };
         let unused = self.item.last_unused_offers.get(agent);
         if unused.is_some_and(|unused| unused.shortages.iter().any(never)) {
             return None;

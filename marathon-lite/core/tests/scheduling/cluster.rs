@@ -41,6 +41,7 @@ pub(crate) struct Task {
     pub(crate) sequence: u64,
     pub(crate) image: Option<ResolvedImage>,
     pub(crate) keep_place: Option<Duration>,
+    pub(crate) kept_image_digests: Vec<String>,
     /// Whether a demand named it when its kill arrived.
     pub(crate) was_replaced: bool,
 }
@@ -93,6 +94,8 @@ pub(crate) struct Cluster {
     pub(crate) kills_are_lost: bool,
     /// How new tasks end, by a part of their command; the others run until they are killed.
     pub(crate) ends: Vec<(String, TaskState)>,
+    /// The fault that each DROPPED update names.
+    pub(crate) machine_fault: Option<proto_types::AgentCondition>,
     /// The CPU use of each task, in thousandths. None: it is not measured.
     pub(crate) cpu_milli: Option<u64>,
     /// Which build the tags mean on each agent. Other agents report no images.
@@ -242,6 +245,7 @@ impl Cluster {
                 sequence: 0,
                 image: self.image(task, &agent),
                 keep_place: task.options.keep_place,
+                kept_image_digests: task.options.kept_image_digests.clone(),
                 was_replaced: false,
             };
             self.tasks.insert(task.id.clone(), task_of);
@@ -395,6 +399,7 @@ impl Cluster {
         task.sequence += 1;
         let mut status = TaskStatus::new(id.clone(), state, Source::Executor, wall);
         status.reason = reason;
+        status.set_machine_fault(self.machine_fault.as_ref().filter(|_| state == TaskState::Dropped));
         status.sequence = task.sequence;
         status.set_image(task.image.as_ref().filter(|_| state == TaskState::Running));
         status.agent = Some(task.agent.clone());

@@ -3,6 +3,7 @@
 mod addresses;
 mod agent_drains;
 mod applying;
+mod broken_agents;
 mod changes;
 mod cluster;
 mod crashes;

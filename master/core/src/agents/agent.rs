@@ -1,6 +1,6 @@
 //! What the master knows about one agent.
 
-use super::{is_plain_disk, unused, volumes::Borrowed};
+use super::{conditions::Conditions, copies::Copies, unused, volumes::Borrowed};
 use crate::{
     allocator::Refusals,
     demands::{earmarks::EarmarkId, guarantees::GuaranteePart},
@@ -14,6 +14,7 @@ use proto_types::{
     Role, TaskId, TaskKey, VolumeId, VolumeInfo,
     agent::{AdminState, Unavailability},
     capabilities::Capabilities,
+    condition::stopping_all_work,
     link::AgentExecutor,
     time::Wall,
 };
@@ -52,8 +53,8 @@ pub(crate) struct Agent {
     /// Which descriptions of tasks it can read.
     pub(crate) task_format: u32,
     pub(crate) capabilities: Capabilities,
-    /// Its disk is full: what is free of it is not offered.
-    pub(crate) disk_full: bool,
+    pub(crate) conditions: Conditions,
+    pub(super) copies: Copies,
     /// The last write about it: what is said about it must not leave before.
     pub(crate) written: Option<LogIndex>,
     /// Whether it registered in this term, so that the table of tasks holds all of its tasks.
@@ -137,7 +138,8 @@ impl Agent {
             link: None,
             task_format: 0,
             capabilities: Capabilities::default(),
-            disk_full: false,
+            conditions: Conditions::default(),
+            copies: Copies::default(),
             written: None,
             known: false,
             tasks: BTreeSet::new(),
@@ -215,24 +217,27 @@ impl Agent {
     }
 
     pub(crate) fn is_open_to(&self, framework: &FrameworkId) -> bool {
-        self.may_be_offered() && self.reserved_for.as_ref().is_none_or(|(owner, _)| owner == framework)
+        self.may_be_offered()
+            && !self.conditions.ignored_by.contains(framework)
+            && self.reserved_for.as_ref().is_none_or(|(owner, _)| owner == framework)
     }
 
     fn offerable_of(&self, unused: &Resources) -> Resources {
         if !self.may_be_offered() {
             return Resources::default();
         }
-        let free = unused.minus(&self.offered);
-        if self.disk_full { free.iter().filter(|resource| !is_plain_disk(resource)).cloned().collect() } else { free }
+        unused.minus(&self.offered)
     }
 
     pub(crate) fn is_idle(&self) -> bool {
         self.active_tasks + self.lost_tasks == 0 && self.orphans.is_empty()
     }
 
-    /// Whether its resources may be offered and used: it is there, and no operator wants it otherwise.
+    /// Whether its resources may be offered and used: it is there, it works, and no operator wants it otherwise.
     pub(crate) fn may_be_offered(&self) -> bool {
-        self.state == AgentState::Connected && self.duty == AdminState::Active
+        self.state == AgentState::Connected
+            && self.duty == AdminState::Active
+            && stopping_all_work(&self.conditions.present).is_none()
     }
 
     /// Whether its resources count as the cluster's.
@@ -259,7 +264,8 @@ impl Agent {
                 reserved_by: with_volumes.map(|(id, reserved)| (id.clone(), reserved.by.clone())).collect(),
             },
             duty: self.duty,
-            disk_full: self.disk_full,
+            conditions: if self.state == AgentState::Connected { self.conditions.present.clone() } else { Vec::new() },
+            conditions_since: self.conditions.since,
             silent_since: self.liveness.silent_since,
             unavailability: self.unavailability,
             used: self.used.clone(),

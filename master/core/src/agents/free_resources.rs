@@ -1,11 +1,6 @@
 //! Computes which resources of an agent are free.
 
-use proto_types::{Resource, ResourceName, Resources, resources::Value};
-
-/// Whether this is disk to be filled. A persistent volume is not: it has its data, and its task has to get at them.
-pub(crate) fn is_plain_disk(resource: &Resource) -> bool {
-    resource.kind.name == ResourceName::Disk && resource.kind.volume.is_none()
-}
+use proto_types::{Resources, resources::Value};
 
 /// What is left of `total`. More may be used of a kind than there is: the agent has shrunk since, or nobody remembers the
 /// reservation, because the registry was lost. It is taken from what is for everybody, and then from what is idle.

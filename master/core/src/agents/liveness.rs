@@ -2,7 +2,7 @@
 
 use crate::{Body, Master, agents::Agent, effect::AgentState, state::timers::Timer};
 use proto_types::{
-    AgentId, Principal, TaskId, TaskState, TaskStatus,
+    AgentCondition, AgentId, Principal, TaskId, TaskState, TaskStatus,
     link::ToAgent,
     registry::Fact,
     scheduling::Event,
@@ -69,6 +69,7 @@ impl Master {
                 Timer::ExpiryBackoff(id) => self.on_backoff_over(&id),
             }
         }
+        self.review_unknown_users();
         self.keep_maintenance();
         self.keep_room();
         self.forget_gone();
@@ -120,8 +121,9 @@ impl Master {
         self.out.send_agent(None, link, ToAgent::Ping(number));
     }
 
-    pub(crate) fn on_pong(&mut self, id: &AgentId, number: u64, disk_full: bool) {
-        self.note_disk(id, disk_full);
+    pub(crate) fn on_pong(&mut self, id: &AgentId, number: u64, conditions: Vec<AgentCondition>) {
+        self.on_conditions(id, conditions);
+        self.note_original(id, number);
         self.note_silence(id, false);
         if let Some(agent) = self.agents.change_unseen(id)
             && let Some(later) = agent.liveness.number.checked_sub(number)
@@ -138,17 +140,6 @@ impl Master {
         {
             agent.liveness.silent_since = is_silent.then_some(self.now.wall);
         }
-    }
-
-    /// Offers no disk of an agent while its disk is full. Earlier offers can still be used without their disk.
-    fn note_disk(&mut self, id: &AgentId, full: bool) {
-        if self.agents.get(id).is_none_or(|agent| agent.disk_full == full) {
-            return;
-        }
-        if let Some(agent) = self.agents.change(id) {
-            agent.disk_full = full;
-        }
-        self.agents.account(id);
     }
 
     /// An agent that has no link did not come back in time.
@@ -234,6 +225,7 @@ impl Master {
         let (link, total) = (agent.link.take(), agent.total.clone());
         let offers: Vec<_> = agent.offers.iter().cloned().collect();
         let executors = std::mem::take(&mut agent.executors);
+        agent.conditions = Default::default();
         self.timers.cancel(agent.liveness.timer.take());
         if was.counted {
             self.roles.subtract_total(&total);

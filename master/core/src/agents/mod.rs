@@ -1,6 +1,8 @@
 //! The table of agents. The submodules follow an agent from its registration until it is gone.
 
 mod agent;
+mod conditions;
+mod copies;
 pub(crate) mod drain;
 mod free_resources;
 pub(crate) mod gone;
@@ -9,13 +11,14 @@ pub(crate) mod maintenance;
 pub(crate) mod notices;
 pub(crate) mod register;
 pub(crate) mod reservations;
+pub(crate) mod unknown_users;
 mod unreserved_volumes;
 pub(crate) mod volume_access;
 mod volume_transfers;
 pub(crate) mod volumes;
 
 pub(crate) use agent::{Agent, Filter, Reserved};
-pub(crate) use free_resources::{is_plain_disk, unused};
+pub(crate) use free_resources::unused;
 
 use crate::{
     effect::AgentState,

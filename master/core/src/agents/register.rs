@@ -54,6 +54,9 @@ impl Master {
             self.out.push(None, Body::CloseLink(link));
             return;
         }
+        if self.refuse_copy(link, &registration) {
+            return;
+        }
         let id = registration.id.clone().unwrap_or_else(|| self.ids.agent());
         let was_unreachable = self.agents.get(&id).is_some_and(|agent| agent.state == AgentState::Unreachable);
         let written = self.admit_agent(&id, &principal, Arc::new(registration.info));
@@ -61,6 +64,7 @@ impl Master {
         if let Some(agent) = self.agents.change(&id) {
             agent.task_format = registration.task_format;
             agent.capabilities = registration.capabilities;
+            agent.copies.admit(registration.boot.id);
         }
         let message = ToAgent::Registered {
             id: id.clone(),
@@ -71,6 +75,7 @@ impl Master {
             past_tasks_max: self.past_tasks_wanted(),
         };
         self.out.send_agent(written, link, message);
+        self.on_conditions(&id, registration.conditions);
         self.take_lost_frameworks(&principal, &registration.executors, &registration.tasks);
         self.note_frameworks(&id, link, &registration.executors, &registration.tasks);
         self.take_executors(&id, registration.executors);
@@ -279,7 +284,8 @@ impl Master {
         }
     }
 
-    fn take_task(&mut self, id: &AgentId, held: AgentTask, was_unreachable: bool, taken: &mut RegisteredTasks) {
+    fn take_task(&mut self, id: &AgentId, mut held: AgentTask, was_unreachable: bool, taken: &mut RegisteredTasks) {
+        held.unacknowledged.iter_mut().chain([&mut held.latest]).for_each(|status| self.drop_if_machine_fault(status));
         let Some(framework) = self.frameworks.change(&held.key.framework) else { return };
         let completed = framework.completed_on.contains_key(&held.key.task);
         if framework.tasks.get(&held.key.task).map_or(completed, |known| known.agent != *id) {
@@ -450,6 +456,8 @@ mod tests {
             capabilities: Default::default(),
             places: Vec::new(),
             volumes: Vec::new(),
+            conditions: Vec::new(),
+            boot: Default::default(),
         };
         let (message, mut effects) = (FromAgent::Register(Box::new(registration)), Vec::new());
         master.handle(now, Input::Agent { link: LinkId(1), principal: Principal::anonymous(), message }, &mut effects);

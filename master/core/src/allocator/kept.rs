@@ -120,6 +120,7 @@ impl Master {
         let (slot, framework) = (self.roles.active_slot(role, id)?, self.frameworks.get(id)?);
         let is_wanted = !resources.is_empty()
             && agent.may_be_offered()
+            && !agent.conditions.ignored_by.contains(id)
             && framework.has_credit()
             && framework.expiry.until().is_none()
             && framework

@@ -173,6 +173,7 @@ impl<'a> Round<'a> {
         let (mut details, after) = (OfferDetails::new(offer.id.clone()), agent.written);
         let own = agent.executors.keys().filter(|(framework, _)| *framework == offer.framework);
         details.executors.extend(own.map(|(_, executor)| executor.clone()));
+        details.conditions.extend(agent.conditions.failing().cloned());
         if let Some(kept) = kept {
             self.master.hand_out(kept, &offer.resources, &mut details);
         }

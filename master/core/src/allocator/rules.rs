@@ -10,6 +10,8 @@ const MEM_MIN: Scalar = Scalar::from_units(32);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum WhyNot {
     Constraint,
+    /// The framework has launched a task that a condition of the agent affects.
+    Condition,
     /// Another framework has reserved the agent for a period.
     Reserved,
     /// Everything usable is too little for the framework's or the master's minimum.
@@ -125,6 +127,9 @@ pub(crate) fn offerable(
     }
     if agent.reserved_for.as_ref().is_some_and(|(owner, _)| owner != id) {
         return Err(WhyNot::Reserved);
+    }
+    if agent.conditions.ignored_by.contains(id) {
+        return Err(WhyNot::Condition);
     }
     let usable = agent.free.usable_by(role);
     let enough =

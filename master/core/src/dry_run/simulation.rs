@@ -2,13 +2,14 @@
 
 use super::{Cluster, NoRoom, holds_resources};
 use crate::{
-    agents::{is_plain_disk, unused},
+    agents::unused,
     effect::{AgentState, AgentView, TaskView},
     roles::{Roles, Settings},
 };
 use proto_types::{
     AgentId, Principal, ReservationInfo, Resource, Resources, Role, TaskKey,
     agent::AdminState,
+    condition::stopping_all_work,
     resources::{Limits, Quantities},
 };
 use std::{
@@ -30,7 +31,10 @@ impl SimulatedCluster {
     #[must_use]
     pub fn new(cluster: Cluster<'_>, without: &BTreeSet<AgentId>) -> Self {
         let takes_tasks = |(id, agent): &(&AgentId, &Arc<AgentView>)| {
-            agent.state == AgentState::Connected && agent.duty == AdminState::Active && !without.contains(*id)
+            agent.state == AgentState::Connected
+                && agent.duty == AdminState::Active
+                && stopping_all_work(&agent.conditions).is_none()
+                && !without.contains(*id)
         };
         let free: BTreeMap<AgentId, Resources> =
             cluster.agents.iter().filter(takes_tasks).map(|(id, agent)| (id.clone(), free_of(agent))).collect();
@@ -106,7 +110,7 @@ fn free_of(agent: &AgentView) -> Resources {
         resource
     };
     let free = unused(&total_of(agent), &agent.used);
-    free.iter().filter(|resource| !(agent.disk_full && is_plain_disk(resource))).map(pooled).collect()
+    free.iter().map(pooled).collect()
 }
 
 /// The allocator's tree of roles, built again from the agents that stay and their tasks.

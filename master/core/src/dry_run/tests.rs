@@ -46,7 +46,8 @@ impl World {
             reservations: Vec::new(),
             volume_details: Default::default(),
             duty: AdminState::Active,
-            disk_full: false,
+            conditions: Vec::new(),
+            conditions_since: Wall(0),
             silent_since: None,
             unavailability: None,
             used: Resources::default(),
@@ -146,8 +147,9 @@ fn only_active_agents_and_usable_resources_count() {
     world.agent("b").state = AgentState::Unreachable;
     assert_eq!(world.moves(Vec::new()), ["t: no other agent is active"]);
     world.add_agent("c", all);
-    world.agent("c").disk_full = true;
+    world.agent("c").conditions = vec![proto_types::AgentCondition::new(proto_types::ConditionKind::DiskFull, "", "")];
     world.add_agent("d", "cpus(db):1;disk:1");
+    world.add_agent("no-disk", "cpus:1");
     assert_eq!(world.moves(Vec::new()), ["t: needs cpus:1;disk:1, but no other agent has all of that free"]);
     world.add_agent("e", "cpus(web):1;disk:1");
     assert_eq!(world.moves(Vec::new()), ["t -> e"]);

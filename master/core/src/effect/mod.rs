@@ -131,7 +131,10 @@ pub struct AgentView {
     pub volume_details: VolumeDetails,
     /// What operators want of it.
     pub duty: AdminState,
-    pub disk_full: bool,
+    /// What is wrong with its machine, the worst first. Empty unless it is connected.
+    pub conditions: Vec<proto_types::AgentCondition>,
+    /// When a condition that keeps work away last began or ended.
+    pub conditions_since: Wall,
     /// Since when it is known not to answer a ping, although it is connected.
     pub silent_since: Option<Wall>,
     /// When it will not be there; none: nothing is planned.
@@ -148,6 +151,11 @@ pub struct AgentView {
 }
 
 impl AgentView {
+    #[must_use]
+    pub fn condition_kinds(&self) -> std::collections::BTreeSet<proto_types::ConditionKind> {
+        self.conditions.iter().map(|condition| condition.kind).collect()
+    }
+
     #[must_use]
     pub fn is_silent(&self) -> bool {
         self.state == AgentState::Connected && self.silent_since.is_some()

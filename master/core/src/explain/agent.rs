@@ -36,9 +36,12 @@ impl Master {
             )),
             duty => reasons.push(line("duty", format!("it is {}, so nothing is offered", duty.name()), 1)),
         }
-        if agent.disk_full {
-            let message = "its disk is full, so it offers no disk until there is room; remove files there";
-            reasons.push(line("disk_full", message.to_owned(), 1));
+        for condition in agent.conditions.present.iter().filter(|_| agent.state == AgentState::Connected) {
+            reasons.push(line(
+                condition.kind.name(),
+                format!("it {}. {}", condition.kind.title(), condition.reason().trim_end_matches('.')),
+                1,
+            ));
         }
         if let Some(planned) = agent.unavailability {
             let begins = Duration::from_millis(planned.start.0.saturating_sub(self.now.wall.0));

@@ -21,13 +21,16 @@ use crate::{
     roles::owners::user_of,
 };
 use proto_types::{
-    FrameworkId, ResourceName, Role, Scalar, TaskKey,
+    ConditionKind, FrameworkId, ResourceName, Role, Scalar, TaskKey,
     resources::Quantities,
     scheduling::{Explanation, ReasonLine, Refusal, Subject},
     time::Monotonic,
     wording::{self, span},
 };
-use std::time::Duration;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// Agents by what keeps their resources from a framework.
 #[derive(Debug, Default)]
@@ -44,8 +47,8 @@ struct AgentCounts<'a> {
     filtered_until: Option<Monotonic>,
     ignored: u32,
     ignored_until: Option<Monotonic>,
-    /// Those whose disk is full, for people.
-    full: Vec<String>,
+    /// The host names of those whose conditions keep some work away.
+    unfit: BTreeMap<ConditionKind, Vec<&'a str>>,
     offerable: u32,
     /// Those that another framework has reserved.
     reserved: Vec<&'a Agent>,
@@ -156,12 +159,10 @@ impl Master {
             count_of(counts.withheld)
         );
         push(counts.withheld, "guaranteed", withheld);
-        let full = format!(
-            "{} with no disk space to offer because the disk is full: {}",
-            count_of(count(counts.full.iter())),
-            names(counts.full.iter().map(String::as_str))
-        );
-        push(count(counts.full.iter()), "disk_full", full);
+        for (kind, hosts) in &counts.unfit {
+            let (each, names) = (if hosts.len() > 1 { "each of " } else { "" }, names(hosts.iter().copied()));
+            push(count(hosts.iter()), kind.name(), format!("{each}{names} {}", kind.title()));
+        }
         push(
             counts.excluded,
             "constraint",
@@ -212,9 +213,9 @@ impl Master {
     fn count_agents(&self, id: &FrameworkId, framework: &Framework, role: &Role) -> AgentCounts<'_> {
         let mut counts = AgentCounts::default();
         let (room, budget) = (self.room(role), self.budgets.room_for_offers(framework));
-        for (agent_id, agent) in self.agents.iter() {
+        for (_, agent) in self.agents.iter() {
             match agent.state {
-                AgentState::Connected if !agent.may_be_offered() => {
+                AgentState::Connected if agent.duty != proto_types::agent::AdminState::Active => {
                     counts.withdrawn += 1;
                     continue;
                 }
@@ -225,13 +226,15 @@ impl Master {
                     continue;
                 }
             }
-            if agent.disk_full {
-                counts.full.push(format!("{agent_id} ({})", agent.info.hostname));
+            let kinds: BTreeSet<_> = agent.conditions.failing().map(|condition| condition.kind).collect();
+            kinds.into_iter().for_each(|kind| counts.unfit.entry(kind).or_default().push(&agent.info.hostname));
+            if !agent.may_be_offered() {
+                continue;
             }
             match offerable(agent, id, framework, role, (&room, &budget)) {
                 Ok(_) | Err(WhyNot::NoCredit | WhyNot::OffersExpired) => counts.offerable += 1,
-                // The explanation always names a budget.
-                Err(WhyNot::Budget) => {}
+                // The explanation always names a budget and a condition.
+                Err(WhyNot::Budget | WhyNot::Condition) => {}
                 Err(WhyNot::Reserved) => counts.reserved.push(agent),
                 Err(WhyNot::Constraint) => counts.excluded += 1,
                 Err(WhyNot::Limit) => counts.limited += 1,

@@ -80,7 +80,11 @@ impl Master {
         }
         let (agents, code, rule) = match (fitting(&open), fitting(&|agent| agent.free.usable_by(role))) {
             (0, 0) => return None,
-            (0, agents) => (agents, "reserved", "another framework has reserved that room"),
+            (0, agents) => (
+                agents,
+                "reserved",
+                "another framework has reserved that room, or a condition of the agent keeps this one away",
+            ),
             (agents, _) => (agents, "guaranteed", "that room is kept for the guarantees of other roles"),
         };
         Some(line(code, format!("{wanted} are free on {}, but {rule}", count_of(agents)), agents))
@@ -108,7 +112,7 @@ impl Master {
         let away = count(absent.filter(large_enough));
         if away > 0 {
             let message = format!(
-                "needs {wanted} on one agent; {} would have room if not disconnected, drained or deactivated",
+                "needs {wanted} on one agent; {} would have room if not disconnected, broken, drained or deactivated",
                 count_of(away)
             );
             return line("away", message, away);

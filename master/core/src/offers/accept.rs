@@ -4,7 +4,7 @@
 use super::plan::{FieldPath, Plan, Savepoint, Step};
 use crate::{
     CallId, Master,
-    agents::{is_plain_disk, volume_access::OF_SERVICE, volumes::check_mounts},
+    agents::{volume_access::OF_SERVICE, volumes::check_mounts},
     roles::ancestors,
     state::{accounting::Charges, ids::epoch_of},
     tasks::{Task, successors::ChainHeads, validate::validate_task},
@@ -43,6 +43,13 @@ impl Master {
         let refused = !plan.malformed.is_empty() || plan.verdicts.iter().any(|verdict| verdict.result.is_err());
         if accept.all_or_nothing && refused {
             abort(&mut plan);
+        }
+        for agent in &plan.unfit_agents {
+            self.agents
+                .change_unseen(agent)
+                .into_iter()
+                .for_each(|agent| _ = agent.conditions.ignored_by.insert(id.clone()));
+            self.agents.account(agent);
         }
         for step in std::mem::take(&mut plan.steps) {
             self.carry_out(principal, id, step);
@@ -114,7 +121,8 @@ impl Master {
             return Err(reject(RejectionKind::Invalid, format!("{at}.offer_ids"), message));
         };
         let Some(agent) = self.agents.get(&agent_id).filter(|agent| agent.may_be_offered()) else {
-            let message = format!("agent {agent_id} is not connected, or an operator took it out of service");
+            let message =
+                format!("agent {agent_id} is not connected or is broken, or an operator took it out of service");
             return Err(reject(RejectionKind::AgentGone, at.to_string(), message));
         };
         plan.offers.extend(acceptance.offers.iter().cloned());
@@ -244,9 +252,12 @@ impl Master {
         if let Some(volume) = self.closed_volume(id, &step.agent, &need) {
             return Err(reject(RejectionKind::Invalid, field(), format!("volume {volume} {OF_SERVICE}")));
         }
-        if self.agents.get(&step.agent).is_some_and(|agent| agent.disk_full) && need.iter().any(is_plain_disk) {
-            let message = format!("the disk of agent {} is full; launch tasks that need disk elsewhere", step.agent);
-            return Err(Rejection { kind: RejectionKind::Conflict, field: field(), message, free: None });
+        if let Some(condition) =
+            self.condition_against(&step.agent, (id, task), executor.filter(|executor| !executor.id.is_built_in()))
+        {
+            plan.unfit_agents.push(step.agent.clone());
+            let message = format!("agent {} {}. {}", step.agent, condition.kind.title(), condition.reason());
+            return Err(reject(RejectionKind::AgentGone, at.to_string(), message));
         }
         // What is reserved for the role itself counts as its own already.
         let own = |resource: &&Resource| resource.kind.reservation.as_ref().is_some_and(|of| of.role == step.role);

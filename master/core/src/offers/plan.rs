@@ -18,6 +18,8 @@ pub(crate) type FieldPath<'a> = fmt::Arguments<'a>;
 
 #[derive(Debug, Default)]
 pub(crate) struct Plan {
+    /// The agents whose conditions have refused a task.
+    pub(super) unfit_agents: Vec<AgentId>,
     pub(crate) steps: Vec<Step>,
     /// Tasks that were left out as malformed: they count as refused.
     pub(crate) malformed: BTreeSet<TaskPosition>,

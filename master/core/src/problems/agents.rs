@@ -1,6 +1,6 @@
-//! Agents that are away, have a full disk or unreserved volumes, or drain for too long.
+//! Agents that are away, have conditions or unreserved volumes, or drain for too long.
 
-use super::{SINGLE_MAX, SUBJECTS_MAX, after, names, volumes, volumes_at_stake};
+use super::{SINGLE_MAX, SUBJECTS_MAX, after, conditions, names, volumes, volumes_at_stake};
 use crate::effect::{AgentState, AgentView};
 use proto_types::{
     AgentId,
@@ -39,7 +39,6 @@ pub(super) struct Agents {
 struct Watched {
     view: Arc<AgentView>,
     away_since: Option<Wall>,
-    full_since: Option<Wall>,
     draining_since: Option<Wall>,
 }
 
@@ -60,11 +59,11 @@ impl Agents {
         // A drained agent is expected to be switched off.
         let is_away = !is_connected && !matches!(view.duty, AdminState::Drained(_));
         let away_since = is_away.then(|| before.and_then(|old| old.away_since).unwrap_or(view.since));
-        let full_since = (is_connected && view.disk_full).then(|| before.and_then(|old| old.full_since).unwrap_or(now));
         let is_draining = matches!(view.duty, AdminState::Draining(_));
         let draining_since = is_draining.then(|| before.and_then(|old| old.draining_since).unwrap_or(now));
-        if away_since.or(full_since).or(draining_since).or(view.silent_since).or(unreserved_since(view)).is_some() {
-            self.watched.insert(id.clone(), Watched { view: Arc::clone(view), away_since, full_since, draining_since });
+        let since = away_since.or(draining_since).or(view.silent_since).or(unreserved_since(view));
+        if since.is_some() || !view.conditions.is_empty() {
+            self.watched.insert(id.clone(), Watched { view: Arc::clone(view), away_since, draining_since });
         }
     }
 
@@ -102,22 +101,26 @@ impl Agents {
                 .collect();
             match cases.len() > SINGLE_MAX {
                 true => problems.push(many.problem(&cases)),
-                false => problems.extend(cases.iter().map(|case| one(case, &self.argument(case)))),
+                false => problems.extend(cases.iter().map(|case| one(case, &self.argument(case.id, case.view)))),
             }
         };
         report(&|agent| agent.unreachable_since(now), unreachable, MANY_UNREACHABLE);
-        report(&|agent| agent.full_since, disk_full, MANY_FULL);
         report(&|agent| agent.overdue_since(now), drain_overdue, MANY_OVERDUE);
         report(&|agent| unreserved_since(&agent.view), unreserved_volumes, MANY_UNRESERVED);
+        let unfit = self.watched.iter().filter(|(_, agent)| !agent.view.conditions.is_empty());
+        problems.extend(conditions::problems(
+            unfit.map(|(id, agent)| (id, &*agent.view, self.argument(id, &agent.view))),
+            now,
+        ));
         problems
     }
 
     /// The word that names this agent, and no other, in a command.
-    fn argument(&self, case: &AffectedAgent<'_>) -> String {
-        let hostname = case.view.info.hostname.as_str();
+    fn argument(&self, id: &AgentId, view: &AgentView) -> String {
+        let hostname = view.info.hostname.as_str();
         let is_clear = hostname.starts_with(|first: char| first.is_ascii_alphanumeric())
             && self.hostnames.get(&hostname.to_ascii_lowercase()) == Some(&1);
-        shell_word(if is_clear { hostname } else { case.id.as_str() }).into_owned()
+        shell_word(if is_clear { hostname } else { id.as_str() }).into_owned()
     }
 }
 
@@ -206,15 +209,6 @@ fn unreserved_volumes(case: &AffectedAgent<'_>, agent: &str) -> Problem {
     case.problem(ProblemKind::Volume, "has volumes without a reservation", reason, remedy)
 }
 
-fn disk_full(case: &AffectedAgent<'_>, agent: &str) -> Problem {
-    let reason = format!(
-        "The disk of its work directory has less than 200 MiB free, or no room for more files. The agent has {}, and \
-         offers no disk until there is room. Remove files there, or stop the task that fills the disk.",
-        case.tasks()
-    );
-    case.problem(ProblemKind::DiskFull, "has a full disk", reason, format!("proffer top --agent {agent} --sort disk"))
-}
-
 fn drain_overdue(case: &AffectedAgent<'_>, agent: &str) -> Problem {
     let (drain, tasks) = (case.view.duty.drain().unwrap_or_default(), case.tasks());
     let (reason, remedy) = if case.view.state != AgentState::Connected {
@@ -246,13 +240,6 @@ const MANY_UNREACHABLE: GroupWording = GroupWording {
     state: "are unreachable",
     advice: "Check whether a shared network or power supply has failed.",
     remedy: "proffer agents",
-};
-
-const MANY_FULL: GroupWording = GroupWording {
-    kind: ProblemKind::DiskFull,
-    state: "have a full disk",
-    advice: "They offer no disk until there is room.",
-    remedy: "proffer top --sort disk",
 };
 
 const MANY_OVERDUE: GroupWording = GroupWording {

@@ -7,6 +7,7 @@
 mod agents;
 mod clocks;
 mod cluster;
+mod conditions;
 mod demands;
 mod machines;
 mod outages;

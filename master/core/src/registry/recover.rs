@@ -53,6 +53,7 @@ impl Master {
             shared_resources: Default::default(),
             last_marked: None,
             missing_agents: None,
+            unknown_users: Default::default(),
             last_removal: None,
             adoption: None,
             later_epoch: None,

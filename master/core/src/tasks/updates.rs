@@ -51,6 +51,7 @@ impl Master {
             let output = status.take_output().map(|output| ((key.task.clone(), status.sequence), output));
             frameworks.entry(key.framework.clone()).or_default().extend(output);
             self.note_reclaim(&key, &mut status);
+            self.drop_if_machine_fault(&mut status);
             self.take_update(&key, self.with_cause(agent, status));
             self.sync_accounts(&key);
         }

@@ -54,6 +54,8 @@ fn register_old_agent(world: &mut World) {
         capabilities: Default::default(),
         places: Vec::new(),
         volumes: Vec::new(),
+        conditions: Vec::new(),
+        boot: Default::default(),
     };
     world.say(&agent, FromAgent::Register(Box::new(registration)));
 }

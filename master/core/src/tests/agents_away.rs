@@ -50,7 +50,7 @@ fn late_answers_keep_an_agent_but_repeated_ones_do_not() {
     {
         for number in numbers {
             world.advance(Duration::from_secs(5));
-            world.say(&agent, FromAgent::Pong { number, disk_full: false });
+            world.say(&agent, FromAgent::Pong { number, conditions: Vec::new() });
         }
         assert_eq!(agent_state(&world, &agent.id), expected);
     }
@@ -243,6 +243,8 @@ fn a_registration_that_comes_late_on_an_older_link_changes_nothing() {
         capabilities: Default::default(),
         places: Vec::new(),
         volumes: Vec::new(),
+        conditions: Vec::new(),
+        boot: Default::default(),
     };
     let late = AgentHandle { id: agent.id, link: LinkId(old) };
     world.say(&late, FromAgent::Register(Box::new(registration)));

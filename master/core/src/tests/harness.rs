@@ -35,6 +35,8 @@ pub(super) struct World {
     pub(super) places: Vec<proto_types::link::KeptPlace>,
     /// The volumes that agents report when they register.
     pub(super) volumes: Vec<proto_types::VolumeInfo>,
+    /// The boot that agents report when they register.
+    pub(super) boot: proto_types::link::Boot,
     /// Who subscribes the next schedulers.
     pub(super) subscriber: Principal,
     shown: Shown,
@@ -124,6 +126,7 @@ impl World {
             operator_replies: BTreeMap::new(),
             places: Vec::new(),
             volumes: Vec::new(),
+            boot: Default::default(),
             subscriber: principal("scheduler"),
             shown: Shown::default(),
             next: 0,
@@ -202,7 +205,7 @@ impl World {
                 let pings = self.to_agents.entry(agent.link).or_default().iter();
                 let last = pings.rev().find_map(|m| if let ToAgent::Ping(n) = m { Some(*n) } else { None });
                 if let Some(number) = last {
-                    self.say(agent, FromAgent::Pong { number, disk_full: false });
+                    self.say(agent, FromAgent::Pong { number, conditions: Vec::new() });
                 }
             }
         }
@@ -223,6 +226,20 @@ impl World {
         tasks: Vec<AgentTask>,
         executors: Vec<AgentExecutor>,
     ) -> AgentHandle {
+        let link = self.send_registration(id, resources, tasks, executors);
+        match self.to_agents[&link].iter().find(|m| matches!(m, ToAgent::Registered { .. } | ToAgent::Refused { .. })) {
+            Some(ToAgent::Registered { id, .. }) => AgentHandle { id: id.clone(), link },
+            other => panic!("not registered: {other:?}"),
+        }
+    }
+
+    pub(super) fn send_registration(
+        &mut self,
+        id: Option<&AgentId>,
+        resources: &str,
+        tasks: Vec<AgentTask>,
+        executors: Vec<AgentExecutor>,
+    ) -> LinkId {
         let link = LinkId(self.number());
         let info = AgentInfo {
             hostname: format!("host{}", link.0),
@@ -241,13 +258,12 @@ impl World {
             capabilities: Capabilities::AGENT,
             places: self.places.clone(),
             volumes: self.volumes.clone(),
+            conditions: Vec::new(),
+            boot: self.boot.clone(),
         };
         let message = FromAgent::Register(Box::new(registration));
         self.give(Input::Agent { link, principal: principal("agent"), message });
-        match self.to_agents[&link].iter().find(|m| matches!(m, ToAgent::Registered { .. } | ToAgent::Refused { .. })) {
-            Some(ToAgent::Registered { id, .. }) => AgentHandle { id: id.clone(), link },
-            other => panic!("not registered: {other:?}"),
-        }
+        link
     }
 
     pub(super) fn say(&mut self, agent: &AgentHandle, message: FromAgent) {

@@ -3,7 +3,6 @@ use crate::{LinkId, OperatorCall, OperatorReply, RoleChange};
 use proto_types::{
     Offer, ResourceName, Resources, Scalar,
     constraints::{Constraint, OfferConstraints, Predicate, Selector},
-    link::FromAgent,
     resources::{Limits, Quantities},
     scheduling::{Call, Credit, Event, Refusal, Subject, Wants},
     weight::{BATCH_MAX, Weigh as _},
@@ -172,33 +171,6 @@ fn who_holds_the_resources_is_named_with_amounts() {
     assert!(why.starts_with(expected), "{why}");
     let holder = "framework hog (F1-1) uses cpus:1 and holds cpus:7;mem:2048 in unanswered offers";
     assert!(why.contains(holder), "{why}");
-}
-
-#[test]
-fn disk_is_not_offered_while_it_is_full() {
-    let mut world = World::new();
-    let scheduler = world.scheduler("f", &["*"]);
-    let agent = world.agent("cpus:4;disk:100;disk(a):50");
-    let disk = |world: &mut World, disk_full| world.say(&agent, FromAgent::Pong { number: 0, disk_full });
-    world.allocate();
-    let offers = world.offers(&scheduler);
-    disk(&mut world, true);
-    let verdicts = world.accept(&scheduler, &offers, vec![launch(&[task("t", "cpus:1;disk:10"), task("u", "cpus:1")])]);
-    let message = &verdicts[0].result.as_ref().unwrap_err().message;
-    assert_eq!(message, "the disk of agent A1-1 is full; launch tasks that need disk elsewhere");
-    assert!(verdicts[1].result.is_ok(), "it needs none");
-    world.allocate();
-    assert_eq!(world.offered(&scheduler), ["cpus:3"]);
-    let why = world.explain(&scheduler, Subject::Framework);
-    assert!(
-        why.contains("disk_full: role *: 1 agent with no disk space to offer because the disk is full: A1-1 (host2)"),
-        "{why}"
-    );
-    disk(&mut world, false);
-    let offers = world.offers(&scheduler);
-    world.decline(&scheduler, &offers, Duration::ZERO);
-    world.allocate();
-    assert_eq!(world.offered(&scheduler), ["cpus:3;disk:100"]);
 }
 
 #[test]

@@ -85,6 +85,8 @@ pub(super) fn try_register(world: &mut World, id: &AgentId) -> AgentHandle {
         capabilities: Default::default(),
         places: Vec::new(),
         volumes: Vec::new(),
+        conditions: Vec::new(),
+        boot: Default::default(),
     };
     world.say(&agent, FromAgent::Register(Box::new(registration)));
     agent

@@ -119,15 +119,21 @@ fn many_agents_are_one_problem_and_drained_agents_are_none() {
 fn a_command_names_an_agent_by_id_if_its_hostname_is_ambiguous() {
     let mut monitored = Monitored::new();
     let agent = monitored.world.agent("cpus:1");
-    monitored.world.say(&agent, FromAgent::Pong { number: 0, disk_full: true });
+    monitored.world.say(
+        &agent,
+        FromAgent::Pong {
+            number: 0,
+            conditions: vec![proto_types::AgentCondition::new(proto_types::ConditionKind::DiskFull, "", "")],
+        },
+    );
     let full = monitored.only();
     assert_eq!((&*full.title, full.remedy.contains(" host1 ")), ("Agent host1 has a full disk", true));
-    let twin = AgentView { disk_full: false, ..AgentView::clone(&monitored.agents[&agent.id]) };
+    let twin = AgentView { conditions: Vec::new(), ..AgentView::clone(&monitored.agents[&agent.id]) };
     monitored.detector.note_agent(&"twin".parse().unwrap(), None, Some(&Arc::new(twin)), monitored.world.now);
     monitored.skip(5);
     let later = monitored.only();
     assert_eq!((later.since, later.remedy.contains(agent.id.as_str())), (full.since, true));
-    monitored.world.say(&agent, FromAgent::Pong { number: 0, disk_full: false });
+    monitored.world.say(&agent, FromAgent::Pong { number: 0, conditions: Vec::new() });
     assert_eq!(monitored.problems(), []);
 }
 

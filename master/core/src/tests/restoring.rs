@@ -26,6 +26,8 @@ fn come_back(world: &mut World, id: &str, epoch: u64, tasks: Vec<AgentTask>) -> 
         capabilities: Default::default(),
         places: Vec::new(),
         volumes: Vec::new(),
+        conditions: Vec::new(),
+        boot: Default::default(),
     };
     world.say(&agent, FromAgent::Register(Box::new(registration)));
     agent

@@ -8,8 +8,9 @@ use proto_types::{
 use std::{cmp::Reverse, collections::BTreeMap};
 
 /// These stay when a missing agent or machine returns.
-const INDEPENDENT: [Kind; 7] = [
+const INDEPENDENT: [Kind; 8] = [
     Kind::AgentSetup,
+    Kind::AgentCondition,
     Kind::CertificateExpiring,
     Kind::ClockDifference,
     Kind::CrashLoop,

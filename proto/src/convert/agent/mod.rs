@@ -1,5 +1,6 @@
 //! Converts the descriptions of agents.
 
+pub(crate) mod condition;
 pub(crate) mod drain;
 pub(crate) mod reservation;
 

@@ -3,7 +3,7 @@
 use super::offer;
 use crate::{
     convert::{
-        Invalid,
+        Invalid, conditions_from_wire, conditions_to_wire,
         field_path::{FieldPath, list},
         resources::{quantities, quantities_to_wire},
         text::{ids, millis, optional_id, or_empty, texts, to_millis},
@@ -22,11 +22,13 @@ pub(crate) fn offers(wire: Vec<v1::Offer>, at: &FieldPath<'_>) -> Result<Event, 
     for (index, mut wire) in wire.into_iter().enumerate() {
         let at = at.index(index);
         let (executors, kept, time_limit) = (take(&mut wire.executor_ids), take(&mut wire.kept), wire.time_limit_ms);
+        let conditions = conditions_from_wire(&wire.conditions);
         let offer = offer(wire, &at)?;
         let mut details = OfferDetails::new(offer.id.clone());
         details.executors = ids(executors, &at.field("executor_ids"))?;
         details.kept = list(kept, &at.field("kept"), kept_room)?;
         details.time_limit = time_limit.map(millis);
+        details.conditions = conditions;
         all_details.extend((!details.is_empty()).then_some(details));
         offers.push(offer);
     }
@@ -47,6 +49,7 @@ pub(crate) fn offers_to_wire(offers: &[Offer], details: &[OfferDetails]) -> v1::
             executor_ids: texts(&details.executors),
             kept: details.kept.iter().map(Into::into).collect(),
             time_limit_ms: details.time_limit.map(to_millis),
+            conditions: conditions_to_wire(&details.conditions),
             ..offer.into()
         },
     };

@@ -11,7 +11,7 @@ use crate::{
 };
 use prost::Message;
 use proto_types::{
-    GpuDevice, JobDetails, JobStart, Labels, Scalar, TaskOptions,
+    GpuDevice, JobDetails, JobStart, Labels, ResolvedImage, Scalar, TaskOptions,
     ipc::PrivateIpc,
     limits::{Limit, ResourceLimits},
     old_forms::{self, Contradiction},
@@ -70,6 +70,8 @@ fn take_fields(wire: &mut v1::TaskInfo, at: &FieldPath<'_>) -> Result<TaskOption
         avoided_gpus: optional(wire.avoided_gpus.take(), &at.field("avoided_gpus"), |avoided, at| {
             gpus(avoided.gpus, &at.field("gpus"))
         })?,
+        stop_without_agent: wire.stop_without_agent_ms.take().map(text::millis),
+        kept_image_digests: digests(mem::take(&mut wire.kept_image_digests), &at.field("kept_image_digests"))?,
     })
 }
 
@@ -110,6 +112,8 @@ pub(super) fn fields(options: &TaskOptions) -> v1::TaskInfo {
         pinned_image: options.pinned_image.as_deref().cloned().map(Into::into),
         pinned_gpus: gpus_to_wire(&options.pinned_gpus),
         avoided_gpus: options.avoided_gpus.as_deref().map(|gpus| v1::AvoidedGpus { gpus: gpus_to_wire(gpus) }),
+        stop_without_agent_ms: options.stop_without_agent.map(text::to_millis),
+        kept_image_digests: options.kept_image_digests.clone(),
         ..v1::TaskInfo::default()
     }
 }
@@ -154,6 +158,18 @@ fn gpus(names: Vec<String>, at: &FieldPath<'_>) -> Result<Vec<GpuDevice>, Invali
         return Err(at.invalid(format_args!("has {} GPUs, but at most {GPUS_MAX} are allowed", names.len())));
     }
     list(names, at, |name, at| GpuDevice::new(&name).map_err(|why| at.invalid(why)))
+}
+
+/// They do not count towards the size of a task.
+fn digests(digests: Vec<String>, at: &FieldPath<'_>) -> Result<Vec<String>, Invalid> {
+    let most = TaskOptions::KEPT_IMAGES_MAX;
+    if digests.len() > most {
+        return Err(at.invalid(format_args!("has {} digests, but at most {most} are allowed", digests.len())));
+    }
+    list(digests, at, |digest, at| match ResolvedImage::is_reportable(&digest) {
+        true => Ok(digest),
+        false => Err(at.invalid("must be a digest, such as sha256:…")),
+    })
 }
 
 fn gpus_to_wire(gpus: &[GpuDevice]) -> Vec<String> {

@@ -71,6 +71,8 @@ fn task_status(mut wire: v1::TaskStatus, unsaid: Source, at: &FieldPath<'_>) -> 
         labels: text::labels(wire.labels, &at.field("labels"))?,
     };
     status.set_image(optional(wire.image, &at.field("image"), resolved_image)?.as_ref());
+    status
+        .set_machine_fault(wire.machine_fault.as_ref().and_then(crate::convert::agent::condition::condition).as_ref());
     if let Some(output) = wire.output {
         status.set_output(&TaskOutput::new(output.stdout, output.stderr));
     }
@@ -175,8 +177,11 @@ impl From<TaskStatus> for v1::TaskStatus {
     fn from(mut status: TaskStatus) -> Self {
         let image = status.image().map(Into::into);
         status.set_image(None);
+        let machine_fault = status.machine_fault().as_ref().map(Into::into);
+        status.set_machine_fault(None);
         Self {
             image,
+            machine_fault,
             output: status.take_output().map(|output| v1::TaskOutput { stdout: output.stdout, stderr: output.stderr }),
             usage: status.usage().map(usage_to_wire),
             node_failure: status.node_failure().unwrap_or_default().to_owned(),

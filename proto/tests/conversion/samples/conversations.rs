@@ -6,8 +6,8 @@ use proptest::{
     option,
 };
 use proto_types::{
-    Epoch, ExecutorId, FrameworkId, GpuDevice, Rejection, RejectionKind, SessionId, TaskId, TaskInfo, TaskKey,
-    TaskOptions,
+    AgentCondition, ConditionKind, Epoch, ExecutorId, FrameworkId, GpuDevice, Rejection, RejectionKind, SessionId,
+    TaskId, TaskInfo, TaskKey, TaskOptions,
     agent::Drain,
     capabilities::Capabilities,
     control::{PreemptionSignal, TaskControl},
@@ -136,10 +136,10 @@ fn demand() -> BoxedStrategy<Demand> {
 }
 
 fn offer_with_details() -> BoxedStrategy<Event> {
-    (offer(), vec(id(), 0..3), id(), quantities(), option::of(duration()))
-        .prop_map(|(offer, executors, task, amounts, limit)| {
+    (offer(), vec(id(), 0..3), id(), quantities(), option::of(duration()), conditions())
+        .prop_map(|(offer, executors, task, amounts, limit, conditions)| {
             let mut details = OfferDetails::new(offer.id.clone());
-            (details.executors, details.time_limit) = (executors, limit);
+            (details.executors, details.time_limit, details.conditions) = (executors, limit, conditions);
             let purposes = [KeptFor::Demand("/db".to_owned()), KeptFor::PlaceOf(task)];
             details.kept = purposes.map(|purpose| KeptRoom::new(purpose, amounts.clone())).into();
             Event::Offers(vec![offer], vec![details])
@@ -280,8 +280,19 @@ fn registration() -> impl Strategy<Value = Registration> {
     });
     let info = agent_info(resources());
     let held = (vec(held_task(), 0..3), vec(executor, 0..2), vec(kept_place(), 0..2), vec(volume_info(), 0..2));
-    (option::of(id()), option::of(id()), info, any::<u64>(), held, any::<u32>()).prop_map(
-        |(id, cluster, info, epoch, (tasks, executors, places, volumes), task_format)| Registration {
+    let machine = (conditions(), "[a-f-]{0,36}", any::<bool>()).boxed();
+    (option::of(id()), option::of(id()), info, any::<u64>(), held, any::<u32>(), machine).prop_map(
+        |(
+            id,
+            cluster,
+            info,
+            epoch,
+            (tasks, executors, places, volumes),
+            task_format,
+            (conditions, boot, was_refused_as_copy),
+        )| Registration {
+            conditions,
+            boot: proto_types::link::Boot { id: boot, was_refused_as_copy },
             id,
             cluster,
             info,
@@ -294,6 +305,11 @@ fn registration() -> impl Strategy<Value = Registration> {
             volumes,
         },
     )
+}
+
+fn conditions() -> BoxedStrategy<Vec<AgentCondition>> {
+    let condition = (prop::sample::select(ConditionKind::ALL), text(), text());
+    vec(condition.prop_map(|(kind, subject, message)| AgentCondition::new(kind, &subject, &message)), 0..3).boxed()
 }
 
 fn volume_info() -> impl Strategy<Value = proto_types::VolumeInfo> {
@@ -353,7 +369,8 @@ pub(crate) fn from_agent() -> impl Strategy<Value = FromAgent> {
         // Together they would not fit on the stack of a test.
         registration().prop_map(|registration| FromAgent::Register(Box::new(registration))).boxed(),
         vec((id(), task_status()), 0..3).prop_map(FromAgent::Updates),
-        (any::<u64>(), any::<bool>()).prop_map(|(number, disk_full)| FromAgent::Pong { number, disk_full }),
+        (any::<u64>(), conditions()).prop_map(|(number, conditions)| FromAgent::Pong { number, conditions }),
+        (word(), any::<bool>()).prop_map(|(name, is_known)| FromAgent::UserLookedUp { name, is_known }),
         executor_message().prop_map(FromAgent::Message),
         vec(id(), 0..3).prop_map(FromAgent::VolumesWiped),
         vec(past_task(), 0..3).prop_map(FromAgent::Past).boxed(),
@@ -372,6 +389,7 @@ pub(crate) fn to_agent() -> impl Strategy<Value = ToAgent> {
         RefusedReason::Gone,
         RefusedReason::Invalid,
         RefusedReason::NotLeader,
+        RefusedReason::Copy,
     ]);
     let launch = (id(), option::of("[a-z]{1,6}"), role(), launch("task".to_owned()))
         .prop_map(|(framework, user, role, launch)| AgentLaunch { framework, user, role, launch });
@@ -393,7 +411,7 @@ pub(crate) fn to_agent() -> impl Strategy<Value = ToAgent> {
             }
         ),
         vec((key(), any::<u64>()), 0..3).prop_map(ToAgent::Acknowledge),
-        any::<u64>().prop_map(ToAgent::Ping),
+        prop_oneof![any::<u64>().prop_map(ToAgent::Ping), word().prop_map(ToAgent::LookUpUser)],
         id().prop_map(ToAgent::ShutdownFramework),
         executor_message().prop_map(ToAgent::Message),
         (id(), control()).prop_map(|(framework, control)| ToAgent::ControlTask(framework, control)),

@@ -2,6 +2,7 @@
 
 pub mod agent;
 pub mod attributes;
+pub mod condition;
 pub mod drain;
 pub(crate) mod gpu;
 pub mod host_list;

@@ -12,6 +12,8 @@ pub enum ProblemKind {
     DiskFull,
     /// An agent's machine lacks something that tasks need, such as a cgroup controller.
     AgentSetup,
+    /// An agent has another condition than a full disk.
+    AgentCondition,
     /// A drain takes longer than it should.
     DrainOverdue,
     /// The leader changes often.
@@ -96,10 +98,11 @@ pub struct Problem {
 
 impl ProblemKind {
     /// Every kind that has a name of its own.
-    pub const ALL: [Self; 28] = [
+    pub const ALL: [Self; 29] = [
         Self::AgentUnreachable,
         Self::DiskFull,
         Self::AgentSetup,
+        Self::AgentCondition,
         Self::DrainOverdue,
         Self::LeaderChanges,
         Self::ClockDifference,
@@ -134,6 +137,7 @@ impl ProblemKind {
             Self::AgentUnreachable => "agent_unreachable",
             Self::DiskFull => "disk_full",
             Self::AgentSetup => "agent_setup",
+            Self::AgentCondition => "agent_condition",
             Self::DrainOverdue => "drain_overdue",
             Self::LeaderChanges => "leader_changes",
             Self::ClockDifference => "clock_difference",

@@ -152,19 +152,21 @@ pub struct OfferDetails {
     pub kept: Vec<KeptRoom>,
     /// Another demand waits for this room, so tasks need a `max_completion_time` of at most this. None: no limit.
     pub time_limit: Option<Duration>,
+    /// Conditions that keep some tasks away from the agent. The master rejects the tasks that they affect.
+    pub conditions: Vec<crate::AgentCondition>,
 }
 
 impl OfferDetails {
     /// Details that say nothing.
     #[must_use]
     pub const fn new(offer: OfferId) -> Self {
-        Self { offer, executors: Vec::new(), kept: Vec::new(), time_limit: None }
+        Self { offer, executors: Vec::new(), kept: Vec::new(), time_limit: None, conditions: Vec::new() }
     }
 
     /// Whether they say nothing.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
-        self.executors.is_empty() && self.kept.is_empty() && self.time_limit.is_none()
+        self.executors.is_empty() && self.kept.is_empty() && self.time_limit.is_none() && self.conditions.is_empty()
     }
 }
 

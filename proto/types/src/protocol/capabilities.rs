@@ -15,6 +15,8 @@ pub enum Capability {
     SwitchesUsers,
     /// An agent can give owners their own `/tmp`.
     PrivateTmp,
+    /// An agent answers whether its machine knows a Unix user.
+    UserLookups,
 }
 
 impl Capability {
@@ -26,6 +28,7 @@ impl Capability {
         Self::UnixIds,
         Self::SwitchesUsers,
         Self::PrivateTmp,
+        Self::UserLookups,
     ];
 
     const fn bit(self) -> u32 {
@@ -41,8 +44,11 @@ impl Capabilities {
     /// Those of this release's masters.
     pub const MASTER: Self = Self(0).with(Capability::TaskControl).with(Capability::Demands);
     /// Those of this release's agents, on any machine.
-    pub const AGENT: Self =
-        Self(0).with(Capability::TaskControl).with(Capability::VolumeTransfers).with(Capability::UnixIds);
+    pub const AGENT: Self = Self(0)
+        .with(Capability::TaskControl)
+        .with(Capability::VolumeTransfers)
+        .with(Capability::UnixIds)
+        .with(Capability::UserLookups);
     /// Those of this release's built-in executor.
     pub const EXECUTOR: Self = Self(0).with(Capability::TaskControl).with(Capability::UnixIds);
 

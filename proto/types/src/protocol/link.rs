@@ -1,8 +1,8 @@
 //! The messages between a master and an agent. `proto/v1/agent.proto` is their wire form.
 
 use crate::{
-    AgentId, AgentInfo, ClusterId, Epoch, ExecutorId, FrameworkId, KillPolicy, Resources, Role, TaskInfo, TaskKey,
-    TaskOptions, TaskStatus, VolumeId, VolumeInfo,
+    AgentCondition, AgentId, AgentInfo, ClusterId, Epoch, ExecutorId, FrameworkId, KillPolicy, Resources, Role,
+    TaskInfo, TaskKey, TaskOptions, TaskStatus, VolumeId, VolumeInfo,
     capabilities::Capabilities,
     control::TaskControl,
     task::{ExecutorInfo, Launch},
@@ -20,8 +20,15 @@ pub enum FromAgent {
     Pong {
         /// As in the latest ping.
         number: u64,
-        /// Whether the disk with the agent's work directory is full.
-        disk_full: bool,
+        /// All present conditions of its machine.
+        conditions: Vec<AgentCondition>,
+    },
+    /// The answer to [`ToAgent::LookUpUser`].
+    UserLookedUp {
+        /// As in the question.
+        name: String,
+        /// Whether the machine knows that user.
+        is_known: bool,
     },
     /// Bytes from an executor.
     Message(ExecutorMessage),
@@ -111,6 +118,19 @@ pub struct Registration {
     pub places: Vec<KeptPlace>,
     /// The persistent volumes on its disk.
     pub volumes: Vec<VolumeInfo>,
+    /// All present conditions of its machine.
+    pub conditions: Vec<AgentCondition>,
+    /// What tells it from a copy of its disk.
+    pub boot: Boot,
+}
+
+/// The running system of an agent's machine.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Boot {
+    /// The kernel's boot id. Empty: unknown.
+    pub id: String,
+    /// Whether a master has refused this agent as a copy. A new leader would not know.
+    pub was_refused_as_copy: bool,
 }
 
 /// The resources of an ended task with [`TaskOptions::keep_place`].
@@ -218,6 +238,8 @@ pub enum ToAgent {
     ControlTask(FrameworkId, TaskControl),
     /// Remove the data of these volumes: they are no more.
     WipeVolumes(Vec<VolumeId>),
+    /// Does the machine know this Unix user? Only for agents with that capability.
+    LookUpUser(String),
 }
 
 /// Tasks for an agent to start.
@@ -244,6 +266,8 @@ pub enum RefusedReason {
     Invalid,
     /// The master leads no more.
     NotLeader,
+    /// Another machine has its id, and still answers.
+    Copy,
 }
 
 // The names in 0.2.

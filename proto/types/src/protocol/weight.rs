@@ -74,7 +74,8 @@ impl Weigh for NumberedEvent {
 
 impl Weigh for crate::demand::OfferDetails {
     fn weight(&self) -> usize {
-        (self.executors.len() + self.kept.len()) * 2 * BASE
+        let conditions = self.conditions.iter().map(|one| BASE + texts([&one.subject, &one.message]));
+        (self.executors.len() + self.kept.len()) * 2 * BASE + conditions.sum::<usize>()
     }
 }
 

@@ -38,6 +38,10 @@ pub struct TaskOptions {
     pub pinned_gpus: Vec<GpuDevice>,
     /// Makes the agent choose among its last GPUs, and take the listed ones only if it must, in their order.
     pub avoided_gpus: Option<Vec<GpuDevice>>,
+    /// The built-in executor stops the task when it has had no agent for this long.
+    pub stop_without_agent: Option<Duration>,
+    /// The digests of further images that the agent must keep for the task's app.
+    pub kept_image_digests: Vec<String>,
 }
 
 /// What prologs and epilogs learn about a job. They never see a task's variables, which the job's owner chooses.
@@ -67,6 +71,12 @@ pub enum JobStart {
 impl TaskOptions {
     /// The longest [`Self::keep_place`].
     pub const KEEP_PLACE_MAX: Duration = Duration::from_secs(600);
+
+    /// The most [`Self::kept_image_digests`].
+    pub const KEPT_IMAGES_MAX: usize = 64;
+
+    /// The shortest [`Self::stop_without_agent`]. It leaves time for a restart of the agent, and for its heartbeats.
+    pub const STOP_WITHOUT_AGENT_MIN: Duration = Duration::from_secs(15);
 
     /// Only the options that say whose the task is.
     #[must_use]

@@ -110,6 +110,8 @@ fn inputs() -> Result<Vec<Input>> {
             capabilities: Default::default(),
             places: Vec::new(),
             volumes: Vec::new(),
+            conditions: Vec::new(),
+            boot: Default::default(),
         };
         let (link, principal) = (LinkId(index as u64 + 1), Principal::anonymous());
         inputs.push(Input::Agent { link, principal, message: FromAgent::Register(Box::new(registration)) });

@@ -9,8 +9,11 @@ use e2e::{
     process::descendants,
     wait::until,
 };
-use nix::fcntl::{Flock, FlockArg};
-use proffer_proto::v1::{KillRequest, ListAgentsRequest, Offer, Reason, TaskInfo, TaskState};
+use nix::{
+    fcntl::{Flock, FlockArg},
+    mount::{MsFlags, mount},
+};
+use proffer_proto::v1::{KillRequest, ListAgentsRequest, Reason, TaskInfo, TaskState};
 use std::{
     collections::BTreeSet,
     fs::{self, File},
@@ -18,7 +21,7 @@ use std::{
 };
 
 /// What the agent says when it cannot write its journal.
-const CANNOT_WRITE: &str = "the agent pauses until it can write the journal again";
+const CANNOT_WRITE: &str = "the agent takes no tasks until it can write the journal again";
 
 struct World {
     scheduler: Scheduler,
@@ -123,42 +126,43 @@ async fn updates_that_cannot_be_written_are_not_lost() -> Result<()> {
     };
     primes.scheduler.client.kill(request).await?;
     cannot_write(&primes.cluster).await?;
-    drop(filling);
+    // Stopping a task may be the only way to make room.
     primes.all_reach(&names, TaskState::TaskKilled).await?;
+    drop(filling);
     primes.launch(&[("next", "0 10")]).await?;
     primes.scheduler.reaches("next", TaskState::TaskFinished).await?;
     Ok(())
 }
 
 #[harness::test]
-async fn what_is_launched_on_a_full_disk_is_dropped_and_can_be_launched_again() -> Result<()> {
+async fn no_launch_fails_because_of_a_full_disk() -> Result<()> {
     e2e::require!(Mounts);
-    let mut world = World::start("1h").await?;
-    let offer = world.scheduler.offer().await?;
-    let filling = fill(&world.cluster)?;
-    let ids = crowd();
-    let verdicts =
-        world.scheduler.accept(&offer, vec![launch(ids.iter().map(|id| shell(id, "true")).collect())]).await?;
-    assert!(verdicts.iter().all(|verdict| verdict.rejection.is_none()), "{verdicts:?}");
-    cannot_write(&world.cluster).await?;
-    drop(filling);
-    world.all_reach(ids, TaskState::TaskDropped).await?;
-    world.still_works().await
-}
-
-#[harness::test]
-async fn the_first_task_of_a_framework_fails_at_once_on_a_full_disk() -> Result<()> {
-    e2e::require!(Mounts);
-    let mut world = World::start("1h").await?;
-    let offer = world.scheduler.offer().await?;
-    let filling = world.cluster.disks[0].fill()?;
-    world.scheduler.accept(&offer, vec![launch(vec![shell("first", "true")])]).await?;
-    let status = world.scheduler.reaches("first", TaskState::TaskFailed).await?;
-    // After repeated starts of the executor, the reason would be its end.
-    assert_eq!(status.reason(), Reason::ContainerLaunchFailed, "{status:?}");
-    assert!(status.message.contains("disk is full"), "{status:?}");
-    drop(filling);
-    world.still_works().await
+    for journal_has_room in [true, false] {
+        let mut world = World::start("1h").await?;
+        let offer = world.scheduler.offer().await?;
+        let filling = if journal_has_room { world.cluster.disks[0].fill()? } else { fill(&world.cluster)? };
+        let tasks = crowd().iter().map(|id| shell(id, "true")).collect();
+        let verdicts = world.scheduler.accept(&offer, vec![launch(tasks)]).await?;
+        // The master rejects them if it knows of the disk already.
+        let mut left: BTreeSet<_> =
+            verdicts.into_iter().filter(|one| one.rejection.is_none()).map(|one| one.task_id).collect();
+        while !left.is_empty() {
+            let status = world.scheduler.update().await?;
+            assert_ne!(status.state(), TaskState::TaskFailed, "{status:?}");
+            // The journal gives its reserve up, in which some tasks find room.
+            if status.state() == TaskState::TaskDropped || journal_has_room && status.state() == TaskState::TaskFinished
+            {
+                left.remove(&status.task_id);
+            }
+        }
+        if !journal_has_room {
+            shown_as_full(&world.cluster, true).await?;
+        }
+        drop(filling);
+        shown_as_full(&world.cluster, false).await?;
+        world.still_works().await?;
+    }
+    Ok(())
 }
 
 /// Waits until the master says of its agent that its disk is full, or is not.
@@ -172,22 +176,17 @@ async fn shown_as_full(cluster: &Cluster, full: bool) -> Result<()> {
 }
 
 #[harness::test]
-async fn a_full_disk_is_shown_and_not_offered() -> Result<()> {
+async fn old_sandboxes_go_when_inodes_run_out() -> Result<()> {
     e2e::require!(Mounts);
-    let mut world = World::start("1h").await?;
-    let has_disk = |offer: &Offer| offer.resources.iter().any(|resource| resource.name == "disk");
-    let offer = world.scheduler.offer().await?;
-    assert!(has_disk(&offer), "{offer:?}");
-    let filling = fill(&world.cluster)?;
-    shown_as_full(&world.cluster, true).await?;
-    world.scheduler.accept(&offer, Vec::new()).await?;
-    let offer = world.scheduler.offer().await?;
-    assert!(!has_disk(&offer), "{offer:?}");
-    drop(filling);
-    shown_as_full(&world.cluster, false).await?;
-    world.scheduler.accept(&offer, Vec::new()).await?;
-    assert!(has_disk(&world.scheduler.offer().await?));
-    Ok(())
+    let mut world = World::start("500ms").await?;
+    let flags = MsFlags::MS_REMOUNT;
+    mount(None::<&str>, &world.cluster.agent_directory(0), None::<&str>, flags, Some("nr_inodes=3000"))?;
+    world.scheduler.run(glutton("seq 2750 | xargs touch")).await?;
+    world.scheduler.reaches("glutton", TaskState::TaskFinished).await?;
+    let sandbox = world.sandbox("glutton");
+    until("its sandbox is removed", || async { (!sandbox.exists()).then_some(()) }).await?;
+    assert!(world.cluster.agents[0].printed().contains("is short of disk space"), "a warning comes first");
+    world.still_works().await
 }
 
 /// A task fills the disk; its neighbour does not notice.

@@ -8,7 +8,13 @@ use e2e::{
 };
 use nix::sys::signal::{Signal, kill};
 use proffer_proto::v1::TaskState;
-use std::{collections::BTreeSet, fs, path::PathBuf};
+use std::{
+    collections::BTreeSet,
+    fs,
+    os::unix::{fs::chown, process::CommandExt},
+    path::PathBuf,
+    process::Command,
+};
 
 fn journal(world: &World) -> Result<PathBuf> {
     let directory = world.cluster.agent_directory(0).join("journal");
@@ -107,4 +113,27 @@ async fn an_agent_in_a_copied_work_directory_is_refused() -> Result<()> {
     let said = format!("is a copy of {}", original.display());
     assert!(second.printed().contains(&said), "{}", second.printed());
     world.ends(&ids).await
+}
+
+#[harness::test]
+async fn an_agent_that_is_not_root_removes_read_only_directories() -> Result<()> {
+    const NOBODY: u32 = 65534;
+    e2e::require!(Root);
+    let cluster = e2e::cluster::manual::ManualCluster::new()?;
+    let _master = cluster.start("master", &format!("master --listen {}", cluster.masters))?;
+    let (directory, binary) = (cluster.home().join("agent"), cluster.home().join("proffer"));
+    // The build's directory may be closed to other users.
+    fs::copy(cluster.binary(), &binary)?;
+    fs::create_dir(&directory)?;
+    chown(&directory, Some(NOBODY), Some(NOBODY))?;
+    let mut agent = Command::new(binary);
+    agent
+        .args("agent --listen 127.0.0.1:0 --stop-tasks --gc-delay 1s --disk-watch-interval 1s --dir".split(' '))
+        .arg(&directory);
+    agent.uid(NOBODY).gid(NOBODY).env("PROFFER_MASTER", &cluster.masters).env("HOME", &directory);
+    let _agent = Process::spawn("agent", cluster.home(), &mut agent)?;
+    cluster.connected(1).await?;
+    let sandbox = PathBuf::from(cluster.run("run -- mkdir go && touch go/file && chmod a-w go && pwd").await?.trim());
+    assert!(sandbox.starts_with(&directory), "{}", sandbox.display());
+    until("the sandbox is removed", || async { (!sandbox.exists()).then_some(()) }).await
 }

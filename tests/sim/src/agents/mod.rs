@@ -332,7 +332,8 @@ impl World {
     fn emit_agent_effect(&mut self, index: AgentIndex, effect: Effect) {
         self.checker.agent_sends(index, &effect);
         match effect.body {
-            Body::Append(..) | Body::RetireSandbox(_) => {}
+            // Simulated machines know every user, so nobody asks.
+            Body::Append(..) | Body::RetireSandbox(_) | Body::LookUpUser { .. } => {}
             Body::WipeVolume(volume) => {
                 let length = self.kernel.rngs.disk.between(Duration::from_millis(1), Duration::from_secs(2));
                 self.kernel.after(length, Event::VolumeWiped(index, self.agent(index).life, volume));

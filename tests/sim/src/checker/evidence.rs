@@ -61,6 +61,8 @@ pub struct Evidence {
     pub frameworks: BTreeMap<FrameworkId, FrameworkIndex>,
     /// How many tasks were started.
     pub started: u64,
+    /// Launches that a broken machine has failed.
+    pub failed_launches: u64,
     used: Vec<Resources>,
 }
 
@@ -79,6 +81,7 @@ impl Evidence {
             open: BTreeSet::new(),
             frameworks: BTreeMap::new(),
             started: 0,
+            failed_launches: 0,
             used: vec![Resources::default(); agents],
         }
     }

@@ -89,6 +89,7 @@ impl Checker {
             // A machine that loses its memory may lose the record of a launch with all that it started.
             TaskState::Dropped => record.started.is_some() && record.ended != Some(End::Lost),
             TaskState::Error => record.started.is_some(),
+            TaskState::Failed => update.machine_fault().is_some(),
             TaskState::Running => record.started.is_none(),
             _ => false,
         };

@@ -72,6 +72,8 @@ kinds! {
     Address = "address",
     /// The batch framework's store is restored from a backup.
     Restore = "restore",
+    /// Machines fail every launch for a while. Their running tasks stay.
+    Launch = "launch",
 }
 
 impl FaultKind {

@@ -68,6 +68,8 @@ pub enum Fault {
     NewAddress(AgentIndex),
     /// The batch framework's store is backed up, and restored when the fault is over.
     Restore(FrameworkIndex),
+    /// A machine fails every launch.
+    FailedLaunches(AgentIndex),
 }
 
 impl World {
@@ -130,6 +132,7 @@ impl World {
                 Fault::Failover(rng.pick(&durable)?.0)
             }
             FaultKind::Address => Fault::NewAddress(agent),
+            FaultKind::Launch => Fault::FailedLaunches(agent),
             FaultKind::Restore => Fault::Restore(self.framework_with(&Behaviour::Jobs)?),
             FaultKind::Balancer => self.balancer.as_ref().map(|_| Fault::Balancer)?,
             FaultKind::Drain => {
@@ -263,6 +266,11 @@ impl World {
                 let length = self.draw_length(1_000, 20_000);
                 self.kernel.after(length, Event::FaultOver(fault));
             }
+            Fault::FailedLaunches(index) => {
+                self.agent_mut(index).machine.fails_launches = true;
+                let length = self.draw_length(5_000, 90_000);
+                self.kernel.after(length, Event::FaultOver(fault));
+            }
             Fault::Balancer => self.disturb_balancer(),
             Fault::SlowDisk => {
                 self.slow_disk = true;
@@ -355,6 +363,7 @@ impl World {
             }
             Fault::SchedulerCut(index) => self.heal(Host::Scheduler(index)),
             Fault::SlowDisk => self.slow_disk = false,
+            Fault::FailedLaunches(index) => self.agent_mut(index).machine.fails_launches = false,
             Fault::Operated(index) | Fault::Drain(index) => self.give_agent_back(index),
             Fault::ZooKeeperCut(index) => self.heal_between(Host::Master(index), Host::ZooKeeper),
             Fault::MasterCut(index) => {
@@ -370,6 +379,7 @@ impl World {
     pub(crate) fn on_healed(&mut self) {
         self.faults_over = true;
         self.slow_disk = false;
+        self.agents.iter_mut().for_each(|agent| agent.machine.fails_launches = false);
         self.restore_ensemble();
         self.healed_at = Some(self.kernel.now);
         self.kernel.note(format_args!("HEALED"));
@@ -408,6 +418,7 @@ impl Fault {
             Self::Drain(_) => FaultKind::Drain,
             Self::NewAddress(_) => FaultKind::Address,
             Self::Restore(_) => FaultKind::Restore,
+            Self::FailedLaunches(_) => FaultKind::Launch,
         }
     }
 }

@@ -171,6 +171,7 @@ fn from_agent(message: &FromAgent) -> &'static str {
         FromAgent::ExecutorExited { .. } => "exited",
         FromAgent::VolumesWiped(_) => "wiped",
         FromAgent::Past(_) => "past",
+        FromAgent::UserLookedUp { .. } => "user",
     }
 }
 
@@ -185,6 +186,7 @@ fn to_agent(message: &ToAgent) -> &'static str {
         ToAgent::ShutdownFramework(_) => "shutdown",
         ToAgent::Message(_) | ToAgent::ControlTask(..) => "message",
         ToAgent::WipeVolumes(_) => "wipe",
+        ToAgent::LookUpUser(_) => "user",
     }
 }
 

@@ -126,7 +126,11 @@ pub fn from_agent(message: &FromAgent) -> impl Display {
         FromAgent::Updates(updates) => {
             write!(f, "updates {}", list(updates, |(framework, update), f| write!(f, "{framework}/{}", status(update))))
         }
-        FromAgent::Pong { number, .. } => write!(f, "pong {number}"),
+        FromAgent::Pong { number, conditions } => {
+            write!(f, "pong {number}")?;
+            conditions.iter().try_for_each(|condition| write!(f, " {}", condition.kind.name()))
+        }
+        FromAgent::UserLookedUp { name, is_known } => write!(f, "user {name} is known: {is_known}"),
         FromAgent::Message(message) => write!(f, "message of {}", message.executor),
         FromAgent::ExecutorExited { framework, executor, .. } => write!(f, "executor {framework}/{executor} exited"),
         FromAgent::VolumesWiped(volumes) => write!(f, "wiped {}", names(volumes)),
@@ -144,6 +148,7 @@ pub fn to_agent(message: &ToAgent) -> impl Display {
                 RefusedReason::Gone => "gone",
                 RefusedReason::Invalid => "invalid",
                 RefusedReason::NotLeader => "not leader",
+                RefusedReason::Copy => "copy",
             };
             write!(f, "refused: {reason}")
         }
@@ -159,6 +164,7 @@ pub fn to_agent(message: &ToAgent) -> impl Display {
         ToAgent::Message(message) => write!(f, "message for {}", message.executor),
         ToAgent::ControlTask(_, control) => write!(f, "control {}", control.task),
         ToAgent::WipeVolumes(volumes) => write!(f, "wipe {}", names(volumes)),
+        ToAgent::LookUpUser(name) => write!(f, "look up user {name}"),
     })
 }
 

@@ -1,5 +1,6 @@
 //! The simulator repeats its runs, finds planted faults and follows scripts.
 
+mod broken_agents;
 mod determinism;
 mod sabotage;
 mod scripts;

@@ -54,19 +54,35 @@ pub(crate) enum SourceError {
     AgentHasNone(PathBuf),
 }
 
-/// [`find`] in a thread of its own: programs that keep credentials may ask somebody who is not there. Neither the pull nor the
-/// end of this process waits for them, and `searches` bounds how many there are.
 pub(crate) async fn search(
     searches: &Arc<Semaphore>,
     spec: &Spec,
     of_agent: Option<PathBuf>,
 ) -> Result<DockerCredentials, Error> {
+    let spec = spec.clone();
+    in_own_thread(searches, move || find(&spec, of_agent.as_deref())).await
+}
+
+/// The agent's own credentials for an image.
+pub(crate) async fn search_of_agent(
+    searches: &Arc<Semaphore>,
+    image: String,
+    file: Option<PathBuf>,
+) -> Result<DockerCredentials, Error> {
+    in_own_thread(searches, move || for_server(server(&image), of_the_agent(file.as_deref(), server(&image)))).await
+}
+
+/// Programs that keep credentials may ask somebody who is not there. Neither the pull nor the end of this process waits
+/// for them, and `searches` bounds how many there are.
+async fn in_own_thread(
+    searches: &Arc<Semaphore>,
+    find: impl FnOnce() -> Result<DockerCredentials, Error> + Send + 'static,
+) -> Result<DockerCredentials, Error> {
     let permit = searches.clone().try_acquire_owned();
     let permit = permit.map_err(|_| Error::Busy)?;
     let (answer, found) = oneshot::channel();
-    let spec = spec.clone();
     let search = move || {
-        let _ = answer.send(find(&spec, of_agent.as_deref()));
+        let _ = answer.send(find());
         drop(permit);
     };
     thread::Builder::new().name("credentials".to_owned()).spawn(search).map_err(Error::Thread)?;
@@ -79,10 +95,14 @@ pub(crate) async fn search(
 /// Credentials for a container's image: the task's, else those in its sandbox, else the agent's.
 fn find(spec: &Spec, of_agent: Option<&Path>) -> Result<DockerCredentials, Error> {
     let server = server(&spec.docker.image);
-    own(spec, server)
-        .and_then(|own| {
-            own.map_or_else(|| of_the_agent(of_agent, server), Ok).map_err(|why| with_sandbox(why, spec, server))
-        })
+    let found = own(spec, server).and_then(|own| {
+        own.map_or_else(|| of_the_agent(of_agent, server), Ok).map_err(|why| with_sandbox(why, spec, server))
+    });
+    for_server(server, found)
+}
+
+fn for_server(server: &str, found: Result<DockerCredentials, SourceError>) -> Result<DockerCredentials, Error> {
+    found
         .map(|login| DockerCredentials { serveraddress: Some(server.to_owned()), ..login })
         .map_err(|why| Error::NotFound { server: server.to_owned(), source: why.into() })
 }

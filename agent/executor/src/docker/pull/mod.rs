@@ -104,15 +104,18 @@ async fn follow(
 
 /// A registry's refusal, with why it was asked as nobody if that may be what is wrong.
 fn with_login_hint(reason: String, credentials: &Result<DockerCredentials, credentials::Error>) -> String {
-    let wants_login = ["unauthorized", "denied", "no basic auth"].iter().any(|words| reason.contains(words));
     match credentials {
-        Err(why) if wants_login => format!("{reason} ({})", proffer_client::exit::chain(why)),
+        Err(why) if wants_login(&reason) => format!("{reason} ({})", proffer_client::exit::chain(why)),
         _ => reason,
     }
 }
 
+pub(super) fn wants_login(reason: &str) -> bool {
+    ["unauthorized", "denied", "no basic auth"].iter().any(|words| reason.contains(words))
+}
+
 /// The image with a tag: without one the engine would pull all there are.
-fn with_tag(image: &str) -> String {
+pub(super) fn with_tag(image: &str) -> String {
     let name = image.rsplit_once('/').map_or(image, |(_, name)| name);
     if name.contains([':', '@']) { image.to_owned() } else { format!("{image}:latest") }
 }

@@ -10,6 +10,7 @@ use crate::{
     event::Event,
     fetch::hex,
     sandbox::{prepare::make_sandbox, staging, substitute_in_container},
+    start_failure::StartFailure,
 };
 use executor_core::{Adoption, Exit, Input, task_oom_cause};
 use orphans::{OrphanCleanup, Orphans};
@@ -105,9 +106,12 @@ impl Containers {
                     let _ = events.try_send(Event::Input(Input::Progress { task: task.clone(), message }));
                 }
             };
-            let profiles = engine.load_profiles(&mut spec.docker.options).await.map_err(|error| chain(&error));
-            if let Err(message) = make_sandbox(&launch, group).await.map_err(|error| chain(&error)).and(profiles) {
-                let _ = events.send(Event::Input(Input::StartFailed { task, message })).await;
+            let profiles = engine.load_profiles(&mut spec.docker.options).await;
+            let profiles = profiles.map_err(|error| Input::StartFailed { task: task.clone(), message: chain(&error) });
+            if let Err(failure) =
+                make_sandbox(&launch, group).await.map_err(|error| error.to_input(task.clone())).and(profiles)
+            {
+                let _ = events.send(Event::Input(failure)).await;
                 return;
             }
             let input = match engine.start(&spec, &progress, &cancelled).await {
@@ -127,7 +131,11 @@ impl Containers {
                     let _ = events.send(Event::Input(Input::Started { task: task.clone(), container })).await;
                     exited(&engine, &launch, &started.id, &events).await
                 }
-                Err(error) => Input::StartFailed { task, message: chain(&error) },
+                // One container can make the engine hang, for example with a mount.
+                Err(error) if error.is_transient() && engine.ping().await.is_ok() => {
+                    Input::StartFailed { task, message: chain(&error) }
+                }
+                Err(error) => error.to_input(task),
             };
             let _ = events.send(Event::Input(input)).await;
         });

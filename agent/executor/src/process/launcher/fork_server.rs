@@ -22,7 +22,6 @@ use nix::{
     },
     unistd::{ForkResult, Pid, fork},
 };
-use proffer_client::exit::chain;
 use proffer_os::relay::Relay;
 use proffer_proto::storage::v1::{
     LauncherRecord, ProcessExited, ProcessFailed, ProcessSpec, ProcessStarted, launcher_record::Record,
@@ -198,7 +197,7 @@ fn child_main(stream: UnixStream, procs_files: &[File]) -> io::Result<()> {
                 prctl::set_pdeathsig(Signal::SIGKILL)?;
                 Record::Exited(ProcessExited { output_error: output::flush(&mut relay), ..ProcessExited::default() })
             }
-            Err(error) => Record::Failed(ProcessFailed { task_id: spec.task_id, message: chain(&error) }),
+            Err(error) => Record::Failed(error.to_record(spec.task_id)),
         };
         send_record(&mut stream, last)?;
     }

@@ -27,9 +27,12 @@ pub(crate) use spawn::is_running;
 use crate::{
     host::{procfs::boot_ticks, umask},
     isolation::{self, Choice, Isolation},
+    start_failure::StartFailure,
 };
 use orphans::Orphans;
 use pool::Pool;
+use proffer_client::exit::chain;
+use proffer_proto::storage::v1::ProcessFailed;
 use records::Records;
 use std::path::{Path, PathBuf};
 
@@ -100,6 +103,12 @@ pub(crate) enum StartError {
     /// The step between fork and exec that failed, and why.
     #[error("{0}")]
     Exec(String),
+}
+
+impl StartError {
+    fn to_record(&self, task_id: String) -> ProcessFailed {
+        ProcessFailed { task_id, message: chain(self), is_machine_fault: self.condition().is_some() }
+    }
 }
 
 /// Runs a launcher in an executor's run directory until it is told to end, or nobody needs it any more.

@@ -19,8 +19,7 @@ use nix::{
     },
     unistd::{ForkResult, Pid, fork, getpid, getppid},
 };
-use proffer_client::exit::chain;
-use proffer_proto::storage::v1::{LauncherRecord, ProcessFailed, ProcessSpec, ProcessStarted, launcher_record::Record};
+use proffer_proto::storage::v1::{LauncherRecord, ProcessSpec, ProcessStarted, launcher_record::Record};
 use std::{
     io,
     os::{
@@ -89,8 +88,7 @@ fn child_main(stream: UnixStream, spec: &ProcessSpec, launcher: Pid) -> io::Resu
     let (started, mut relay) = match spawn::start(spec, Parent::Starter) {
         Ok((started, relay)) => (ProcessStarted { guardian_pid: getpid().as_raw(), ..started }, relay),
         Err(error) => {
-            let failed = ProcessFailed { task_id: spec.task_id.clone(), message: chain(&error) };
-            return send_record(&mut stream, Record::Failed(failed));
+            return send_record(&mut stream, Record::Failed(error.to_record(spec.task_id.clone())));
         }
     };
     let task = Pid::from_raw(started.pid);

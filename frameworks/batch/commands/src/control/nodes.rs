@@ -61,7 +61,7 @@ async fn warn_if_still_out(client: &BatchClient, list: &str) {
     out.retain(|node| node.reason_text().is_some() && (is_all || names.iter().any(|name| nodes::is_named(node, name))));
     if !out.is_empty() {
         eprintln!(
-            "scontrol: warning: the master has drained or lost {}, so no jobs start there yet; see `proffer agents`",
+            "scontrol: warning: the master still keeps jobs away from {}; see `proffer agents`",
             nodes::host_list(&out)
         );
     }

@@ -28,7 +28,7 @@ pub struct Node {
     /// The partitions that it belongs to. Empty if the cluster has none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub partitions: Vec<String>,
-    /// Why an operator, a prolog or an epilog took it out of service. Absent if none did.
+    /// Why an operator, a prolog, an epilog or a condition keeps jobs away from it. Absent if none does.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<NodeReason>,
     /// Whether it is only down because an operator says so, and still answers.

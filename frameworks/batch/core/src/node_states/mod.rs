@@ -5,6 +5,7 @@
 
 mod explain;
 mod prologs;
+pub(crate) mod unfit;
 mod update;
 
 pub use update::{NodeChange, NodeUpdate, WantedState};

@@ -76,6 +76,7 @@ impl View {
         start_ms: u64,
     ) -> bool {
         self.maintenance.admits(agent, spec, start_ms)
+            && self.is_fit(agent, spec)
             && partition.is_none_or(|name| self.in_partition(name, info))
             && self.policy.reservations_admit(spec, info, start_ms)
             && misfit(spec, info).is_none()

@@ -71,15 +71,18 @@ pub struct StepReport {
     pub key: String,
     /// The steps by number.
     pub steps: Vec<StepRecord>,
-    /// Why the script could not be started.
+    /// Why the script could not be started or completed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<String>,
+    /// Whether that failure came before the script's start, so that another agent may try.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unstarted: bool,
 }
 
 impl Batch {
     /// Adds to the steps of a running element. They are stored with its next change, at the latest with its end.
     pub(crate) fn record_steps(&mut self, number: JobId, report: StepReport) -> Result<Answer, Refused> {
-        let StepReport { key, steps, failure } = report;
+        let StepReport { key, steps, failure, unstarted } = report;
         if steps.len() > STEPS_MAX || steps.iter().any(StepRecord::is_too_long) {
             return Err(invalid(
                 "steps",
@@ -96,6 +99,7 @@ impl Batch {
         self.show_element(id, element);
         if let Some((failure, attempt)) = failure.zip(self.attempts.get_mut(&id)) {
             attempt.start_failure = Some(failure.chars().take(FAILURE_TEXT_MAX).collect());
+            attempt.is_script_unstarted = unstarted;
         }
         Ok(Answer::Done(1))
     }

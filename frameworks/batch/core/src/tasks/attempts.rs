@@ -35,8 +35,10 @@ pub(crate) struct Attempt {
     pub(crate) chain: Option<TaskId>,
     /// Whether a successor gets its resources.
     pub(crate) is_followed: bool,
-    /// Why its supervisor could not start the script.
+    /// Why its supervisor could not start or complete the script.
     pub(crate) start_failure: Option<String>,
+    /// Whether that failure came before the script's start.
+    pub(crate) is_script_unstarted: bool,
     /// Whether an earlier leader has launched it.
     pub(crate) is_taken_over: bool,
     /// The shortest time before the next attempt.
@@ -70,8 +72,10 @@ pub(crate) enum Verdict {
     Succeeded,
     /// It certainly never ran: it is simply begun again.
     NeverRan,
-    /// It ran, and was lost by no fault of its own.
+    /// Its machine was lost while it ran.
     Lost,
+    /// This framework or somebody else has killed it.
+    Killed,
     /// The master has stopped it for another role's guarantee.
     Reclaimed,
     /// It is over with this; a failure may be tried again.
@@ -98,6 +102,7 @@ impl Attempt {
             chain: None,
             is_followed: false,
             start_failure: None,
+            is_script_unstarted: false,
             is_taken_over: false,
             least_pause: std::time::Duration::ZERO,
             store_at: None,
@@ -107,18 +112,33 @@ impl Attempt {
     /// A task is over. The first that did not end well says why the attempt ends; but that it never ran says least.
     pub(crate) fn end(&mut self, rank: usize, last: TaskEnd) {
         self.ranks[rank] = RankState::Over;
+        // A script may exit in any way when one of its machines dies, and that is reported long before the loss.
+        if last.verdict == Verdict::Lost && self.has_scripts_result() {
+            (self.cause, self.is_done) = (None, false);
+        }
         let says_more = self.cause.as_ref().is_none_or(|cause| cause.verdict == Verdict::NeverRan);
         if last.verdict != Verdict::Succeeded && says_more && !self.is_done {
             self.cause = Some(last);
         }
     }
 
+    /// A machine that could not start its task is lost to the job, whatever the script has made of that.
+    pub(crate) fn note_machine_faults(&mut self) {
+        let dropped = self.terminal_updates.iter().find(|status| status.machine_fault().is_some());
+        if let Some(status) = dropped.filter(|_| self.has_scripts_result()) {
+            self.cause = Some(TaskEnd::lost(status.message.clone()));
+        }
+    }
+
+    fn has_scripts_result(&self) -> bool {
+        self.cause.as_ref().is_none_or(|cause| cause.verdict == Verdict::Ended(Outcome::Failed))
+    }
+
     /// A kill for lack of memory on any agent decides the outcome, also if the script went on or failed because of it.
     pub(crate) fn note_oom_kills(&mut self) {
         let killed =
             self.terminal_updates.iter().find(|status| status.reason == Some(Reason::ContainerLimitationMemory));
-        let says_more = self.cause.as_ref().is_none_or(|cause| cause.verdict == Verdict::Ended(Outcome::Failed));
-        if let Some(status) = killed.filter(|_| says_more) {
+        if let Some(status) = killed.filter(|_| self.has_scripts_result()) {
             let (exit_code, signal) =
                 self.cause.as_ref().map_or((Some(0), None), |cause| (cause.exit_code, cause.signal));
             let (verdict, message) = (Verdict::Ended(Outcome::OutOfMemory), status.message.clone());
@@ -162,8 +182,8 @@ impl TaskEnd {
                 Verdict::NeverRan
             }
             (TaskState::Error, _) => Verdict::Impossible,
-            // Killed by others than this framework, such as with its agent.
-            (TaskState::Killed | TaskState::Unknown | TaskState::Gone | TaskState::GoneByOperator, _) => Verdict::Lost,
+            (TaskState::Killed, reason) if reason != Some(Reason::AgentDisconnected) => Verdict::Killed,
+            (TaskState::Unknown | TaskState::Gone | TaskState::GoneByOperator, _) => Verdict::Lost,
             (_, Some(reason)) if is_loss(reason) => Verdict::Lost,
             (_, Some(Reason::MaxCompletionTimeReached)) => Verdict::Ended(Outcome::Timeout),
             (_, Some(Reason::ContainerLimitationMemory)) => Verdict::Ended(Outcome::OutOfMemory),

@@ -87,7 +87,16 @@ impl Batch {
         };
         let key = (self.config.derive_key)(&element.key);
         let (address, grace_seconds) = (&self.config.address, self.view.policy.kill_grace_seconds(&job.spec));
-        let attempt = Attempt { job, id, element: &element, placements, address, key: &key, grace_seconds };
+        let attempt = Attempt {
+            job,
+            id,
+            element: &element,
+            placements,
+            address,
+            key: &key,
+            grace_seconds,
+            lost_after: self.config.lost_after,
+        };
         let mut last = None;
         for (mut task, index) in attempt.tasks().zip(at) {
             if let Some(first) = first {

@@ -73,6 +73,8 @@ pub(crate) struct Attempt<'a> {
     pub(crate) key: &'a str,
     /// The job's time between SIGTERM and SIGKILL, within the policy's maximum.
     pub(crate) grace_seconds: Option<u64>,
+    /// The time after which the framework gives up a task on an unreachable agent.
+    pub(crate) lost_after: Duration,
 }
 
 impl Attempt<'_> {
@@ -121,6 +123,8 @@ impl Attempt<'_> {
             job_start,
             exclusive_cores: is_on(metering::EXCLUSIVE_CORES),
             report_usage: is_on(metering::REPORT_USAGE),
+            // The master needs longer to notice that an agent is gone, so this copy ends before the next one starts.
+            stop_without_agent: job.spec.requeue.then_some(self.lost_after),
             ..TaskOptions::default()
         }
     }

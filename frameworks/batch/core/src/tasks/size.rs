@@ -23,8 +23,17 @@ pub(crate) fn check_size(user: &str, spec: &Spec) -> Result<(), InvalidSpec> {
         &Element { ranks: vec![placement.rank(String::new())], ..Element::new(0) },
     );
     let placements = std::slice::from_ref(&placement);
-    let task =
-        Attempt { job: &job, id, element, placements, address: "", key: "", grace_seconds: None }.task(0, &placement);
+    let task = Attempt {
+        job: &job,
+        id,
+        element,
+        placements,
+        address: "",
+        key: "",
+        grace_seconds: None,
+        lost_after: std::time::Duration::ZERO,
+    }
+    .task(0, &placement);
     let check = |field, what: &str, bytes: usize, limit: usize| {
         let message = || format!("{what} has {bytes} bytes, and the limit is {limit}; put large data into a file");
         if bytes > limit { Err(InvalidSpec { field, message: message() }) } else { Ok(()) }

@@ -192,6 +192,7 @@ impl Batch {
         attempt.end(id.rank as usize, last);
         let ends = attempt.is_done || attempt.cause.is_some();
         if attempt.is_over() {
+            attempt.note_machine_faults();
             attempt.note_oom_kills();
             self.finish_attempt(id.element);
         } else if ends && attempt.killed.is_none() {
@@ -261,8 +262,15 @@ impl Batch {
         self.end_share(&job.for_element(Some(&element)), &attempt, end_ms.saturating_sub(element.begun_ms));
         let is_unasked = element.phase == Phase::Active { ending: None } || element.preemption().is_some();
         let verdict = attempt.cause.as_ref().map_or(Verdict::Succeeded, |cause| cause.verdict);
+        let failure = attempt
+            .start_failure
+            .as_deref()
+            .filter(|_| attempt.is_script_unstarted && verdict == Verdict::Ended(Outcome::Failed));
+        let tries_elsewhere = failure.is_some_and(|why| self.note_start_failure(&job.spec, &element, why));
+        let verdict = if tries_elsewhere { Verdict::NeverRan } else { verdict };
         let is_unstarted = verdict == Verdict::NeverRan || (element.is_successor && attempt.was_killed_unstarted());
-        let is_unstarted = is_unstarted && element.running_ms.is_none();
+        // Attempts that count as unstarted are not limited.
+        let is_unstarted = is_unstarted && element.running_ms.is_none() && !tries_elsewhere;
         element.unstarted += u32::from(is_unstarted);
         let (outcome, wait, grown) = self.next_step(&job, &mut element, verdict);
         let cause =
@@ -317,7 +325,7 @@ impl Batch {
             (Some(Ending::Requeued), _) => (stopped, Some(Duration::ZERO)),
             (_, Verdict::Succeeded) => (Outcome::Completed, None),
             (_, Verdict::NeverRan) => (Outcome::NodeFail, Some(Duration::ZERO)),
-            (_, Verdict::Lost) => (Outcome::NodeFail, job.spec.requeue.then_some(Duration::ZERO)),
+            (_, Verdict::Lost | Verdict::Killed) => (Outcome::NodeFail, job.spec.requeue.then_some(Duration::ZERO)),
             (_, Verdict::Reclaimed) => {
                 (Outcome::Preempted, (job.spec.requeue && !job.is_interactive()).then_some(Duration::ZERO))
             }

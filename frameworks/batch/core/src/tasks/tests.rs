@@ -23,6 +23,7 @@ fn tasks(spec: &str, placements: &[(u32, &str, u32)]) -> Vec<Arc<TaskInfo>> {
         address: "",
         key: "k",
         grace_seconds: job.spec.kill_grace_seconds,
+        lost_after: std::time::Duration::from_secs(300),
     }
     .tasks()
     .collect()

@@ -281,7 +281,7 @@ fn a_record_has_all_steps_from_the_reports_or_from_the_sandbox() {
     let job = world.submit("ann", r##"{"script": "#!/bin/sh", "slurm": {}, "retries": 2}"##);
     let steps = Vec::from_iter((0..300).map(|number| StepRecord { number, end_ms: Some(1), ..StepRecord::default() }));
     for part in steps.chunks(100) {
-        let report = StepReport { key: "key".to_owned(), steps: part.to_vec(), failure: None };
+        let report = StepReport { key: "key".to_owned(), steps: part.to_vec(), failure: None, unstarted: false };
         world.ask(Command::RecordSteps { job, report }).unwrap();
     }
     world.fail_running();

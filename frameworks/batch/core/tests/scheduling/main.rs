@@ -3,6 +3,7 @@
 mod accounting;
 mod associations;
 mod begins;
+mod broken_agents;
 mod callers;
 mod crashes;
 mod demands;

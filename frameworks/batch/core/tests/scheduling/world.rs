@@ -31,6 +31,7 @@ struct Agent {
     /// The demand for which its offers are kept, or the time for which they are lent.
     kept_for: Option<String>,
     lent_for: Option<Duration>,
+    conditions: Vec<proto_types::AgentCondition>,
 }
 
 impl Agent {
@@ -46,6 +47,7 @@ impl Agent {
             drain: None,
             kept_for: None,
             lent_for: None,
+            conditions: Vec::new(),
         }
     }
 
@@ -400,6 +402,13 @@ impl World {
         self.settle();
     }
 
+    /// The agent's next offers name these conditions.
+    pub(crate) fn set_conditions(&mut self, name: &str, conditions: Vec<proto_types::AgentCondition>) {
+        let agent = self.agents.get_mut(name).unwrap();
+        (agent.conditions, agent.refused) = (conditions, None);
+        self.settle();
+    }
+
     /// Another framework has this.
     pub(crate) fn occupy(&mut self, agent: &str, resources: &str) {
         let resources: Resources = resources.parse().unwrap();
@@ -477,6 +486,7 @@ impl World {
             agent.offers.insert(id.clone(), resources.clone());
             let mut more = OfferDetails::new(id.clone());
             more.time_limit = agent.lent_for;
+            more.conditions.clone_from(&agent.conditions);
             let replacing =
                 self.demands.iter().find(|one| !one.replaces.is_empty() && one.agents.contains(name.as_str()));
             let kept_for = agent.kept_for.clone().or_else(|| replacing.map(|demand| demand.id.clone()));

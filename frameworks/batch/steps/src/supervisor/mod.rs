@@ -76,6 +76,7 @@ struct Supervisor {
 struct State {
     /// The process of the script, while it runs.
     script: Option<i32>,
+    has_script_started: bool,
     /// The running tasks with their step and rank. Each leads a session.
     tasks: BTreeMap<i32, Option<(u32, u32)>>,
     slots: Slots,

@@ -126,7 +126,7 @@ impl Supervisor {
         let reports = self.state().records.unreported.len().div_ceil(STEPS_MAX);
         for _ in 0..reports {
             let Some(steps) = self.state().records.report() else { break };
-            let report = StepReport { key: self.key.clone(), steps, failure: None };
+            let report = StepReport { key: self.key.clone(), steps, failure: None, unstarted: false };
             if Box::pin(send(&self.node_env, &report)).await.is_none() {
                 return false;
             }
@@ -137,8 +137,8 @@ impl Supervisor {
 
     /// Tells the framework why the script could not be started, because the user may have no output to read it in.
     pub(super) async fn report_failure(&self, error: &crate::Error) {
-        let report =
-            StepReport { key: self.key.clone(), steps: Vec::new(), failure: Some(proffer_client::exit::chain(error)) };
+        let (failure, unstarted) = (Some(proffer_client::exit::chain(error)), !self.state().has_script_started);
+        let report = StepReport { key: self.key.clone(), steps: Vec::new(), failure, unstarted };
         for _ in 0..FAILURE_ATTEMPTS {
             if self.ending.is_cancelled() || Box::pin(send(&self.node_env, &report)).await.is_some() {
                 return;

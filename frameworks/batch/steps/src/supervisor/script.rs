@@ -39,7 +39,10 @@ pub(super) async fn run(supervisor: &Supervisor, script: &Script, limit: TimeLim
     let relay = Relay::insert([&mut output, &mut errors]).and_then(Relay::spawn);
     let relay = relay.map_err(Error::here("cannot create pipes for the job's output"))?;
     let status = match start(supervisor, script, output, &errors).await {
-        Ok(child) => wait(supervisor, child, limit, errors).await,
+        Ok(child) => {
+            supervisor.state().has_script_started = true;
+            wait(supervisor, child, limit, errors).await
+        }
         Err(source) => {
             let _ = writeln!(errors, "slurmstepd: error: cannot start the script: {source}");
             drop(errors);
@@ -55,6 +58,7 @@ pub(super) async fn take_over(
     limit: TimeLimit,
     Handover { child, relay, errors, state }: Handover<Started>,
 ) -> Result<ExitStatus, Error> {
+    supervisor.state().has_script_started = true;
     let _mirror = Mirror::start(Files::adopt(state.mirrored), supervisor.node_env.sandbox());
     let relay = relay.spawn().map_err(Error::here("cannot copy the job's output"))?;
     let status = wait(supervisor, child, limit, errors).await;

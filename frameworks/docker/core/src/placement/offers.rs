@@ -6,7 +6,8 @@
 use super::room::Room;
 use crate::{Action, Amounts, Pool};
 use proto_types::{
-    AgentId, AgentInfo, Filters, Offer, OfferId, Resources, TaskInfo,
+    AgentId, AgentInfo, ConditionKind, Filters, Offer, OfferId, Resources, TaskInfo,
+    condition::has,
     demand::OfferDetails,
     scheduling::Acceptance,
     task::{ExecutorInfo, Launch},
@@ -106,8 +107,15 @@ impl Pool {
             tasks: Vec::new(),
         });
         offered.ids.push(offer.id.clone());
-        offered.room.left.add(offer);
-        if let Some(OfferDetails { executors, kept, .. }) = self.offers.details.remove(&offer.id) {
+        let details = self.offers.details.remove(&offer.id);
+        // The node executor still starts there, so that users can remove what fills the disk.
+        let is_full = |details: &OfferDetails| {
+            has(&details.conditions, ConditionKind::EngineDiskFull) && !details.executors.is_empty()
+        };
+        if !details.as_ref().is_some_and(is_full) {
+            offered.room.left.add(offer);
+        }
+        if let Some(OfferDetails { executors, kept, .. }) = details {
             offered.has_only_old_executor = !executors.is_empty() && !executors.contains(&self.config.executor_id);
             offered.room.kept.extend(kept);
         }

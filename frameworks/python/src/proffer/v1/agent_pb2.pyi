@@ -12,6 +12,7 @@ FILE_ACTION_FOLLOW: FileAction
 FILE_ACTION_LIST: FileAction
 FILE_ACTION_READ: FileAction
 FILE_ACTION_UNSPECIFIED: FileAction
+REFUSED_REASON_COPY: RefusedReason
 REFUSED_REASON_GONE: RefusedReason
 REFUSED_REASON_INVALID: RefusedReason
 REFUSED_REASON_NOT_LEADER: RefusedReason
@@ -99,7 +100,7 @@ class AgentLaunch(_message.Message):
     def __init__(self, framework_id: _Optional[str] = ..., user: _Optional[str] = ..., role: _Optional[str] = ..., launch: _Optional[_Union[_scheduler_pb2.Launch, _Mapping]] = ..., group: bool = ...) -> None: ...
 
 class AgentMessage(_message.Message):
-    __slots__ = ["executor_exited", "executor_message", "past", "pong", "register", "register_part", "updates", "volumes_wiped"]
+    __slots__ = ["executor_exited", "executor_message", "past", "pong", "register", "register_part", "updates", "user_looked_up", "volumes_wiped"]
     EXECUTOR_EXITED_FIELD_NUMBER: _ClassVar[int]
     EXECUTOR_MESSAGE_FIELD_NUMBER: _ClassVar[int]
     PAST_FIELD_NUMBER: _ClassVar[int]
@@ -107,6 +108,7 @@ class AgentMessage(_message.Message):
     REGISTER_FIELD_NUMBER: _ClassVar[int]
     REGISTER_PART_FIELD_NUMBER: _ClassVar[int]
     UPDATES_FIELD_NUMBER: _ClassVar[int]
+    USER_LOOKED_UP_FIELD_NUMBER: _ClassVar[int]
     VOLUMES_WIPED_FIELD_NUMBER: _ClassVar[int]
     executor_exited: ExecutorExited
     executor_message: AgentExecutorMessage
@@ -115,8 +117,9 @@ class AgentMessage(_message.Message):
     register: Register
     register_part: RegisterPart
     updates: AgentUpdates
+    user_looked_up: UserLookup
     volumes_wiped: AgentVolumes
-    def __init__(self, register: _Optional[_Union[Register, _Mapping]] = ..., updates: _Optional[_Union[AgentUpdates, _Mapping]] = ..., pong: _Optional[_Union[Pong, _Mapping]] = ..., executor_message: _Optional[_Union[AgentExecutorMessage, _Mapping]] = ..., executor_exited: _Optional[_Union[ExecutorExited, _Mapping]] = ..., volumes_wiped: _Optional[_Union[AgentVolumes, _Mapping]] = ..., past: _Optional[_Union[AgentPast, _Mapping]] = ..., register_part: _Optional[_Union[RegisterPart, _Mapping]] = ...) -> None: ...
+    def __init__(self, register: _Optional[_Union[Register, _Mapping]] = ..., updates: _Optional[_Union[AgentUpdates, _Mapping]] = ..., pong: _Optional[_Union[Pong, _Mapping]] = ..., executor_message: _Optional[_Union[AgentExecutorMessage, _Mapping]] = ..., executor_exited: _Optional[_Union[ExecutorExited, _Mapping]] = ..., volumes_wiped: _Optional[_Union[AgentVolumes, _Mapping]] = ..., past: _Optional[_Union[AgentPast, _Mapping]] = ..., register_part: _Optional[_Union[RegisterPart, _Mapping]] = ..., user_looked_up: _Optional[_Union[UserLookup, _Mapping]] = ...) -> None: ...
 
 class AgentPast(_message.Message):
     __slots__ = ["tasks"]
@@ -267,13 +270,14 @@ class MasterData(_message.Message):
     def __init__(self, input: _Optional[_Union[_exec_pb2.ExecInput, _Mapping]] = ..., only_user: _Optional[str] = ..., volume_bytes: _Optional[int] = ...) -> None: ...
 
 class MasterMessage(_message.Message):
-    __slots__ = ["acknowledge", "control", "epoch", "executor_message", "kill", "launch", "open_data", "open_volume", "ping", "refused", "registered", "shutdown_framework", "wipe_volumes"]
+    __slots__ = ["acknowledge", "control", "epoch", "executor_message", "kill", "launch", "look_up_user", "open_data", "open_volume", "ping", "refused", "registered", "shutdown_framework", "wipe_volumes"]
     ACKNOWLEDGE_FIELD_NUMBER: _ClassVar[int]
     CONTROL_FIELD_NUMBER: _ClassVar[int]
     EPOCH_FIELD_NUMBER: _ClassVar[int]
     EXECUTOR_MESSAGE_FIELD_NUMBER: _ClassVar[int]
     KILL_FIELD_NUMBER: _ClassVar[int]
     LAUNCH_FIELD_NUMBER: _ClassVar[int]
+    LOOK_UP_USER_FIELD_NUMBER: _ClassVar[int]
     OPEN_DATA_FIELD_NUMBER: _ClassVar[int]
     OPEN_VOLUME_FIELD_NUMBER: _ClassVar[int]
     PING_FIELD_NUMBER: _ClassVar[int]
@@ -287,6 +291,7 @@ class MasterMessage(_message.Message):
     executor_message: AgentExecutorMessage
     kill: AgentKill
     launch: AgentLaunch
+    look_up_user: str
     open_data: OpenData
     open_volume: str
     ping: Ping
@@ -294,7 +299,7 @@ class MasterMessage(_message.Message):
     registered: Registered
     shutdown_framework: ShutdownFramework
     wipe_volumes: AgentVolumes
-    def __init__(self, epoch: _Optional[int] = ..., registered: _Optional[_Union[Registered, _Mapping]] = ..., refused: _Optional[_Union[Refused, _Mapping]] = ..., launch: _Optional[_Union[AgentLaunch, _Mapping]] = ..., kill: _Optional[_Union[AgentKill, _Mapping]] = ..., acknowledge: _Optional[_Union[AgentAcknowledge, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., shutdown_framework: _Optional[_Union[ShutdownFramework, _Mapping]] = ..., executor_message: _Optional[_Union[AgentExecutorMessage, _Mapping]] = ..., open_data: _Optional[_Union[OpenData, _Mapping]] = ..., wipe_volumes: _Optional[_Union[AgentVolumes, _Mapping]] = ..., control: _Optional[_Union[AgentTaskControl, _Mapping]] = ..., open_volume: _Optional[str] = ...) -> None: ...
+    def __init__(self, epoch: _Optional[int] = ..., registered: _Optional[_Union[Registered, _Mapping]] = ..., refused: _Optional[_Union[Refused, _Mapping]] = ..., launch: _Optional[_Union[AgentLaunch, _Mapping]] = ..., kill: _Optional[_Union[AgentKill, _Mapping]] = ..., acknowledge: _Optional[_Union[AgentAcknowledge, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., shutdown_framework: _Optional[_Union[ShutdownFramework, _Mapping]] = ..., executor_message: _Optional[_Union[AgentExecutorMessage, _Mapping]] = ..., open_data: _Optional[_Union[OpenData, _Mapping]] = ..., wipe_volumes: _Optional[_Union[AgentVolumes, _Mapping]] = ..., control: _Optional[_Union[AgentTaskControl, _Mapping]] = ..., open_volume: _Optional[str] = ..., look_up_user: _Optional[str] = ...) -> None: ...
 
 class OpenData(_message.Message):
     __slots__ = ["request", "session", "token"]
@@ -338,12 +343,14 @@ class Ping(_message.Message):
     def __init__(self, number: _Optional[int] = ...) -> None: ...
 
 class Pong(_message.Message):
-    __slots__ = ["disk_full", "number"]
+    __slots__ = ["conditions", "disk_full", "number"]
+    CONDITIONS_FIELD_NUMBER: _ClassVar[int]
     DISK_FULL_FIELD_NUMBER: _ClassVar[int]
     NUMBER_FIELD_NUMBER: _ClassVar[int]
+    conditions: _containers.RepeatedCompositeFieldContainer[_types_pb2.AgentCondition]
     disk_full: bool
     number: int
-    def __init__(self, number: _Optional[int] = ..., disk_full: bool = ...) -> None: ...
+    def __init__(self, number: _Optional[int] = ..., disk_full: bool = ..., conditions: _Optional[_Iterable[_Union[_types_pb2.AgentCondition, _Mapping]]] = ...) -> None: ...
 
 class Refused(_message.Message):
     __slots__ = ["message", "reason"]
@@ -354,11 +361,13 @@ class Refused(_message.Message):
     def __init__(self, reason: _Optional[_Union[RefusedReason, str]] = ..., message: _Optional[str] = ...) -> None: ...
 
 class Register(_message.Message):
-    __slots__ = ["agent", "agent_id", "capabilities", "cluster_id", "epoch", "executors", "places", "task_format", "tasks", "version", "volumes"]
+    __slots__ = ["agent", "agent_id", "boot_id", "capabilities", "cluster_id", "conditions", "epoch", "executors", "places", "task_format", "tasks", "version", "volumes", "was_refused_as_copy"]
     AGENT_FIELD_NUMBER: _ClassVar[int]
     AGENT_ID_FIELD_NUMBER: _ClassVar[int]
+    BOOT_ID_FIELD_NUMBER: _ClassVar[int]
     CAPABILITIES_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    CONDITIONS_FIELD_NUMBER: _ClassVar[int]
     EPOCH_FIELD_NUMBER: _ClassVar[int]
     EXECUTORS_FIELD_NUMBER: _ClassVar[int]
     PLACES_FIELD_NUMBER: _ClassVar[int]
@@ -366,10 +375,13 @@ class Register(_message.Message):
     TASK_FORMAT_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     VOLUMES_FIELD_NUMBER: _ClassVar[int]
+    WAS_REFUSED_AS_COPY_FIELD_NUMBER: _ClassVar[int]
     agent: _types_pb2.AgentInfo
     agent_id: str
+    boot_id: str
     capabilities: _containers.RepeatedScalarFieldContainer[_types_pb2.Capability]
     cluster_id: str
+    conditions: _containers.RepeatedCompositeFieldContainer[_types_pb2.AgentCondition]
     epoch: int
     executors: _containers.RepeatedCompositeFieldContainer[AgentExecutor]
     places: _containers.RepeatedCompositeFieldContainer[KeptPlace]
@@ -377,7 +389,8 @@ class Register(_message.Message):
     tasks: _containers.RepeatedCompositeFieldContainer[AgentTask]
     version: str
     volumes: _containers.RepeatedCompositeFieldContainer[VolumeInfo]
-    def __init__(self, agent_id: _Optional[str] = ..., cluster_id: _Optional[str] = ..., agent: _Optional[_Union[_types_pb2.AgentInfo, _Mapping]] = ..., epoch: _Optional[int] = ..., tasks: _Optional[_Iterable[_Union[AgentTask, _Mapping]]] = ..., executors: _Optional[_Iterable[_Union[AgentExecutor, _Mapping]]] = ..., version: _Optional[str] = ..., task_format: _Optional[int] = ..., capabilities: _Optional[_Iterable[_Union[_types_pb2.Capability, str]]] = ..., places: _Optional[_Iterable[_Union[KeptPlace, _Mapping]]] = ..., volumes: _Optional[_Iterable[_Union[VolumeInfo, _Mapping]]] = ...) -> None: ...
+    was_refused_as_copy: bool
+    def __init__(self, agent_id: _Optional[str] = ..., cluster_id: _Optional[str] = ..., agent: _Optional[_Union[_types_pb2.AgentInfo, _Mapping]] = ..., epoch: _Optional[int] = ..., tasks: _Optional[_Iterable[_Union[AgentTask, _Mapping]]] = ..., executors: _Optional[_Iterable[_Union[AgentExecutor, _Mapping]]] = ..., version: _Optional[str] = ..., task_format: _Optional[int] = ..., capabilities: _Optional[_Iterable[_Union[_types_pb2.Capability, str]]] = ..., places: _Optional[_Iterable[_Union[KeptPlace, _Mapping]]] = ..., volumes: _Optional[_Iterable[_Union[VolumeInfo, _Mapping]]] = ..., conditions: _Optional[_Iterable[_Union[_types_pb2.AgentCondition, _Mapping]]] = ..., boot_id: _Optional[str] = ..., was_refused_as_copy: bool = ...) -> None: ...
 
 class RegisterPart(_message.Message):
     __slots__ = ["executors", "tasks"]
@@ -408,6 +421,14 @@ class ShutdownFramework(_message.Message):
     FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
     framework_id: str
     def __init__(self, framework_id: _Optional[str] = ...) -> None: ...
+
+class UserLookup(_message.Message):
+    __slots__ = ["is_known", "name"]
+    IS_KNOWN_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    is_known: bool
+    name: str
+    def __init__(self, name: _Optional[str] = ..., is_known: bool = ...) -> None: ...
 
 class VolumeInfo(_message.Message):
     __slots__ = ["app_id", "id", "reservation_id", "role", "size_mib"]

@@ -84,14 +84,16 @@ class ListFreeResourcesRequest(_message.Message):
     def __init__(self, without_agent_ids: _Optional[_Iterable[str]] = ..., roles: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListFreeResourcesResponse(_message.Message):
-    __slots__ = ["agents", "demands", "headrooms"]
+    __slots__ = ["agents", "demands", "headrooms", "unfit_agents"]
     AGENTS_FIELD_NUMBER: _ClassVar[int]
     DEMANDS_FIELD_NUMBER: _ClassVar[int]
     HEADROOMS_FIELD_NUMBER: _ClassVar[int]
+    UNFIT_AGENTS_FIELD_NUMBER: _ClassVar[int]
     agents: _containers.RepeatedCompositeFieldContainer[FreeResources]
     demands: _containers.RepeatedCompositeFieldContainer[DemandProgress]
     headrooms: _containers.RepeatedCompositeFieldContainer[Headroom]
-    def __init__(self, agents: _Optional[_Iterable[_Union[FreeResources, _Mapping]]] = ..., headrooms: _Optional[_Iterable[_Union[Headroom, _Mapping]]] = ..., demands: _Optional[_Iterable[_Union[DemandProgress, _Mapping]]] = ...) -> None: ...
+    unfit_agents: _containers.RepeatedCompositeFieldContainer[UnfitAgent]
+    def __init__(self, agents: _Optional[_Iterable[_Union[FreeResources, _Mapping]]] = ..., headrooms: _Optional[_Iterable[_Union[Headroom, _Mapping]]] = ..., demands: _Optional[_Iterable[_Union[DemandProgress, _Mapping]]] = ..., unfit_agents: _Optional[_Iterable[_Union[UnfitAgent, _Mapping]]] = ...) -> None: ...
 
 class Move(_message.Message):
     __slots__ = ["estimated", "reason", "task", "to"]
@@ -119,3 +121,13 @@ class Proposal(_message.Message):
     resources: _containers.RepeatedCompositeFieldContainer[_types_pb2.Resource]
     task_id: str
     def __init__(self, framework_id: _Optional[str] = ..., task_id: _Optional[str] = ..., agent_id: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., reason: _Optional[str] = ...) -> None: ...
+
+class UnfitAgent(_message.Message):
+    __slots__ = ["agent_id", "conditions", "hostname"]
+    AGENT_ID_FIELD_NUMBER: _ClassVar[int]
+    CONDITIONS_FIELD_NUMBER: _ClassVar[int]
+    HOSTNAME_FIELD_NUMBER: _ClassVar[int]
+    agent_id: str
+    conditions: _containers.RepeatedCompositeFieldContainer[_types_pb2.AgentCondition]
+    hostname: str
+    def __init__(self, agent_id: _Optional[str] = ..., hostname: _Optional[str] = ..., conditions: _Optional[_Iterable[_Union[_types_pb2.AgentCondition, _Mapping]]] = ...) -> None: ...

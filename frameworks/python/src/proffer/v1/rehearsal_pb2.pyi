@@ -11,6 +11,7 @@ from proffer.v1.dry_run_pb2 import Move
 from proffer.v1.dry_run_pb2 import DryRun
 from proffer.v1.dry_run_pb2 import ListFreeResourcesRequest
 from proffer.v1.dry_run_pb2 import ListFreeResourcesResponse
+from proffer.v1.dry_run_pb2 import UnfitAgent
 from proffer.v1.dry_run_pb2 import DemandProgress
 from proffer.v1.dry_run_pb2 import FreeResources
 from proffer.v1.dry_run_pb2 import Headroom
@@ -27,14 +28,16 @@ class ListVacanciesRequest(_message.Message):
     def __init__(self, without_agent_ids: _Optional[_Iterable[str]] = ..., roles: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListVacanciesResponse(_message.Message):
-    __slots__ = ["demands", "headrooms", "vacancies"]
+    __slots__ = ["demands", "headrooms", "unfit_agents", "vacancies"]
     DEMANDS_FIELD_NUMBER: _ClassVar[int]
     HEADROOMS_FIELD_NUMBER: _ClassVar[int]
+    UNFIT_AGENTS_FIELD_NUMBER: _ClassVar[int]
     VACANCIES_FIELD_NUMBER: _ClassVar[int]
     demands: _containers.RepeatedCompositeFieldContainer[_dry_run_pb2.DemandProgress]
     headrooms: _containers.RepeatedCompositeFieldContainer[_dry_run_pb2.Headroom]
+    unfit_agents: _containers.RepeatedCompositeFieldContainer[_dry_run_pb2.UnfitAgent]
     vacancies: _containers.RepeatedCompositeFieldContainer[Vacancy]
-    def __init__(self, vacancies: _Optional[_Iterable[_Union[Vacancy, _Mapping]]] = ..., headrooms: _Optional[_Iterable[_Union[_dry_run_pb2.Headroom, _Mapping]]] = ..., demands: _Optional[_Iterable[_Union[_dry_run_pb2.DemandProgress, _Mapping]]] = ...) -> None: ...
+    def __init__(self, vacancies: _Optional[_Iterable[_Union[Vacancy, _Mapping]]] = ..., headrooms: _Optional[_Iterable[_Union[_dry_run_pb2.Headroom, _Mapping]]] = ..., demands: _Optional[_Iterable[_Union[_dry_run_pb2.DemandProgress, _Mapping]]] = ..., unfit_agents: _Optional[_Iterable[_Union[_dry_run_pb2.UnfitAgent, _Mapping]]] = ...) -> None: ...
 
 class Rehearsal(_message.Message):
     __slots__ = ["moves"]

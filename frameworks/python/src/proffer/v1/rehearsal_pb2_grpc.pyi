@@ -23,6 +23,7 @@ from proffer.v1.dry_run_pb2 import (
     ListFreeResourcesResponse as ListFreeResourcesResponse,
     Move as Move,
     Proposal as Proposal,
+    UnfitAgent as UnfitAgent,
 )
 
 _T = typing.TypeVar("_T")

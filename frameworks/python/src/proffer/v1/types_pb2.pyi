@@ -14,6 +14,7 @@ CAPABILITY_SWITCHES_USERS: Capability
 CAPABILITY_TASK_CONTROL: Capability
 CAPABILITY_UNIX_IDS: Capability
 CAPABILITY_UNSPECIFIED: Capability
+CAPABILITY_USER_LOOKUPS: Capability
 CAPABILITY_VOLUME_TRANSFERS: Capability
 DESCRIPTOR: _descriptor.FileDescriptor
 DOCKER_NETWORK_BRIDGE: DockerNetwork
@@ -93,6 +94,16 @@ class AgentAmounts(_message.Message):
     agent_id: str
     resources: _containers.RepeatedCompositeFieldContainer[Resource]
     def __init__(self, agent_id: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ...) -> None: ...
+
+class AgentCondition(_message.Message):
+    __slots__ = ["kind", "message", "subject"]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    SUBJECT_FIELD_NUMBER: _ClassVar[int]
+    kind: str
+    message: str
+    subject: str
+    def __init__(self, kind: _Optional[str] = ..., subject: _Optional[str] = ..., message: _Optional[str] = ...) -> None: ...
 
 class AgentDrain(_message.Message):
     __slots__ = ["deadline_ms", "let_jobs_finish", "maintenance", "mark_gone", "max_grace_ms"]
@@ -473,9 +484,10 @@ class Mount(_message.Message):
     def __init__(self, source: _Optional[str] = ..., container_path: _Optional[str] = ..., read_only: bool = ...) -> None: ...
 
 class Offer(_message.Message):
-    __slots__ = ["agent", "agent_id", "executor_ids", "framework_id", "id", "kept", "resources", "role", "time_limit_ms", "unavailability"]
+    __slots__ = ["agent", "agent_id", "conditions", "executor_ids", "framework_id", "id", "kept", "resources", "role", "time_limit_ms", "unavailability"]
     AGENT_FIELD_NUMBER: _ClassVar[int]
     AGENT_ID_FIELD_NUMBER: _ClassVar[int]
+    CONDITIONS_FIELD_NUMBER: _ClassVar[int]
     EXECUTOR_IDS_FIELD_NUMBER: _ClassVar[int]
     FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
@@ -486,6 +498,7 @@ class Offer(_message.Message):
     UNAVAILABILITY_FIELD_NUMBER: _ClassVar[int]
     agent: AgentInfo
     agent_id: str
+    conditions: _containers.RepeatedCompositeFieldContainer[AgentCondition]
     executor_ids: _containers.RepeatedScalarFieldContainer[str]
     framework_id: str
     id: str
@@ -494,7 +507,7 @@ class Offer(_message.Message):
     role: str
     time_limit_ms: int
     unavailability: Unavailability
-    def __init__(self, id: _Optional[str] = ..., framework_id: _Optional[str] = ..., role: _Optional[str] = ..., agent_id: _Optional[str] = ..., agent: _Optional[_Union[AgentInfo, _Mapping]] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., unavailability: _Optional[_Union[Unavailability, _Mapping]] = ..., executor_ids: _Optional[_Iterable[str]] = ..., kept: _Optional[_Iterable[_Union[KeptRoom, _Mapping]]] = ..., time_limit_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., framework_id: _Optional[str] = ..., role: _Optional[str] = ..., agent_id: _Optional[str] = ..., agent: _Optional[_Union[AgentInfo, _Mapping]] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., unavailability: _Optional[_Union[Unavailability, _Mapping]] = ..., executor_ids: _Optional[_Iterable[str]] = ..., kept: _Optional[_Iterable[_Union[KeptRoom, _Mapping]]] = ..., time_limit_ms: _Optional[int] = ..., conditions: _Optional[_Iterable[_Union[AgentCondition, _Mapping]]] = ...) -> None: ...
 
 class OfferConstraints(_message.Message):
     __slots__ = ["groups", "minimum"]
@@ -657,7 +670,7 @@ class TaskControl(_message.Message):
     def __init__(self, task_id: _Optional[str] = ..., number: _Optional[int] = ..., time_limit_seconds: _Optional[int] = ..., suspended: bool = ..., preemption: _Optional[_Union[PreemptionSignal, _Mapping]] = ..., drop_successors: bool = ...) -> None: ...
 
 class TaskInfo(_message.Message):
-    __slots__ = ["app_id", "avoided_gpus", "command", "container", "data", "discovery", "exclusive_cores", "health_check", "id", "job_details", "job_id", "job_start", "keep_output_mib", "keep_place_ms", "kill_drain_ms", "kill_grace_ms", "labels", "limits", "max_completion_time_ms", "name", "owner", "pinned_gpus", "pinned_image", "private_ipc", "report_output", "report_usage", "resources", "successor_of"]
+    __slots__ = ["app_id", "avoided_gpus", "command", "container", "data", "discovery", "exclusive_cores", "health_check", "id", "job_details", "job_id", "job_start", "keep_output_mib", "keep_place_ms", "kept_image_digests", "kill_drain_ms", "kill_grace_ms", "labels", "limits", "max_completion_time_ms", "name", "owner", "pinned_gpus", "pinned_image", "private_ipc", "report_output", "report_usage", "resources", "stop_without_agent_ms", "successor_of"]
     class LabelsEntry(_message.Message):
         __slots__ = ["key", "value"]
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -679,6 +692,7 @@ class TaskInfo(_message.Message):
     JOB_START_FIELD_NUMBER: _ClassVar[int]
     KEEP_OUTPUT_MIB_FIELD_NUMBER: _ClassVar[int]
     KEEP_PLACE_MS_FIELD_NUMBER: _ClassVar[int]
+    KEPT_IMAGE_DIGESTS_FIELD_NUMBER: _ClassVar[int]
     KILL_DRAIN_MS_FIELD_NUMBER: _ClassVar[int]
     KILL_GRACE_MS_FIELD_NUMBER: _ClassVar[int]
     LABELS_FIELD_NUMBER: _ClassVar[int]
@@ -692,6 +706,7 @@ class TaskInfo(_message.Message):
     REPORT_OUTPUT_FIELD_NUMBER: _ClassVar[int]
     REPORT_USAGE_FIELD_NUMBER: _ClassVar[int]
     RESOURCES_FIELD_NUMBER: _ClassVar[int]
+    STOP_WITHOUT_AGENT_MS_FIELD_NUMBER: _ClassVar[int]
     SUCCESSOR_OF_FIELD_NUMBER: _ClassVar[int]
     app_id: str
     avoided_gpus: AvoidedGpus
@@ -707,6 +722,7 @@ class TaskInfo(_message.Message):
     job_start: JobStart
     keep_output_mib: int
     keep_place_ms: int
+    kept_image_digests: _containers.RepeatedScalarFieldContainer[str]
     kill_drain_ms: int
     kill_grace_ms: int
     labels: _containers.ScalarMap[str, str]
@@ -720,8 +736,9 @@ class TaskInfo(_message.Message):
     report_output: bool
     report_usage: bool
     resources: _containers.RepeatedCompositeFieldContainer[Resource]
+    stop_without_agent_ms: int
     successor_of: str
-    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., command: _Optional[_Union[Command, _Mapping]] = ..., container: _Optional[_Union[Container, _Mapping]] = ..., health_check: _Optional[_Union[HealthCheck, _Mapping]] = ..., kill_grace_ms: _Optional[int] = ..., max_completion_time_ms: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., data: _Optional[bytes] = ..., discovery: _Optional[_Union[Discovery, _Mapping]] = ..., kill_drain_ms: _Optional[int] = ..., successor_of: _Optional[str] = ..., exclusive_cores: bool = ..., report_usage: bool = ..., private_ipc: _Optional[_Union[PrivateIpc, _Mapping]] = ..., keep_output_mib: _Optional[int] = ..., owner: _Optional[str] = ..., app_id: _Optional[str] = ..., job_id: _Optional[int] = ..., report_output: bool = ..., limits: _Optional[_Union[ResourceLimits, _Mapping]] = ..., job_details: _Optional[_Union[JobDetails, _Mapping]] = ..., job_start: _Optional[_Union[JobStart, str]] = ..., keep_place_ms: _Optional[int] = ..., pinned_image: _Optional[_Union[ResolvedImage, _Mapping]] = ..., pinned_gpus: _Optional[_Iterable[str]] = ..., avoided_gpus: _Optional[_Union[AvoidedGpus, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., command: _Optional[_Union[Command, _Mapping]] = ..., container: _Optional[_Union[Container, _Mapping]] = ..., health_check: _Optional[_Union[HealthCheck, _Mapping]] = ..., kill_grace_ms: _Optional[int] = ..., max_completion_time_ms: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., data: _Optional[bytes] = ..., discovery: _Optional[_Union[Discovery, _Mapping]] = ..., kill_drain_ms: _Optional[int] = ..., successor_of: _Optional[str] = ..., exclusive_cores: bool = ..., report_usage: bool = ..., private_ipc: _Optional[_Union[PrivateIpc, _Mapping]] = ..., keep_output_mib: _Optional[int] = ..., owner: _Optional[str] = ..., app_id: _Optional[str] = ..., job_id: _Optional[int] = ..., report_output: bool = ..., limits: _Optional[_Union[ResourceLimits, _Mapping]] = ..., job_details: _Optional[_Union[JobDetails, _Mapping]] = ..., job_start: _Optional[_Union[JobStart, str]] = ..., keep_place_ms: _Optional[int] = ..., pinned_image: _Optional[_Union[ResolvedImage, _Mapping]] = ..., pinned_gpus: _Optional[_Iterable[str]] = ..., avoided_gpus: _Optional[_Union[AvoidedGpus, _Mapping]] = ..., stop_without_agent_ms: _Optional[int] = ..., kept_image_digests: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class TaskOutput(_message.Message):
     __slots__ = ["stderr", "stdout"]
@@ -732,7 +749,7 @@ class TaskOutput(_message.Message):
     def __init__(self, stdout: _Optional[bytes] = ..., stderr: _Optional[bytes] = ...) -> None: ...
 
 class TaskStatus(_message.Message):
-    __slots__ = ["agent_id", "container", "data", "executor_id", "exit_code", "healthy", "image", "labels", "message", "node_failure", "output", "reason", "sequence", "signal", "source", "state", "task_id", "timestamp_ms", "unreachable_since_ms", "usage"]
+    __slots__ = ["agent_id", "container", "data", "executor_id", "exit_code", "healthy", "image", "labels", "machine_fault", "message", "node_failure", "output", "reason", "sequence", "signal", "source", "state", "task_id", "timestamp_ms", "unreachable_since_ms", "usage"]
     class LabelsEntry(_message.Message):
         __slots__ = ["key", "value"]
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -748,6 +765,7 @@ class TaskStatus(_message.Message):
     HEALTHY_FIELD_NUMBER: _ClassVar[int]
     IMAGE_FIELD_NUMBER: _ClassVar[int]
     LABELS_FIELD_NUMBER: _ClassVar[int]
+    MACHINE_FAULT_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     NODE_FAILURE_FIELD_NUMBER: _ClassVar[int]
     OUTPUT_FIELD_NUMBER: _ClassVar[int]
@@ -768,6 +786,7 @@ class TaskStatus(_message.Message):
     healthy: bool
     image: ResolvedImage
     labels: _containers.ScalarMap[str, str]
+    machine_fault: AgentCondition
     message: str
     node_failure: str
     output: TaskOutput
@@ -780,7 +799,7 @@ class TaskStatus(_message.Message):
     timestamp_ms: int
     unreachable_since_ms: int
     usage: TaskUsage
-    def __init__(self, task_id: _Optional[str] = ..., state: _Optional[_Union[TaskState, str]] = ..., sequence: _Optional[int] = ..., source: _Optional[_Union[Source, str]] = ..., reason: _Optional[_Union[Reason, str]] = ..., message: _Optional[str] = ..., agent_id: _Optional[str] = ..., executor_id: _Optional[str] = ..., timestamp_ms: _Optional[int] = ..., healthy: bool = ..., exit_code: _Optional[int] = ..., signal: _Optional[int] = ..., container: _Optional[_Union[ContainerStatus, _Mapping]] = ..., unreachable_since_ms: _Optional[int] = ..., data: _Optional[bytes] = ..., labels: _Optional[_Mapping[str, str]] = ..., usage: _Optional[_Union[TaskUsage, _Mapping]] = ..., output: _Optional[_Union[TaskOutput, _Mapping]] = ..., node_failure: _Optional[str] = ..., image: _Optional[_Union[ResolvedImage, _Mapping]] = ...) -> None: ...
+    def __init__(self, task_id: _Optional[str] = ..., state: _Optional[_Union[TaskState, str]] = ..., sequence: _Optional[int] = ..., source: _Optional[_Union[Source, str]] = ..., reason: _Optional[_Union[Reason, str]] = ..., message: _Optional[str] = ..., agent_id: _Optional[str] = ..., executor_id: _Optional[str] = ..., timestamp_ms: _Optional[int] = ..., healthy: bool = ..., exit_code: _Optional[int] = ..., signal: _Optional[int] = ..., container: _Optional[_Union[ContainerStatus, _Mapping]] = ..., unreachable_since_ms: _Optional[int] = ..., data: _Optional[bytes] = ..., labels: _Optional[_Mapping[str, str]] = ..., usage: _Optional[_Union[TaskUsage, _Mapping]] = ..., output: _Optional[_Union[TaskOutput, _Mapping]] = ..., node_failure: _Optional[str] = ..., image: _Optional[_Union[ResolvedImage, _Mapping]] = ..., machine_fault: _Optional[_Union[AgentCondition, _Mapping]] = ...) -> None: ...
 
 class TaskUsage(_message.Message):
     __slots__ = ["cpu_system_ms", "cpu_user_ms", "memory_peak_bytes"]

@@ -130,6 +130,9 @@ impl Agent {
                 killed.for_each(|executor| executor.has_exited = true);
             }
             Body::WipeVolume(volume) => self.inputs.push_back(Input::VolumeWiped { volume, gone: true }),
+            Body::LookUpUser { name, for_master } => {
+                self.inputs.push_back(Input::UserLookedUp { name, is_known: true, for_master })
+            }
             Body::Append(..) | Body::WatchExecutor { .. } | Body::RetireSandbox(_) | Body::Changed(_) => {}
         }
     }

@@ -43,6 +43,11 @@ pub(super) const fn delays_launch(state: TaskState, run_once: bool) -> bool {
     }
 }
 
+/// Whether the task has ended with its agent. That says nothing about the app.
+pub(super) const fn is_lost_with_agent(status: &TaskStatus) -> bool {
+    matches!(status.reason, Some(Reason::AgentRestarted | Reason::AgentDisconnected))
+}
+
 /// Whether its executor killed an instance because a health check failed too often.
 pub(super) fn is_killed_for_health(instance: &Instance, state: TaskState, status: &TaskStatus) -> bool {
     let is_failing = status.healthy == Some(false) || instance.containers.iter().any(|one| one.healthy == Some(false));

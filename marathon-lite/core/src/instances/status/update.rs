@@ -6,7 +6,9 @@ use crate::{
     events::{Event, instance_changed, instance_health_changed, status_update, unknown_instance_terminated},
     instances::{
         Condition, Instance, Instances, Rules, Transition, TransitionKind, Write, app_of,
-        failure::{delays_launch, failure, failure_for_restart, is_failure, is_killed_for_health, message},
+        failure::{
+            delays_launch, failure, failure_for_restart, is_failure, is_killed_for_health, is_lost_with_agent, message,
+        },
     },
 };
 use proto_types::{
@@ -163,10 +165,12 @@ impl Instances {
         let unexpected = !before.goal_stopped;
         let delays_launch = unexpected && delays_launch(state, rules.run_once);
         let restarts = delays_launch || unexpected && is_killed_for_health(&after, state, status);
+        // A pod's last update is often that of a container which was killed because another could not start.
+        let is_unstarted = status.machine_fault().is_some() || state == TaskState::Dropped && status.state != state;
         Transition {
             failure: (unexpected && is_failure(state)).then(|| failure(&after, state, status, now)),
-            restart: restarts.then(|| failure_for_restart(&after, state, status, now)),
-            delays_launch,
+            restart: (restarts && !is_unstarted).then(|| failure_for_restart(&after, state, status, now)),
+            delays_launch: delays_launch && !is_unstarted && !is_lost_with_agent(status),
             write: Write::Remove,
             events,
             before: Some(Arc::clone(&before)),

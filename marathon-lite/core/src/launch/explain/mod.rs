@@ -128,6 +128,9 @@ impl<'a> Kind<'a> {
             Shortage::Role => format!("{agents} offered nothing for the accepted resource roles"),
             Shortage::Reservation => format!("{agents} {has} no volume of this app"),
             Shortage::Maintenance { .. } => format!("{agents} {is} scheduled for maintenance"),
+            Shortage::Condition(kind) => {
+                format!("{agents} {has} the condition {}; `proffer why {host}` shows it", kind.name())
+            }
             Shortage::Scarce => format!("{agents} {has} GPUs and {is} kept for apps that need GPUs"),
             Shortage::BetterElsewhere => {
                 format!("{agents} {fits}, but the app waits for one that matches its constraints better")
@@ -146,6 +149,7 @@ fn key(shortage: &Shortage, item: &QueueItem) -> String {
         Shortage::PortTaken(port) => format!("port {port}"),
         Shortage::NoSuchPort { port, .. } => format!("no port {port}"),
         Shortage::Ports { .. } => "ports".to_owned(),
+        Shortage::Condition(kind) => kind.name().to_owned(),
         other => format!("{:?}", other.reason()),
     }
 }

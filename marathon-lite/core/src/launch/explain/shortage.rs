@@ -5,7 +5,7 @@ use crate::{
     launch::RejectReason,
     run_spec::RunSpec,
 };
-use proto_types::{ResourceName, Scalar, resources::Ranges, wording::count};
+use proto_types::{ConditionKind, ResourceName, Scalar, resources::Ranges, wording::count};
 use std::fmt::Write as _;
 
 /// One thing that an offer lacks for one app.
@@ -26,6 +26,8 @@ pub enum Shortage {
     Reservation,
     /// Its agent goes into maintenance.
     Maintenance { from: Timestamp },
+    /// A condition of its agent affects the app.
+    Condition(ConditionKind),
     /// There is too little of something.
     Amount { name: ResourceName, needed: Scalar, free: Scalar },
     /// There are too few ports.
@@ -50,7 +52,7 @@ impl Shortage {
             Self::Role => RejectReason::UnfulfilledRole,
             Self::Constraint { .. } | Self::BetterElsewhere => RejectReason::UnfulfilledConstraint,
             Self::Reservation => RejectReason::NoCorrespondingReservationFound,
-            Self::Maintenance { .. } => RejectReason::AgentMaintenance,
+            Self::Maintenance { .. } | Self::Condition(_) => RejectReason::AgentMaintenance,
             Self::Amount { name, .. } => match name {
                 ResourceName::Mem => RejectReason::InsufficientMemory,
                 ResourceName::Disk => RejectReason::InsufficientDisk,
@@ -79,6 +81,7 @@ impl Shortage {
             }
             Self::Reservation => "fits, but the app's volume is on another agent or is still being created".to_owned(),
             Self::Maintenance { from } => format!("its agent goes into maintenance at {from}"),
+            Self::Condition(kind) => format!("its agent {}", kind.title()),
             Self::Amount { name, needed, free } => {
                 let is = if free.milli() == 1000 { "is" } else { "are" };
                 format!("needs {}, {free} {is} free", amount(name, *needed))

@@ -77,7 +77,9 @@ impl LaunchQueue {
         let mut candidates = OfferedResources::gather(offers, input.reservations, &self.settings, now);
         let fixed_ports: BTreeSet<u16> =
             self.states.values().flat_map(|state| &state.needs.fixed_ports).copied().collect();
+        let mut conditions = std::mem::take(&mut self.next_conditions);
         for candidate in &mut candidates {
+            candidate.conditions = conditions.remove(&candidate.offers[0].id).unwrap_or_default();
             let agent = &candidate.offers[0].agent;
             self.agents.offered(agent, &candidate.offers[0].agent_info, now);
             candidate.offers.iter().for_each(|offer| self.ports.see(agent, &offer.resources.ports()));

@@ -28,6 +28,8 @@ pub(crate) struct Needs {
     /// Whether it should not be there.
     pub(crate) needs_no_gpus: bool,
     pub(crate) tasks: usize,
+    /// What the conditions of agents look at in each task.
+    pub(crate) images_and_users: Vec<(Option<String>, Option<String>)>,
     pub(crate) strategy: Option<Strategy>,
     /// Whether an agent may have only one instance of this version.
     pub(crate) one_per_agent: bool,
@@ -90,6 +92,7 @@ impl Needs {
             avoids_gpus: restricted && needs_no_gpus,
             needs_no_gpus,
             tasks: spec.tasks(),
+            images_and_users: spec.images_and_users(),
             strategy: spec.placement_strategy(),
             one_per_agent: spec.is_every_agent(),
             only_on: None,

@@ -104,6 +104,7 @@ impl Resident<'_> {
     /// Whether an instance can use a reservation as it is offered here.
     fn can_use(&self, reservation: &Reservation, candidate: &OfferedResources) -> bool {
         candidate.claim.is_none()
+            && candidate.condition_against(&self.state.needs).is_none()
             && candidate.has_room_for(self.state.needs.tasks)
             && candidate
                 .reservation(&reservation.id)

@@ -27,6 +27,8 @@ pub(crate) struct Batch {
     candidates: Vec<OfferedResources>,
     /// How many candidates are whole agents.
     whole: usize,
+    /// The candidates with conditions.
+    with_conditions: Vec<usize>,
     absent: Option<Vec<AgentId>>,
     present: OnceCell<BTreeSet<AgentId>>,
     reservations: BTreeMap<ReservationId, usize>,
@@ -61,6 +63,7 @@ impl Batch {
             AgentIndex::new(candidates.iter().map(|candidate| Arc::clone(&candidate.offer().agent_info)).collect());
         Self {
             whole: candidates.iter().filter(|candidate| candidate.is_whole()).count(),
+            with_conditions: (0..candidates.len()).filter(|index| !candidates[*index].conditions.is_empty()).collect(),
             candidates,
             absent: None,
             present: OnceCell::new(),
@@ -146,6 +149,9 @@ impl Batch {
         filtered.keep(self.column(Measure::Offered(needs.accepted)).at_least(1));
         filtered.keep(self.places.allowed(&tally.rules, &tally.placed));
         filtered.keep(self.column(Measure::InService).at_least(1));
+        if !self.with_conditions.is_empty() {
+            filtered.keep(self.fit_for(needs));
+        }
         for (name, needed) in &needs.amounts {
             filtered.keep(self.column(Measure::Free(name.clone(), needs.accepted)).at_least(needed.milli()));
         }
@@ -157,6 +163,16 @@ impl Batch {
             filtered.keep(self.column(Measure::WithoutGpus).at_least(1));
         }
         filtered
+    }
+
+    /// The candidates whose conditions do not affect an app.
+    fn fit_for(&self, needs: &Needs) -> FixedBitSet {
+        let mut fit = FixedBitSet::with_capacity(self.candidates.len());
+        fit.insert_range(..);
+        let unfit =
+            self.with_conditions.iter().filter(|index| self.candidates[**index].condition_against(needs).is_some());
+        unfit.for_each(|index| fit.remove(*index));
+        fit
     }
 
     /// The candidates on which all fixed ports of an app are free.

@@ -14,7 +14,7 @@ use crate::{
 };
 use framework_core::placement::{self, Candidate};
 use proto_types::{
-    AgentId, Offer, ReservationId, Resource, ResourceName, Resources, Role, Scalar,
+    AgentCondition, AgentId, Offer, ReservationId, Resource, ResourceName, Resources, Role, Scalar,
     resources::{Quantities, Ranges, Value},
     scheduling::{ACCEPT_BYTES_MAX, ACCEPT_TASKS_MAX},
     weight::Weigh,
@@ -44,6 +44,8 @@ pub(crate) struct OfferedResources {
     offered: Accepted,
     /// When the agent goes into maintenance, if that is near.
     maintenance: Option<Timestamp>,
+    /// The conditions that keep some tasks away from the agent.
+    pub(crate) conditions: Vec<AgentCondition>,
     /// Whether the agent has graphics processors, used or not.
     pub(crate) has_gpus: bool,
     /// Whether all of the agent was offered.
@@ -125,6 +127,7 @@ impl OfferedResources {
             reserved: Amounts::default(),
             offered: Accepted { shared: false, reserved: false },
             maintenance: settings.maintenance(offer.unavailability, now),
+            conditions: Vec::new(),
             has_gpus: offer.agent_info.resources.scalar(&ResourceName::Gpus) > Scalar::ZERO,
             was_whole: false,
             offers: vec![offer],
@@ -310,10 +313,17 @@ impl OfferedResources {
         self.offer().role.as_str() == needs.role
     }
 
+    /// The condition that keeps an instance away from the agent.
+    pub(crate) fn condition_against(&self, needs: &Needs) -> Option<&AgentCondition> {
+        let tasks = || needs.images_and_users.iter().map(|(image, user)| (image.as_deref(), user.as_deref()));
+        self.conditions.iter().find(|condition| tasks().any(|(image, user)| condition.affects(image, user)))
+    }
+
     /// Whether another instance fits, whatever constraints say.
     pub(crate) fn fits(&self, needs: &Needs) -> bool {
         self.is_for(needs)
             && self.maintenance.is_none()
+            && self.condition_against(needs).is_none()
             && self.claim.is_none()
             && !(needs.avoids_gpus && self.has_gpus)
             && self.has_room_for(needs.tasks)
@@ -329,6 +339,7 @@ impl OfferedResources {
             shortages.push(Shortage::Role);
         }
         shortages.extend(self.maintenance.map(|from| Shortage::Maintenance { from }));
+        shortages.extend(self.condition_against(needs).map(|condition| Shortage::Condition(condition.kind)));
         for (name, needed) in &needs.amounts {
             let free = self.free(name, needs.accepted);
             if free < *needed {

@@ -59,6 +59,8 @@ pub struct LaunchQueue {
     delays: BTreeSet<(Timestamp, PathId)>,
     pub(super) agents: KnownAgents,
     pub(super) agent_list: AgentList,
+    /// The conditions that the next offers name.
+    pub(crate) next_conditions: BTreeMap<proto_types::OfferId, Vec<proto_types::AgentCondition>>,
     /// Whether the master keeps room for demands.
     pub(crate) has_demands: bool,
     pub(super) ports: SeenPorts,
@@ -90,6 +92,7 @@ impl LaunchQueue {
             delays: BTreeSet::new(),
             agents: KnownAgents::default(),
             agent_list: AgentList::default(),
+            next_conditions: BTreeMap::new(),
             has_demands: false,
             ports: SeenPorts::default(),
             sent: None,

@@ -11,7 +11,7 @@ use crate::{
         stored::{self, Key},
     },
 };
-use proto_types::{ResolvedImage, TaskId, TaskStatus};
+use proto_types::{ResolvedImage, TaskId, TaskOptions, TaskStatus};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -43,8 +43,17 @@ impl View {
 }
 
 impl Marathon {
+    /// Also names the images of the last good version, which agents must keep for a rollback.
     pub(crate) fn add_pinned_images(&self, new: &mut NewInstance) {
+        let app = &new.instance.app;
+        let last_good = self.view.releases.get(app).and_then(|all| all.last_good);
+        let images = last_good.into_iter().flat_map(|version| self.view.images_of(app, version));
+        let digests: Vec<String> =
+            images.filter_map(|(_, image)| image.digest.clone()).take(TaskOptions::KEPT_IMAGES_MAX).collect();
         for task in &mut new.tasks {
+            if !digests.is_empty() {
+                Arc::make_mut(task).options.kept_image_digests.clone_from(&digests);
+            }
             if let Some(image) = self.pinned_image(&new.instance, &task.id) {
                 Arc::make_mut(task).options.pinned_image = Some(Box::new(image.identity()));
             }

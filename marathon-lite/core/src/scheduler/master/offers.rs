@@ -11,6 +11,8 @@ impl Marathon {
     pub(crate) fn on_offers(&mut self, offers: Vec<Offer>) {
         // A master of an earlier release sends no notice when a drain ends.
         offers.iter().for_each(|offer| self.end_agent_drain(&offer.agent));
+        self.queue.next_conditions =
+            self.demands.details.iter().map(|one| (one.offer.clone(), one.conditions.clone())).collect();
         let kept = self.take_kept_room();
         let Self { queue, instances, reservations, ids, config, view, .. } = self;
         let secrets = |source: &str| config.secrets.resolve(&view.secrets, source);

@@ -26,7 +26,11 @@ impl Matching {
     pub(crate) fn new(app: &AppDefinition, scenario: &Scenario) -> Self {
         let (config_version, rules) = (app.version_info.last_config_change_at, Rules::new(&app.constraints));
         let placed = Placed::new(&rules);
-        let all = scenario.agents.iter();
+        let spec = crate::run_spec::RunSpec::App(std::sync::Arc::new(app.clone()));
+        let is_fit = |id: &AgentId| {
+            scenario.unfit.get(id).is_none_or(|unfit| spec.condition_against(&unfit.conditions).is_none())
+        };
+        let all = scenario.agents.iter().filter(|(id, _)| is_fit(id));
         let admitted = all.filter(|(_, one)| rules.evaluate(&AgentView::from(&*one.info), &placed).broken.is_none());
         let agents = admitted.map(|(id, _)| id.clone()).collect();
         Self { config_version, rules, agents, active: scenario.agents.len() }

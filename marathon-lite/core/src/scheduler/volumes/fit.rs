@@ -87,6 +87,9 @@ impl Marathon {
         let mut total = Growth::default();
         for id in self.view.reservations.apps() {
             let Some((old, new)) = RunSpec::find(&self.view.root, id).zip(RunSpec::find(target, id)) else { continue };
+            if new.instances() > 0 && new.config_version() != old.config_version() {
+                self.check_conditions(&new)?;
+            }
             if new.instances() > 0 && !new.runs_the_same_as(&old) {
                 self.check_change(&old, &new, target, &mut total)?;
             }
@@ -94,9 +97,26 @@ impl Marathon {
         Ok(())
     }
 
+    fn is_description_recent(&self) -> bool {
+        self.now.monotonic.since(self.volume_agents.described_at) < FREE_VALID_FOR
+    }
+
+    /// A broken agent would not even start an unchanged instance again.
+    fn check_conditions(&self, spec: &RunSpec) -> Result<(), Refusal> {
+        let attached = self.view.reservations.having(spec.id(), Status::Attached);
+        let mut unfit = attached.filter_map(|one| self.volume_agents.scenario.unfit.get(&one.placeholder.agent));
+        let found = unfit.find_map(|agent| Some((&agent.hostname, spec.condition_against(&agent.conditions)?)));
+        let Some((host, condition)) = found.filter(|_| self.is_description_recent()) else { return Ok(()) };
+        let (id, title, why) = (spec.id(), condition.kind.title(), &condition.message);
+        Err(Refusal::invalid(
+            "/",
+            format!("{id} could not start on {host}, where its volume is: the agent {title}. {why}"),
+        ))
+    }
+
     fn check_change(&self, old: &RunSpec, new: &RunSpec, target: &Root, total: &mut Growth) -> Result<(), Refusal> {
         let (id, role, room) = (new.id(), self.view.settings.role_of(new), &self.volume_agents.scenario);
-        let is_recent = self.now.monotonic.since(self.volume_agents.described_at) < FREE_VALID_FOR;
+        let is_recent = self.is_description_recent();
         let mut counts: BTreeMap<&AgentId, u64> = BTreeMap::new();
         for reservation in self.view.reservations.having(id, Status::Attached) {
             *counts.entry(&reservation.placeholder.agent).or_default() += 1;

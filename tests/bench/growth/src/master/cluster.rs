@@ -140,6 +140,8 @@ impl Cluster {
             capabilities: Default::default(),
             places: Vec::new(),
             volumes: Vec::new(),
+            conditions: Vec::new(),
+            boot: Default::default(),
         };
         self.say(index, FromAgent::Register(Box::new(registration)));
         self.agents.get(index).map(drop).context("the master refused an agent")

@@ -51,6 +51,7 @@ pub struct Machine {
     /// The processes of tasks, and, where nobody has asked yet, how they ended.
     runs: BTreeMap<TaskKey, Run>,
     started: u64,
+    pub(crate) fails_launches: bool,
 }
 
 #[derive(Debug)]

@@ -7,7 +7,7 @@ use crate::{
     world::World,
 };
 use proto_types::{
-    KillPolicy, TaskId, TaskKey, TaskState, TaskStatus,
+    AgentCondition, ConditionKind, KillPolicy, TaskId, TaskKey, TaskState, TaskStatus,
     executor_messages::{FromExecutor, NumberedStatus, TaskLaunch},
     status::{Reason, Source},
 };
@@ -33,6 +33,11 @@ impl World {
                 }
             }
             return;
+        }
+        if machine.fails_launches {
+            self.checker.evidence.failed_launches += 1;
+            let reason = Some((Reason::ContainerLaunchFailed, "the machine fails every launch"));
+            return self.report(index, id, &key.task, TaskState::Failed, reason);
         }
         machine.started += 1;
         let number = machine.started;
@@ -166,6 +171,8 @@ impl World {
         let mut status = TaskStatus::new(task.clone(), state, Source::Executor, wall);
         if let Some((reason, message)) = reason {
             status = status.because(reason, message);
+            let fault = AgentCondition::of_launch(ConditionKind::CannotLaunch, "", message);
+            status.set_machine_fault((reason == Reason::ContainerLaunchFailed).then_some(&fault));
         }
         let numbered = NumberedStatus { number: held.number, status };
         process.unacknowledged.push(numbered.clone());

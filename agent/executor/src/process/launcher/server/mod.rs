@@ -25,7 +25,6 @@ use nix::{
     },
     unistd::Pid,
 };
-use proffer_client::exit::chain;
 use proffer_proto::storage::v1::{
     LauncherRecord, ProcessExited, ProcessFailed, ProcessForgotten, ProcessSpec, ProcessStarted,
     launcher_record::Record, launcher_request::Request,
@@ -183,7 +182,7 @@ impl Server {
             Ok(()) => self.start_with_shim(start),
         };
         if let Err(error) = begun {
-            self.failed(&spec.task_id, chain(&error));
+            self.failed(&spec.task_id, error.to_record(String::new()));
         }
     }
 
@@ -216,9 +215,9 @@ impl Server {
         Ok(())
     }
 
-    fn failed(&mut self, task: &str, message: String) {
-        let message = proto_types::weight::shortened(message, executor_core::MESSAGE_BYTES_MAX);
-        let failed = ProcessFailed { task_id: task.to_owned(), message };
+    fn failed(&mut self, task: &str, failed: ProcessFailed) {
+        let message = proto_types::weight::shortened(failed.message, executor_core::MESSAGE_BYTES_MAX);
+        let failed = ProcessFailed { task_id: task.to_owned(), message, ..failed };
         self.fresh.push(LauncherRecord { record: Some(Record::Failed(failed)) });
     }
 
@@ -256,7 +255,7 @@ impl Server {
             }
             match slot.fork_server.answer() {
                 Ok(started) => self.on_started(task, started),
-                Err(failed) => self.on_start_failed(task, failed.message),
+                Err(failed) => self.on_start_failed(task, failed),
             }
             return;
         }
@@ -265,24 +264,25 @@ impl Server {
             // All of the task has ended; or somebody killed the shim, and its children are the launcher's now.
             process.shim = None;
             if process.pid.is_none() {
-                self.on_start_failed(task, "the helper process ended before it started the task".to_owned());
+                let message = "the helper process ended before it started the task".to_owned();
+                self.on_start_failed(task, ProcessFailed { message, ..ProcessFailed::default() });
             }
         }
         for record in said {
             match record {
                 Record::Started(started) => self.on_started(task, started),
-                Record::Failed(failed) => self.on_start_failed(task, failed.message),
+                Record::Failed(failed) => self.on_start_failed(task, failed),
                 Record::Exited(ended) => self.on_ended(task, ended),
                 Record::Begun(_) | Record::Forgotten(_) => {}
             }
         }
     }
 
-    fn on_start_failed(&mut self, task: &str, message: String) {
+    fn on_start_failed(&mut self, task: &str, failed: ProcessFailed) {
         if let Some(process) = self.processes.remove(task) {
             self.release_cgroup(process.slot);
         }
-        self.failed(task, message);
+        self.failed(task, failed);
     }
 
     fn on_started(&mut self, task: &str, started: ProcessStarted) {

@@ -1,0 +1,162 @@
+//! The conditions of the agent's machine. The shell's checks find most of them, and failed launches reveal the rest.
+
+use crate::{Agent, Body, link::RegistrationState};
+use proto_types::{
+    AgentCondition, ConditionKind, ExecutorId, TaskState, TaskStatus, condition::has, link::FromAgent, time::Monotonic,
+};
+use std::{collections::VecDeque, time::Duration};
+
+/// Only another launch can show that such a fault has passed, so the agent takes work again after this time.
+const TRIAL_AFTER: Duration = Duration::from_secs(15);
+
+/// Between two lookups of an unknown user.
+const LOOKUP_INTERVAL: Duration = Duration::from_secs(5);
+
+/// An unknown user or an image that is too large is forgotten after this time without a launch. Nobody may need it again.
+const LASTING_FAULT_KEPT: Duration = Duration::from_secs(600);
+
+/// The most unknown users and images, and the most images that are remembered as too large.
+const SUBJECTS_MAX: usize = 16;
+
+#[derive(Debug, Default)]
+pub(crate) struct Conditions {
+    checked: Vec<AgentCondition>,
+    /// Why the journal cannot be written.
+    pub(crate) unwritable: Option<AgentCondition>,
+    of_launches: Vec<OfLaunch>,
+    /// The images for which there was no room once.
+    large_images: VecDeque<String>,
+}
+
+#[derive(Debug)]
+struct OfLaunch {
+    condition: AgentCondition,
+    until: Monotonic,
+    /// Only for an unknown user.
+    next_lookup: Option<Monotonic>,
+}
+
+impl Conditions {
+    /// Each fault once, the worst first.
+    pub(crate) fn list(&self) -> Vec<AgentCondition> {
+        // A full disk explains the other faults of the whole machine.
+        let is_full = has(&self.checked, ConditionKind::DiskFull);
+        let others = self.unwritable.iter().chain(self.of_launches.iter().map(|found| &found.condition));
+        let mut all = self.checked.clone();
+        for other in others.filter(|other| !(is_full && other.kind.stops_all_work())) {
+            if !all.iter().any(|one| one.is_same(other)) {
+                all.push(other.clone());
+            }
+        }
+        all.sort_by_key(|condition| condition.kind);
+        all.truncate(AgentCondition::COUNT_MAX);
+        all
+    }
+
+    pub(crate) fn is_disk_full(&self) -> bool {
+        has(&self.checked, ConditionKind::DiskFull)
+    }
+
+    /// Notes the fault of a launch, and returns the condition that it amounts to.
+    fn add(&mut self, mut condition: AgentCondition, now: Monotonic) -> AgentCondition {
+        if condition.kind == ConditionKind::NoRoomForImage && self.is_too_large(&condition) {
+            condition.kind = ConditionKind::ImageTooLarge;
+        }
+        let is_user = condition.kind == ConditionKind::UnknownUser;
+        let until = now
+            + if is_user || condition.kind == ConditionKind::ImageTooLarge { LASTING_FAULT_KEPT } else { TRIAL_AFTER };
+        if let Some(known) = self.of_launches.iter_mut().find(|found| found.condition.is_same(&condition)) {
+            known.until = until;
+            return condition;
+        }
+        if self.of_launches.len() >= SUBJECTS_MAX
+            && let Some(oldest) = self.of_launches.iter().position(|found| !found.condition.subject.is_empty())
+        {
+            self.of_launches.remove(oldest);
+        }
+        let next_lookup = is_user.then(|| now + LOOKUP_INTERVAL);
+        self.of_launches.push(OfLaunch { condition: condition.clone(), until, next_lookup });
+        condition
+    }
+
+    /// Whether an image has had no room before. The agent has removed what it could since then.
+    fn is_too_large(&mut self, fault: &AgentCondition) -> bool {
+        let mut of_image =
+            self.of_launches.iter().map(|found| &found.condition).filter(|one| one.subject == fault.subject);
+        if let Some(known) = of_image.find(|one| one.kind != ConditionKind::UnknownUser) {
+            return known.kind == ConditionKind::ImageTooLarge;
+        }
+        if let Some(index) = self.large_images.iter().position(|image| *image == fault.subject) {
+            return self.large_images.remove(index).is_some();
+        }
+        self.large_images.truncate(SUBJECTS_MAX - 1);
+        self.large_images.push_front(fault.subject.clone());
+        false
+    }
+}
+
+impl Agent {
+    pub(crate) fn on_checked(&mut self, checked: Vec<AgentCondition>) {
+        self.change_conditions(|conditions| conditions.checked = checked);
+    }
+
+    pub(crate) fn on_journal(&mut self, error: Option<String>) {
+        let describe = |error| format!("It cannot write its journal: {error}. It still stops tasks on request.");
+        let unwritable = error.map(|error| AgentCondition::new(ConditionKind::Unwritable, "", &describe(error)));
+        self.change_conditions(|conditions| conditions.unwritable = unwritable);
+    }
+
+    /// Makes a condition of the fault in an update, before the master gets that update. A custom executor could
+    /// otherwise keep the work of others away.
+    pub(crate) fn note_machine_fault(&mut self, executor: &ExecutorId, status: &mut TaskStatus) {
+        let Some(fault) = status.machine_fault() else { return };
+        let (now, is_trusted) = (self.now.monotonic, executor.is_built_in() && status.state == TaskState::Failed);
+        let fault = is_trusted.then(|| self.change_conditions(|conditions| conditions.add(fault, now)));
+        status.set_machine_fault(fault.as_ref());
+    }
+
+    /// Notes that an executor does not start, and returns that as the fault of the tasks that wait for it.
+    pub(crate) fn note_executor_fault(&mut self, why: &str, unknown_user: Option<&str>) -> Option<AgentCondition> {
+        let kind = if unknown_user.is_some() { ConditionKind::UnknownUser } else { ConditionKind::CannotLaunch };
+        let (subject, now) = (unknown_user.unwrap_or_default(), self.now.monotonic);
+        let fault = AgentCondition::of_launch(kind, subject, why);
+        (fault.subject == subject).then(|| self.change_conditions(|conditions| conditions.add(fault, now)))
+    }
+
+    pub(crate) fn review_conditions(&mut self) {
+        let now = self.now.monotonic;
+        if self.conditions.of_launches.iter().any(|found| found.until <= now) {
+            self.change_conditions(|conditions| conditions.of_launches.retain(|found| now < found.until));
+        }
+        for found in &mut self.conditions.of_launches {
+            if found.next_lookup.is_some_and(|due| due <= now) {
+                found.next_lookup = Some(now + LOOKUP_INTERVAL);
+                self.out.push(None, Body::LookUpUser { name: found.condition.subject.clone(), for_master: false });
+            }
+        }
+    }
+
+    pub(crate) fn on_user_looked_up(&mut self, name: String, is_known: bool, for_master: bool) {
+        if is_known {
+            let is_repaired = |found: &OfLaunch| found.next_lookup.is_some() && found.condition.subject == name;
+            self.change_conditions(|conditions| conditions.of_launches.retain(|found| !is_repaired(found)));
+        }
+        // A new link may lead to a master of 0.4, which cannot read the answer.
+        if for_master && self.link.as_ref().is_some_and(|link| link.asks_for_users) {
+            self.send_to_master(None, FromAgent::UserLookedUp { name, is_known });
+        }
+    }
+
+    /// Tells the master at once if a condition begins or ends. New messages can wait for the next ping.
+    fn change_conditions<T>(&mut self, change: impl FnOnce(&mut Conditions) -> T) -> T {
+        let before = self.conditions.list();
+        let result = change(&mut self.conditions);
+        let after = self.conditions.list();
+        self.touched |= before != after;
+        let is_news = before.len() != after.len() || before.iter().zip(&after).any(|(old, new)| !old.is_same(new));
+        if is_news && self.link.as_ref().is_some_and(|link| link.registration_state != RegistrationState::NotSent) {
+            self.pong();
+        }
+        result
+    }
+}

@@ -1,0 +1,109 @@
+//! Removes unused images that executors have pulled, the longest unused first, when the engine's disk gets full.
+
+use super::sandboxes::Policy;
+use crate::{conditions::engine::EngineState, read_model::Model, resources::disk};
+use agent_executor::{
+    docker::{
+        Engine, Removal,
+        image_notes::{PulledImage, kept_digests},
+    },
+    layout::Layout,
+};
+use proto_types::{ConditionKind, TaskState};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+    time::{Duration, Instant},
+};
+use tokio::{sync::watch, task::spawn_blocking};
+use tracing::{info, warn};
+
+/// Images go at so many times the headroom of sandboxes, so that they go first if both share a disk.
+const HEADROOM_FACTOR: f64 = 2.0;
+
+/// The time until an image that had to stay is tried again.
+const RETRY_AFTER: Duration = Duration::from_secs(60);
+
+pub(crate) struct Images {
+    pub(crate) engine: Engine,
+    pub(crate) layout: Layout,
+    pub(crate) model: Model,
+    pub(crate) policy: Policy,
+}
+
+impl Images {
+    /// Looks after each check of the engine.
+    pub(crate) async fn run(self, mut state: watch::Receiver<EngineState>) {
+        let (mut stayed, mut refreshed) = (BTreeMap::new(), Instant::now());
+        while state.changed().await.is_ok() {
+            let Some(directory) = state.borrow_and_update().directory.clone() else { continue };
+            stayed.retain(|_, tried: &mut Instant| tried.elapsed() < RETRY_AFTER);
+            if self.lacks_room(&directory).await {
+                Box::pin(self.collect(&directory, &mut stayed)).await;
+            } else if refreshed.elapsed() >= self.policy.interval {
+                // The time for which an app's images are kept runs from the end of its last task.
+                refreshed = Instant::now();
+                self.kept_digests().await;
+            }
+        }
+    }
+
+    async fn lacks_room(&self, directory: &Path) -> bool {
+        let (directory, headroom) = (directory.to_owned(), self.policy.headroom * HEADROOM_FACTOR);
+        let has_failed_pull = self.model.read().conditions_since.contains_key(&ConditionKind::NoRoomForImage);
+        has_failed_pull || spawn_blocking(move || disk::has_less_than(&directory, headroom)).await.unwrap_or(false)
+    }
+
+    /// None: the agent does not know its tasks yet.
+    async fn kept_digests(&self) -> Option<BTreeSet<String>> {
+        let apps: BTreeSet<String> = {
+            let data = self.model.read();
+            data.agent.as_ref()?;
+            data.tasks.values().filter_map(|task| task.info.as_ref()?.options.app_id.clone()).collect()
+        };
+        let (layout, keep) = (self.layout.clone(), self.policy.delay);
+        spawn_blocking(move || kept_digests(&layout, &apps, keep)).await.ok()
+    }
+
+    /// `stayed` has the ids of the images that could not be removed lately.
+    async fn collect(&self, directory: &Path, stayed: &mut BTreeMap<String, Instant>) {
+        let layout = self.layout.clone();
+        let mut images = spawn_blocking(move || PulledImage::list(&layout)).await.unwrap_or_default();
+        let Some(kept) = self.kept_digests().await else { return };
+        images.retain(|image| !kept.contains(&image.digest) && !stayed.contains_key(&image.id));
+        if images.is_empty() {
+            return;
+        }
+        let Ok(in_use) = self.engine.images_in_use().await else { return };
+        for image in images.iter().filter(|image| !in_use.contains(&image.id) && !self.is_starting(image)) {
+            if !self.remove(image).await {
+                stayed.insert(image.id.clone(), Instant::now());
+            } else if !self.lacks_room(directory).await {
+                return;
+            }
+        }
+    }
+
+    /// Whether a task may have pulled the image, and has no container yet.
+    fn is_starting(&self, image: &PulledImage) -> bool {
+        let data = self.model.read();
+        let starting =
+            data.tasks.values().filter(|task| matches!(task.latest.state, TaskState::Staging | TaskState::Starting));
+        starting.filter_map(|task| task.info.as_ref()?.image_name()).any(|name| name == image.name)
+    }
+
+    /// Says whether the image is gone.
+    async fn remove(&self, image: &PulledImage) -> bool {
+        match self.engine.remove_image(image).await {
+            Ok(Removal::Removed) => info!(image = image.name, id = image.id, "removed an unused image to make room"),
+            Ok(Removal::Absent) => {}
+            Ok(Removal::Needed) => return false,
+            Err(error) => {
+                warn!(image = image.name, %error, "an unused image stays");
+                return false;
+            }
+        }
+        image.forget(&self.layout);
+        true
+    }
+}

@@ -1,0 +1,107 @@
+//! Keeps work away from agents whose conditions affect it, and reports their failed launches as DROPPED.
+
+use super::Agent;
+use crate::Master;
+use proto_types::{
+    AgentCondition, AgentId, ConditionKind, FrameworkId, TaskInfo, TaskState, TaskStatus, attributes::DOCKER_ENGINE,
+    task::ExecutorInfo, time::Wall,
+};
+use std::collections::BTreeSet;
+
+/// An image that is too large for so many agents is the fault of its task.
+const IMAGE_AGENTS_MAX: usize = 3;
+
+#[derive(Debug, Default)]
+pub(crate) struct Conditions {
+    /// As the agent has sent them. Some may be the mistake of a user.
+    pub(super) reported: Vec<AgentCondition>,
+    /// Those that count, the worst first.
+    pub(crate) present: Vec<AgentCondition>,
+    /// When a failing condition last began or ended.
+    pub(super) since: Wall,
+    /// The frameworks that have launched a task in spite of them. They get no offers until the conditions change.
+    pub(crate) ignored_by: BTreeSet<FrameworkId>,
+}
+
+impl Conditions {
+    /// Those that keep some work away.
+    pub(crate) fn failing(&self) -> impl Iterator<Item = &AgentCondition> {
+        self.present.iter().filter(|condition| !condition.kind.is_warning())
+    }
+}
+
+impl Master {
+    pub(super) fn on_conditions(&mut self, id: &AgentId, conditions: Vec<AgentCondition>) {
+        let Some(agent) = self.agents.change_unseen(id).filter(|agent| agent.conditions.reported != conditions) else {
+            return;
+        };
+        let before = std::mem::replace(&mut agent.conditions.reported, conditions.clone());
+        self.note_unknown_users(id, &before, &conditions);
+        self.review_conditions(id);
+    }
+
+    /// Decides which conditions count. Offers carry them, so a change replaces the agent's offers.
+    pub(super) fn review_conditions(&mut self, id: &AgentId) {
+        let Some(agent) = self.agents.get(id) else { return };
+        let reported = agent.conditions.reported.iter().filter(|condition| self.is_machine_fault(condition));
+        let mut present: Vec<AgentCondition> = reported.chain(agent.copies.condition()).cloned().collect();
+        present.sort_by_key(|condition| condition.kind);
+        if present == agent.conditions.present {
+            return;
+        }
+        let Some(agent) = self.agents.change(id) else { return };
+        let before =
+            Conditions { present: std::mem::replace(&mut agent.conditions.present, present), ..Conditions::default() };
+        if faults(&before).eq(faults(&agent.conditions)) {
+            return;
+        }
+        agent.conditions.since = self.now.wall;
+        agent.conditions.ignored_by.clear();
+        let offers: Vec<_> = agent.offers.iter().cloned().collect();
+        self.agents.account(id);
+        self.rescind(offers);
+        self.clear_agent_filters(id);
+        self.mark_guarantees_outdated();
+    }
+
+    /// If the whole cluster lacks what a task names, the task is at fault, and waiting would not help it.
+    fn is_machine_fault(&self, condition: &AgentCondition) -> bool {
+        let has_engine = |agent: &Agent| agent.counts() && agent.info.attributes.named(DOCKER_ENGINE).next().is_some();
+        match condition.kind {
+            ConditionKind::UnknownUser => self.unknown_users.may_exist(&condition.subject),
+            ConditionKind::NoEngine => self.agents.iter().any(|(_, agent)| has_engine(agent)),
+            ConditionKind::ImageTooLarge => {
+                let has_it = |agent: &Agent| agent.conditions.reported.iter().any(|one| one.is_same(condition));
+                let all = || self.agents.iter().map(|(_, agent)| agent);
+                all().any(|agent| has_engine(agent) && !has_it(agent))
+                    && all().filter(|agent| has_it(agent)).count() < IMAGE_AGENTS_MAX
+            }
+            _ => true,
+        }
+    }
+
+    /// Agents report such a launch as FAILED, because only the master can compare machines.
+    pub(crate) fn drop_if_machine_fault(&self, status: &mut TaskStatus) {
+        match status.machine_fault() {
+            Some(fault) if self.is_machine_fault(&fault) => status.state = TaskState::Dropped,
+            Some(_) => status.set_machine_fault(None),
+            None => {}
+        }
+    }
+
+    /// The condition that keeps a task away from an agent. `executor` is the custom one that has to start for it.
+    pub(crate) fn condition_against(
+        &self,
+        agent: &AgentId,
+        (id, task): (&FrameworkId, &TaskInfo),
+        executor: Option<&ExecutorInfo>,
+    ) -> Option<&AgentCondition> {
+        let command = executor.map_or(&task.command, |executor| &executor.command);
+        let user = || command.user.as_deref().or_else(|| self.frameworks.get(id)?.info.user.as_deref());
+        self.agents.get(agent)?.conditions.failing().find(|condition| condition.affects(task.image_name(), user()))
+    }
+}
+
+fn faults(conditions: &Conditions) -> impl Iterator<Item = (ConditionKind, &str)> {
+    conditions.failing().map(|condition| (condition.kind, condition.subject.as_str()))
+}

@@ -1,0 +1,94 @@
+//! Refuses a copy of an agent's disk while the original answers.
+//!
+//! A copy registers like the original after a reboot, whose old link may still look open. So the master pings that link,
+//! and lets the newcomer wait until the ping is answered or the link is given up.
+
+use crate::{Body, LinkId, Master};
+use proto_types::{
+    AgentCondition, AgentId, ConditionKind,
+    link::{RefusedReason, Registration, ToAgent},
+    time::Monotonic,
+};
+use std::{collections::BTreeMap, time::Duration};
+
+/// A refused copy tries again well within this time.
+const FORGET_AFTER: Duration = Duration::from_secs(30);
+
+/// The most newcomers that are told apart.
+const NEWCOMERS_MAX: usize = 16;
+
+#[derive(Debug, Default)]
+pub(crate) struct Copies {
+    /// The boot id of the machine that has registered last.
+    own_boot: String,
+    /// The number of the first ping after each newcomer's arrival, by its boot id.
+    pings: BTreeMap<String, u64>,
+    /// The highest number of a ping with an answer.
+    answered: u64,
+    /// When a copy was last refused.
+    refused: Option<(Monotonic, AgentCondition)>,
+}
+
+impl Copies {
+    pub(super) fn condition(&self) -> Option<&AgentCondition> {
+        self.refused.as_ref().map(|(_, condition)| condition)
+    }
+
+    pub(super) fn admit(&mut self, boot: String) {
+        (self.own_boot, self.pings) = (boot, BTreeMap::new());
+    }
+}
+
+impl Master {
+    /// Ends the link of a registration that may come from a copy, and says whether it did.
+    pub(super) fn refuse_copy(&mut self, link: LinkId, registration: &Registration) -> bool {
+        let (Some(id), boot) = (&registration.id, &registration.boot) else { return false };
+        let Some(agent) = self.agents.change_unseen(id) else { return false };
+        let copies = &mut agent.copies;
+        if boot.id.is_empty() || boot.id == copies.own_boot {
+            return false;
+        }
+        if boot.was_refused_as_copy || copies.pings.get(&boot.id).is_some_and(|ping| *ping <= copies.answered) {
+            self.report_copy(id, link, registration);
+        } else if let Some(own) =
+            agent.link.filter(|_| !copies.own_boot.is_empty() && agent.liveness.silent_since.is_none())
+        {
+            if !copies.pings.contains_key(&boot.id) && copies.pings.len() < NEWCOMERS_MAX {
+                agent.liveness.number += 1;
+                copies.pings.insert(boot.id.clone(), agent.liveness.number);
+                self.out.send_agent(None, own, ToAgent::Ping(agent.liveness.number));
+            }
+        } else {
+            return false;
+        }
+        self.out.push(None, Body::CloseLink(link));
+        true
+    }
+
+    fn report_copy(&mut self, id: &AgentId, link: LinkId, registration: &Registration) {
+        const REMEDY: &str = "check that it has no newer data in volumes, stop its agent, remove its work directory, and set it up again";
+        let (hostname, boot) = (&registration.info.hostname, &registration.boot.id);
+        let message = format!(
+            "A machine with the name {hostname} and the boot id {boot} has a copy of its work directory. It is refused while \
+             this agent answers. To use it as another agent, {REMEDY}."
+        );
+        if let Some(agent) = self.agents.change_unseen(id) {
+            agent.copies.refused =
+                Some((self.now.monotonic, AgentCondition::new(ConditionKind::HasCopy, "", &message)));
+        }
+        self.review_conditions(id);
+        let message = format!(
+            "agent {id} has run on another machine at the same time. If that machine is gone for good, restart this agent to \
+             take its place. To use this machine as another agent, {REMEDY}"
+        );
+        self.out.send_agent(None, link, ToAgent::Refused { reason: RefusedReason::Copy, message });
+    }
+
+    pub(super) fn note_original(&mut self, id: &AgentId, ping: u64) {
+        let Some(agent) = self.agents.change_unseen(id) else { return };
+        agent.copies.answered = agent.copies.answered.max(ping.min(agent.liveness.number));
+        if agent.copies.refused.take_if(|(at, _)| self.now.monotonic.since(*at) >= FORGET_AFTER).is_some() {
+            self.review_conditions(id);
+        }
+    }
+}

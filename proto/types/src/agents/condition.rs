@@ -1,0 +1,282 @@
+//! Conditions of an agent: faults of its machine that keep work away from it, and warnings.
+
+use crate::{
+    TaskInfo, TaskStatus,
+    container::Container,
+    problem::{Problem, ProblemKind, Severity},
+    subject::Subject,
+    time::Wall,
+    weight::shortened,
+};
+
+/// The SDK exports [`TaskStatus`], which cannot gain a field. This label exists only in memory, and is never sent.
+const LABEL: &str = "proffer.machine_fault";
+
+/// Something that is wrong with an agent's machine.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct AgentCondition {
+    /// What is wrong, which also decides the work that it affects.
+    pub kind: ConditionKind,
+    /// The user, image or volume that it is about. Empty for other kinds.
+    pub subject: String,
+    /// The cause, in whole sentences.
+    pub message: String,
+}
+
+/// The kind of an [`AgentCondition`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub enum ConditionKind {
+    /// The disk of the work directory has no bytes or no inodes left.
+    DiskFull,
+    /// The work directory cannot be written.
+    Unwritable,
+    /// The machine no longer has the address that the agent announces.
+    AddressLost,
+    /// A launch has failed for a reason that would stop any task.
+    CannotLaunch,
+    /// The Docker engine does not answer.
+    NoEngine,
+    /// The engine's disk has no bytes or no inodes left.
+    EngineDiskFull,
+    /// The engine had no room for one image.
+    NoRoomForImage,
+    /// The engine had no room for one image even after the agent had removed others.
+    ImageTooLarge,
+    /// The machine cannot look up a Unix user that other agents know.
+    UnknownUser,
+    /// The disk is so full that sandboxes will be removed early.
+    DiskPressure,
+    /// A persistent volume holds more than its size.
+    VolumeOverSize,
+    /// Another machine tries to register with the agent's id.
+    HasCopy,
+}
+
+/// The work that a kind of condition keeps away.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Scope {
+    Everything,
+    Containers,
+    Image,
+    User,
+    Nothing,
+}
+
+impl ConditionKind {
+    /// Every kind, the worst first.
+    pub const ALL: &[Self] = &[
+        Self::DiskFull,
+        Self::Unwritable,
+        Self::AddressLost,
+        Self::CannotLaunch,
+        Self::NoEngine,
+        Self::EngineDiskFull,
+        Self::NoRoomForImage,
+        Self::ImageTooLarge,
+        Self::UnknownUser,
+        Self::DiskPressure,
+        Self::VolumeOverSize,
+        Self::HasCopy,
+    ];
+
+    const fn row(self) -> (&'static str, Scope, &'static str) {
+        match self {
+            Self::DiskFull => ("disk_full", Scope::Everything, "has a full disk"),
+            Self::Unwritable => ("unwritable", Scope::Everything, "cannot write to its disk"),
+            Self::AddressLost => ("address_lost", Scope::Everything, "has lost its address"),
+            Self::CannotLaunch => ("cannot_launch", Scope::Everything, "cannot start tasks"),
+            Self::NoEngine => ("no_engine", Scope::Containers, "cannot reach its Docker engine"),
+            Self::EngineDiskFull => ("engine_disk_full", Scope::Containers, "has a full disk for containers"),
+            Self::NoRoomForImage => ("no_room_for_image", Scope::Image, "has no room for an image"),
+            Self::ImageTooLarge => ("image_too_large", Scope::Image, "cannot make room for an image"),
+            Self::UnknownUser => ("unknown_user", Scope::User, "cannot look up a user"),
+            Self::DiskPressure => ("disk_pressure", Scope::Nothing, "is short of disk space"),
+            Self::VolumeOverSize => ("volume_over_size", Scope::Nothing, "has a volume above its size"),
+            Self::HasCopy => ("has_copy", Scope::Nothing, "has a copy on another machine"),
+        }
+    }
+
+    /// Its word in the API and in metrics, such as `disk_full`.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        self.row().0
+    }
+
+    /// The kind with this [`Self::name`].
+    #[must_use]
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|kind| kind.name() == name)
+    }
+
+    /// The end of a sentence that begins with the agent's name.
+    #[must_use]
+    pub const fn title(self) -> &'static str {
+        self.row().2
+    }
+
+    /// Whether the agent takes no work at all.
+    #[must_use]
+    pub const fn stops_all_work(self) -> bool {
+        matches!(self.row().1, Scope::Everything)
+    }
+
+    /// Whether the agent takes all work despite it.
+    #[must_use]
+    pub const fn is_warning(self) -> bool {
+        matches!(self.row().1, Scope::Nothing)
+    }
+}
+
+impl AgentCondition {
+    /// The most conditions of one agent.
+    pub const COUNT_MAX: usize = 32;
+
+    /// Longer messages are shortened, because each offer of the agent carries them.
+    const MESSAGE_BYTES_MAX: usize = 1024;
+
+    /// The longest subject.
+    pub const SUBJECT_BYTES_MAX: usize = 512;
+
+    /// Describes a condition.
+    #[must_use]
+    pub fn new(kind: ConditionKind, subject: &str, message: &str) -> Self {
+        let line = |text: &str| text.replace(char::is_control, " ");
+        let subject = line(&subject[..subject.floor_char_boundary(Self::SUBJECT_BYTES_MAX)]);
+        // `shortened` adds a remark, and its result must pass through here unchanged.
+        let is_short = message.len() <= Self::MESSAGE_BYTES_MAX;
+        let message = if is_short { line(message) } else { shortened(line(message), Self::MESSAGE_BYTES_MAX - 64) };
+        Self { kind, subject, message }
+    }
+
+    /// Describes a condition that this error of a launch has revealed.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_launch(kind: ConditionKind, subject: &str, error: &str) -> Self {
+        Self::new(kind, subject, &format!("A launch has failed: {error}."))
+    }
+
+    /// Whether a task cannot start on the agent. `image` is that of its container, and `user` is its Unix user.
+    #[must_use]
+    pub fn affects(&self, image: Option<&str>, user: Option<&str>) -> bool {
+        match self.kind.row().1 {
+            Scope::Everything => true,
+            Scope::Containers => image.is_some(),
+            Scope::Image => image == Some(&self.subject),
+            Scope::User => user == Some(&self.subject),
+            Scope::Nothing => false,
+        }
+    }
+
+    /// Whether both are about the same fault. Its message may change while it lasts.
+    #[must_use]
+    pub fn is_same(&self, other: &Self) -> bool {
+        self.kind == other.kind && self.subject == other.subject
+    }
+
+    /// The message, and what it means for work.
+    #[must_use]
+    pub fn reason(&self) -> String {
+        let (message, subject) = (&self.message, &self.subject);
+        match self.kind.row().1 {
+            Scope::Everything => format!("{message} The agent takes no new work until this passes."),
+            Scope::Containers => format!("{message} The agent takes no containers until this passes."),
+            Scope::Image => format!("{message} For now, containers of {subject} go to other agents."),
+            Scope::User => format!("{message} The tasks of {subject} go to other agents until this passes."),
+            Scope::Nothing => message.clone(),
+        }
+    }
+
+    /// The entry for `proffer status`. `argument` names the agent in a command.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn problem(&self, agent: Subject, argument: &str, since: Wall, has_tasks: bool) -> Problem {
+        let remedy = match self.kind {
+            ConditionKind::DiskFull | ConditionKind::DiskPressure => {
+                format!("proffer top --agent {argument} --sort disk")
+            }
+            ConditionKind::VolumeOverSize => format!("proffer volume list --agent {argument}"),
+            _ => format!("proffer why {argument}"),
+        };
+        // Running tasks suffer from these too.
+        let is_critical = has_tasks && self.kind.stops_all_work() && self.kind != ConditionKind::CannotLaunch;
+        Problem {
+            kind: if self.kind == ConditionKind::DiskFull {
+                ProblemKind::DiskFull
+            } else {
+                ProblemKind::AgentCondition
+            },
+            severity: if is_critical { Severity::Critical } else { Severity::Warning },
+            since,
+            title: format!("Agent {} {}", agent.name, self.kind.title()),
+            subjects: vec![agent],
+            reason: self.reason(),
+            remedy,
+        }
+    }
+}
+
+/// Whether one of these conditions is of this kind.
+#[must_use]
+pub fn has(conditions: &[AgentCondition], kind: ConditionKind) -> bool {
+    conditions.iter().any(|condition| condition.kind == kind)
+}
+
+/// The first of these conditions that keeps all work away.
+#[must_use]
+pub fn stopping_all_work(conditions: &[AgentCondition]) -> Option<&AgentCondition> {
+    conditions.iter().find(|condition| condition.kind.stops_all_work())
+}
+
+impl TaskInfo {
+    /// The image of its container.
+    #[must_use]
+    pub fn image_name(&self) -> Option<&str> {
+        self.container.as_ref().map(|Container::Docker(docker)| docker.image.as_str())
+    }
+}
+
+impl TaskStatus {
+    /// Why the task's machine could not start it. The task is DROPPED, so launch it again: it will go elsewhere.
+    #[must_use]
+    pub fn machine_fault(&self) -> Option<AgentCondition> {
+        let mut lines = self.labels.get(LABEL)?.split('\n');
+        Some(AgentCondition::new(ConditionKind::named(lines.next()?)?, lines.next()?, lines.next()?))
+    }
+
+    /// Sets [`Self::machine_fault`].
+    #[doc(hidden)]
+    pub fn set_machine_fault(&mut self, fault: Option<&AgentCondition>) {
+        self.labels.remove(LABEL);
+        if let Some(AgentCondition { kind, subject, message }) = fault {
+            self.labels.insert(LABEL.to_owned(), [kind.name(), subject, message].join("\n"));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{TaskState, status::Source};
+
+    #[test]
+    fn a_condition_affects_only_its_own_kind_of_work() {
+        let tasks = [(None, None), (None, Some("x")), (Some("x"), Some("y")), (Some("y"), Some("x"))];
+        let affected =
+            |kind| tasks.map(|(image, user)| u8::from(AgentCondition::new(kind, "x", "").affects(image, user)));
+        assert_eq!(affected(ConditionKind::DiskFull), [1, 1, 1, 1]);
+        assert_eq!(affected(ConditionKind::EngineDiskFull), [0, 0, 1, 1]);
+        assert_eq!(affected(ConditionKind::NoRoomForImage), [0, 0, 1, 0]);
+        assert_eq!(affected(ConditionKind::UnknownUser), [0, 1, 0, 1]);
+        assert_eq!(affected(ConditionKind::DiskPressure), [0, 0, 0, 0]);
+    }
+
+    #[test]
+    fn any_text_passes_through_a_status() {
+        let fault = AgentCondition::new(ConditionKind::UnknownUser, "a\nb", &"é\n".repeat(5000));
+        let mut status = TaskStatus::new("t".parse().unwrap(), TaskState::Dropped, Source::Agent, Wall(0));
+        status.set_machine_fault(Some(&fault));
+        assert_eq!(status.machine_fault(), Some(fault));
+    }
+}
