@@ -1,5 +1,6 @@
 //! Ordinary users work on a cluster of separate machines with default settings.
 
+mod broken_agents;
 mod machines;
 mod units;
 
