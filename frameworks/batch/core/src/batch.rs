@@ -114,8 +114,8 @@ pub struct View {
     pub(crate) maintenance: Maintenance,
     /// The agents that are out of service, by hostname.
     pub(crate) outages: OrdMap<String, crate::node_states::Outage>,
-    /// The conditions in the last offer of each agent that had any.
-    pub(crate) conditions: OrdMap<AgentId, Vec<proto_types::AgentCondition>>,
+    /// The host name and the conditions in the last offer of each agent that had any.
+    pub(crate) conditions: OrdMap<AgentId, (String, Vec<proto_types::AgentCondition>)>,
     pub(crate) start_failures: Vec<crate::node_states::unfit::StartFailure>,
     /// The records that the accounting database has not confirmed.
     pub(crate) backlog: crate::accounting::Backlog,

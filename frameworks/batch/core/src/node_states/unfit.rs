@@ -42,10 +42,24 @@ impl StartFailure {
     }
 }
 
+fn condition_against<'a>(conditions: &'a [AgentCondition], spec: &Spec) -> Option<&'a AgentCondition> {
+    conditions.iter().find(|condition| condition.affects(spec.docker.as_deref(), spec.run_as.as_deref()))
+}
+
 impl View {
+    pub(crate) fn has_unfit_agents(&self) -> bool {
+        !self.conditions.is_empty() || !self.start_failures.is_empty()
+    }
+
+    /// Names an agent whose condition keeps a job away, for a job that waits for room.
+    pub(crate) fn condition_note(&self, spec: &Spec) -> Option<String> {
+        let note =
+            |(host, all): &(String, Vec<_>)| Some(format!("{host} {}", condition_against(all, spec)?.kind.title()));
+        self.conditions.values().find_map(note)
+    }
+
     pub(crate) fn is_fit(&self, agent: &AgentId, spec: &Spec) -> bool {
-        let affects = |condition: &AgentCondition| condition.affects(spec.docker.as_deref(), spec.run_as.as_deref());
-        !self.conditions.get(agent).is_some_and(|all| all.iter().any(affects))
+        self.conditions.get(agent).is_none_or(|(_, all)| condition_against(all, spec).is_none())
             && !self.start_failures.iter().any(|failure| failure.agent == *agent && failure.is_of(spec))
     }
 
@@ -69,14 +83,14 @@ impl View {
 
 impl Batch {
     /// Takes the conditions that an offer names.
-    pub(crate) fn note_conditions(&mut self, agent: &AgentId, conditions: Vec<AgentCondition>) {
-        if self.view.conditions.get(agent).map_or(&[][..], Vec::as_slice) == conditions {
+    pub(crate) fn note_conditions(&mut self, agent: &AgentId, host: &str, conditions: Vec<AgentCondition>) {
+        if self.view.conditions.get(agent).map_or(&[][..], |(_, all)| all) == conditions {
             return;
         }
         if conditions.is_empty() {
             self.view.conditions.remove(agent);
         } else {
-            self.view.conditions.insert(agent.clone(), conditions);
+            self.view.conditions.insert(agent.clone(), (host.to_owned(), conditions));
         }
         self.demands.invalidate();
     }

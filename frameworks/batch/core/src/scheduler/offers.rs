@@ -37,7 +37,7 @@ impl Batch {
         self.compare_with_declined(offer);
         self.view.maintenance.offered(offer);
         let conditions = self.offer_details.get(&offer.id).map(|details| details.conditions.clone());
-        self.note_conditions(&offer.agent, conditions.unwrap_or_default());
+        self.note_conditions(&offer.agent, &offer.agent_info.hostname, conditions.unwrap_or_default());
         let node = self.nodes.add(offer, self.now.monotonic);
         if let Some(details) = self.offer_details.remove(&offer.id) {
             self.demands.note_kept_room(&offer.agent, &details.kept, self.now.monotonic);

@@ -45,6 +45,7 @@ impl Batch {
                 && others.is_empty()
                 && self.view.policy.reservations.is_empty()
                 && self.view.outages.is_empty()
+                && !self.view.has_unfit_agents()
             {
                 return self.view.maintenance.closed(spec, start_ms);
             }

@@ -83,6 +83,7 @@ impl View {
                 .chain(reservation)
                 .chain([room])
                 .chain(self.outage_note())
+                .chain(self.condition_note(&job.spec))
                 .collect::<Vec<_>>()
                 .join("; "),
         )

@@ -112,3 +112,14 @@ fn a_script_that_has_run_is_not_tried_elsewhere() {
     fail(&mut world, job, false);
     assert_eq!(world.outcome(job), "FAILED");
 }
+
+#[test]
+fn no_room_is_kept_for_a_job_that_needs_an_unfit_agent() {
+    let mut world = World::new(&AGENTS);
+    world.set_conditions("b", vec![AgentCondition::new(ConditionKind::NoEngine, "", "")]);
+    let wide = world.submit("ann", r#"{"command": ["x"], "docker": "image", "tasks": 8}"#);
+    world.submit("bob", r#"{"command": ["x"]}"#);
+    world.pass(10);
+    assert_eq!(world.running(), ["2.1.0"]);
+    assert!(world.view().why(wide, world.now).unwrap().ends_with("; b cannot reach its Docker engine"));
+}
