@@ -141,7 +141,7 @@ pub async fn run(options: Options, shutdown: CancellationToken) -> Result<(), Ag
     proffer_os::rlimits::raise_open_files_to(OPEN_FILES);
     let Some(prepared) = shutdown.run_until_cancelled(prepare(&options)).await else { return Ok(()) };
     let (directory, joining) = prepared?;
-    let running = begin(options, directory, joining).await?;
+    let running = Box::pin(begin(options, directory, joining)).await?;
     let ended = tokio::select! {
         () = shutdown.cancelled() => Ok(()),
         error = running.marked_gone() => Err(error),
@@ -152,7 +152,7 @@ pub async fn run(options: Options, shutdown: CancellationToken) -> Result<(), Ag
 
 pub async fn start(options: Options) -> Result<Running, AgentError> {
     let (directory, joining) = prepare(&options).await?;
-    begin(options, directory, joining).await
+    Box::pin(begin(options, directory, joining)).await
 }
 
 /// The part of a start that may wait for a master, and can be given up at any point.
