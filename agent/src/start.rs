@@ -3,7 +3,7 @@
 use crate::{
     clock::Clock,
     completed_tasks::CompletedTasks,
-    conditions::{self, Checks},
+    conditions,
     driver::terms::Terms,
     event::Event,
     executors::{
@@ -27,7 +27,6 @@ use crate::{
     resources::{
         cores::{self, Claim},
         cpu_shares, detect,
-        disk::Disk,
         gpus::{self, Gpus},
         missing_limits,
     },
@@ -243,7 +242,7 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     let (disk_sender, disk) = watch::channel(None);
     let usages = Usages::new(model.clone(), disk, options.usage_interval);
     let images = Images { engine: engine.clone(), layout: layout.clone(), model: model.clone(), policy };
-    Box::pin(watch_machine(images, hostname, (usages.clone(), disk_sender), events.clone(), &stop)).await;
+    Box::pin(conditions::start(images, hostname, (usages.clone(), disk_sender), events.clone(), &stop)).await;
     tokio::spawn(stop.clone().run_until_cancelled_owned(terms.supervisor.limits.clone().watch(layout.clone())));
     tokio::spawn(
         stop.clone().run_until_cancelled_owned(cpu_shares::run(isolation.hierarchy().cloned(), model.clone())),
@@ -305,23 +304,6 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
         _scope: scope,
         directory,
     })
-}
-
-/// Starts the checks of the machine, and the removal of images, which follows those of the engine.
-async fn watch_machine(
-    images: Images,
-    hostname: String,
-    (usages, disk): (Usages, watch::Sender<Option<Disk>>),
-    events: mpsc::Sender<Event>,
-    stop: &CancellationToken,
-) {
-    let (layout, headroom) = (images.layout.clone(), images.policy.headroom);
-    let (address, address_checks) = conditions::address::watch(layout.clone(), hostname);
-    let (engine_state, engine) = watch::channel(Default::default());
-    let engine_checks = conditions::engine::run(images.engine.clone(), engine_state);
-    let checks = Checks { layout, headroom, usages, address, engine: engine.clone(), disk, events }.start().await;
-    let all = async move { tokio::join!(checks, address_checks, engine_checks, images.run(engine)) };
-    tokio::spawn(stop.clone().run_until_cancelled_owned(Box::pin(all)));
 }
 
 impl Running {

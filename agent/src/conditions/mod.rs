@@ -7,11 +7,12 @@ mod disks;
 pub(crate) mod engine;
 pub(crate) mod users;
 
-use crate::{event::Event, resources::disk::Disk, usage::Usages};
+use crate::{event::Event, gc::images::Images, resources::disk::Disk, usage::Usages};
 use agent_core::Input;
 use agent_executor::layout::Layout;
 use disks::Disks;
 use engine::EngineState;
+use proffer_server::shutdown::CancellationToken;
 use proto_types::AgentCondition;
 use std::time::Duration;
 use tokio::{
@@ -23,21 +24,38 @@ use tracing::{info, warn};
 
 const INTERVAL: Duration = Duration::from_secs(2);
 
-pub(crate) struct Checks {
-    pub(crate) layout: Layout,
+/// Starts the checks of the machine, and the removal of images, which follows those of the engine.
+pub(crate) async fn start(
+    images: Images,
+    hostname: String,
+    (usages, disk): (Usages, watch::Sender<Option<Disk>>),
+    events: mpsc::Sender<Event>,
+    stop: &CancellationToken,
+) {
+    let (layout, headroom) = (images.layout.clone(), images.policy.headroom);
+    let (address, address_checks) = address::watch(layout.clone(), hostname);
+    let (engine_state, engine) = watch::channel(Default::default());
+    let engine_checks = engine::run(images.engine.clone(), engine_state);
+    let checks = Checks { layout, headroom, usages, address, engine: engine.clone(), disk, events }.start().await;
+    let all = async move { tokio::join!(checks, address_checks, engine_checks, images.run(engine)) };
+    tokio::spawn(stop.clone().run_until_cancelled_owned(Box::pin(all)));
+}
+
+struct Checks {
+    layout: Layout,
     /// The part of the disk that is to stay free.
-    pub(crate) headroom: f64,
-    pub(crate) usages: Usages,
-    pub(crate) address: watch::Receiver<Option<AgentCondition>>,
-    pub(crate) engine: watch::Receiver<EngineState>,
+    headroom: f64,
+    usages: Usages,
+    address: watch::Receiver<Option<AgentCondition>>,
+    engine: watch::Receiver<EngineState>,
     /// Gets each measurement of the work directory's disk.
-    pub(crate) disk: watch::Sender<Option<Disk>>,
-    pub(crate) events: mpsc::Sender<Event>,
+    disk: watch::Sender<Option<Disk>>,
+    events: mpsc::Sender<Event>,
 }
 
 impl Checks {
     /// Checks once, so that the agent registers with its conditions, and returns the loop of all further checks.
-    pub(crate) async fn start(self) -> impl Future<Output = ()> {
+    async fn start(self) -> impl Future<Output = ()> {
         let mut disks = self.check(Disks::default()).await;
         async move {
             loop {
