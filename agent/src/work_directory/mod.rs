@@ -16,7 +16,7 @@ use std::{
 pub enum WorkDirectoryError {
     #[error("cannot create the work directory {}; name another with --dir", .0.display())]
     Make(PathBuf, #[source] io::Error),
-    #[error("cannot write in the work directory {}; name another with --dir", .0.display())]
+    #[error("cannot write in the work directory {}; repair its disk or permissions, or give a new agent another --dir", .0.display())]
     Write(PathBuf, #[source] io::Error),
     #[error("another agent runs in the work directory {}{}; name another with --dir", .path.display(), .holder)]
     Locked {
