@@ -6,26 +6,18 @@ use crate::{
     CallId, Master,
     agents::{volume_access::OF_SERVICE, volumes::check_mounts},
     roles::ancestors,
-    state::{accounting::Charges, ids::epoch_of},
-    tasks::{Task, successors::ChainHeads, validate::validate_task},
+    state::ids::epoch_of,
+    tasks::{successors::ChainHeads, validate::validate_task},
 };
 use proto_types::{
-    AgentId, ExecutorId, Filters, FrameworkId, OfferId, Principal, Rejection, RejectionKind, Resource, Resources, Role,
-    Scalar, TaskInfo, TaskKey, TaskState, TaskStatus,
-    link::{AgentExecutor, AgentLaunch, ToAgent},
-    offer::REFUSE_DEFAULT,
+    AgentId, FrameworkId, OfferId, Principal, Rejection, RejectionKind, Resource, Resources, Role, Scalar, TaskInfo,
     resources::Quantities,
     scheduling::{Accept, Acceptance, Reply, TaskPosition},
-    status::Source,
     task::{ExecutorInfo, Launch},
     verdict::TaskVerdict,
     weight::{BATCH_MAX, Weigh},
 };
-use std::{collections::VecDeque, sync::Arc};
-
-/// How many acceptances in a row may be refused before what they named is kept away as usual. A scheduler that repeats a
-/// mistake would be offered the same agent again without end.
-const REJECTIONS_MAX: u32 = 16;
+use std::sync::Arc;
 
 impl Master {
     pub(crate) fn on_accept(&mut self, call: CallId, principal: &Principal, id: &FrameworkId, accept: Accept) {
@@ -328,86 +320,6 @@ impl Master {
         conflict(format!(
             "needs {beyond} more than was offered, but {withheld} are kept free for the guarantees of other roles"
         ))
-    }
-
-    fn carry_out(&mut self, principal: &Principal, id: &FrameworkId, step: Step) {
-        self.use_earmarks(id, &step);
-        for offer in &step.offers {
-            if let Some(offer) = self.release_offer(offer) {
-                self.on_offer_answered(&offer);
-            }
-        }
-        let repeated = self.count_rejection(id, step.rejected && step.launches.is_empty());
-        for executor in step.new_executors {
-            self.charge(&step.agent, id, &step.role, &executor.resources);
-            let held = AgentExecutor { framework: id.clone(), info: executor, role: step.role.clone() };
-            if let Some(agent) = self.agents.change(&step.agent) {
-                agent.executors.insert((id.clone(), held.info.id.clone()), held);
-            }
-        }
-        for mut launch in step.launches {
-            launch.tasks.iter_mut().for_each(|info| self.shared_resources.share(info));
-            self.launch(principal, id, &step.agent, &step.role, launch);
-        }
-        if !step.rejected || repeated {
-            // A scheduler may ask to see resources again immediately after a launch, but not after repeated mistakes.
-            let refuse = if repeated { step.filters.refuse.max(REFUSE_DEFAULT) } else { step.filters.refuse };
-            self.refuse(&step.agent, id, &step.role, &step.left, Filters { refuse });
-        }
-    }
-
-    /// Counts acceptances of which every task was refused. Says whether they are too many to offer the agent again at once.
-    fn count_rejection(&mut self, id: &FrameworkId, all_refused: bool) -> bool {
-        let Some(framework) = self.frameworks.change(id) else { return false };
-        framework.rejections = if all_refused { framework.rejections.saturating_add(1) } else { 0 };
-        framework.rejections > REJECTIONS_MAX
-    }
-
-    fn launch(&mut self, principal: &Principal, id: &FrameworkId, agent_id: &AgentId, role: &Role, launch: Launch) {
-        let executor = launch.executor.as_ref().map_or_else(ExecutorId::built_in, |executor| executor.id.clone());
-        let mut charges = Charges::default();
-        for info in &launch.tasks {
-            let key = TaskKey { framework: id.clone(), task: info.id.clone() };
-            let mut latest = TaskStatus::new(info.id.clone(), TaskState::Staging, Source::Master, self.now.wall);
-            latest.agent = Some(agent_id.clone());
-            latest.executor = Some(executor.clone());
-            let mut task = Task {
-                info: Some(Arc::clone(info)),
-                agent: agent_id.clone(),
-                executor: executor.clone(),
-                role: role.clone(),
-                principal: principal.clone(),
-                latest,
-                tail: VecDeque::new(),
-                sent: 0,
-                acknowledged: 0,
-                received: 0,
-                master_sequence: 0,
-                control_number: None,
-                charged: false,
-                lost: false,
-                waits: info.successor_of().is_some(),
-                successors: VecDeque::new(),
-            };
-            if task.waits {
-                self.append_to_chain(id, info);
-            } else {
-                charges.add(id, &mut task);
-            }
-            self.insert_task(&key, task);
-        }
-        self.charge_tasks(agent_id, charges);
-        if let Some(framework) = self.frameworks.change_on(id, agent_id) {
-            framework.agents.insert(agent_id.clone());
-        }
-        let Some(agent) = self.agents.get(agent_id) else { return };
-        let Some(framework) = self.frameworks.get(id) else { return };
-        let after = agent.written.max(framework.written);
-        let message =
-            AgentLaunch { framework: id.clone(), user: framework.info.user.clone(), role: role.clone(), launch };
-        if let Some(link) = agent.link {
-            self.out.send_agent(after, link, ToAgent::Launch(Box::new(message)));
-        }
     }
 }
 

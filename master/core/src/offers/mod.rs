@@ -2,6 +2,7 @@
 
 pub(crate) mod accept;
 pub(crate) mod expiry_backoff;
+mod launch;
 pub(crate) mod plan;
 pub(crate) mod verdicts;
 
