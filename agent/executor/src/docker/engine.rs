@@ -3,6 +3,7 @@
 use super::{
     error::{Error, has_ended, status},
     logs::follow::Follow,
+    processes::Process,
     state::{self, Exit},
     version::{self, EngineKind},
 };
@@ -11,7 +12,10 @@ use bollard::{API_DEFAULT_VERSION, Docker, query_parameters::KillContainerOption
 use std::{
     collections::HashMap,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, PoisonError},
+    sync::{
+        Arc, Mutex, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 use tokio::{
@@ -59,6 +63,8 @@ pub(crate) struct Shared {
     /// Searches for credentials.
     pub(crate) searches: Arc<Semaphore>,
     follows: Mutex<HashMap<String, Follow>>,
+    /// Whether a container's processes were found on this machine. Only then does their absence prove its end.
+    has_seen_processes: AtomicBool,
 }
 
 impl Engine {
@@ -73,6 +79,7 @@ impl Engine {
             pulls: Arc::new(Semaphore::new(PULLS)),
             searches: Arc::new(Semaphore::new(PULLS)),
             follows: Mutex::default(),
+            has_seen_processes: AtomicBool::new(false),
         };
         Self { shared: Arc::new(shared) }
     }
@@ -110,9 +117,14 @@ impl Engine {
     /// If there is no such container. An engine that does not answer is waited for.
     pub async fn wait(&self, id: &str) -> Result<Exit, Error> {
         let docker = self.wait_until_ready().await;
-        let exit = state::exit(&docker, id).await;
+        if !self.has_seen_processes()
+            && state::inspect(&docker, id).await.is_ok_and(|found| Process::init_of(&found).is_some())
+        {
+            self.shared.has_seen_processes.store(true, Ordering::Relaxed);
+        }
+        let exit = state::exit(&docker, id, self.has_seen_processes()).await;
         let rest = self.follows().get(id).map(Follow::rest);
-        let was_killed = exit.as_ref().is_ok_and(|exit| exit.code > 128);
+        let was_killed = exit.as_ref().is_ok_and(Exit::is_by_signal);
         if let Some(rest) = rest
             && !rest.wait(was_killed).await
         {
@@ -120,6 +132,10 @@ impl Engine {
             follow.into_iter().for_each(Follow::give_up);
         }
         exit
+    }
+
+    pub(super) fn has_seen_processes(&self) -> bool {
+        self.shared.has_seen_processes.load(Ordering::Relaxed)
     }
 
     /// Sends a signal such as `SIGKILL` to a container. One that has ended gets none.

@@ -15,6 +15,7 @@ pub mod image_notes;
 mod list;
 mod logs;
 mod owners;
+mod processes;
 mod pull;
 mod remove;
 mod remove_image;

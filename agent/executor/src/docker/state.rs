@@ -3,6 +3,7 @@
 use super::{
     error::{Error, status},
     logs::timestamp,
+    processes::Process,
 };
 use bollard::{
     Docker, errors::Error as Api, models::ContainerInspectResponse, query_parameters::WaitContainerOptionsBuilder,
@@ -25,6 +26,12 @@ pub struct Exit {
     pub oom_killed: bool,
     /// The engine's words, if it has any.
     pub error: String,
+}
+
+impl Exit {
+    pub(super) const fn is_by_signal(&self) -> bool {
+        self.code > 128
+    }
 }
 
 #[derive(Debug)]
@@ -88,7 +95,7 @@ pub(crate) async fn inspect(docker: &Docker, id: &str) -> Result<ContainerInspec
 }
 
 /// Waits for the end, for as long as it takes and through restarts of the engine.
-pub(crate) async fn exit(docker: &Docker, id: &str) -> Result<Exit, Error> {
+pub(crate) async fn exit(docker: &Docker, id: &str, sees_processes: bool) -> Result<Exit, Error> {
     let mut backoff = BACKOFF;
     loop {
         let reported_exit = reported_exit(docker, id).await;
@@ -100,6 +107,14 @@ pub(crate) async fn exit(docker: &Docker, id: &str) -> Result<Exit, Error> {
             // Podman describes containers that it has not cleaned up yet in its own words, so the earlier answer
             // counts.
             Err(error) if reported_exit.is_some() && !error.is_transient() => return reported_exit.ok_or(error),
+            // An engine that shuts down kills its containers, and may report that as its last answer.
+            Err(error)
+                if reported_exit.as_ref().is_some_and(Exit::is_by_signal)
+                    && sees_processes
+                    && Process::all_in(id).await.is_empty() =>
+            {
+                return reported_exit.ok_or(error);
+            }
             Err(error) => tracing::warn!(container = id, %error, "waiting for the Docker engine"),
         }
         sleep(backoff.next_pause()).await;

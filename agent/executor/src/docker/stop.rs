@@ -6,38 +6,21 @@
 use super::{
     engine::{Engine, SHORT_TIMEOUT, call},
     error::Error,
+    processes::Process,
     state,
 };
-use crate::host::{
-    descendants::parent_of,
-    procfs::{Parents, Stat},
-    users,
-};
+use crate::host::{descendants::parent_of, users};
 use bollard::{
     exec::StartExecOptions,
     models::{ContainerInspectResponse, ExecConfig},
 };
-use nix::{
-    sys::signal::{Signal, kill},
-    unistd::Pid,
-};
-use std::{fs, time::Duration};
+use nix::sys::signal::Signal;
 
 /// Init processes of images that only pass signals on.
 const INITS: [&str; 5] = ["tini", "tini-static", "docker-init", "dumb-init", "catatonit"];
 
 /// Shells pass no signal on to the command for which they wait.
 const SHELLS: [&str; 8] = ["sh", "ash", "dash", "bash", "ksh", "mksh", "zsh", "busybox"];
-
-/// Between looks at processes that were asked to end.
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
-
-/// A process of a container, by its number on this machine.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Process {
-    start_ticks: u64,
-    pid: i32,
-}
 
 /// A container with several processes below its init process.
 #[derive(Debug)]
@@ -78,19 +61,31 @@ impl Engine {
         });
         Ok(())
     }
+
+    /// Signals a container whose engine does not answer, and waits for its end. False: its processes are out of sight.
+    pub(super) async fn stop_without_engine(&self, id: &str, hard: bool) -> bool {
+        if !self.has_seen_processes() {
+            return false;
+        }
+        let all = Process::all_in(id).await;
+        // The others end with the init process.
+        all.first().into_iter().for_each(|init| init.send(if hard { Signal::SIGKILL } else { Signal::SIGTERM }));
+        for process in all {
+            process.wait().await;
+        }
+        true
+    }
 }
 
 impl Shutdown {
     /// None: the usual signal is enough, or the container's processes are out of reach.
     fn plan(found: &ContainerInspectResponse, signal: Signal) -> Option<Self> {
-        let (id, init) = (found.id.clone()?, Process::of(i32::try_from(found.state.as_ref()?.pid?).ok()?)?);
-        // An agent that is in a container itself may know another process by this number.
-        let is_inside = fs::read_to_string(format!("/proc/{}/cgroup", init.pid)).ok()?.contains(&id);
+        let (id, init) = (found.id.clone()?, Process::init_of(found)?);
         let words = init.words();
         let is_engines = found.host_config.as_ref().is_some_and(|host| host.init == Some(true));
         let is_plain =
             is_one_of(&words, &INITS) && !words.iter().any(|word| word == "-r" || word.starts_with("--rewrite"));
-        if !is_inside || !(is_engines || is_plain) {
+        if !(is_engines || is_plain) {
             return None;
         }
         let all = init.descendants();
@@ -141,45 +136,6 @@ impl Shutdown {
             call(SHORT_TIMEOUT, Box::pin(docker.create_exec(&self.id, configuration))).await?.map_err(failed)?;
         let options = StartExecOptions { detach: true, ..StartExecOptions::default() };
         call(SHORT_TIMEOUT, Box::pin(docker.start_exec(&created.id, Some(options)))).await?.map(drop).map_err(failed)
-    }
-}
-
-impl Process {
-    /// None: it has ended.
-    fn of(pid: i32) -> Option<Self> {
-        Stat::of(pid).filter(|stat| !stat.ended).map(|stat| Self { start_ticks: stat.start_ticks, pid })
-    }
-
-    fn is_alive(self) -> bool {
-        Self::of(self.pid) == Some(self)
-    }
-
-    fn descendants(self) -> Vec<Self> {
-        let all = if self.is_alive() { Parents::default().descendants(self.pid) } else { Vec::new() };
-        all.into_iter().filter_map(Self::of).collect()
-    }
-
-    fn words(self) -> Vec<String> {
-        let line = fs::read(format!("/proc/{}/cmdline", self.pid)).unwrap_or_default();
-        String::from_utf8_lossy(&line).split_terminator('\0').map(str::to_owned).collect()
-    }
-
-    fn handles_signal(self, signal: Signal) -> bool {
-        let status = fs::read_to_string(format!("/proc/{}/status", self.pid)).unwrap_or_default();
-        let mask = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigCgt:")?.trim(), 16).ok());
-        mask.is_some_and(|mask| mask & (1 << (signal as i32 - 1)) != 0)
-    }
-
-    fn send(self, signal: Signal) {
-        if self.is_alive() {
-            let _ = kill(Pid::from_raw(self.pid), signal);
-        }
-    }
-
-    async fn wait(self) {
-        while self.is_alive() {
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
     }
 }
 

@@ -80,6 +80,20 @@ async fn containers_that_end_with_their_engine_are_reported_failed() -> Result<(
 }
 
 #[harness::test]
+async fn containers_are_killed_while_their_engine_is_down() -> Result<()> {
+    e2e::require!(Root, Mounts, Cgroups, Program("dockerd"));
+    let mut yard = Yard::start(true).await?;
+    let ids = yard.runs(["a", "b"]).await?;
+    yard.engine.end(Signal::SIGTERM).await?;
+    for id in &ids {
+        yard.world.scheduler.kill(id).await?;
+    }
+    yard.world.all_reach(&ids, TaskState::TaskKilled).await?;
+    yard.engine.start_again().await?;
+    yard.ends().await
+}
+
+#[harness::test]
 async fn an_agent_works_on_while_its_engine_hangs() -> Result<()> {
     e2e::require!(Root, Mounts, Cgroups, Program("dockerd"));
     let mut yard = Yard::start(true).await?;

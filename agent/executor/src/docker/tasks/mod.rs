@@ -195,11 +195,14 @@ impl Containers {
 
     pub(crate) fn stop(&self, task: &TaskId, hard: bool) {
         let Some(id) = lock(&self.known).get(task).cloned().flatten() else { return };
-        let (engine, task) = (self.engine.clone(), task.clone());
+        let (engine, events, task) = (self.engine.clone(), self.events.clone(), task.clone());
         tokio::spawn(async move {
             let stopped = if hard { engine.signal(&id, "SIGKILL").await } else { engine.stop(&id).await };
-            if let Err(error) = stopped {
-                tracing::warn!(error = %chain(&error), %task, hard, "cannot signal a container");
+            let Err(error) = stopped else { return };
+            tracing::warn!(error = %chain(&error), %task, hard, "the engine cannot signal a container");
+            if error.is_transient() && engine.stop_without_engine(&id, hard).await {
+                let exit = Exit::Unknown(format!("exit code unknown: {}", chain(&error)));
+                let _ = events.send(Event::Input(Input::Exited { task, exit })).await;
             }
         });
     }

@@ -1,4 +1,4 @@
-# An array, a new service, a pool and a custom scheduler work at the same time, and nothing of theirs fails.
+# An array, the release of a service, a pool and a custom scheduler work at the same time, and nothing of theirs fails.
 # shellcheck shell=bash
 source "$(dirname "$0")/prelude.sh"
 
@@ -29,7 +29,7 @@ with proffer.Pool(4) as pool:
     print(sum(pool.map(abs, range(-100, 0))))
 END
 cat >app.yaml <<END
-{id: /web$$, instances: 4, cpus: 0.01, mem: 32, cmd: exec sleep 3600, container: {type: DOCKER, docker: {image: busybox}}}
+{id: /web, instances: 4, cpus: 0.01, mem: 32, env: {ROUND: "$$"}, cmd: exec sleep 3600, container: {type: DOCKER, docker: {image: busybox}}}
 END
 
 sbatch --wait --no-requeue --array 1-20 --mem 32 -o %a.out --wrap 'sleep 0.5; echo done' &
