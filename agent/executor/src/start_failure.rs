@@ -5,10 +5,13 @@
 
 use crate::{docker, host::users, process, process::launcher::StartError, sandbox};
 use executor_core::Input;
-use nix::errno::Errno;
+use nix::{
+    errno::Errno,
+    unistd::{AccessFlags, eaccess},
+};
 use proffer_client::exit::chain;
 use proto_types::{ConditionKind, TaskId};
-use std::io;
+use std::{io, path::Path};
 
 pub(crate) trait StartFailure: std::error::Error + Sized + 'static {
     /// What may be wrong with the machine. None: it is the task's fault.
@@ -32,6 +35,12 @@ fn of_disk(error: &io::Error) -> Option<ConditionKind> {
     matches!(errno, Errno::ENOSPC | Errno::EROFS | Errno::EIO | Errno::ENFILE).then_some(ConditionKind::CannotLaunch)
 }
 
+/// A refused permission may also be that to give a directory to the task's user, so this asks about the parent alone.
+fn of_parent(path: &Path) -> Option<ConditionKind> {
+    let parent = path.ancestors().skip(1).find(|parent| parent.exists())?;
+    eaccess(parent, AccessFlags::W_OK).is_err().then_some(ConditionKind::CannotLaunch)
+}
+
 impl StartFailure for users::Error {
     fn condition(&self) -> Option<ConditionKind> {
         self.is_failed_lookup().then_some(ConditionKind::UnknownUser)
@@ -41,7 +50,7 @@ impl StartFailure for users::Error {
 impl StartFailure for sandbox::Error {
     fn condition(&self) -> Option<ConditionKind> {
         match self {
-            Self::Create { source, .. } => of_disk(source),
+            Self::Create { path, source } => of_disk(source).or_else(|| of_parent(path)),
             Self::User(error) => error.condition(),
             _ => None,
         }
@@ -89,6 +98,9 @@ mod tests {
         let own = sandbox::Error::Create { path: "sandbox".into(), source: read_only() };
         let of_task = sandbox::Error::Directories { path: "sandbox".into(), source: read_only() };
         assert_eq!((own.condition(), of_task.condition()), (Some(ConditionKind::CannotLaunch), None));
+        let refused = |path: &Path| sandbox::Error::Create { path: path.join("f/t"), source: Errno::EPERM.into() };
+        assert_eq!(refused(Path::new("/proc/sys")).condition(), Some(ConditionKind::CannotLaunch));
+        assert_eq!(refused(&std::env::temp_dir()).condition(), None);
         assert_eq!(StartError::Cgroup(Errno::EINVAL.into()).condition(), None);
         assert_eq!(StartError::Fork(Errno::EAGAIN).condition(), None, "a task sets its own limit of processes");
         assert_eq!(docker::Error::MayHaveRun(Box::new(docker::Error::Unreachable(String::new()))).condition(), None);
