@@ -67,7 +67,7 @@ impl Agent {
         agent.assign_missing_gpus();
         agent.shrunk = !agent.info.resources.contains(&agent.frameworks.used);
         if recovered.rebooted || recovered.incomplete {
-            agent.skip_lost_sequence_numbers();
+            agent.allow_for_lost_updates();
         }
         agent.resume(recovered.rebooted);
         agent.frameworks.untouch_absent();
@@ -150,11 +150,13 @@ impl Agent {
         }
     }
 
-    fn skip_lost_sequence_numbers(&mut self) {
+    fn allow_for_lost_updates(&mut self) {
         for key in self.frameworks.select(|task| !task.is_over()) {
             if let Some(task) = self.frameworks.change_task(&key) {
                 // An earlier run may have skipped too, without a journal in which to say so.
                 task.sequence = (task.sequence + UPDATES_LOST_MAX).max(self.now.wall.0);
+                // A lost update may have told the scheduler that the task will never start.
+                task.delivery = Delivery::Orphaned;
             }
         }
     }

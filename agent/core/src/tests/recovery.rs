@@ -174,6 +174,15 @@ fn updates_after_records_were_lost_are_no_repetitions_of_lost_ones() {
 }
 
 #[test]
+fn a_task_whose_end_may_be_among_the_lost_records_is_not_started() {
+    let mut world = world();
+    world.restart_incomplete();
+    world.done();
+    world.attach("built-in", &["a"], vec![]);
+    assert_eq!(world.done(), ["executor: subscribed", "executor: launch b (adopt)"]);
+}
+
+#[test]
 fn a_shutdown_of_a_framework_goes_on_after_a_restart() {
     let mut world = world();
     world.master(ToAgent::ShutdownFramework(super::world::framework()));
