@@ -46,6 +46,7 @@ pub(super) struct Offered {
     pub(super) info: Arc<AgentInfo>,
     pub(super) room: Room,
     pub(super) has_only_old_executor: bool,
+    is_engine_full: bool,
     pub(super) tasks: Vec<Arc<TaskInfo>>,
 }
 
@@ -104,18 +105,14 @@ impl Pool {
             info: Arc::clone(&offer.agent_info),
             room: Room::default(),
             has_only_old_executor: false,
+            is_engine_full: false,
             tasks: Vec::new(),
         });
         offered.ids.push(offer.id.clone());
         let details = self.offers.details.remove(&offer.id);
-        // The node executor still starts there, so that users can remove what fills the disk.
-        let is_full = |details: &OfferDetails| {
-            has(&details.conditions, ConditionKind::EngineDiskFull) && !details.executors.is_empty()
-        };
-        if !details.as_ref().is_some_and(is_full) {
-            offered.room.left.add(offer);
-        }
-        if let Some(OfferDetails { executors, kept, .. }) = details {
+        offered.room.left.add(offer);
+        if let Some(OfferDetails { executors, kept, conditions, .. }) = details {
+            offered.is_engine_full = has(&conditions, ConditionKind::EngineDiskFull);
             offered.has_only_old_executor = !executors.is_empty() && !executors.contains(&self.config.executor_id);
             offered.room.kept.extend(kept);
         }
@@ -140,6 +137,10 @@ impl Pool {
             return;
         }
         self.start_executors();
+        // Only the node executor starts on a full disk, so that users can remove what fills it.
+        for offered in self.offers.held.values_mut().filter(|offered| offered.is_engine_full) {
+            offered.room = Room::default();
+        }
         let awaits_offer = self.place_waiters();
         self.upgrade_executors();
         let mut declined = Vec::new();

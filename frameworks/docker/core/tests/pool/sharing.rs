@@ -305,3 +305,17 @@ fn a_replacement_keeps_its_demand_through_a_failover() {
     world.start(&new).unwrap();
     assert_eq!(world.view().containers.get(&new.key).unwrap().replaces, None);
 }
+
+#[test]
+fn a_container_waits_while_the_engine_has_a_full_disk() {
+    use proto_types::{AgentCondition, ConditionKind};
+    let mut world = pool_of(&[AGENT]);
+    world.conditions = vec![AgentCondition::new(ConditionKind::EngineDiskFull, "", "")];
+    let free = world.agents[0].free.clone();
+    world.enqueue(container("web", 2000));
+    world.pass(2);
+    assert_eq!(world.agents[0].free, free);
+    world.conditions.clear();
+    world.pass(2);
+    assert_ne!(world.agents[0].free, free);
+}

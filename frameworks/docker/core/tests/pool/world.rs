@@ -42,6 +42,7 @@ pub(crate) struct World {
     /// What offers say about kept room and executors.
     pub(crate) kept: Vec<KeptRoom>,
     pub(crate) executors: Vec<ExecutorId>,
+    pub(crate) conditions: Vec<proto_types::AgentCondition>,
     pub(crate) commits: usize,
     pub(crate) writes: usize,
     pub(crate) actions: usize,
@@ -94,6 +95,7 @@ impl World {
             demands: None,
             kept: Vec::new(),
             executors: Vec::new(),
+            conditions: Vec::new(),
             commits: 0,
             writes: 0,
             actions: 0,
@@ -225,6 +227,7 @@ impl World {
         self.offers.insert(index, (id.clone(), agent.free.clone()));
         let mut details = OfferDetails::new(id.clone());
         (details.kept, details.executors) = (self.kept.clone(), self.executors.clone());
+        details.conditions.clone_from(&self.conditions);
         self.events.extend((!details.is_empty()).then(|| SchedulerEvent::OfferDetails(vec![details])));
         self.events.push_back(SchedulerEvent::Offers(vec![Offer {
             id,
