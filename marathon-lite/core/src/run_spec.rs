@@ -249,10 +249,7 @@ impl RunSpec {
         &self,
         conditions: &'a [proto_types::AgentCondition],
     ) -> Option<&'a proto_types::AgentCondition> {
-        let tasks = self.images_and_users();
-        conditions
-            .iter()
-            .find(|condition| tasks.iter().any(|(image, user)| condition.affects(image.as_deref(), user.as_deref())))
+        condition_against(&self.images_and_users(), conditions)
     }
 
     /// The image and the Unix user of each task.
@@ -325,4 +322,14 @@ impl RunSpec {
     pub fn replaces_drained(&self) -> bool {
         self.drain().is_some_and(|drain| !drain.is_zero()) && !self.is_exclusive()
     }
+}
+
+/// The first of an agent's conditions that affects a task with one of these images and Unix users.
+pub(crate) fn condition_against<'a>(
+    tasks: &[(Option<String>, Option<String>)],
+    conditions: &'a [proto_types::AgentCondition],
+) -> Option<&'a proto_types::AgentCondition> {
+    conditions
+        .iter()
+        .find(|condition| tasks.iter().any(|(image, user)| condition.affects(image.as_deref(), user.as_deref())))
 }

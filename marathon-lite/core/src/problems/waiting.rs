@@ -121,7 +121,8 @@ impl View {
 pub(super) fn wait_reason(item: &QueueItem, now: Timestamp) -> String {
     let has_reason = item.processed > 0 || item.blocked.is_some();
     let reason = has_reason.then(|| launch::explain(item, now).into_iter().next()).flatten();
-    reason.unwrap_or_else(|| "the master offers nothing: the agents are full, or a quota is used up".to_owned())
+    reason
+        .unwrap_or_else(|| "the master offers nothing: the agents are full or broken, or a quota is used up".to_owned())
 }
 
 /// The check that has failed for too long, and the time when the instance was last known to be well.

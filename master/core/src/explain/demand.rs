@@ -110,7 +110,7 @@ impl Master {
         let earmarks = self.explain_earmarks(waiting).or_else(|| self.explain_obstacle(id, waiting));
         let start = waiting.groups().iter().take(AGENTS_MAX).filter_map(|group| self.latest_start(group)).min();
         let findings = Findings {
-            kept: places.into_iter().chain(earmarks).collect(),
+            kept: lacks_room.then(|| wanted.faults()).flatten().into_iter().chain(places).chain(earmarks).collect(),
             rules: shortage.as_ref().map(|shortage| shortage.rules(audience)).unwrap_or_default(),
             holders: self.holders_of(id, waiting),
             start: if waiting.earmarks.is_empty() { shortage.as_ref().and_then(Shortage::end) } else { start },

@@ -308,6 +308,16 @@ impl Master {
     }
 }
 
+/// Names the connected ones of these agents that take no work, each with its condition.
+fn list_faults<'a>(agents: impl Iterator<Item = &'a Agent>) -> Option<String> {
+    let describe = |agent: &Agent| {
+        let condition = proto_types::condition::stopping_all_work(&agent.conditions.present)?;
+        (agent.state == AgentState::Connected).then(|| format!("{} {}", agent.info.hostname, condition.kind.title()))
+    };
+    let faults: Vec<String> = agents.filter_map(describe).collect();
+    (!faults.is_empty()).then(|| names(faults.iter().map(String::as_str)))
+}
+
 fn count<T>(items: impl Iterator<Item = T>) -> u32 {
     u32::try_from(items.count()).unwrap_or(u32::MAX)
 }

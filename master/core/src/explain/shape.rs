@@ -1,6 +1,6 @@
 //! Whether and where a task of a given size would fit.
 
-use super::{Audience, count, count_of, each, explanation, line};
+use super::{Audience, count, count_of, each, explanation, line, list_faults};
 use crate::{Master, agents::Agent, effect::AgentState};
 use proto_types::{
     FrameworkId, ResourceName, Resources, Role, Scalar,
@@ -109,10 +109,12 @@ impl Master {
         }
         let absent = self.agents.iter().map(|(_, agent)| agent);
         let absent = absent.filter(|agent| agent.state != AgentState::Gone && !agent.may_be_offered());
-        let away = count(absent.filter(large_enough));
+        let absent: Vec<&Agent> = absent.filter(large_enough).collect();
+        let away = count(absent.iter());
         if away > 0 {
+            let causes = list_faults(absent.into_iter()).map(|faults| format!(" ({faults})")).unwrap_or_default();
             let message = format!(
-                "needs {wanted} on one agent; {} would have room if not disconnected, broken, drained or deactivated",
+                "needs {wanted} on one agent; {} would have room if not disconnected, broken, drained or deactivated{causes}",
                 count_of(away)
             );
             return line("away", message, away);

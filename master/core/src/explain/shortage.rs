@@ -1,6 +1,6 @@
 //! Finds what is in the way of the tasks of a dry run or of a waiting demand.
 
-use super::{Audience, count_of};
+use super::{Audience, count_of, list_faults};
 use crate::{
     Master,
     agents::Agent,
@@ -38,11 +38,18 @@ pub(super) struct Shortage<'a> {
 impl<'a> Wanted<'a> {
     /// The active agents that are large enough, and that the demand admits.
     pub(super) fn agents(self) -> impl Iterator<Item = (&'a AgentId, &'a Agent)> {
-        self.master.agents.starting_at(0).filter(move |(id, agent)| {
-            agent.may_be_offered()
-                && self.demand.admits(id, &agent.info)
-                && need_on(self.demand, id, agent).fits_in(&agent.total.usable_by(self.role).quantities())
-        })
+        self.master.agents.starting_at(0).filter(move |(id, agent)| agent.may_be_offered() && self.suits(id, agent))
+    }
+
+    /// The conditions of the agents that would suit otherwise.
+    pub(super) fn faults(self) -> Option<String> {
+        let all = self.master.agents.iter().filter(|(id, agent)| !agent.may_be_offered() && self.suits(id, agent));
+        list_faults(all.map(|(_, agent)| agent))
+    }
+
+    fn suits(self, id: &AgentId, agent: &Agent) -> bool {
+        self.demand.admits(id, &agent.info)
+            && need_on(self.demand, id, agent).fits_in(&agent.total.usable_by(self.role).quantities())
     }
 
     /// None if the first `agents_max` agents have room for so many tasks.

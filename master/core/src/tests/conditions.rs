@@ -48,6 +48,8 @@ fn a_broken_agent_is_not_offered_keeps_its_tasks_and_returns() {
         assert_eq!((world.offered(&scheduler).len(), world.updates(&scheduler).len()), (0, 1));
         let why = world.explain(&scheduler, Subject::Framework);
         assert!(why.contains(&format!("host2 {}", kind.title())), "{why}");
+        let why = world.explain(&scheduler, Subject::Shape { resources: "cpus:1".parse().unwrap(), role: None });
+        assert!(why.contains(&format!("deactivated (host2 {})", kind.title())), "{why}");
         report(&mut world, &agent, &[]);
         assert_eq!(world.offered(&scheduler), ["cpus:3"]);
     }

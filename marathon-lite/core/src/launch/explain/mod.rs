@@ -29,7 +29,7 @@ pub fn explain(item: &QueueItem, now: Timestamp) -> Vec<String> {
         if item.blocked.is_none() && delay == Duration::ZERO {
             let waited = span(now.since(item.since));
             lines.push(format!(
-                "no offers for {waited}: no agent has free resources for this framework, or the master has not \
+                "no offers for {waited}: no working agent has free resources for this framework, or the master has not \
                  answered yet"
             ));
         }
@@ -129,7 +129,7 @@ impl<'a> Kind<'a> {
             Shortage::Reservation => format!("{agents} {has} no volume of this app"),
             Shortage::Maintenance { .. } => format!("{agents} {is} scheduled for maintenance"),
             Shortage::Condition(kind) => {
-                format!("{agents} {has} the condition {}; `proffer why {host}` shows it", kind.name())
+                format!("{host} {} ({agents}); `proffer why {host}` shows the cause", kind.title())
             }
             Shortage::Scarce => format!("{agents} {has} GPUs and {is} kept for apps that need GPUs"),
             Shortage::BetterElsewhere => {

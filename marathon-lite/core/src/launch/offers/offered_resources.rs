@@ -315,8 +315,7 @@ impl OfferedResources {
 
     /// The condition that keeps an instance away from the agent.
     pub(crate) fn condition_against(&self, needs: &Needs) -> Option<&AgentCondition> {
-        let tasks = || needs.images_and_users.iter().map(|(image, user)| (image.as_deref(), user.as_deref()));
-        self.conditions.iter().find(|condition| tasks().any(|(image, user)| condition.affects(image, user)))
+        crate::run_spec::condition_against(&needs.images_and_users, &self.conditions)
     }
 
     /// Whether another instance fits, whatever constraints say.

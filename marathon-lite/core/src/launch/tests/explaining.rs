@@ -70,7 +70,7 @@ fn words_name_numbers_and_agents() {
     let why = |world: &World| explain(world.item("/a"), world.now).join("\n");
     assert_eq!(
         why(&world),
-        "no offers for 5 s: no agent has free resources for this framework, or the master has not answered yet"
+        "no offers for 5 s: no working agent has free resources for this framework, or the master has not answered yet"
     );
     world.offered(&[
         ("h1;rack:b1", "cpus:1;mem:2000;ports:[1-9]"),

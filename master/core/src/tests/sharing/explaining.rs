@@ -118,3 +118,15 @@ fn a_task_size_without_kept_room_names_the_holder_too() {
     let why = cluster.world.explain(&cluster.workloads["own"].scheduler, shape);
     assert!(why.contains("tasks of web (role web) hold the room"), "{why}");
 }
+
+#[test]
+fn a_demand_is_told_the_condition_of_the_agent_that_it_needs() {
+    use proto_types::{AgentCondition, ConditionKind, link::FromAgent};
+    let mut cluster = Cluster::new(1);
+    let conditions = vec![AgentCondition::new(ConditionKind::DiskFull, "", "")];
+    cluster.world.say(&cluster.agents[0], FromAgent::Pong { number: 0, conditions });
+    cluster.add("own", 1, "cpus:2", FOREVER);
+    cluster.run(2);
+    let room = explain(&mut cluster, DemandQuery::Waiting("work".to_owned()), true).room;
+    assert!(room.starts_with("host1 has a full disk"), "{room}");
+}
