@@ -269,7 +269,7 @@ impl Machine for Batch {
             Input::StepFile(key, steps) => self.on_step_file(key, steps),
             Input::AgentPartitions(partitions) => self.set_agent_partitions(partitions),
             Input::Secrets { job, values } => self.on_secrets(job, values),
-            Input::Agents(agents) => self.demands.set_agents(agents),
+            Input::Agents(agents) => self.on_agents_listed(agents),
             Input::Users(states) => self.on_users(states),
             Input::OtherWork(work) => self.on_other_work(work),
             Input::OtherUsage(periods) => self.on_other_usage(&periods),

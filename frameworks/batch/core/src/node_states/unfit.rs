@@ -6,12 +6,13 @@
 
 use crate::{Batch, Element, Spec, View, scheduler::placement::Needs};
 use proto_types::{
-    AgentCondition, AgentId,
+    AgentCondition, AgentId, AgentInfo,
     problem::{Problem, ProblemKind, Severity},
     subject::Subject,
     time::Wall,
     wording::shell_word,
 };
+use std::{collections::BTreeMap, sync::Arc};
 
 /// For so long a user's jobs avoid such an agent.
 const AVOID_MS: u64 = 60_000;
@@ -95,6 +96,13 @@ impl Batch {
         self.demands.invalidate();
     }
 
+    /// An agent that has left sends no further offer, which would end its conditions.
+    pub(crate) fn on_agents_listed(&mut self, agents: BTreeMap<AgentId, Arc<AgentInfo>>) {
+        let conditions = std::mem::take(&mut self.view.conditions).into_iter();
+        self.view.conditions = conditions.filter(|(agent, _)| agents.contains_key(agent)).collect();
+        self.demands.set_agents(agents);
+    }
+
     /// Notes that an element's script could not be started. Says whether it tries another agent.
     pub(crate) fn note_start_failure(&mut self, spec: &Spec, element: &Element, why: &str) -> bool {
         let Some((rank, agent)) = element.ranks.first().and_then(|rank| Some((rank, AgentId::new(&rank.agent).ok()?)))
@@ -107,7 +115,7 @@ impl Batch {
                 && self.view.is_in_service(&info.hostname)
                 && self.view.may_use(spec, spec.partition(), id, info, self.now.wall.0)
         });
-        let usable: std::collections::BTreeMap<_, _> = usable.collect();
+        let usable: BTreeMap<_, _> = usable.collect();
         let fits: Vec<(usize, u32)> = usable.values().map(|info| needs.fits_empty(info)).enumerate().collect();
         let has_attempts = element.attempt < ATTEMPTS_MAX + element.unstarted + element.failures;
         let tries_again =
