@@ -88,6 +88,14 @@ impl Model {
         data.agent.is_none() || data.tasks.get(key).is_some_and(|task| !task.latest.state.is_terminal())
     }
 
+    /// Whether the task is here, and its program has not run yet.
+    pub(crate) fn is_starting(&self, key: &TaskKey) -> bool {
+        self.read()
+            .tasks
+            .get(key)
+            .is_some_and(|task| matches!(task.latest.state, TaskState::Staging | TaskState::Starting))
+    }
+
     /// Whether the executor is here. As long as nothing is shown yet, it may be.
     #[must_use]
     pub fn may_live(&self, framework: &FrameworkId, executor: &ExecutorId) -> bool {
@@ -142,6 +150,16 @@ impl Model {
             conditions: Vec::new(),
         };
         model.apply(vec![Change::Agent(Box::new(view))]);
+        model
+    }
+
+    pub(crate) fn with_task(key: TaskKey, state: TaskState) -> Self {
+        let latest =
+            proto_types::TaskStatus::new(key.task.clone(), state, proto_types::status::Source::Executor, Wall(1));
+        let role = proto_types::Role::any();
+        let view = TaskView { info: None, executor: ExecutorId::built_in(), role, latest, unacknowledged: 0 };
+        let model = Self::empty();
+        model.apply(vec![Change::Task(key, Box::new(view))]);
         model
     }
 }

@@ -37,6 +37,7 @@ pub(crate) async fn send(
     loop {
         // This is checked first, so that output written before the task's end is still read.
         let may_grow = follow && model.may_be_active(&request.key);
+        let is_starting = model.is_starting(&request.key);
         let most = usize::try_from(left).unwrap_or(PIECE_BYTES).min(PIECE_BYTES);
         let (place, offset) = (path.clone(), request.offset);
         let read = blocking(move || {
@@ -61,6 +62,7 @@ pub(crate) async fn send(
             }
             // It may not be there yet while the task is being started.
             Err(failure) if failure.is_not_found() && may_grow => wait(to).await?,
+            Err(failure) if failure.is_not_found() && is_starting => return Ok(()),
             Err(failure) => return Err(failure),
         }
     }
@@ -118,7 +120,7 @@ fn missing(path: &Path, name: String) -> ReadError {
 mod tests {
     use super::*;
     use proffer_proto::v1::agent_data::Data;
-    use proto_types::{FrameworkId, TaskId, TaskKey};
+    use proto_types::{FrameworkId, TaskId, TaskKey, TaskState};
     use std::fs;
 
     /// All that is sent, and where each chunk begins.
@@ -155,6 +157,18 @@ mod tests {
         assert_eq!(text(-7, None).await, (b"o three".to_vec(), vec![106, 108]));
         assert_eq!(text(-1000, None).await.0, b"one two three");
         assert_eq!(text(113, None).await.0, b"");
+    }
+
+    #[tokio::test]
+    async fn a_task_that_is_starting_has_no_output_yet() {
+        let (directory, (sender, _receiver)) = (tempfile::tempdir().unwrap(), mpsc::channel(1));
+        let key = TaskKey { framework: FrameworkId::new("f").unwrap(), task: TaskId::new("t").unwrap() };
+        let (path, action) = ("stdout".to_owned(), FileAction::Read);
+        let request = FileRequest { key: key.clone(), path, action, offset: 0, length: None, whole: true };
+        for (state, is_ok) in [(TaskState::Staging, true), (TaskState::Running, false)] {
+            let model = Model::with_task(key.clone(), state);
+            assert_eq!(send(&directory.path().join("none"), &request, &model, &sender).await.is_ok(), is_ok);
+        }
     }
 
     #[tokio::test]

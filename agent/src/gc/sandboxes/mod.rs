@@ -283,7 +283,7 @@ fn directories(path: &Path) -> Vec<(std::path::PathBuf, String)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use agent_core::{Change, ExecutorView, TaskView};
+    use agent_core::{Change, ExecutorView};
     use agent_executor::sandbox::volumes::FILES;
     use proto_types::{Role, TaskId, TaskKey, TaskState, TaskStatus, status::Source, time::Wall};
 
@@ -313,16 +313,7 @@ mod tests {
     }
 
     fn model(task: &str, state: TaskState) -> Model {
-        let model = Model::empty();
-        let view = TaskView {
-            info: None,
-            executor: ExecutorId::built_in(),
-            role: Role::any(),
-            latest: TaskStatus::new(key(task).task, state, Source::Executor, Wall(1)),
-            unacknowledged: 0,
-        };
-        model.apply(vec![Change::Task(key(task), Box::new(view))]);
-        model
+        Model::with_task(key(task), state)
     }
 
     #[test]
