@@ -176,6 +176,7 @@ fn updates_after_records_were_lost_are_no_repetitions_of_lost_ones() {
 #[test]
 fn a_task_whose_end_may_be_among_the_lost_records_is_not_started() {
     let mut world = world();
+    world.journal.retain(|fact| !matches!(fact, Fact::UpdateMade(_) | Fact::UpdateAcknowledged { .. }));
     world.restart_incomplete();
     world.done();
     world.attach("built-in", &["a"], vec![]);

@@ -65,6 +65,7 @@ impl<C: Running> World<C> {
     pub async fn launch(&mut self, tasks: Vec<TaskInfo>) -> Result<()> {
         loop {
             let offer = self.scheduler.offer().await?;
+            let has_conditions = !offer.conditions.is_empty();
             let verdicts = self.scheduler.accept(&offer, vec![launch(tasks.clone())]).await?;
             let rejections: Vec<_> = verdicts.into_iter().filter_map(|verdict| verdict.rejection).collect();
             if rejections.is_empty() {
@@ -73,7 +74,8 @@ impl<C: Running> World<C> {
                 return Ok(());
             }
             let gone = rejections.iter().all(|rejection| rejection.kind() == RejectionKind::OfferGone);
-            assert!(gone, "{rejections:?}");
+            // The agent is offered again when its conditions have changed.
+            assert!(gone || has_conditions, "{rejections:?}");
         }
     }
 
