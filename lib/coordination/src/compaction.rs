@@ -21,6 +21,10 @@ impl LogGrowth {
         *self = Self { snapshot: bytes as u64, appended: 0 };
     }
 
+    pub(crate) const fn bytes(&self) -> u64 {
+        self.snapshot + self.appended
+    }
+
     /// Once as much was appended as the snapshot is large: writing snapshots then costs as much as appending does.
     pub(crate) fn is_due(&self) -> bool {
         self.appended > self.snapshot.max(BYTES_MIN)

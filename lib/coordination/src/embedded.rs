@@ -204,6 +204,10 @@ impl<R: Record> Log<R> for EmbeddedLog {
         self.growth.is_due()
     }
 
+    fn bytes(&self) -> u64 {
+        self.growth.bytes()
+    }
+
     fn close(self: Box<Self>) -> Pending<'static, ()> {
         // The file is closed with it.
         Box::pin(async move { drop(self) })

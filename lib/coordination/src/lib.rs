@@ -97,6 +97,11 @@ pub trait Log<R: Record = RegistryChange>: Send {
     /// Whether so much was appended since the last snapshot that another is worth its cost.
     fn wants_compaction(&self) -> bool;
 
+    /// The size of the last snapshot and of all that follows it. 0: it is not known.
+    fn bytes(&self) -> u64 {
+        0
+    }
+
     /// Ends the term. When this answers, another may begin.
     fn close(self: Box<Self>) -> Pending<'static, ()>;
 }

@@ -3,7 +3,7 @@
 use crate::{
     Corruption, Record,
     compaction::LogGrowth,
-    entry::{Author, open},
+    entry::{Author, open, seal},
 };
 use proffer_proto::storage::v1::{LogEntry, SnapshotPiece, log_entry::Content};
 use proto_types::{ClusterId, Epoch, registry::RegistryChange, release::Newer};
@@ -20,6 +20,16 @@ pub struct Replay<R: Record = RegistryChange> {
     batch: Vec<R::Stored>,
     /// What is read since here counts for nothing until a snapshot replaces it.
     gap: Option<Gap>,
+    leftovers: Leftovers,
+}
+
+/// What leaders have left behind who died during a compaction.
+#[derive(Debug, Default)]
+pub(crate) struct Leftovers {
+    /// The first entry of the last whole snapshot. It replaces all before it.
+    pub(crate) replaced_before: u64,
+    /// The pieces of later, unfinished snapshots, each encoded without its contents. Removing them would leave a gap.
+    pub(crate) emptied_pieces: Vec<(u64, Vec<u8>)>,
 }
 
 /// The entry read last.
@@ -52,6 +62,7 @@ pub struct Read<R = RegistryChange> {
     /// The changes that rebuild what was written, in order.
     pub changes: Vec<R>,
     pub(crate) growth: LogGrowth,
+    pub(crate) leftovers: Leftovers,
 }
 
 impl<R: Record> Default for Replay<R> {
@@ -63,6 +74,7 @@ impl<R: Record> Default for Replay<R> {
             partial: None,
             batch: Vec::new(),
             gap: None,
+            leftovers: Leftovers::default(),
         }
     }
 }
@@ -71,6 +83,14 @@ impl<R: Record> Replay<R> {
     /// Reads the next entry. Numbers go up; where they leap, what is missing must be in a snapshot that follows.
     pub fn entry(&mut self, index: u64, bytes: &[u8]) -> Result<(), Corruption> {
         let mut entry = open(index, bytes)?;
+        if let Some(Content::Snapshot(piece)) = &mut entry.content
+            && !piece.bytes.is_empty()
+        {
+            let contents = std::mem::take(&mut piece.bytes);
+            let whole = Content::Snapshot(SnapshotPiece { bytes: contents, ..*piece });
+            self.leftovers.emptied_pieces.push((index, seal(&entry)));
+            entry.content = Some(whole);
+        }
         let writer = std::mem::take(&mut entry.version);
         // What a newer release added may look corrupt.
         self.take(index, entry, bytes.len()).map_err(|damage| Newer::of(&writer).map_or(damage, Corruption::Newer))
@@ -120,7 +140,7 @@ impl<R: Record> Replay<R> {
     /// What was read.
     pub fn finish(self) -> Result<Read<R>, Corruption> {
         let (author, next) = (self.author()?.cloned(), self.next());
-        Ok(Read { author, next, changes: self.changes, growth: self.growth })
+        Ok(Read { author, next, changes: self.changes, growth: self.growth, leftovers: self.leftovers })
     }
 
     fn next(&self) -> u64 {
@@ -175,6 +195,8 @@ impl<R: Record> Replay<R> {
         let stored = R::read_snapshot(&partial.bytes).map_err(|error| Corruption::Decode(index, error))?;
         self.changes = restore(index, stored)?;
         self.growth.compact(partial.bytes.len());
+        let replaced_before = (index + 1).saturating_sub(partial.count.into());
+        self.leftovers = Leftovers { replaced_before, emptied_pieces: Vec::new() };
         self.gap = None;
         Ok(())
     }
@@ -209,6 +231,26 @@ mod tests {
 
     fn changes(changes: &[RegistryChange]) -> Content {
         batches(changes, CONTENT_BYTES_MAX).pop().unwrap()
+    }
+
+    #[test]
+    fn a_log_reads_the_same_after_its_unfinished_snapshots_are_emptied() {
+        let all: Vec<_> = (0..20).map(gone).collect();
+        let snapshot = || pieces(&all, 100).into_iter();
+        let first = [begun(), changes(&all)].into_iter().chain(snapshot()).chain(snapshot().take(2));
+        let mut log: Vec<_> = first.map(|content| by(&author(1), content)).chain([by(&author(2), begun())]).collect();
+        let read = |log: &[Vec<u8>]| {
+            let mut replay = Replay::<RegistryChange>::default();
+            (0..).zip(log).for_each(|(index, bytes)| replay.entry(index, bytes).unwrap());
+            replay.finish().unwrap()
+        };
+        let Leftovers { replaced_before, emptied_pieces } = read(&log).leftovers;
+        assert_eq!((replaced_before, emptied_pieces.len()), (2, 2));
+        for (index, bytes) in emptied_pieces {
+            assert!(bytes.len() + 90 < log[index as usize].len());
+            log[index as usize] = bytes;
+        }
+        assert_eq!((read(&log).changes, read(&log).leftovers.emptied_pieces.len()), (all, 0));
     }
 
     /// The bytes of an entry by an author.

@@ -21,10 +21,19 @@ pub const KEY_BYTES_MAX: usize = 1024;
 /// The largest value, in bytes: a reader holds all of them in memory.
 pub const VALUE_BYTES_MAX: usize = 64 << 20;
 
+/// What an object takes in the log besides its key and value, at most.
+const OBJECT_BYTES: u64 = 32;
+
+/// A log is compacted once it is this many times as large as its objects, and larger than the minimum.
+const WASTE_FACTOR: u64 = 3;
+const WASTE_BYTES_MIN: u64 = 4 << 20;
+
 pub struct Objects {
     cluster: ClusterId,
     epoch: Epoch,
     objects: BTreeMap<String, Object>,
+    /// The sum of [`stored_bytes`] over all objects.
+    bytes: u64,
     version: u64,
     log: Box<dyn Log<ObjectChange>>,
 }
@@ -88,14 +97,10 @@ impl Objects {
     /// Begins a term: waits for its turn and reads all objects.
     pub async fn begin(store: &dyn Store<ObjectChange>, candidate: Candidate) -> Result<(Self, LeaderLease), Error> {
         let term = store.begin(candidate).await?;
-        let mut objects = BTreeMap::new();
-        let mut version = 0;
-        for change in term.changes {
-            version = version.max(change.version);
-            apply(&mut objects, change);
-        }
         let (cluster, epoch, log) = (term.cluster, term.epoch, term.log);
-        Ok((Self { cluster, epoch, objects, version, log }, term.lease))
+        let mut objects = Self { cluster, epoch, objects: BTreeMap::new(), bytes: 0, version: 0, log };
+        term.changes.into_iter().for_each(|change| objects.apply(change));
+        Ok((objects, term.lease))
     }
 
     /// Drawn at random when the store was begun.
@@ -133,9 +138,9 @@ impl Objects {
             return Ok(self.version);
         }
         self.log.append(changes.clone()).await?;
-        self.version = version;
-        changes.into_iter().for_each(|change| apply(&mut self.objects, change));
-        if self.log.wants_compaction() {
+        changes.into_iter().for_each(|change| self.apply(change));
+        // Removals append little, so without the second condition their room would stay taken.
+        if self.log.wants_compaction() || self.log.bytes() > (WASTE_FACTOR * self.bytes).max(WASTE_BYTES_MIN) {
             self.log.compact(self.snapshot()).await?;
         }
         Ok(version)
@@ -144,6 +149,15 @@ impl Objects {
     /// Ends the term. When this answers, another may begin.
     pub async fn close(self) {
         self.log.close().await;
+    }
+
+    fn apply(&mut self, ObjectChange { key, version, value }: ObjectChange) {
+        self.version = self.version.max(version);
+        self.bytes -= self.objects.remove(&key).map_or(0, |old| stored_bytes(&key, &old.value));
+        if let Some(value) = value {
+            self.bytes += stored_bytes(&key, &value);
+            self.objects.insert(key, Object { version, value });
+        }
     }
 
     fn check(&self, operations: &[Operation]) -> Result<(), CommitError> {
@@ -239,12 +253,10 @@ impl fmt::Display for Found<'_> {
     }
 }
 
-fn apply(objects: &mut BTreeMap<String, Object>, change: ObjectChange) {
-    let ObjectChange { key, version, value } = change;
-    match value {
-        Some(value) => drop(objects.insert(key, Object { version, value })),
-        None => drop(objects.remove(&key)),
-    }
+/// The room that an object takes in a snapshot.
+#[must_use]
+pub const fn stored_bytes(key: &str, value: &[u8]) -> u64 {
+    (key.len() + value.len()) as u64 + OBJECT_BYTES
 }
 
 #[cfg(test)]
@@ -314,6 +326,15 @@ mod tests {
             assert_eq!(shown(&objects), before);
         }
         assert_eq!(shown(&again(objects, &directory).await), before);
+    }
+
+    #[tokio::test]
+    async fn the_log_shrinks_with_its_objects() {
+        let directory = TempDir::new().unwrap();
+        let mut objects = begin(&directory).await;
+        objects.commit(vec![put("a", Expected::Any, &vec![0; 10 << 20]), put("b", Expected::Any, b"")]).await.unwrap();
+        objects.commit(vec![delete("a", Expected::Any)]).await.unwrap();
+        assert!(again(objects, &directory).await.log.bytes() < 1000);
     }
 
     #[tokio::test]

@@ -97,6 +97,19 @@ impl Campaign {
         runtime::handle().spawn(self.client.ask(kind.claim(&Paths::new(path))));
     }
 
+    /// Frees the room that dead leaders have taken. Whatever fails here goes with the next compaction.
+    pub(super) fn remove_leftovers(&mut self, leftovers: crate::replay::Leftovers, path: &str) {
+        self.give(Input::Prune(leftovers.replaced_before));
+        let (zookeeper, paths) = (self.client.zookeeper.clone(), Paths::new(path));
+        runtime::handle().spawn(async move {
+            for (index, bytes) in leftovers.emptied_pieces {
+                if let Err(error) = zookeeper.set_data(&paths.entry(index), &bytes, None).await {
+                    return tracing::debug!(%error, index, "cannot empty a piece of an unfinished snapshot");
+                }
+            }
+        });
+    }
+
     /// Until when the leader may believe that it leads.
     pub(super) fn lease(&self) -> SharedLease {
         self.lease.clone()

@@ -10,6 +10,9 @@ use tokio::{
     time::timeout,
 };
 
+/// The fault of a server that waits for the others.
+pub const NO_MAJORITY: &str = "runs, but its ensemble has no majority";
+
 /// How long a server may take to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -29,13 +32,18 @@ pub(super) async fn why(address: &Address) -> String {
 
 /// Asks all servers at once how they are. Returns the fault of each, in their order, or none if it serves.
 pub async fn examine_servers(address: &Address) -> Vec<Option<String>> {
+    server_modes(address).await.into_iter().map(Result::err).collect()
+}
+
+/// The same with the mode of each server that serves, such as `leader`. It is empty if the server does not tell.
+pub async fn server_modes(address: &Address) -> Vec<Result<String, String>> {
     let asked: Vec<_> =
         address.servers().iter().map(|server| tokio::spawn(examine(server.clone(), address.tls().cloned()))).collect();
-    let mut faults = Vec::new();
+    let mut modes = Vec::new();
     for server in asked {
-        faults.push(server.await.unwrap_or_else(|error| Some(error.to_string())));
+        modes.push(server.await.unwrap_or_else(|error| Err(error.to_string())));
     }
-    faults
+    modes
 }
 
 /// The version of one of the ensemble's servers, such as `3.9.6`. None: it does not serve now.
@@ -44,20 +52,20 @@ pub async fn server_version(ensemble: &Address, server: &str) -> Option<String> 
     answer.strip_prefix("Zookeeper version: ")?.split(['-', ',', '\n']).next().map(str::to_owned)
 }
 
-async fn examine(server: String, tls: Option<Settings>) -> Option<String> {
+async fn examine(server: String, tls: Option<Settings>) -> Result<String, String> {
     // A port for the other protocol stays silent or closes the connection.
     let port = if tls.is_some() { "is this its secureClientPort?" } else { "if it expects TLS, add ?ca=FILE" };
-    Some(match timeout(ANSWER_TIMEOUT, Box::pin(ask(&server, tls.as_ref()))).await {
+    Err(match timeout(ANSWER_TIMEOUT, Box::pin(ask(&server, tls.as_ref()))).await {
         Err(_) => format!("no answer in time ({port})"),
         Ok(Err(error)) => external_tls::explain(&error),
         Ok(Ok(answer)) if answer.is_empty() => format!(
             "closes new connections ({port}). It limits the connections per address (maxClientCnxns in zoo.cfg, 60 by \
              default) and in total (maxCnxns); stop programs that hold connections, or raise the limit"
         ),
-        Ok(Ok(answer)) if answer.contains("not currently serving") => {
-            "runs, but its ensemble has no majority".to_owned()
+        Ok(Ok(answer)) if answer.contains("not currently serving") => NO_MAJORITY.to_owned(),
+        Ok(Ok(answer)) => {
+            return Ok(answer.lines().find_map(|line| line.strip_prefix("Mode: ")).unwrap_or_default().to_owned());
         }
-        Ok(Ok(_)) => return None,
     })
 }
 

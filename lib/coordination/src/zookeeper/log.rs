@@ -18,6 +18,12 @@ use tokio::{
 /// A leader whose own threads hang for this long ends its session, so that a standby can lead.
 const HANG_MAX: Duration = Duration::from_secs(30);
 
+/// ZooKeeper keeps so many writes in its heap, also if their nodes are deleted.
+const REMEMBERED_WRITES: u64 = 500;
+
+/// With entries of the largest size, those writes alone would fill a heap of 1 GiB.
+const USUAL_ENTRY_BYTES: usize = 128 << 10;
+
 /// What the task is asked for.
 enum Command {
     /// Write an entry; its number is the answer.
@@ -73,7 +79,7 @@ impl ZooKeeperLog {
 impl<R: Record> Log<R> for ZooKeeperLog {
     fn append(&mut self, changes: Vec<R>) -> Pending<'_, Result<(), TermError>> {
         Box::pin(async move {
-            let (_, bytes) = self.write(batches(&changes, CONTENT_BYTES_MAX)).await?;
+            let (_, bytes) = self.write(batches(&changes, USUAL_ENTRY_BYTES)).await?;
             self.growth.append(bytes);
             Ok(())
         })
@@ -81,7 +87,10 @@ impl<R: Record> Log<R> for ZooKeeperLog {
 
     fn compact(&mut self, snapshot: Vec<R>) -> Pending<'_, Result<(), TermError>> {
         Box::pin(async move {
-            let (first, bytes) = self.write(pieces(&snapshot, CONTENT_BYTES_MAX)).await?;
+            // Each piece waits for the servers' disks, so a large snapshot gets large pieces.
+            let share = usize::try_from(self.growth.bytes() / REMEMBERED_WRITES).unwrap_or(usize::MAX);
+            let pieces = pieces(&snapshot, share.clamp(USUAL_ENTRY_BYTES, CONTENT_BYTES_MAX));
+            let (first, bytes) = self.write(pieces).await?;
             self.growth.compact(bytes);
             self.commands.send(Command::Prune(first)).await.map_err(|_| TermError::Ended)
         })
@@ -89,6 +98,10 @@ impl<R: Record> Log<R> for ZooKeeperLog {
 
     fn wants_compaction(&self) -> bool {
         self.growth.is_due()
+    }
+
+    fn bytes(&self) -> u64 {
+        self.growth.bytes()
     }
 
     fn close(self: Box<Self>) -> Pending<'static, ()> {

@@ -21,7 +21,7 @@ mod tunnel;
 mod watches;
 
 pub use detector::{Detector, NoLeader};
-pub use diagnosis::{examine_servers, server_version};
+pub use diagnosis::{NO_MAJORITY, examine_servers, server_modes, server_version};
 pub use leader_state::LeaderState;
 pub use node::{Node, NodeError};
 pub use session::{Session, SessionError, Versioned, Voters};

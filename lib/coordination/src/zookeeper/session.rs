@@ -26,7 +26,7 @@ pub struct Versioned {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Voters {
     pub ids: BTreeSet<u32>,
-    version: i64,
+    pub version: i64,
 }
 
 /// A session at the path of an address.

@@ -146,7 +146,8 @@ impl<R: Record> ZooKeeper<R> {
             NoSession::Taken { path, kind } => Failed::Final(Error::Taken { path, kind }),
         })?;
         match self.win(&mut campaign, &candidate).await {
-            Ok((author, read)) => {
+            Ok((author, mut read)) => {
+                campaign.remove_leftovers(std::mem::take(&mut read.leftovers), self.address.path());
                 // Earlier releases and restores leave a path unclaimed. The log's id shows that it is this server's.
                 if let Some(kind) = self.kind.filter(|_| knows_log) {
                     campaign.claim(kind, self.address.path());
