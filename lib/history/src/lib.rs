@@ -5,8 +5,9 @@
 //! Copying is safe to repeat, because every entry has a unique id and a database ignores ids that it already has.
 //!
 //! The [`JobStore`] keeps the batch framework's records in the same databases, without any limit of age or size.
-//! Its files are copied in the same way.
+//! Its files are copied in the same way, and so are those of the [`JobArchive`], which keeps whole jobs for a while.
 
+mod archive;
 mod audit;
 mod error;
 mod event;
@@ -23,6 +24,7 @@ mod sql;
 mod sqlite;
 mod writer;
 
+pub use archive::{ArchiveFilter, ArchivedJob, JobArchive};
 pub use audit::{Entry, Filter, MESSAGE_BYTES_MAX, OBJECT_BYTES_MAX, TEXT_BYTES_MAX};
 pub use error::{Error, InvalidUrl};
 pub use event::{Audience, Event, EventFilter, Subject};

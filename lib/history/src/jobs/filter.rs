@@ -4,9 +4,9 @@ use std::ops::RangeInclusive;
 
 use super::{
     JobRecord, JobStore,
-    database::Access,
     table::{self, COLUMNS, HOUR_MS, SPAN_HOURS},
 };
+use crate::sql::database::Access;
 use crate::{
     Error,
     sql::{dialect::Dialect, search::Parameters},

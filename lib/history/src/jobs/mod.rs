@@ -2,7 +2,6 @@
 //!
 //! Unlike a [`Log`](crate::Log), the store has one database and no queue: the framework keeps a record until it is stored.
 
-mod database;
 mod filter;
 mod pages;
 mod repair;
@@ -15,15 +14,13 @@ use std::{collections::BTreeSet, fmt, path::Path, sync::Mutex};
 
 use tokio::sync::OnceCell;
 
-use self::{
-    database::{Access, Database, Transaction},
-    table::{COLUMNS, SAME_ATTEMPT},
-};
+use self::table::{COLUMNS, SAME_ATTEMPT};
 pub use self::{
     filter::{JobFilter, JobNumber},
     table::{JobKey, JobRecord},
     usage::JobUsage,
 };
+use crate::sql::database::{Access, Database, Transaction};
 use crate::{Error, sql::search::Parameters};
 
 pub struct JobStore {
@@ -39,7 +36,7 @@ impl JobStore {
     /// Uses PostgreSQL if it has a URL, and otherwise the file. Neither is opened before its first use.
     pub fn new(file: &Path, postgres: Option<&str>, framework: &str) -> Result<Self, Error> {
         Ok(Self {
-            database: Database::new(file, postgres)?,
+            database: Database::new(file, postgres, table::SCHEMA)?,
             framework: table::name(framework),
             repaired: OnceCell::new(),
             last_pulled: Mutex::default(),

@@ -1,10 +1,8 @@
 //! Reads all records, one batch at a time.
 
-use super::{
-    JobKey, JobRecord, JobStore,
-    database::{Access, Transaction},
-    table::{COLUMNS, unsigned},
-};
+use super::{JobKey, JobRecord, JobStore, table::COLUMNS};
+use crate::sql::database::{Access, Transaction};
+use crate::sql::record::unsigned;
 use crate::{
     Error,
     exchange::{BATCH_BYTES_MAX, BATCH_ENTRIES_MAX},

@@ -4,10 +4,10 @@
 
 use super::{
     JobRecord, JobStore,
-    database::{Access, Transaction},
     table::{COLUMNS, SAME_ATTEMPT},
     usage::Sums,
 };
+use crate::sql::database::{Access, Transaction};
 use crate::{
     Error,
     sql::{schema::new_store_id, search::Parameters},

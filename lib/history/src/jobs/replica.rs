@@ -1,9 +1,7 @@
 //! The store's side of an [`exchange`]. Only a file sends records: all instances share PostgreSQL.
 
-use super::{
-    JobRecord, JobStore,
-    database::{Access, Transaction},
-};
+use super::{JobRecord, JobStore};
+use crate::sql::database::{Access, Transaction};
 use crate::{
     Batch, Error, Peer,
     exchange::{self, Replica},

@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 
 use super::{
     JobRecord, JobStore,
-    database::Transaction,
     table::{COLUMNS, SAME_ATTEMPT},
     usage::Sums,
 };
+use crate::sql::database::Transaction;
 use crate::{
     Error,
     sql::{record::signed, search::Parameters},

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::sql::{
     dialect::Dialect,
-    record::{Field, Row, RowError, fit, signed},
+    record::{Field, Row, RowError, fit, signed, unsigned},
     schema::{Migration, Schema},
     search::Parameters,
 };
@@ -152,10 +152,6 @@ impl JobRecord {
             body: row.text("body")?,
         })
     }
-}
-
-pub(super) fn unsigned(row: &dyn Row, column: &str) -> Result<u64, RowError> {
-    row.number(column).map(i64::unsigned_abs)
 }
 
 /// A name as its column has it.

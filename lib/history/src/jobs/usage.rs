@@ -4,9 +4,10 @@ use std::{collections::BTreeMap, ops::Range};
 
 use super::{
     JobRecord, JobStore,
-    database::{Access, Transaction},
-    table::{self, HOUR_MS, unsigned},
+    table::{self, HOUR_MS},
 };
+use crate::sql::database::{Access, Transaction};
+use crate::sql::record::unsigned;
 use crate::{
     Error,
     sql::{

@@ -1,5 +1,6 @@
 //! The code that SQLite and PostgreSQL share: records, schemas and searches.
 
+pub(crate) mod database;
 pub(crate) mod dialect;
 pub(crate) mod record;
 pub(crate) mod schema;

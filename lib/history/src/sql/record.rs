@@ -145,3 +145,7 @@ pub(crate) fn now_ms() -> u64 {
     let elapsed = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX)
 }
+
+pub(crate) fn unsigned(row: &dyn Row, column: &str) -> Result<u64, RowError> {
+    row.number(column).map(i64::unsigned_abs)
+}

@@ -5,46 +5,48 @@ use std::path::{Path, PathBuf};
 use sqlx::Any;
 use tokio::sync::OnceCell;
 
-use super::table::{SCHEMA, unsigned};
 use crate::{
     Error,
     postgres::{self, Connection, Postgres},
     sql::{
         dialect::Dialect,
-        record::{Row, RowError},
+        record::{Row, RowError, unsigned},
+        schema::Schema,
         search::{self, Parameters},
     },
     sqlite::Pools,
 };
 
 /// It connects on first use, and again after a failure.
-pub(super) enum Database {
-    Sqlite { path: PathBuf, name: String, pools: OnceCell<Pools> },
+pub(crate) enum Database {
+    Sqlite { path: PathBuf, name: String, schema: Schema, pools: OnceCell<Pools> },
     Postgres(Box<Postgres<()>>),
 }
 
 /// Dropping it undoes its changes.
-pub(super) enum Transaction<'a> {
+pub(crate) enum Transaction<'a> {
     Sqlite(&'a str, sqlx::Transaction<'static, Any>),
     Postgres(&'a Postgres<()>, Connection),
 }
 
 #[derive(Clone, Copy)]
-pub(super) enum Access {
+pub(crate) enum Access {
     Read,
     Write,
 }
 
 impl Database {
-    pub(super) fn new(file: &Path, postgres: Option<&str>) -> Result<Self, Error> {
+    pub(crate) fn new(file: &Path, postgres: Option<&str>, schema: Schema) -> Result<Self, Error> {
         sqlx::any::install_default_drivers();
         Ok(match postgres {
-            Some(url) => Self::Postgres(Box::new(Postgres::with_schema(url, SCHEMA)?)),
-            None => Self::Sqlite { path: file.to_owned(), name: file.display().to_string(), pools: OnceCell::new() },
+            Some(url) => Self::Postgres(Box::new(Postgres::with_schema(url, schema)?)),
+            None => {
+                Self::Sqlite { path: file.to_owned(), name: file.display().to_string(), schema, pools: OnceCell::new() }
+            }
         })
     }
 
-    pub(super) async fn begin(&self, access: Access) -> Result<Transaction<'_>, Error> {
+    pub(crate) async fn begin(&self, access: Access) -> Result<Transaction<'_>, Error> {
         match self {
             Self::Postgres(postgres) => {
                 let connection = postgres.begin().await?;
@@ -54,8 +56,8 @@ impl Database {
                 }
                 Ok(Transaction::Postgres(postgres, connection))
             }
-            Self::Sqlite { path, name, pools } => {
-                let pools = pools.get_or_try_init(|| Box::pin(Pools::open(path, name, SCHEMA))).await?;
+            Self::Sqlite { path, name, schema, pools } => {
+                let pools = pools.get_or_try_init(|| Box::pin(Pools::open(path, name, *schema))).await?;
                 let begun = match access {
                     Access::Read => Box::pin(pools.readers.begin()).await,
                     Access::Write => Box::pin(pools.writer.begin_with("BEGIN IMMEDIATE")).await,
@@ -67,14 +69,14 @@ impl Database {
 }
 
 impl Transaction<'_> {
-    pub(super) const fn dialect(&self) -> Dialect {
+    pub(crate) const fn dialect(&self) -> Dialect {
         match self {
             Self::Sqlite(..) => Dialect::Sqlite,
             Self::Postgres(..) => Dialect::Postgres,
         }
     }
 
-    pub(super) async fn rows<T>(
+    pub(crate) async fn rows<T>(
         &mut self,
         statement: String,
         parameters: Parameters,
@@ -94,15 +96,15 @@ impl Transaction<'_> {
     }
 
     /// The column `number` of a statement's only row, if it has one.
-    pub(super) async fn number(&mut self, statement: String, parameters: Parameters) -> Result<Option<u64>, Error> {
+    pub(crate) async fn number(&mut self, statement: String, parameters: Parameters) -> Result<Option<u64>, Error> {
         Ok(self.rows(statement, parameters, |row| unsigned(row, "number")).await?.pop())
     }
 
-    pub(super) async fn execute(&mut self, statement: String, parameters: Parameters) -> Result<(), Error> {
+    pub(crate) async fn execute(&mut self, statement: String, parameters: Parameters) -> Result<(), Error> {
         self.rows(statement, parameters, |_| Ok(())).await.map(drop)
     }
 
-    pub(super) async fn commit(self) -> Result<(), Error> {
+    pub(crate) async fn commit(self) -> Result<(), Error> {
         match self {
             Self::Sqlite(name, transaction) => transaction.commit().await.map_err(|error| Error::database(name, error)),
             Self::Postgres(postgres, connection) => postgres.commit(connection).await,
