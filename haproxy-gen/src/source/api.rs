@@ -3,7 +3,7 @@
 use super::Source;
 use access::token::Token;
 use bytes::Bytes;
-use haproxy_gen_core::source::{AppId, EVENT_TYPES, InvalidResponse, ParsedApps, TaskId, read_app, read_apps};
+use haproxy_gen_core::source::{AppId, EVENT_TYPES, InvalidResponse, ParsedApps, TaskId, read_app, read_changed_apps};
 use proffer_client::{
     api_address::ApiAddress,
     credentials::Credential,
@@ -108,7 +108,7 @@ impl Api {
         let known = last.as_ref().and_then(|last| last.tag.as_deref()).unwrap_or("\"\"");
         let headers = [(header::IF_NONE_MATCH.as_str(), known)];
         let path = format!(
-            "{}/apps?stableRange=true&embed=apps.tasks&embed=apps.readiness&embed=apps.releases{}",
+            "{}/apps?changes=true&stableRange=true&embed=apps.tasks&embed=apps.readiness&embed=apps.releases{}",
             self.root, self.embed
         );
         let answer = self.get(&path, Some(ANSWER_TIMEOUT), &headers).await;
@@ -120,7 +120,8 @@ impl Api {
         let address = ApiAddress::server_of(answer.url());
         let text = self.body(answer).await?;
         let garbage = |source| Error::InvalidResponse { address, source };
-        Ok(Arc::new(Listing { reading: read_apps(&text).map_err(garbage)?, tag }))
+        let reading = read_changed_apps(&text, last.as_ref().map_or(&ParsedApps::default(), |last| &last.reading));
+        Ok(Arc::new(Listing { reading: reading.map_err(garbage)?, tag }))
     }
 
     /// One app with its tasks; none if there is no such app.

@@ -11,7 +11,7 @@ mod dry_run;
 mod events;
 mod explain;
 mod groups;
-mod network;
+pub(crate) mod network;
 mod openapi;
 mod permissions;
 mod pods;

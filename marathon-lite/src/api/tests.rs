@@ -105,7 +105,7 @@ fn pod() -> Value {
 }
 
 /// A shop: a web server with health and readiness checks that is being deployed, a job without ports, and a pod.
-fn view() -> View {
+pub(super) fn view() -> View {
     let mut web = app("/shop/web", &[10_001, 0]);
     web.labels = [("tier".to_owned(), "front".to_owned())].into();
     web.health_checks = vec![HealthCheck::new(HealthProtocol::Http, None)];

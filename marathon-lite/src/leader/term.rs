@@ -31,6 +31,7 @@ pub(crate) struct Term {
     callbacks: Callbacks,
     pub(crate) balancers: Balancers,
     pub(crate) certificates: crate::acme::Certificates,
+    pub(crate) network: crate::api::network::NetworkCache,
     /// None: there is no cluster around it.
     pub(crate) cluster_secrets: Option<crate::master::secrets::ClusterSecrets>,
     /// Empty: there is no cluster around it.
@@ -64,6 +65,7 @@ impl Term {
             callbacks,
             balancers: Balancers::new(crate::clock::timestamp()),
             certificates: crate::acme::Certificates::default(),
+            network: crate::api::network::NetworkCache::default(),
             cluster_secrets: None,
             masters: Vec::new(),
             changing_callbacks: tokio::sync::Mutex::new(()),

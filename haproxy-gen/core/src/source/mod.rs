@@ -19,7 +19,7 @@ pub use cache::{AppCache, Merge, Next, task_health};
 pub use digest::Digest;
 pub use event::{EVENT_TYPES, Event, read_event};
 pub use json::Malformed;
-pub use read::{InvalidResponse, ParsedApps, SkippedPart, read_app, read_apps};
+pub use read::{InvalidResponse, ParsedApps, SkippedPart, read_app, read_apps, read_changed_apps};
 pub use release::{Release, Releases};
 pub use stable_address::StableAddress;
 pub use task::{HealthState, Task, TaskId, TaskState};

@@ -3,7 +3,10 @@
 use super::{App, AppId, json::JsonNode, json::Malformed, read_app::app_at};
 use ipnet::Ipv4Net;
 use serde_json::Value;
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidResponse {
@@ -45,6 +48,14 @@ pub struct ParsedApp {
 /// # Errors
 /// Only if nothing can be read from it at all.
 pub fn read_apps(text: &[u8]) -> Result<ParsedApps, InvalidResponse> {
+    read_changed_apps(text, &ParsedApps::default())
+}
+
+/// Reads such an answer, in which the apps that are as in the `last` one may only be named.
+///
+/// # Errors
+/// Only if nothing can be read from it at all.
+pub fn read_changed_apps(text: &[u8], last: &ParsedApps) -> Result<ParsedApps, InvalidResponse> {
     let value: Value = serde_json::from_slice(text).map_err(|error| InvalidResponse::NotJson(error.to_string()))?;
     let root = JsonNode::root(&value);
     let apps = root.need("apps")?;
@@ -53,6 +64,12 @@ pub fn read_apps(text: &[u8]) -> Result<ParsedApps, InvalidResponse> {
     for (index, value) in root.list("apps")? {
         read_one(&apps.element(index, value), &mut reading);
     }
+    let unchanged: BTreeSet<AppId> =
+        root.list("unchanged")?.into_iter().filter_map(|(_, id)| AppId::new(id.as_str()?).ok()).collect();
+    let apps = last.apps.iter().filter(|(id, _)| unchanged.contains(id));
+    reading.apps.extend(apps.map(|(id, app)| (id.clone(), app.clone())));
+    let refused = last.refused.iter().filter(|part| part.app.as_ref().is_some_and(|id| unchanged.contains(id)));
+    reading.refused.extend(refused.cloned());
     Ok(reading)
 }
 
@@ -82,5 +99,20 @@ fn read_one(place: &JsonNode<'_>, reading: &mut ParsedApps) {
             reading.apps.insert(id, app);
         }
         Err(malformed) => reading.refused.push(SkippedPart { app: Some(id), task: None, malformed }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_app_that_is_only_named_stays_as_it_was() {
+        let last =
+            read_apps(br#"{"apps": [{"id": "/a", "tasks": []}, {"id": "/b", "tasks": []}, {"id": "/c", "tasks": 1}]}"#);
+        let changes = br#"{"apps": [{"id": "/d", "tasks": []}], "unchanged": ["/a", "/c"]}"#;
+        let now = read_changed_apps(changes, &last.unwrap()).unwrap();
+        assert_eq!(now.apps.keys().map(ToString::to_string).collect::<Vec<_>>(), ["/a", "/d"]);
+        assert_eq!(now.refused.iter().map(|part| part.app.clone()).collect::<Vec<_>>(), [AppId::new("/c").ok()]);
     }
 }

@@ -1,30 +1,16 @@
-//! `/v2/network`: apps and events for the proxies and resolvers of agents.
-//!
-//! Agents may read no definitions. So the answers keep only the fields that say where instances are, as DNS does.
+//! Writes apps and events with only the fields that say where instances are, as DNS does.
 
-use super::{
-    Api, Term,
-    apps::{info, stable_pods},
-    events,
-    request::{
-        call::{Answered, Call, ok, ok_unless_known},
-        errors::Failure,
-        path::path_id,
-    },
-};
-use axum::http::{Version, header};
+use crate::api::apps::{info, stable_pods};
 use marathon_lite_core::{
     app::AppDefinition,
     events::{Event, Frame, LoggedEvent},
     group::STABLE_ADDRESSES_LABEL,
     instances::TaskInfo,
+    run_spec::RunSpec,
     scheduler::View,
 };
 use serde_json::{Value, json};
-use std::{
-    collections::BTreeSet,
-    sync::{Arc, LazyLock},
-};
+use std::{collections::BTreeSet, sync::LazyLock};
 
 /// The names of the fields that stay, at any depth.
 const FIELDS: &str = "actions alive app appDefinition appId container containerPort eventType healthCheckResults host \
@@ -34,29 +20,11 @@ const FIELDS: &str = "actions alive app appDefinition appId container containerP
 
 static KEPT: LazyLock<BTreeSet<&str>> = LazyLock::new(|| FIELDS.split(' ').collect());
 
-pub(super) async fn answer(api: &Api, term: &Arc<Term>, call: &Call, version: Version) -> Answered {
-    if call.method != "GET" {
-        return Err(Failure::method("GET, HEAD"));
-    }
-    let view = term.view();
-    match &call.parts()[2..] {
-        ["events"] => events::stream_for_agents(term, call, version),
-        ["apps"] => {
-            let known = call.headers.get(header::IF_NONE_MATCH).cloned();
-            api.write(move || {
-                let pods = view.root.pods().filter_map(|pod| stable_pods::as_app(pod, &view)).map(reduced_pod);
-                let apps: Vec<Value> = view.root.apps().map(|one| app(one, &view)).chain(pods).collect();
-                ok_unless_known(known.as_ref(), &json!({"apps": apps}))
-            })
-            .await
-        }
-        ["apps", path @ ..] => {
-            let id = path_id(path)?;
-            let pod = view.root.pod(&id).and_then(|pod| stable_pods::as_app(pod, &view)).map(reduced_pod);
-            let found = pod.or_else(|| Some(app(view.root.app(&id)?, &view)));
-            ok(&json!({"app": found.ok_or_else(|| Failure::no_app(&id))?}))
-        }
-        _ => Err(Failure::no_such_address()),
+/// An app, or a pod in the form of an app. None: it is a pod without a stable address.
+pub(super) fn run_spec(spec: &RunSpec, view: &View) -> Option<Value> {
+    match spec {
+        RunSpec::App(one) => Some(app(one, view)),
+        RunSpec::Pod(pod) => stable_pods::as_app(pod, view).map(reduced_pod),
     }
 }
 
@@ -89,7 +57,7 @@ fn reduced_pod(mut pod: Value) -> Value {
 }
 
 /// The frame of an event for an agent.
-pub(super) fn frame(logged: &LoggedEvent) -> Option<&str> {
+pub(crate) fn frame(logged: &LoggedEvent) -> Option<&str> {
     let reduced = || {
         let mut event: Value = serde_json::from_str(logged.frame.json()).ok()?;
         reduce(&mut event);
