@@ -26,7 +26,7 @@ use crate::{
     status::{PublishedStatus, Status},
 };
 use haproxy_gen_core::{
-    apply::{Applied, Drains, Plan, Process, Reason, Running, StoppingTasks, busy_servers, plan, reload_pause},
+    apply::{Applied, Drains, Plan, Process, Reason, Running, StoppingTasks, busy_servers, pause_for, plan},
     availability::{Availability, Unreachable, avoiding},
     labels::BindAddress,
     load::LoadMeter,
@@ -271,7 +271,7 @@ impl Driver {
         let look = self.report_drained(&generated.built.model, &stopping, &running).await;
         self.report_load(apps, &generated.built.model, &running, read_at).await;
         if !reload.is_empty() {
-            let wait = self.next_reload().saturating_duration_since(Instant::now());
+            let wait = self.next_reload(&reload).saturating_duration_since(Instant::now());
             if !wait.is_zero() {
                 self.status.note_pending(&running.backends);
                 return Ok(look.map_or(wait, |look| look.min(wait)));
@@ -319,9 +319,10 @@ impl Driver {
     }
 
     /// Old workers delay a reload, except after SIGHUP or a start with other settings.
-    fn next_reload(&self) -> Instant {
+    fn next_reload(&self, reasons: &[Reason]) -> Instant {
         let old_workers = if self.loaded.is_some() { self.status.old_workers.len() } else { 0 };
-        self.reload_at + reload_pause(old_workers).saturating_sub(self.parts.reload_interval)
+        let memory_bytes = nix::sys::sysinfo::sysinfo().map_or(0, |system| system.ram_total());
+        self.reload_at + pause_for(reasons, old_workers, memory_bytes).saturating_sub(self.parts.reload_interval)
     }
 
     fn stopping(&mut self, apps: &Apps, model: &Model) -> BTreeSet<TaskId> {

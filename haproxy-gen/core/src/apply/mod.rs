@@ -18,7 +18,7 @@ mod stopping_tasks;
 pub use batch::{Batch, LONGEST as BATCH_LONGEST};
 pub use command::{Command, ServerKey};
 pub use drain::Drains;
-pub use old_workers::{OldWorker, Redirect, TOO_MANY, reload_pause};
+pub use old_workers::{OldWorker, Redirect, TOO_MANY, pause_for, reload_pause};
 pub use plan::{Applied, Plan, Reason, plan};
 pub use processes::{Process, Processes, parse_processes};
 pub use response::{Failed, answers};

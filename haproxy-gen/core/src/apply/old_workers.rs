@@ -4,11 +4,11 @@
 //! accept new servers and variables. So when its servers stop, it gets a current server, and a variable that makes the
 //! backend use that server.
 
-use super::{Drains, Running, RunningServer, ServerKey};
+use super::{Drains, Reason, Running, RunningServer, ServerKey};
 use crate::{
     labels::Mode,
     model::{Model, Server, ServerState, Service},
-    render::{Rendered, add_server, redirect_variable},
+    render::{Change, Rendered, add_server, redirect_variable},
 };
 use proto_types::{retry::Backoff, time::Monotonic};
 use std::{
@@ -23,6 +23,18 @@ const FEW: usize = 16;
 pub const TOO_MANY: usize = 20;
 
 const PAUSES: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(3600));
+
+/// The memory that is counted for each old worker.
+const WORKER_BYTES: u64 = 64 << 20;
+
+/// The time before a reload for these reasons, on a machine with so much memory. A new app or address serves nothing
+/// until the reload, so it only waits when the old workers threaten the machine's memory.
+#[must_use]
+pub fn pause_for(reasons: &[Reason], old_workers: usize, memory_bytes: u64) -> Duration {
+    let is_new = reasons.iter().any(|reason| matches!(reason, Reason::Section(Change::New(_))));
+    let allowed = usize::try_from(memory_bytes / WORKER_BYTES).unwrap_or(usize::MAX).clamp(2 * FEW, 512);
+    reload_pause(if is_new { old_workers.saturating_sub(allowed - FEW) } else { old_workers })
+}
 
 /// The time between two reloads. It doubles with each further old worker.
 #[must_use]

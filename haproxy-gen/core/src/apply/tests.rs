@@ -521,6 +521,15 @@ fn reloads_slow_down_as_old_workers_pile_up() {
 }
 
 #[test]
+fn a_new_address_waits_only_when_old_workers_threaten_the_memory() {
+    use super::{Reason, pause_for};
+    let new = [Reason::Files, Reason::Section(crate::render::Change::New("frontend a".to_owned()))];
+    let pauses = [64, 65].map(|workers| pause_for(&new, workers, 4 << 30).as_secs());
+    assert_eq!(pauses, [0, 2]);
+    assert_eq!(pause_for(&[Reason::Files], 64, 4 << 30), reload_pause(64));
+}
+
+#[test]
 fn an_old_worker_sends_its_last_requests_to_a_current_server() {
     for sticky in [false, true] {
         let ready =

@@ -50,7 +50,7 @@ impl Reporter {
             severity: Severity::Warning,
             title: format!("Old HAProxy workers pile up at {}", self.name()),
             reason: format!(
-                "{} workers from before a reload still have open connections. To limit their number, new apps, ports \
+                "{} workers from before a reload still have open connections. To limit their number, changed routes \
                  and certificates wait up to {} for a reload. Stop the oldest workers on that machine, which closes \
                  their connections, or set --hard-stop-after.",
                 workers.len(),
