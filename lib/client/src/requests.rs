@@ -5,7 +5,7 @@ use crate::{
     tls::{self, Expected},
 };
 use access::token::Token;
-use reqwest::{Client, ClientBuilder, Method, RequestBuilder, Response, Url};
+use reqwest::{Client, ClientBuilder, Method, RequestBuilder, Response, StatusCode, Url};
 use std::{
     fmt,
     sync::{Arc, Mutex, PoisonError},
@@ -95,6 +95,11 @@ impl Sender {
             match complete(request).send().await {
                 Err(error) if error.is_connect() => {
                     first_why.get_or_insert_with(|| credential.failure(&error).to_string());
+                }
+                Ok(answer) if answer.status() == StatusCode::UNAUTHORIZED => {
+                    // A connection keeps the certificate with which it began, also after that has been renewed.
+                    self.clients.lock().unwrap_or_else(PoisonError::into_inner).clear();
+                    return Ok(answer);
                 }
                 sent => return sent.map_err(Failure::Broken),
             }
