@@ -11,10 +11,13 @@ use clap::Args;
 use nix::unistd::{Uid, User};
 use proffer_client::{
     credentials::{
+        Credential,
         login_node::{Claim, SOCKET},
         logins::{Addresses, Login},
     },
-    datetime, secrets,
+    datetime,
+    discovery::{Discovery, Store},
+    secrets,
 };
 use proffer_framework::MasterAddress;
 use proffer_server::telemetry::LogOptions;
@@ -39,6 +42,9 @@ const HOUR_MS: u64 = 3_600_000;
 /// A token is valid for at most so many hours. It stays the same for one, so that servers can remember it.
 const VALID_HOURS: u64 = 24;
 
+/// The user as whom the node asks for the masters.
+const OWN_USER: &str = "proffer-login-node";
+
 /// So many users are looked up at a time.
 const LOOKUPS_MAX: usize = 64;
 
@@ -51,7 +57,7 @@ pub(crate) struct Options {
     /// File with the token of `proffer token create login-node`. It must be closed to other users.
     #[arg(long, value_name = "FILE", default_value = "/etc/proffer/login-node.token")]
     token_file: PathBuf,
-    /// Addresses of masters, separated by commas. They become the default of the users' commands.
+    /// Addresses of masters, separated by commas. They and the cluster's other masters become the default of the users' commands.
     #[arg(long, value_name = "ADDRESSES", default_value = "127.0.0.1:5050")]
     master: String,
     /// The socket at which commands ask. For another path, users have to set `PROFFER_LOGIN_NODE_SOCKET`.
@@ -70,7 +76,9 @@ pub(crate) struct Options {
 struct Signer {
     fingerprints: Vec<String>,
     key: String,
-    addresses: Addresses,
+    /// The masters of `--master`.
+    given: Vec<String>,
+    discovery: Discovery,
     min_uid: u32,
 }
 
@@ -81,7 +89,8 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let socket = options.socket.display();
     let listener = listen(&options.socket).with_context(|| format!("--socket: cannot listen at {socket}"))?;
     tracing::info!(%socket, "Unix users are logged in");
-    stop.run_until_cancelled(serve(&listener, &signer)).await;
+    stop.run_until_cancelled(async { tokio::join!(serve(&listener, &signer), Box::pin(signer.follow_masters())) })
+        .await;
     fs::remove_file(&options.socket).with_context(|| format!("cannot remove {socket}"))?;
     Ok(ExitCode::SUCCESS)
 }
@@ -154,11 +163,12 @@ impl Signer {
         }
         let token = read_token(&options.token_file)
             .map_err(|error| usage(format!("--token-file: {}: {error:#}", options.token_file.display())))?;
-        let master = masters.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
+        let given: Vec<String> = masters.iter().map(ToString::to_string).collect();
         Ok(Self {
             key: secrets::hash(&token.secret),
             fingerprints: token.fingerprints,
-            addresses: Addresses { master, ..Addresses::default() },
+            discovery: Discovery::new(given.clone(), Store::default()),
+            given,
             min_uid: options.min_uid,
         })
     }
@@ -167,10 +177,25 @@ impl Signer {
         if uid < self.min_uid || user == NOBODY {
             return None;
         }
+        // A user's first command knows no other masters than these, and the given ones may be down.
+        let learned = self.discovery.masters().into_iter().filter(|master| !self.given.contains(master));
+        let master = self.given.iter().cloned().chain(learned).collect::<Vec<_>>().join(",");
+        Some(Login { token: self.token(user, now_ms), addresses: Addresses { master, ..Addresses::default() } })
+    }
+
+    fn token(&self, user: &str, now_ms: u64) -> Token {
         let expires_ms = (now_ms / HOUR_MS + VALID_HOURS) * HOUR_MS;
         let claim = Claim { signer: token_id(&self.key).to_owned(), user: user.to_owned(), expires_ms };
-        let token = Token { kind: Kind::User, fingerprints: self.fingerprints.clone(), secret: claim.sign(&self.key) };
-        Some(Login { token, addresses: self.addresses.clone() })
+        Token { kind: Kind::User, fingerprints: self.fingerprints.clone(), secret: claim.sign(&self.key) }
+    }
+
+    /// Keeps the list of masters current, for ever. The node's own token may only sign, so it asks as a user.
+    async fn follow_masters(&self) {
+        loop {
+            let credential = Credential::of_token(self.token(OWN_USER, datetime::now()), "as the login node");
+            let discovery = self.discovery.with_credential(credential);
+            let _ = tokio::time::timeout(Duration::from_millis(HOUR_MS), discovery.follow()).await;
+        }
     }
 }
 
@@ -180,8 +205,9 @@ mod tests {
 
     #[test]
     fn only_people_get_a_token_and_it_changes_every_hour() {
+        let discovery = Discovery::new(Vec::new(), Store::default());
         let signer =
-            Signer { fingerprints: Vec::new(), key: "key".to_owned(), addresses: Addresses::default(), min_uid: 1000 };
+            Signer { fingerprints: Vec::new(), key: "key".to_owned(), given: Vec::new(), discovery, min_uid: 1000 };
         for (uid, name) in [(0, "toor"), (999, "www-data"), (65_534, NOBODY)] {
             assert_eq!(signer.login(uid, name, 0), None);
         }

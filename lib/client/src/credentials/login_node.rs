@@ -9,7 +9,12 @@ use access::{
     Kind,
     token::{SECRET_DIGITS, Token},
 };
-use std::{io::Read, os::unix::net::UnixStream, time::Duration};
+use std::{
+    io::Read,
+    os::unix::net::UnixStream,
+    sync::{Mutex, PoisonError},
+    time::Duration,
+};
 
 pub const SOCKET: &str = "/run/proffer-login-node/socket";
 pub const SOCKET_VARIABLE: &str = "PROFFER_LOGIN_NODE_SOCKET";
@@ -67,8 +72,17 @@ impl Claim {
     }
 }
 
-/// Asks for the login of this process's Unix user. None: this is no login node, or it refuses the user.
+/// The login of this process's Unix user. None: this is no login node, or it has never accepted the user.
 pub(super) fn ask() -> Option<Login> {
+    // A command that waits for a job must outlast an outage of the directory server, or a restart of the login node.
+    static LAST: Mutex<Option<Login>> = Mutex::new(None);
+    let answer = request();
+    let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
+    *last = answer.or_else(|| last.take());
+    last.clone()
+}
+
+fn request() -> Option<Login> {
     let stream = UnixStream::connect(variable(SOCKET_VARIABLE).as_deref().unwrap_or(SOCKET)).ok()?;
     stream.set_read_timeout(Some(TIMEOUT)).ok()?;
     Login::decode(&std::io::read_to_string(stream.take(ANSWER_BYTES_MAX)).ok()?)
