@@ -54,6 +54,9 @@ pub(super) async fn answer(api: &Api, term: &Term, call: &Call, kind: Kind) -> A
         Some(removal) => (removal, Change::RemoveByForce(call.is_forced())),
         None => value_in(call, &name).map(|value| (SecretChange::Set(seal(api, &name, &value)), Change::Set(value)))?,
     };
+    if let Some(masters) = masters_for(term, &name) {
+        Box::pin(masters.take_again(term, &name)).await?;
+    }
     let answer = match masters_for(term, &name) {
         Some(masters) if masters.change(&call.caller, &name, at_master).await? => match change {
             SecretChange::Remove => Answer::Done,

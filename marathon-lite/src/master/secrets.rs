@@ -1,12 +1,13 @@
 //! The cluster's secrets, which the masters keep.
 //!
-//! marathon-lite takes a name when an app first uses it, because a new value must then be deployed. It publishes each
-//! change, so that jobs get the same values. Masters without a key, and those of 0.3, keep nothing. All values then stay
-//! here.
+//! marathon-lite takes a name when an app first uses it, because a new value must then be deployed. It has the values in
+//! memory, and stores a change only until the masters have it and its rollout is over. Masters without a key, and those of
+//! 0.3, keep nothing. All values then stay in marathon-lite's store.
 
 use crate::{api::Failure, cipher::Cipher, leader::term::Term};
 use access::Identity;
 use axum::http::StatusCode;
+use futures::future::join_all;
 use marathon_lite_core::{
     app::Timestamp,
     scheduler::{Command, Force, SecretChange, View},
@@ -17,7 +18,11 @@ use proffer_proto::{
     convert::status::is_unknown_call,
     v1::{self, change_secret_request::Change, secret_service_client::SecretServiceClient},
 };
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 use tokio::{
     sync::Mutex,
     time::{sleep, timeout},
@@ -31,6 +36,8 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const COMPARE_EVERY: Duration = Duration::from_secs(30);
 
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
+
+const TAKEN_AT_ONCE: usize = 16;
 
 type Client = SecretServiceClient<Channel>;
 
@@ -71,6 +78,15 @@ fn failure(status: &Status) -> Failure {
         Code::FailedPrecondition => Failure::new(StatusCode::CONFLICT, status.message()),
         _ => Failure::unavailable(format!("cannot reach the cluster's secrets: {}", status.message())),
     }
+}
+
+/// Tells the core that the masters have a name as it is in this view.
+async fn note_published(term: &Term, view: &View, name: &Name) -> Result<(), Failure> {
+    let stored = view.secrets.entries().get(name).filter(|_| view.secrets.is_stored(name));
+    let Some(entry) = stored.filter(|entry| !entry.versions.is_empty()) else { return Ok(()) };
+    let command =
+        Command::Secret { name: name.clone(), change: SecretChange::Published(Arc::clone(entry)), force: Force::Never };
+    Ok(term.ask(Arc::new(Identity::unchecked()), command, None).await?.map(drop)?)
 }
 
 impl ClusterSecrets {
@@ -148,6 +164,36 @@ impl ClusterSecrets {
             .map(drop)?)
     }
 
+    /// Takes a name again that an earlier leader had, so that its change is deployed.
+    pub(crate) async fn take_again(&self, term: &Term, name: &Name) -> Result<(), Failure> {
+        match self.list(Some(name)).await {
+            Err(missing) if missing.status == StatusCode::NOT_FOUND => Ok(()),
+            known => self.take_own(term, &known?).await,
+        }
+    }
+
+    /// Takes those of these names that this framework needs and lacks.
+    async fn take_own(&self, term: &Term, known: &BTreeMap<Name, v1::SecretRecord>) -> Result<(), Failure> {
+        let view = term.view();
+        let own = view.framework.as_ref().map(ToString::to_string);
+        let used: BTreeSet<Name> = view.secret_uses().map(|one| one.name).collect();
+        let is_own = |name: &Name| used.contains(name) || own.as_ref() == Some(&known[name].taken_by);
+        let mut lacking: Vec<&Name> =
+            known.keys().filter(|name| is_own(name) && view.secrets.entry(name).is_err()).collect();
+        // Instances wait for those in use.
+        lacking.sort_by_key(|name| !used.contains(name));
+        let mut result = Ok(());
+        for names in lacking.chunks(TAKEN_AT_ONCE) {
+            let taken = join_all(names.iter().map(|name| self.take(term, Arc::new(Identity::unchecked()), name))).await;
+            for why in taken.into_iter().filter_map(Result::err) {
+                tracing::warn!(why = why.message(), "cannot read a secret from the masters");
+                // Asking again soon does not help if another framework has it.
+                result = if why.status == StatusCode::SERVICE_UNAVAILABLE { Err(why) } else { result };
+            }
+        }
+        result
+    }
+
     /// Tells the masters the present state of a name.
     pub(crate) async fn publish(&self, term: &Term, name: &Name) -> Result<(), Failure> {
         let _turn = self.publishing.lock().await;
@@ -157,11 +203,11 @@ impl ClusterSecrets {
         for _ in 0..=record.versions.len() {
             let asked = &request;
             let answer = self.ask(|mut client| async move { client.publish_secret(asked.clone()).await }).await?;
-            let answer = answer.unwrap_or_default();
+            let Some(answer) = answer else { return Ok(()) };
             if answer.is_outdated && !record.versions.is_empty() {
                 return Box::pin(self.take(term, Arc::new(Identity::unchecked()), name)).await;
             }
-            let Some(version) = answer.lacks else { return Ok(()) };
+            let Some(version) = answer.lacks else { return note_published(term, &view, name).await };
             request.value = Some(v1::SecretValue { version, value: self.open(&view, name, version)? });
         }
         Err(Failure::unavailable(format!("the masters do not store {}", name.in_words())))
@@ -177,14 +223,7 @@ impl ClusterSecrets {
         let mut views = term.views();
         let _ = views.wait_for(|view| view.framework.is_some()).await.map(drop);
         let (mut known, until) = (self.list(None).await?, tokio::time::Instant::now() + COMPARE_EVERY);
-        // A leader may have ended between the two steps of taking a name.
-        let (view, own) = (term.view(), term.view().framework.as_ref().map(ToString::to_string));
-        for (name, _) in known
-            .iter()
-            .filter(|(name, record)| own.as_ref() == Some(&record.taken_by) && view.secrets.entry(name).is_err())
-        {
-            self.take(term, Arc::new(Identity::unchecked()), name).await?;
-        }
+        self.take_own(term, &known).await?;
         let mut published = Catalog::default();
         loop {
             let view = term.view();
@@ -202,6 +241,8 @@ impl ClusterSecrets {
                         continue;
                     }
                     known.insert(name, record);
+                } else {
+                    note_published(term, &view, &name).await?;
                 }
             }
             published = view.secrets.clone();

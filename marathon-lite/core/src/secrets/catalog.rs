@@ -2,7 +2,7 @@
 
 use super::{Kind, Name};
 use crate::{app::Timestamp, deployment::DeploymentId};
-use imbl::{OrdMap, ordmap::DiffItem};
+use imbl::{OrdMap, OrdSet, ordmap::DiffItem};
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
 /// A value as it is stored. The server encrypts a secret before the core gets it.
@@ -17,6 +17,8 @@ pub type Holds = BTreeMap<String, u64>;
 pub struct Catalog {
     pub(crate) entries: OrdMap<Name, Arc<Entry>>,
     pub(crate) contents: OrdMap<(Name, u32), Content>,
+    /// The names that are in this framework's store. The masters have the others, and a new leader reads them there.
+    pub(crate) stored: OrdSet<Name>,
     /// By the name of the framework.
     pub(crate) holds: OrdMap<String, Holds>,
 }
@@ -76,6 +78,17 @@ impl Catalog {
     /// Whether a deployment has made a value the current one.
     pub(crate) fn is_rollout(&self, deployment: &DeploymentId) -> bool {
         self.entries.values().filter_map(|entry| entry.rollout.as_ref()).any(|one| one.deployment == *deployment)
+    }
+
+    /// Whether this framework's store has the name.
+    #[must_use]
+    pub fn is_stored(&self, name: &Name) -> bool {
+        self.stored.contains(name)
+    }
+
+    /// Whether a version has been removed. A name that a new leader has not read yet counts as complete.
+    pub(crate) fn has_removed(&self, name: &Name, version: u32) -> bool {
+        self.entries.get(name).is_some_and(|entry| !entry.versions.contains_key(&version))
     }
 
     /// All names, also the removed ones.

@@ -4,7 +4,7 @@ use crate::world::{World, path};
 use access::{Identity, Kind as Principal};
 use marathon_lite_core::{
     scheduler::{Answer, Command, Config, Edit, Force, Refused, SecretChange},
-    secrets::{Content, Kind, Name},
+    secrets::{Content, Entry, Kind, Name},
 };
 use proto_types::TaskState;
 use serde_json::{Value, json};
@@ -294,4 +294,41 @@ fn only_the_deployments_of_its_users_groups_block_a_secret() {
     world.create(stuck("/shop/large"));
     assert!(refusal(set(&mut world, "three")).contains("the group /shop may have 1"));
     assert_eq!(current(&world), 2);
+}
+
+fn publish(world: &mut World) -> Entry {
+    let entry = world.view().secrets.entry(&name()).unwrap().clone();
+    let change = SecretChange::Published(entry.clone().into());
+    world.command(Command::Secret { name: name(), change, force: Force::Never }).unwrap();
+    entry
+}
+
+#[test]
+fn a_published_name_leaves_the_store_and_a_new_leader_takes_it_again() {
+    let mut world = shop(Config::default());
+    let entry = publish(&mut world);
+    world.crash();
+    assert!(world.view().secrets.entries().is_empty());
+    world.update("/shop/web", json!({"instances": 2}));
+    world.pass(3);
+    assert_eq!(values(&world), ["one"]);
+    change(&mut world, SecretChange::Take(entry, vec![(1, Content(b"one"[..].into()))])).unwrap();
+    assert_eq!(values(&world), ["one", "one"]);
+    assert!(!world.view().secrets.is_stored(&name()));
+}
+
+#[test]
+fn a_change_stays_in_the_store_with_all_values_until_it_is_rolled_out() {
+    let mut world = shop(Config::default());
+    let outdated = publish(&mut world);
+    let two = SecretChange::Set(Content(b"two"[..].into()));
+    world.command(Command::Secret { name: name(), change: two, force: Force::Never }).unwrap();
+    publish(&mut world);
+    world.crash();
+    world.pass(30);
+    change(&mut world, SecretChange::Published(outdated.into())).unwrap();
+    world.crash();
+    assert!([1, 2].iter().all(|version| world.view().secrets.content(&name(), Some(*version)).is_ok()));
+    publish(&mut world);
+    assert!(!world.view().secrets.is_stored(&name()));
 }

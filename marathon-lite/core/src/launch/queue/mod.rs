@@ -223,7 +223,7 @@ impl LaunchQueue {
     }
 
     /// An app may be able to use offers that it has declined.
-    pub(crate) fn reservations_changed(&mut self, id: &PathId) {
+    pub(crate) fn unblock(&mut self, id: &PathId) {
         if let Some(item) = self.items.get_mut(id) {
             Arc::make_mut(item).blocked = None;
             self.news = true;

@@ -170,7 +170,10 @@ impl Found {
                 let attempt = serde_json::from_slice(bytes).map_err(Malformed::Json)?;
                 self.attempts.push((id, attempt));
             }
-            Key::Secret(name) => drop(self.view.secrets.entries.insert(name, Arc::new(stored::read_secret(bytes)?))),
+            Key::Secret(name) => {
+                self.view.secrets.stored.insert(name.clone());
+                self.view.secrets.entries.insert(name, Arc::new(stored::read_secret(bytes)?));
+            }
             Key::SecretValue(name, at) => drop(self.view.secrets.contents.insert((name, at), Content(bytes.into()))),
             Key::Rebalancing(path) => {
                 drop(self.view.rebalancing.insert(path, crate::scheduler::Rebalancing::read(bytes)?))

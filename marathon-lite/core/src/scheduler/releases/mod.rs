@@ -94,7 +94,7 @@ impl View {
         let can_run = good.is_pod() == spec.is_pod()
             && good.run_once().or(spec.run_once()).is_none()
             && (!good.is_resident() || good.persistent_volumes() == spec.persistent_volumes())
-            && Use::all_of(&good).iter().all(|one| self.secrets.content(&one.name, Some(one.version)).is_ok());
+            && !Use::all_of(&good).iter().any(|one| self.secrets.has_removed(&one.name, one.version));
         can_run.then_some(good)
     }
 

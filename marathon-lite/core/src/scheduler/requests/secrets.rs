@@ -6,7 +6,7 @@ use crate::{
     deployment::Deployment,
     run_spec::RunSpec,
     scheduler::{
-        Answer, Force, Marathon, Refused,
+        Answer, Force, Marathon, Refused, View,
         instances::images::Cause,
         stored::{self, Key},
     },
@@ -25,8 +25,10 @@ pub enum SecretChange {
     /// Make a kept version the current one; none: the one that the current version has replaced.
     RollBack(Option<u32>),
     Remove,
-    /// Take over a name with its values from the masters, unless it is here already.
+    /// Take over a name with its values from the masters, unless it is here already. It is only kept in memory.
     Take(Entry, Vec<(u32, Content)>),
+    /// The masters have this state with all values, so it leaves the store once its rollout is over.
+    Published(Arc<Entry>),
     /// The masters have made the change, because no app uses the name. Clients still expect a deployment.
     Unused,
 }
@@ -44,6 +46,7 @@ impl Marathon {
             SecretChange::RollBack(to) => self.roll_back_secret(caller, name, to, force),
             SecretChange::Remove => self.remove_secret(name, force == Force::Always),
             SecretChange::Take(entry, contents) => Ok(self.take_secret(name, entry, contents)),
+            SecretChange::Published(entry) => Ok(self.on_published(name, &entry)),
             SecretChange::Unused => {
                 let (version, root) = (self.next_version(), self.view.root.clone());
                 let deployment = self.deploy_with_retries(caller, root, &BTreeSet::new(), false, false)?;
@@ -55,15 +58,22 @@ impl Marathon {
     fn take_secret(&mut self, name: &Name, entry: Entry, contents: Vec<(u32, Content)>) -> Answer {
         let known = self.view.secrets.entries.get(name).map(|known| Entry::clone(known)).unwrap_or_default();
         if known.last < entry.last {
-            self.drop_contents(
-                name,
-                known.versions.into_keys().filter(|version| !entry.versions.contains_key(version)),
-            );
-            for (number, content) in contents {
-                self.outbox.put(&Key::SecretValue(name.clone(), number), content.0.to_vec());
-                self.view.secrets.contents.insert((name.clone(), number), content);
-            }
-            self.put_secret(name, entry);
+            self.remove_from_store(name);
+            self.drop_contents(name, known.versions.into_keys());
+            self.view.secrets.contents.extend(contents.into_iter().map(|(number, one)| ((name.clone(), number), one)));
+            self.view.secrets.entries.insert(name.clone(), Arc::new(entry));
+            self.uses_of(name).iter().for_each(|(user, _)| self.queue.unblock(user));
+        }
+        Answer::Done
+    }
+
+    fn on_published(&mut self, name: &Name, published: &Entry) -> Answer {
+        // The masters don't know which value a failed rollout has to bring back.
+        let is_rolling_out = |rollout: &Rollout| self.view.deployments.contains_key(&rollout.deployment);
+        let is_settled = !published.rollout.as_ref().is_some_and(is_rolling_out)
+            && self.working_version(name, published) == published.current;
+        if is_settled && self.view.secrets.entry(name) == Ok(published) {
+            self.remove_from_store(name);
         }
         Answer::Done
     }
@@ -225,17 +235,30 @@ impl Marathon {
         Ok(Answer::Done)
     }
 
-    /// The users and their versions, also of last good versions and of what a rollback would bring back.
     fn uses_of(&self, name: &Name) -> Vec<(PathId, u32)> {
-        let before = self.view.locks.keys().filter_map(|id| RunSpec::find(&self.view.deployment_of(id)?.original, id));
-        let before = before.chain(self.view.specs().filter_map(|spec| self.view.fallback(&spec)));
-        let uses = secrets::uses(&self.view.root).chain(before.flat_map(|spec| Use::all_of(&spec)));
-        uses.filter(|one| one.name == *name).map(|one| (one.user, one.version)).collect()
+        self.view.secret_uses().filter(|one| one.name == *name).map(|one| (one.user, one.version)).collect()
     }
 
+    /// Stores a change with all values of its name, until the masters have it.
     fn put_secret(&mut self, name: &Name, entry: Entry) {
+        if self.view.secrets.stored.insert(name.clone()).is_none() {
+            for &number in entry.versions.keys() {
+                if let Some(content) = self.view.secrets.contents.get(&(name.clone(), number)) {
+                    self.outbox.put(&Key::SecretValue(name.clone(), number), content.0.to_vec());
+                }
+            }
+        }
         self.outbox.put(&Key::Secret(name.clone()), stored::secret(&entry));
         self.view.secrets.entries.insert(name.clone(), Arc::new(entry));
+    }
+
+    fn remove_from_store(&mut self, name: &Name) {
+        if self.view.secrets.stored.remove(name).is_some() {
+            self.outbox.remove(&Key::Secret(name.clone()));
+            for &number in self.view.secrets.entries.get(name).into_iter().flat_map(|entry| entry.versions.keys()) {
+                self.outbox.remove(&Key::SecretValue(name.clone(), number));
+            }
+        }
     }
 
     fn drop_contents(&mut self, name: &Name, versions: impl IntoIterator<Item = u32>) {
@@ -243,6 +266,15 @@ impl Marathon {
             self.outbox.remove(&Key::SecretValue(name.clone(), version));
             self.view.secrets.contents.remove(&(name.clone(), version));
         }
+    }
+}
+
+impl View {
+    /// All uses of secrets and configuration files, also by last good versions and by what a rollback would bring back.
+    pub fn secret_uses(&self) -> impl Iterator<Item = Use> {
+        let before = self.locks.keys().filter_map(|id| RunSpec::find(&self.deployment_of(id)?.original, id));
+        let before = before.chain(self.specs().filter_map(|spec| self.fallback(&spec)));
+        secrets::uses(&self.root).chain(before.flat_map(|spec| Use::all_of(&spec)))
     }
 }
 

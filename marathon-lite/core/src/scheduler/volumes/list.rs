@@ -82,7 +82,7 @@ impl Marathon {
         let is_enough = !all.awaits_agents || is_released && list.is_some();
         all.are_unchecked &= !(self.subscribed && is_enough);
         if before != (all.are_unchecked, all.awaits_agents) {
-            self.volumes.waiting.iter().for_each(|id| self.queue.reservations_changed(id));
+            self.volumes.waiting.iter().for_each(|id| self.queue.unblock(id));
         }
     }
 

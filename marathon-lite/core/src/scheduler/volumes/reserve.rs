@@ -148,7 +148,7 @@ impl Marathon {
         let id = reservation.id.clone();
         let before = self.reservations.get(&id).map(|one| one.app().clone());
         for app in before.into_iter().chain([reservation.app().clone()]) {
-            self.queue.reservations_changed(&app);
+            self.queue.unblock(&app);
             self.dirty.insert(app);
         }
         self.put_reservation(reservation);
@@ -179,7 +179,7 @@ impl Marathon {
     pub(super) fn forget_reservation(&mut self, reservation: &Reservation) {
         self.outbox.remove(&key(reservation));
         self.reservations.remove(&reservation.id);
-        self.queue.reservations_changed(reservation.app());
+        self.queue.unblock(reservation.app());
         self.dirty.insert(reservation.app().clone());
     }
 }
