@@ -48,7 +48,8 @@ impl LeaderFactory for BatchLeaderFactory {
         let mut durable = DurableCore::new(core, objects, framework.handle());
         durable.change(settings.into_objects().into_iter().map(|(key, value)| (key, Some(value))).collect());
         let view = Arc::unwrap_or_clone(durable.handle(Input::RestoreCheck(RestoreCheck::Begin)));
-        let other_work = OtherWorkReader::new(&instance.member, view.other_work_billed_ms);
+        let biller = self.accounting.as_ref().map(|_| options.instance.framework_name.as_str());
+        let other_work = OtherWorkReader::new(&instance.member, biller, view.other_work_billed_ms);
         let (common, messages) = framework_durable::Term::new(view, framework.handle(), TIMEOUT);
         let operator = Operator::of(masters);
         let accounting = self.accounting.clone();

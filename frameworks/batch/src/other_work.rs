@@ -5,7 +5,7 @@ use batch_core::{Input, OtherWork, UsagePeriod};
 use membership::Member;
 use proffer_proto::v1::{self, owner_service_client::OwnerServiceClient};
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
@@ -19,8 +19,13 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 /// How often the core gets the usage while nobody's holdings change.
 const REFRESH: Duration = Duration::from_secs(60);
 
+/// The least time between two periods that reports end early. Each costs a record for each owner.
+const SETTLE_PAUSE: Duration = Duration::from_secs(30);
+
 pub(crate) struct OtherWorkReader {
     member: Member,
+    /// The name of this framework. Empty: it has no accounting.
+    biller: String,
     /// Held during a call, so that the answers are taken in order.
     asking: tokio::sync::Mutex<()>,
     state: Mutex<State>,
@@ -35,6 +40,9 @@ struct State {
     ended_ms: u64,
     /// The ended periods that the core has not got yet.
     unbilled: Vec<UsagePeriod>,
+    /// The ends of those among them, and of the current one, that another batch framework has in its reports.
+    billed_elsewhere: BTreeSet<u64>,
+    settled: Option<Instant>,
 }
 
 fn amounts(wire: impl IntoIterator<Item = (String, v1::Amounts)>) -> BTreeMap<String, [u64; 3]> {
@@ -54,6 +62,8 @@ impl State {
             self.ended_ms = self.ended_ms.max(ended.end_ms);
             self.unbilled.push(ended);
         }
+        self.billed_elsewhere.retain(|end_ms| self.unbilled.iter().any(|period| period.end_ms == *end_ms));
+        self.billed_elsewhere.extend(answer.billed_elsewhere);
         let current = answer
             .current
             .map(period)
@@ -63,29 +73,61 @@ impl State {
 }
 
 impl OtherWorkReader {
-    pub(crate) fn new(member: &Member, billed_ms: u64) -> Self {
+    pub(crate) fn new(member: &Member, biller: Option<&str>, billed_ms: u64) -> Self {
         let state = Mutex::new(State { ended_ms: billed_ms, ..State::default() });
-        Self { member: member.clone(), asking: tokio::sync::Mutex::default(), state }
+        Self {
+            member: member.clone(),
+            biller: biller.unwrap_or_default().to_owned(),
+            asking: tokio::sync::Mutex::default(),
+            state,
+        }
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Has the master end its period, so that the work up to now is stored before a report shows it.
+    pub(crate) async fn settle(&self) {
+        let is_due = self.state().settled.is_none_or(|last| last.elapsed() >= SETTLE_PAUSE);
+        if is_due {
+            self.state().settled = Some(Instant::now());
+            self.ask(true).await;
+        }
+    }
+
     /// Asks the master. Returns the work that goes on, and the end of the last period before it.
     pub(crate) async fn read(&self) -> (OtherWork, u64) {
+        self.ask(false).await;
+        let state = self.state();
+        (state.work.clone(), state.ended_ms)
+    }
+
+    /// What this framework bills of the current period, and the end of the last period before it.
+    pub(crate) async fn read_own(&self) -> (UsagePeriod, u64) {
+        self.ask(false).await;
+        let state = self.state();
+        let own = Some(&state.work.current).filter(|current| !state.billed_elsewhere.contains(&current.end_ms));
+        (own.cloned().unwrap_or_default(), state.ended_ms)
+    }
+
+    /// Whether the reports of this framework have a period of [`Self::unbilled`].
+    pub(crate) fn is_own(&self, period: &UsagePeriod) -> bool {
+        !self.state().billed_elsewhere.contains(&period.end_ms)
+    }
+
+    async fn ask(&self, ends_period: bool) {
         let ask = async {
             let _asking = self.asking.lock().await;
-            let request = v1::GetOtherWorkRequest { after_ms: self.ended_ms() };
-            let call = |channel| async move { OwnerServiceClient::new(channel).get_other_work(request).await };
+            let request =
+                &v1::GetOtherWorkRequest { after_ms: self.ended_ms(), framework: self.biller.clone(), ends_period };
+            let call = |channel| async move { OwnerServiceClient::new(channel).get_other_work(request.clone()).await };
             // A master of 0.3 measures nothing.
             if let Ok(answer) = self.member.ask(call).await {
                 self.state().take(answer);
             }
         };
         drop(timeout(TIMEOUT, Box::pin(ask)).await);
-        let state = self.state();
-        (state.work.clone(), state.ended_ms)
     }
 
     pub(crate) fn ended_ms(&self) -> u64 {

@@ -145,6 +145,12 @@ pub enum OperatorCall {
     SetBudgets(Vec<access::budget::Budgets>),
     /// Reads the usage outside of batch jobs, without the periods that had ended by this time.
     ReadOtherWork(proto_types::time::Wall),
+    /// The same for a batch framework that wants to bill it.
+    BillOtherWork {
+        after: proto_types::time::Wall,
+        framework: String,
+        ends_period: bool,
+    },
     /// Finds the link for an export or an import.
     LocateVolume {
         agent: AgentId,

@@ -32,6 +32,9 @@ impl Master {
                 self.set_budgets(policies);
                 Ok(OperatorReply::Done)
             }
+            OperatorCall::BillOtherWork { after, framework, ends_period } => {
+                Ok(OperatorReply::OtherWork(self.budgets.meter.bill(&framework, ends_period, after, self.now.wall)))
+            }
             OperatorCall::ReadOtherWork(after) => {
                 Ok(OperatorReply::OtherWork(self.budgets.meter.read(after, self.now.wall)))
             }

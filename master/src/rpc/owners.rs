@@ -142,7 +142,11 @@ impl OwnerService for OwnerHandler {
         caller.require(&Permission::View).or_else(|_| require_service(&caller))?;
         self.security.access().await?;
         let epoch = self.handle.model()?.epoch.0;
-        let call = OperatorCall::ReadOtherWork(Wall(request.get_ref().after_ms));
+        let v1::GetOtherWorkRequest { after_ms, framework, ends_period } = request.into_inner();
+        let call = match (1..=255).contains(&framework.len()) && require_service(&caller).is_ok() {
+            true => OperatorCall::BillOtherWork { after: Wall(after_ms), framework, ends_period },
+            false => OperatorCall::ReadOtherWork(Wall(after_ms)),
+        };
         let OperatorReply::OtherWork(work) = self.handle.operate(by, call).await? else {
             return Err(Status::internal("the master answered with something else than usage"));
         };
@@ -151,6 +155,7 @@ impl OwnerService for OwnerHandler {
             held: amounts(&work.held),
             periods: work.periods.iter().map(|ended| period(ended)).collect(),
             current: work.current.as_ref().map(period),
+            billed_elsewhere: work.billed_elsewhere.iter().map(|end| end.0).collect(),
         }))
     }
 }

@@ -98,12 +98,12 @@ impl Accounting {
         periods: &[Range<u64>],
     ) -> Result<Vec<Vec<UsageSum>>, Unread> {
         let all = loop {
-            let (work, ended_ms) = term.other_work.read().await;
+            let (current, ended_ms) = term.other_work.read_own().await;
             self.catch_up(term).await?;
             let mut all: Vec<Vec<UsageSum>> = Vec::new();
             for period in periods {
                 let stored = self.unless_down(self.store.usage(period.clone())).await?;
-                all.push(stored.into_iter().map(sum).chain(term.view().other_usage(&work.current, period)).collect());
+                all.push(stored.into_iter().map(sum).chain(term.view().other_usage(&current, period)).collect());
             }
             // A period that has ended meanwhile could be counted twice.
             if term.other_work.ended_ms() == ended_ms {

@@ -38,7 +38,7 @@ impl Accounting {
     pub(super) async fn write(&self, term: &Term) -> Result<(), history::Error> {
         let _writing = self.writing.lock().await;
         let (view, periods) = (term.view(), term.other_work.unbilled());
-        for period in &periods {
+        for period in periods.iter().filter(|period| term.other_work.is_own(period)) {
             self.store.insert(&rows_of_period(&view.policy, period)).await?;
         }
         term.other_work.bill(term, periods).await;

@@ -154,6 +154,7 @@ async fn usage(
     caller.require_lists(&term.view())?;
     let [start, end] = [from_ms, to_ms].map(|time_ms| time_ms.div_ceil(HOUR_MS).saturating_mul(HOUR_MS));
     let period = start..end;
+    Box::pin(term.other_work.settle()).await;
     Ok(Json(Box::pin(required(&term)?.usage(&term, &caller, std::slice::from_ref(&period))).await?.concat()))
 }
 

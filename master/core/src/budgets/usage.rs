@@ -14,6 +14,12 @@ const PERIOD_MS: u64 = 5 * 60 * 1000;
 /// The periods of a week.
 const PERIODS_MAX: usize = 7 * 24 * 12;
 
+/// A batch framework that has not asked for so long leaves the billing to the next one.
+const BILLER_TIMEOUT_MS: u64 = 10 * 60 * 1000;
+
+/// The batch framework with this name bills before all others, which follow by their names.
+const FIRST_BILLER: &str = "batch";
+
 /// An answer has no further periods once it has this many sums.
 const SUMS_MAX: usize = 5000;
 
@@ -31,6 +37,8 @@ pub struct OtherWork {
     pub periods: Vec<Arc<UsagePeriod>>,
     /// None: more periods have ended than fit into one answer.
     pub current: Option<UsagePeriod>,
+    /// The ends of those of these periods that another framework bills.
+    pub billed_elsewhere: Vec<Wall>,
 }
 
 #[derive(Debug, Default)]
@@ -40,6 +48,10 @@ pub(crate) struct Meter {
     /// The end of the current period. It only matters while there are owners.
     end: Wall,
     ended: VecDeque<Arc<UsagePeriod>>,
+    /// The frameworks that want to bill, each with the time of its last question.
+    billers: BTreeMap<String, Wall>,
+    /// The framework that has got each period to bill, by the period's end.
+    billed_by: BTreeMap<Wall, String>,
 }
 
 #[derive(Debug, Clone, Default)]
@@ -88,14 +100,28 @@ impl Meter {
         }
         // After a longer pause the clock has jumped, or the machine has slept. Neither is billed.
         let start = Wall(now.0 - now.0 % PERIOD_MS);
-        let period = self.period_until(self.end);
+        self.restart(self.end, start);
+        self.end = Wall(start.0 + PERIOD_MS);
+    }
+
+    /// Ends the current period now. The next one takes the rest of its time.
+    fn end_period_early(&mut self, now: Wall) {
+        self.end_period(now);
+        // A period is known by its end.
+        if self.ended.back().is_none_or(|last| last.end < now) {
+            self.restart(now, now);
+        }
+    }
+
+    /// Keeps the usage until `end` as a period, and measures again from `start`.
+    fn restart(&mut self, end: Wall, start: Wall) {
+        let period = self.period_until(end);
         if !period.used.is_empty() {
             self.ended.push_back(Arc::new(period));
             self.ended.drain(..self.ended.len().saturating_sub(PERIODS_MAX));
         }
         self.owners.retain(|_, reading| !reading.held.is_empty());
         self.owners.values_mut().for_each(|reading| (reading.since, reading.used) = (start, [0; 3]));
-        self.end = Wall(start.0 + PERIOD_MS);
     }
 
     fn period_until(&self, end: Wall) -> UsagePeriod {
@@ -116,7 +142,29 @@ impl Meter {
             held: holding.map(|(owner, reading)| (owner.clone(), reading.amounts())).collect(),
             periods,
             current: later.peek().is_none().then(|| self.period_until(now)),
+            billed_elsewhere: Vec::new(),
         }
+    }
+
+    /// Reads for a framework, and gives each period to only one of them.
+    pub(crate) fn bill(&mut self, framework: &str, ends_period: bool, after: Wall, now: Wall) -> OtherWork {
+        self.billers.retain(|_, asked| now.0 < asked.0 + BILLER_TIMEOUT_MS);
+        self.billers.insert(framework.to_owned(), now);
+        let is_first =
+            self.billers.keys().min_by_key(|name| *name != FIRST_BILLER).is_some_and(|name| name == framework);
+        if is_first && ends_period {
+            self.end_period_early(now);
+        }
+        let mut work = self.read(after, now);
+        self.billed_by = self.billed_by.split_off(&self.ended.front().map_or(now, |oldest| oldest.end));
+        for end in work.periods.iter().map(|period| period.end) {
+            if is_first {
+                self.billed_by.entry(end).or_insert_with(|| framework.to_owned());
+            }
+            work.billed_elsewhere.extend(self.billed_by.get(&end).is_none_or(|name| name != framework).then_some(end));
+        }
+        work.billed_elsewhere.extend(work.current.as_ref().filter(|_| !is_first).map(|current| current.end));
+        work
     }
 }
 
@@ -124,6 +172,32 @@ impl Meter {
 mod tests {
     use super::*;
     use proto_types::Resources;
+
+    #[test]
+    fn a_period_that_ends_early_loses_and_repeats_nothing() {
+        let (mut meter, one) = (Meter::default(), "cpus:1".parse::<Resources>().unwrap().quantities());
+        meter.book("ann", Booking::Add, &one, Wall(1000));
+        [3000, 3000, 2000].into_iter().for_each(|now| meter.end_period_early(Wall(now)));
+        let periods = meter.read(Wall(0), Wall(PERIOD_MS)).periods;
+        let used: Vec<_> = periods.iter().map(|period| (period.end.0, period.used["ann"][0])).collect();
+        assert_eq!(used, [(3000, 2000), (PERIOD_MS, PERIOD_MS - 3000)]);
+    }
+
+    #[test]
+    fn each_period_is_billed_by_one_framework() {
+        let (mut meter, one) = (Meter::default(), "cpus:1".parse::<Resources>().unwrap().quantities());
+        meter.book("ann", Booking::Add, &one, Wall(0));
+        let mut billed = |framework: &str, number: u64| {
+            let work = meter.bill(framework, false, Wall(0), Wall(number * PERIOD_MS + 1));
+            let own = work.periods.iter().filter(|period| !work.billed_elsewhere.contains(&period.end));
+            own.map(|period| period.end.0 / PERIOD_MS).collect::<Vec<_>>()
+        };
+        assert_eq!(billed("astro", 1), [1]);
+        assert_eq!(billed("batch", 2), [2], "the default name comes first, but takes nothing back");
+        assert_eq!(billed("astro", 3), [1]);
+        assert_eq!(billed("astro", 4), [1, 3, 4], "the other one is down");
+        assert_eq!(billed("batch", 5), [2, 5]);
+    }
 
     #[test]
     fn usage_is_split_at_the_ends_of_periods() {

@@ -89,7 +89,7 @@ fn operator_call(body: &OperatorCall) -> impl Display {
         OperatorCall::ExplainTask { task, .. } => write!(f, "explain task {task}"),
         OperatorCall::ExplainDemand(id, ..) => write!(f, "explain a demand of {id}"),
         OperatorCall::SetBudgets(_) => f.write_str("set budgets"),
-        OperatorCall::ReadOtherWork(_) => f.write_str("read other work"),
+        OperatorCall::ReadOtherWork(_) | OperatorCall::BillOtherWork { .. } => f.write_str("read other work"),
         OperatorCall::ListShares => f.write_str("list shares"),
         OperatorCall::ExplainRole(role, _) => write!(f, "explain role {role}"),
         OperatorCall::ExplainAgent(agent) => write!(f, "explain agent {agent}"),

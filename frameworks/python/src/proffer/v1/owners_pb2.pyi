@@ -26,13 +26,17 @@ class Budget(_message.Message):
     def __init__(self, cpus_milli: _Optional[int] = ..., mem_milli: _Optional[int] = ..., gpus_milli: _Optional[int] = ...) -> None: ...
 
 class GetOtherWorkRequest(_message.Message):
-    __slots__ = ["after_ms"]
+    __slots__ = ["after_ms", "ends_period", "framework"]
     AFTER_MS_FIELD_NUMBER: _ClassVar[int]
+    ENDS_PERIOD_FIELD_NUMBER: _ClassVar[int]
+    FRAMEWORK_FIELD_NUMBER: _ClassVar[int]
     after_ms: int
-    def __init__(self, after_ms: _Optional[int] = ...) -> None: ...
+    ends_period: bool
+    framework: str
+    def __init__(self, after_ms: _Optional[int] = ..., framework: _Optional[str] = ..., ends_period: bool = ...) -> None: ...
 
 class OtherWork(_message.Message):
-    __slots__ = ["current", "epoch", "held", "periods"]
+    __slots__ = ["billed_elsewhere", "current", "epoch", "held", "periods"]
     class HeldEntry(_message.Message):
         __slots__ = ["key", "value"]
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -40,15 +44,17 @@ class OtherWork(_message.Message):
         key: str
         value: Amounts
         def __init__(self, key: _Optional[str] = ..., value: _Optional[_Union[Amounts, _Mapping]] = ...) -> None: ...
+    BILLED_ELSEWHERE_FIELD_NUMBER: _ClassVar[int]
     CURRENT_FIELD_NUMBER: _ClassVar[int]
     EPOCH_FIELD_NUMBER: _ClassVar[int]
     HELD_FIELD_NUMBER: _ClassVar[int]
     PERIODS_FIELD_NUMBER: _ClassVar[int]
+    billed_elsewhere: _containers.RepeatedScalarFieldContainer[int]
     current: UsagePeriod
     epoch: int
     held: _containers.MessageMap[str, Amounts]
     periods: _containers.RepeatedCompositeFieldContainer[UsagePeriod]
-    def __init__(self, epoch: _Optional[int] = ..., held: _Optional[_Mapping[str, Amounts]] = ..., periods: _Optional[_Iterable[_Union[UsagePeriod, _Mapping]]] = ..., current: _Optional[_Union[UsagePeriod, _Mapping]] = ...) -> None: ...
+    def __init__(self, epoch: _Optional[int] = ..., held: _Optional[_Mapping[str, Amounts]] = ..., periods: _Optional[_Iterable[_Union[UsagePeriod, _Mapping]]] = ..., current: _Optional[_Union[UsagePeriod, _Mapping]] = ..., billed_elsewhere: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class OwnerRecord(_message.Message):
     __slots__ = ["owner", "unix_user"]
