@@ -76,7 +76,10 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(S
     let cipher = cipher::Cipher::of(instance.member.clone());
     let secrets = secrets::with_cipher(secrets, cipher.clone());
     let (metrics, registry) = Metrics::new(&instance.leadership);
-    instance.announce(|term: &Term, now| term.problems(Timestamp::from_millis(now.wall.0)));
+    instance.announce(|term: &Term, now| {
+        let full = leader::store_budget::problem(&term.store_usage());
+        term.problems(Timestamp::from_millis(now.wall.0)).into_iter().chain(full).collect()
+    });
     let api = Api {
         leadership: Arc::clone(&instance.leadership),
         shown: Arc::new(options.shown(instance.bound, instance.leadership.address())),

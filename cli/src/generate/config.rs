@@ -7,7 +7,7 @@ use std::fmt::Write;
 const COLUMNS: usize = 100;
 
 /// Values for settings without a default. Settings that are missing here show the placeholder of their value.
-const EXAMPLES: [(&str, &str); 55] = [
+const EXAMPLES: [(&str, &str); 56] = [
     ("access-control-allow-origin", "https://dashboard.example.com"),
     ("acme-ca", "/etc/proffer/acme-ca.pem"),
     ("acme-eab-key", "c2VjcmV0"),
@@ -59,6 +59,7 @@ const EXAMPLES: [(&str, &str); 55] = [
     ("secrets-env", "SECRET_"),
     ("stable-addresses", "198.18.0.0/16"),
     ("stats", "127.0.0.1:9090"),
+    ("store-mib", "256"),
     ("syslog", "127.0.0.1:514 local0"),
     ("templates", "/etc/proffer/templates"),
     ("user", "nobody"),

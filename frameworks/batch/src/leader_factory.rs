@@ -1,12 +1,18 @@
 //! Starts the driver and its background tasks when this instance becomes the leader.
 
 use crate::{
-    Options, accounting::Accounting, agents::Agents, driver::BatchShell, metrics::Metrics, other_work::OtherWorkReader,
+    Options,
+    accounting::Accounting,
+    agents::Agents,
+    archive::{Archive, ArchiveReader},
+    driver::BatchShell,
+    metrics::Metrics,
+    other_work::OtherWorkReader,
     term::Term,
 };
 use batch_core::{Batch, Input, RestoreCheck};
 use coordination::Objects;
-use framework_durable::{DurableCore, Error, Fallback, Instance, LeaderFactory, NewTerm, StoredSettings};
+use framework_durable::{DurableCore, Error, Fallback, Instance, LeaderFactory, NewTerm, StoreBudget, StoredSettings};
 use proffer_framework::{Framework, MasterAddress, operator::Operator};
 use std::{sync::Arc, time::Duration};
 
@@ -18,6 +24,7 @@ pub(crate) struct BatchLeaderFactory {
     pub(crate) options: Options,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) accounting: Option<Arc<Accounting>>,
+    pub(crate) archive: Arc<Archive>,
 }
 
 impl LeaderFactory for BatchLeaderFactory {
@@ -38,14 +45,18 @@ impl LeaderFactory for BatchLeaderFactory {
         let builder = builder.failover_timeout(flags.failover_timeout);
         let framework =
             builder.drain_policy(proffer_framework::DrainPolicy::FinishJobs).build().map_err(Error::Framework)?;
-        let stored: Vec<(String, Vec<u8>)> =
-            objects.list("").map(|(key, object)| (key.to_owned(), object.value.to_vec())).collect();
+        let stored = objects.list("").map(|(key, object)| (key, &*object.value));
+        let archive = ArchiveReader {
+            archive: Arc::clone(&self.archive),
+            queue: objects.cluster().to_string(),
+            keep_ms: u64::try_from(flags.keep.as_millis()).unwrap_or(u64::MAX),
+        };
         let config = options.core(&flags, instance.leadership.address(), &instance.member);
         let derive_key = Arc::clone(&config.derive_key);
         let core =
             Batch::recover(config, stored, framework_durable::now()).map_err(|error| Error::Stored(error.into()))?;
         let masters = MasterAddress::list(&options.instance.master).map_err(Error::Framework)?;
-        let mut durable = DurableCore::new(core, objects, framework.handle());
+        let mut durable = DurableCore::new(core, objects, StoreBudget::UNLIMITED, framework.handle());
         durable.change(settings.into_objects().into_iter().map(|(key, value)| (key, Some(value))).collect());
         let view = Arc::unwrap_or_clone(durable.handle(Input::RestoreCheck(RestoreCheck::Begin)));
         let biller = self.accounting.as_ref().map(|_| options.instance.framework_name.as_str());
@@ -57,6 +68,8 @@ impl LeaderFactory for BatchLeaderFactory {
         let term = Arc::new(Term {
             common,
             accounting,
+            archive,
+            member: instance.member.clone(),
             agents: Agents::new(operator.clone()),
             budgets_sent: tokio::sync::watch::Sender::default(),
             round_times: Arc::new(crate::round_times::RoundTimes::new()),
@@ -71,10 +84,11 @@ impl LeaderFactory for BatchLeaderFactory {
         crate::restore::check(&term);
         crate::secrets::supply(&term);
         crate::agents::supply(&term);
-        crate::users::supply(&term, &instance.member);
+        crate::users::supply(&term);
         crate::other_work::supply(&term);
         crate::budgets::publish(&term, &instance.member, &options.instance.framework_name);
         crate::step_files::supply(&term);
+        self.archive.write_during(&term, instance.leadership.is_elected());
         if let Some(accounting) = &self.accounting {
             accounting.write_during(&term);
         }

@@ -9,8 +9,10 @@
 mod accounting;
 mod agents;
 mod api;
+mod archive;
 mod budgets;
 mod driver;
+mod exchange;
 mod keys;
 mod leader_factory;
 mod mail;
@@ -49,10 +51,18 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(S
     });
     let accounting = options.accounting.then(|| Accounting::new(&options).map(Arc::new)).transpose();
     let accounting = accounting.map_err(membership::Error::from)?;
+    let archive = Arc::new(archive::Archive::new(&options).map_err(membership::Error::from)?);
     if let Some(accounting) = accounting.clone() {
-        let copying = accounting.exchange(Arc::clone(&instance.leadership), instance.member.clone());
-        tokio::spawn(stop.run_until_cancelled_owned(Box::pin(copying)));
+        tokio::spawn(stop.clone().run_until_cancelled_owned(Box::pin(accounting.hand_over_file())));
     }
+    let copying = exchange::run(
+        accounting.clone(),
+        Arc::clone(&archive),
+        Arc::clone(&instance.leadership),
+        instance.member.clone(),
+    );
+    tokio::spawn(stop.clone().run_until_cancelled_owned(Box::pin(copying)));
+    tokio::spawn(stop.run_until_cancelled_owned(Box::pin(Arc::clone(&archive).clean())));
     let (metrics, registry) = Metrics::new(&instance.leadership);
     let mut detector = ProblemDetector::new(Arc::clone(&instance.leadership));
     let console = Console {
@@ -66,5 +76,5 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(S
         guard: instance.guard(&options.instance, routes()).with_error_pages(web_console::error_pages),
         router: api::router(api).merge(instance.backup_router(&options.instance)),
     };
-    instance.run(&BatchLeaderFactory { options, metrics, accounting }, service, ready).await
+    instance.run(&BatchLeaderFactory { options, metrics, accounting, archive }, service, ready).await
 }

@@ -56,6 +56,7 @@ fn of_term(encoder: &mut DescriptorEncoder<'_>, term: &Term) -> fmt::Result {
     gauge(encoder, "commands_waiting", "Commands in the driver's queue", term.waiting())?;
     let view = term.view();
     gauge(encoder, "jobs", "Stored jobs", view.jobs.len())?;
+    framework_durable::metrics::store_gauges(encoder, &view.store_usage)?;
     gauge(encoder, "records_waiting", "Records that the accounting database lacks", view.unconfirmed_count())?;
     let mut elements: BTreeMap<&'static str, u32> = BTreeMap::new();
     for (state, count) in view.jobs.values().flat_map(|job| by_state(job)) {

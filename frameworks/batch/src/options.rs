@@ -57,6 +57,8 @@ impl Options {
         Config {
             lost_after: settings.lost_after,
             keep: settings.keep,
+            store_bytes: self.instance.store_bytes(),
+            archives: true,
             sends_mail: self.mail.is_enabled(),
             accounting: self.accounting,
             awaits_users: !member.is_open(),

@@ -69,6 +69,7 @@ impl ProblemDetector {
         findings.problems.extend(view.node_problems());
         findings.problems.extend(view.start_problems(framework_durable::now().wall));
         findings.problems.extend(term.accounting.as_ref().and_then(|one| one.problem(view.unconfirmed_count())));
+        findings.problems.extend(view.store_problem().into_iter().chain(term.archive.archive.problem()));
         let is_due = |(asked, _): &(Instant, _)| findings.needs_refresh || asked.elapsed() >= PAUSE;
         if findings.needs_cluster && self.asking.as_ref().is_none_or(|last| last.1.is_finished() && is_due(last)) {
             self.ask(term);

@@ -8,7 +8,7 @@ use crate::{
     driver::Message,
 };
 use access::Identity;
-use batch_core::{Answer, Command, DeriveKey, View, policy::PolicyChange};
+use batch_core::{Answer, Command, DeriveKey, EndedJobs, JobId, View, policy::PolicyChange};
 use framework_durable::explain::DemandExplainer;
 use proffer_framework::operator::Operator;
 use proto_types::{Role, scheduling::Subject};
@@ -41,6 +41,8 @@ pub(crate) struct Term {
     pub(crate) secrets: crate::secrets::SecretStore,
     /// None: it is turned off.
     pub(crate) accounting: Option<Arc<Accounting>>,
+    pub(crate) archive: crate::archive::ArchiveReader,
+    pub(crate) member: membership::Member,
     /// Makes the keys that clients get for steps.
     pub(crate) derive_key: DeriveKey,
 }
@@ -132,6 +134,27 @@ impl Term {
     /// # Errors
     /// Why it was not done; or that nobody knows yet.
     pub(crate) async fn ask(&self, command: Command) -> Result<Answer, Failure> {
+        let command = Box::pin(self.with_ended_jobs(command)).await?;
         Ok(self.request(|answer| Message::Command { command, answer }).await??)
+    }
+
+    /// The view, with the jobs of these numbers also if they have moved to the archive.
+    pub(crate) async fn view_with(&self, numbers: &[JobId]) -> Result<Arc<View>, Failure> {
+        self.archive.with_jobs(self.view(), numbers).await
+    }
+
+    async fn with_ended_jobs(&self, command: Command) -> Result<Command, Failure> {
+        let view = self.view();
+        let jobs = self.archive.ended_for(Arc::clone(&view), &command).await?;
+        if jobs.is_empty() {
+            return Ok(command);
+        }
+        // The core only follows the users of the jobs that it has.
+        let archived = jobs.iter().filter(|job| !view.jobs.contains_key(&job.id));
+        let ids = archived.flat_map(|job| job.users()).map(str::to_owned).collect();
+        let users = crate::users::states(&self.member, ids).await;
+        let users =
+            users.ok_or_else(|| Failure::not_ready("no master answers whether the job's owner still exists"))?;
+        Ok(Command::With { ended: Box::new(EndedJobs { jobs, users }), command: Box::new(command) })
     }
 }

@@ -5,7 +5,11 @@ use access::RESPONSIBLE_FOR;
 use batch_core::{Input, UserState};
 use membership::Member;
 use proffer_server::gate::{Denial, Proof, Verifier};
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 use tokio::time::timeout;
 
 /// The master announces changes. This covers the owners of new jobs, and jobs that can be handed over later.
@@ -14,15 +18,16 @@ const REPEAT: Duration = Duration::from_secs(10);
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// Follows the users in the background until the term ends.
-pub(crate) fn supply(term: &Arc<Term>, member: &Member) {
-    tokio::spawn(term.over().run_until_cancelled_owned(Box::pin(keep_supplying(Arc::clone(term), member.clone()))));
+pub(crate) fn supply(term: &Arc<Term>) {
+    tokio::spawn(term.over().run_until_cancelled_owned(Box::pin(keep_supplying(Arc::clone(term)))));
 }
 
-async fn keep_supplying(term: Arc<Term>, member: Member) {
-    let mut changes = member.changes();
+async fn keep_supplying(term: Arc<Term>) {
+    let mut changes = term.member.changes();
     loop {
         changes.mark_unchanged();
-        let states = Box::pin(states(&term, &member)).await;
+        let ids = term.view().users().into_iter().map(str::to_owned).collect();
+        let states = Box::pin(states(&term.member, ids)).await;
         let pause = if states.is_some() { REPEAT } else { RETRY_PAUSE };
         if let Some(states) = states {
             term.inbox().put(Message::Input(Input::Users(states))).await;
@@ -32,12 +37,11 @@ async fn keep_supplying(term: Arc<Term>, member: Member) {
 }
 
 /// None: no master answers.
-async fn states(term: &Term, member: &Member) -> Option<BTreeMap<String, UserState>> {
+pub(crate) async fn states(member: &Member, ids: BTreeSet<String>) -> Option<BTreeMap<String, UserState>> {
     let mut states = BTreeMap::new();
     if member.is_open() {
         return Some(states);
     }
-    let ids: Vec<String> = term.view().users().into_iter().map(str::to_owned).collect();
     for id in ids {
         let state = match member.verify(&Proof::Certified(format!("{RESPONSIBLE_FOR}{id}")), false).await {
             Ok(verified) => UserState::Present(verified.identity),

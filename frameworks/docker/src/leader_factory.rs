@@ -45,7 +45,8 @@ impl LeaderFactory for DockerLeaderFactory {
         let core = Pool::recover(config.clone(), stored, framework_durable::now())
             .map_err(|error| Error::Stored(error.into()))?;
         let (common, messages) = framework_durable::Term::new(core.view(), framework.handle(), config.wait + TIMEOUT);
-        let mut durable = DurableCore::new(core, objects, framework.handle());
+        let budget = framework_durable::StoreBudget { bytes: options.instance.store_bytes(), owner_of: |_| "" };
+        let mut durable = DurableCore::new(core, objects, budget, framework.handle());
         durable.change(stored_settings.into_objects().into_iter().map(|(key, value)| (key, Some(value))).collect());
         let (engines, reports) = Engines::new(Setup {
             address: instance.leadership.address().to_owned(),

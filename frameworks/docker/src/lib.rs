@@ -39,7 +39,10 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(S
         metrics: metrics::registry(&instance.leadership),
         console: Console {
             cluster: web_console::Cluster::new(instance.member.clone()),
-            problems: instance.announce(|term, now| term.view().problems(now.wall)),
+            problems: instance.announce(|term, now| {
+                let full = term.store_usage().problem("containers", |_| "docker container prune".to_owned());
+                term.view().problems(now.wall).into_iter().chain(full).collect()
+            }),
         },
     };
     let guard = instance.guard(&options.instance, routes()).with_error_pages(web_console::error_pages);

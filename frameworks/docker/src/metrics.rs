@@ -25,6 +25,7 @@ fn of_term(encoder: &mut DescriptorEncoder<'_>, term: &Term) -> fmt::Result {
         view.nodes.len() - ready,
     )?;
     gauge(encoder, "requests_waiting", "Requests that wait for room for a container", view.waiting)?;
+    framework_durable::metrics::store_gauges(encoder, &term.store_usage())?;
     gauge(encoder, "networks", "Networks of all users", view.networks.len())?;
     gauge(encoder, "volumes", "Named volumes of all users", view.volumes.len())?;
     let mut states = BTreeMap::from([("running", 0_i64)]);

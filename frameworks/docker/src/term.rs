@@ -8,6 +8,7 @@ use crate::{
     ports::Ports,
 };
 use docker_front_core::{Amounts, Answer, Command, Input, Node, NodeState, Refusal, View};
+use framework_durable::StoreUsage;
 use framework_durable::{backup::Release, proxy::RequestError};
 use membership::Member;
 use proffer_framework::operator::Operator;
@@ -17,6 +18,9 @@ use proffer_proto::v1::{
 use proto_types::{AgentId, AgentInfo, problem::Problem};
 use std::{collections::BTreeSet, ops::Deref, sync::Arc, time::Duration};
 use tokio::time::timeout;
+
+/// The usual size of a stored container.
+const CONTAINER_BYTES: u64 = 1024;
 
 /// How long a request waits for the master's explanation, or for its list of agents.
 const MASTER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -54,6 +58,10 @@ impl Term {
     /// # Errors
     /// Why it was not done, or that nobody knows yet.
     pub(crate) async fn ask(&self, command: Command) -> Result<Answer, Failure> {
+        if let Command::Place(placement) = &command {
+            let refuse = |full| Failure::conflict(format!("{full}; remove containers that have ended"));
+            self.usage_with_share_of(&placement.owner).admit(&placement.owner, CONTAINER_BYTES).map_err(refuse)?;
+        }
         let answer = self.request(|answer| Message::Command { command, answer }).await?;
         if let Err(Refusal::NoRoom { message, agent: Some(agent) }) = &answer
             && let Some(cause) = Box::pin(self.why_not_offered(agent)).await
@@ -61,6 +69,20 @@ impl Term {
             return Err(Failure::unavailable(format!("{message}; agent {}: {cause}", self.view().hostname(agent))));
         }
         Ok(answer?)
+    }
+
+    /// The keys of the store name no owner, so each container counts with an equal part.
+    fn usage_with_share_of(&self, owner: &str) -> StoreUsage {
+        let (mut usage, view) = (self.store_usage(), self.view());
+        // Nobody is refused below that, and counting takes time.
+        if usage.total() > usage.budget() / 2 {
+            let own = view.containers.values().filter(|container| container.owner == owner).count() as u64;
+            let (bytes, now) =
+                (usage.total() * own / view.containers.len().max(1) as u64, framework_durable::now().wall);
+            usage.change("", bytes, 0, now);
+            usage.change(owner, 0, bytes, now);
+        }
+        usage
     }
 
     /// Only the master knows that an agent is deactivated, drained, broken or reserved.

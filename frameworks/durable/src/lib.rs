@@ -31,12 +31,14 @@ mod stored_flags;
 pub use announce::Problems;
 pub use backup::restore::{FrameworkRestore, RestoreError};
 pub use clock::now;
+pub use driver::storage::StoreBudget;
 pub use driver::{
     durable::DurableCore,
     inbox::Inbox,
     shell::{Requests, Shell},
     storage::Ticket,
 };
+pub use durable_core::{StoreFull, StoreUsage};
 pub use error::Error;
 pub use instance::{Instance, Service};
 pub use leadership::{

@@ -1,6 +1,6 @@
 //! Metrics that are read from the current term whenever somebody asks.
 
-use crate::Leadership;
+use crate::{Leadership, StoreUsage};
 use prometheus_client::{collector::Collector, encoding::DescriptorEncoder, metrics::MetricType};
 use std::{fmt, sync::Arc};
 
@@ -35,4 +35,10 @@ impl<T: Send + Sync + 'static> Collector for TermMetrics<T> {
 pub fn gauge(encoder: &mut DescriptorEncoder<'_>, name: &str, help: &str, value: usize) -> fmt::Result {
     let value = i64::try_from(value).unwrap_or(i64::MAX);
     encoder.encode_descriptor(name, help, None, MetricType::Gauge)?.encode_gauge(&value)
+}
+
+pub fn store_gauges(encoder: &mut DescriptorEncoder<'_>, usage: &StoreUsage) -> fmt::Result {
+    let [used, budget] = [usage.total(), usage.budget()].map(|bytes| usize::try_from(bytes).unwrap_or(usize::MAX));
+    gauge(encoder, "store_used_bytes", "Bytes that count against the budget of the stored state", used)?;
+    gauge(encoder, "store_budget_bytes", "Budget of the stored state", budget)
 }

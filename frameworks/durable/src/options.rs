@@ -61,6 +61,10 @@ pub struct Options<D: Defaults> {
         value_parser = |text: &str| time_of_at_least(text, D::SESSION_TIMEOUT_MIN)
     )]
     pub zk_session_timeout: Duration,
+    /// Budget of the framework's stored state. New work is refused before it is spent. ZooKeeper needs a heap of eight
+    /// times the sum over all frameworks. Default: what a control machine's memory allows, else 256 with --zk, else 4096.
+    #[arg(long, env = variable::<D>("STORE_MIB"), value_name = "MIB", value_parser = clap::value_parser!(u32).range(1..))]
+    pub store_mib: Option<u32>,
     /// Directory for the credentials, the audit log and, without --zk, the framework's state.
     #[arg(long, env = variable::<D>("DIR"), default_value = D::DIRECTORY, value_name = "DIRECTORY")]
     pub dir: PathBuf,
@@ -75,6 +79,11 @@ pub struct Options<D: Defaults> {
 }
 
 impl<D: Defaults> Options<D> {
+    #[must_use]
+    pub fn store_bytes(&self) -> u64 {
+        u64::from(self.store_mib.unwrap_or(if self.zk.is_some() { 256 } else { 4096 })) << 20
+    }
+
     /// Whether `--zk` and `--master` name the same place.
     pub(crate) fn has_masters_path(&self) -> bool {
         let (Some(own), Ok(masters)) = (&self.zk, self.master.parse::<Address>()) else { return false };

@@ -101,7 +101,8 @@ impl LeaderFactory for MarathonLeaderFactory {
         term.masters = proffer_framework::MasterAddress::list(&self.options.instance.master).unwrap_or_default();
         let term = Arc::new(term);
         crate::master::secrets::keep_publishing(&term);
-        let mut durable = DurableCore::new(core, objects, framework.handle());
+        let budget = crate::leader::store_budget::of(self.options.instance.store_bytes());
+        let mut durable = DurableCore::new(core, objects, budget, framework.handle());
         durable.change(changes);
         crate::acme::start(&term, acme, cipher, &certificates);
         // The framework has accepted this address already.

@@ -3,4 +3,5 @@
 pub(crate) mod backup;
 pub(crate) mod driver;
 pub(crate) mod factory;
+pub(crate) mod store_budget;
 pub(crate) mod term;

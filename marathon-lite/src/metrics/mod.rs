@@ -102,6 +102,7 @@ fn narrow(count: usize) -> i64 {
 }
 
 fn of_term(encoder: &mut DescriptorEncoder<'_>, term: &Term) -> fmt::Result {
+    framework_durable::metrics::store_gauges(encoder, &term.store_usage())?;
     gauge(encoder, "inputs_waiting", "Messages in the driver's queue", term.waiting())?;
     let view = term.view();
     gauge(encoder, "apps", "Defined apps", view.root.apps_len())?;

@@ -10,10 +10,14 @@ use crate::{
         aging::Aging, end_times::EndTimes, fair_share::Shares, kept_room::Competition, maintenance::Maintenance,
         nodes::Nodes, queue::Queue,
     },
-    store::restore::{Check, Restore},
+    store::{
+        budget::Sizes,
+        restore::{Check, Restore},
+        shared::SharedParts,
+    },
     tasks::{attempts::Attempt, successors::ChainProgress},
 };
-use durable_core::{Effect, Machine, Outbox};
+use durable_core::{Effect, Machine, Outbox, StoreUsage};
 use imbl::{OrdMap, OrdSet};
 use proto_types::{
     AgentId, AgentInfo, FrameworkId, Now, OfferId, SchedulerEvent, TaskId, demand::OfferDetails, problem::Problem,
@@ -44,6 +48,10 @@ pub struct Config {
     pub keep: Duration,
     /// So many jobs that are over are remembered at most, with their elements.
     pub keep_max: usize,
+    /// The budget of the store.
+    pub store_bytes: u64,
+    /// Whether ended jobs move to an archive.
+    pub archives: bool,
     pub reconcile_every: Duration,
     /// Draws a key by which the tasks of one attempt know each other.
     pub key: Arc<dyn Fn() -> String + Send + Sync>,
@@ -123,6 +131,9 @@ pub struct View {
     /// The jobs with tasks whose state has been unknown for too long.
     pub(crate) unknown_tasks: OrdMap<JobId, crate::status::problems::UnknownTasks>,
     pub(crate) statistics: crate::Statistics,
+    /// The room that the jobs take which have not ended.
+    pub store_usage: StoreUsage,
+    pub(crate) to_archive: Arc<[JobId]>,
 }
 
 /// Everything that the framework knows and does, as one value: what happens goes in with the time, what is to be done
@@ -135,6 +146,8 @@ pub struct Batch {
     pub(crate) last: JobId,
     /// The jobs by the ids of their submissions.
     pub(crate) submissions: BTreeMap<String, JobId>,
+    pub(crate) sizes: Sizes,
+    pub(crate) shared: SharedParts,
     pub(crate) queue: Queue,
     pub(crate) charges: crate::scheduler::charges::Charges,
     pub(crate) dependencies: DependencyTracker,
@@ -183,6 +196,8 @@ impl Default for Config {
             lost_after: Duration::from_secs(300),
             keep: Duration::from_secs(7 * 86_400),
             keep_max: 200_000,
+            store_bytes: u64::MAX,
+            archives: false,
             reconcile_every: Duration::from_secs(600),
             key: Arc::new(String::new),
             derive_key: Arc::new(str::to_owned),
@@ -234,6 +249,7 @@ impl OfferPacing {
             | Input::Agents(_)
             | Input::RestoreCheck(_)
             | Input::StepFile(..)
+            | Input::Archived(_)
             | Input::Accounted(_) => false,
         }
     }
@@ -266,6 +282,7 @@ impl Machine for Batch {
             Input::Scheduler(event) => self.on_scheduler_event(event),
             Input::RestoreCheck(check) => self.on_restore_check(check),
             Input::Accounted(keys) => self.on_accounted(&keys),
+            Input::Archived(jobs) => self.on_archived(&jobs),
             Input::StepFile(key, steps) => self.on_step_file(key, steps),
             Input::AgentPartitions(partitions) => self.set_agent_partitions(partitions),
             Input::Secrets { job, values } => self.on_secrets(job, values),
@@ -282,6 +299,9 @@ impl Machine for Batch {
         }
         if is_tick {
             self.state_demands_on_tick();
+        }
+        if is_tick && self.pacing.ticked == now.monotonic {
+            self.choose_for_archive();
         }
         self.revive_or_suppress();
         self.view.needs_agents = self.needs_agents();
@@ -343,7 +363,14 @@ impl Batch {
     #[must_use]
     pub fn new(config: Config, now: Now) -> Self {
         Self {
-            view: View { sends_mail: config.sends_mail, users: Users::new(config.awaits_users), ..View::default() },
+            view: View {
+                sends_mail: config.sends_mail,
+                users: Users::new(config.awaits_users),
+                store_usage: StoreUsage::new(config.store_bytes),
+                ..View::default()
+            },
+            sizes: Sizes::new(config.store_bytes),
+            shared: SharedParts::default(),
             config,
             last: JobId(0),
             queue: Queue::default(),

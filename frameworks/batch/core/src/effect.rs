@@ -51,6 +51,9 @@ pub enum Refused {
     /// It cannot be done with this job as it is.
     #[error("{0}")]
     Conflict(String),
+    /// It may be possible in a moment.
+    #[error("{0}")]
+    Busy(String),
     /// The caller may not do it. The first words are Slurm's.
     #[error("Access/permission denied: {0}")]
     Forbidden(String),

@@ -25,6 +25,8 @@ pub enum Input {
     RestoreCheck(RestoreCheck),
     /// The accounting database has these records.
     Accounted(Vec<crate::accounting::RecordKey>),
+    /// The archive has these jobs of [`crate::View::to_archive`].
+    Archived(Vec<Arc<crate::Job>>),
     /// The steps in one of [`crate::View::step_files`]. Empty: it has none, or cannot be read.
     StepFile(crate::accounting::RecordKey, Vec<crate::slurm::StepRecord>),
     /// The partitions that the cluster's agents define, by the master's list.
@@ -56,6 +58,11 @@ pub enum Command {
     /// Carry out a submission, unless one with this id has already created a job. The answer then names that job.
     Once {
         id: String,
+        command: Box<Command>,
+    },
+    /// Carry out a command that names jobs which may have moved to the archive. This must enclose [`Self::As`].
+    With {
+        ended: Box<crate::EndedJobs>,
         command: Box<Command>,
     },
     Submit {

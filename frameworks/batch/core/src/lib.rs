@@ -84,5 +84,6 @@ pub use status::jobs::{JobDetail, JobSummary, RunDetail, TaskDetail};
 pub use status::problems::{Cluster, Findings, ProblemChecker};
 pub use status::progress::{Progress, Submitted};
 pub use status::statistics::Statistics;
+pub use store::archive::{EndedJobs, PackedJob};
 pub use store::restore::{Evidence, Restore, RestoreCheck, SeenTask};
 pub use tasks::redirection::Redirection;

@@ -1,11 +1,9 @@
 //! Writes the core's records to the accounting database, and reads them there.
 
 pub mod backup;
-mod exchange;
 mod read;
 mod write;
 
-pub(crate) use exchange::{RECORDS_PATH, RecordBatch};
 pub(crate) use read::{Unread, parse};
 
 use crate::Options;
@@ -15,11 +13,14 @@ use proto_types::{
     time::Wall,
     wording::count,
 };
-use std::{path::PathBuf, time::Duration};
+use std::{path::PathBuf, sync::Arc, time::Duration};
 use tokio::sync::{Mutex, watch};
 
 /// The time between two rounds of writing or copying. Records share a transaction, because each waits for the disk.
 const PAUSE: Duration = Duration::from_secs(1);
+
+/// Where standbys exchange records with the leader.
+pub(crate) const RECORDS_PATH: &str = "/v1/accounting/records";
 
 /// The SQLite file in an instance's directory.
 const FILE: &str = "history/accounting.sqlite";
@@ -47,6 +48,19 @@ impl Accounting {
             writing: Mutex::new(()),
             outage: watch::Sender::new(None),
         })
+    }
+
+    /// With PostgreSQL, copies the records of an earlier SQLite file there. It tries until that has worked.
+    pub(crate) async fn hand_over_file(self: Arc<Self>) {
+        let mut is_logged = false;
+        while !self.store.is_local() && self.file.exists() {
+            let copied = async { Box::pin(self.store.pull(&JobStore::new(&self.file, None, &self.framework)?)).await };
+            let Err(error) = copied.await else { return };
+            if !std::mem::replace(&mut is_logged, true) {
+                tracing::warn!(%error, "cannot copy the records of jobs; trying again");
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
     }
 
     /// The problem while this many records cannot be written.

@@ -2,7 +2,8 @@
 
 use super::{Api, Failure, body, caller::Identified, listing, openapi::route};
 use crate::{
-    accounting::{self, Accounting, RECORDS_PATH, RecordBatch, Unread, backup},
+    accounting::{self, Accounting, RECORDS_PATH, Unread, backup},
+    exchange::RecordBatch,
     term::Term,
 };
 use access::{Kind, Permission};
@@ -18,7 +19,7 @@ use batch_core::{
     accounting::{AccountingListing, UsageSum},
     listing::Selection,
 };
-use history::{Batch, Peer};
+use history::{Batch, JobRecord, Peer};
 use proffer_server::{
     gate::{self, Need, Route},
     openapi::{Description, list_of},
@@ -126,7 +127,7 @@ async fn jobs(
     let body = body::allowed(caller.require_lists(&term.view()), body)?;
     let selection = body::selection(body).await?;
     let permit = LISTINGS.acquire().await;
-    let (view, mut listing) = listing::list(&term, (&caller, &audited), &selection).await?;
+    let (view, mut listing) = listing::list(&term, (&caller, &audited), &selection, term.accounting.is_none()).await?;
     let records = match &term.accounting {
         Some(accounting) => Box::pin(accounting.records((&term, &view), (&caller, &selection), all_attempts)).await,
         None => Ok(Vec::new()),
@@ -161,7 +162,7 @@ async fn usage(
 async fn records(
     Extension(term): Extension<Arc<Term>>,
     Query(Position { store, after }): Query<Position>,
-) -> Result<Json<RecordBatch>, Failure> {
+) -> Result<Json<RecordBatch<JobRecord>>, Failure> {
     let batch = Box::pin(required(&term)?.store.read("", &store, after)).await;
     let Batch { store, entries, position } = batch.map_err(Unread::from)?;
     Ok(Json(RecordBatch { store, records: entries, position }))
@@ -171,15 +172,19 @@ async fn receive(
     Extension(term): Extension<Arc<Term>>,
     Extension(caller): Extension<gate::Caller>,
     request: Request,
-) -> Result<Json<RecordBatch>, Failure> {
-    let is_instance =
-        || caller.identity().kind == Kind::Service && caller.may(&Permission::Framework(term.role.as_str().to_owned()));
-    if !caller.is_unchecked() && !is_instance() {
-        return Err(Failure::new(StatusCode::FORBIDDEN, "only instances of the batch framework can add records"));
-    }
+) -> Result<Json<RecordBatch<JobRecord>>, Failure> {
+    require_instance(&term, &caller)?;
     let RecordBatch { store, records, .. } = body::json(request.into_body(), body::RECORDS, "batch of records").await?;
     let store = Box::pin(required(&term)?.store.receive(&store, records)).await.map_err(Unread::from)?;
     Ok(Json(RecordBatch { store, ..RecordBatch::default() }))
+}
+
+/// Refuses all but the other instances of this framework.
+pub(super) fn require_instance(term: &Term, caller: &gate::Caller) -> Result<(), Failure> {
+    let is_instance =
+        || caller.identity().kind == Kind::Service && caller.may(&Permission::Framework(term.role.as_str().to_owned()));
+    let refuse = || Failure::new(StatusCode::FORBIDDEN, "only instances of the batch framework can exchange records");
+    (caller.is_unchecked() || is_instance()).then_some(()).ok_or_else(refuse)
 }
 
 async fn page(

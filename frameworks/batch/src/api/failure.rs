@@ -49,6 +49,7 @@ impl From<Refused> for Failure {
             }
             Refused::NotFound(_) => Self::new(StatusCode::NOT_FOUND, message),
             Refused::Forbidden(_) => Self::new(StatusCode::FORBIDDEN, message),
+            Refused::Busy(_) => Self::not_ready(message),
             Refused::Conflict(_) => Self::new(StatusCode::CONFLICT, message),
         }
     }

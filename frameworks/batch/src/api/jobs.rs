@@ -9,8 +9,11 @@ use axum::{
     extract::{Path, Query},
     http::StatusCode,
 };
-use batch_core::{ANONYMOUS, Answer, Command, Job, JobDetail, JobId, JobSummary, Spec, Submitted, View, spec::Array};
+use batch_core::{
+    ANONYMOUS, Answer, Command, Job, JobDetail, JobId, JobSummary, Outcome, Spec, Submitted, View, spec::Array,
+};
 use framework_durable::now;
+use history::ArchiveFilter;
 use proffer_framework::Subject;
 use proffer_proto::v1::DemandExplanation;
 use serde::{Deserialize, de::DeserializeOwned};
@@ -115,9 +118,21 @@ pub(crate) async fn list(
             && filter.name.as_ref().is_none_or(|name| name == job.spec.title())
             && caller.sees(&view, job)
     };
-    let shown = view.jobs.values().filter(|job| is_wanted(job)).map(|job| view.show(job, now));
-    let in_state = |job: &JobSummary| filter.state.as_ref().is_none_or(|state| state.eq_ignore_ascii_case(&job.state));
-    let mut jobs: Vec<JobSummary> = shown.filter(in_state).collect();
+    let in_state = |job: &Job| filter.state.as_ref().is_none_or(|state| state.eq_ignore_ascii_case(job.state()));
+    let show = |job: &Job| (is_wanted(job) && in_state(job)).then(|| view.show(job, now));
+    let mut jobs: Vec<JobSummary> = view.jobs.values().filter_map(|job| show(job)).collect();
+    let is_ended = |state: &String| Outcome::ALL.iter().any(|outcome| outcome.name().eq_ignore_ascii_case(state));
+    if filter.state.as_ref().map_or(filter.all, is_ended) {
+        let owner = filter.user.as_deref().or(caller.only_user(&view)).map(str::to_owned);
+        let search = ArchiveFilter { owner, name: filter.name.clone(), ..ArchiveFilter::default() };
+        let numbers = term.archive.search(&view, search).await?;
+        let add = |job: Job| {
+            jobs.extend(show(&job));
+            Ok(())
+        };
+        term.archive.for_each(&numbers, add).await?;
+        jobs.sort_by_key(|job| job.id);
+    }
     let named = filter.name.as_ref().filter(|_| jobs.is_empty() && !caller.sees_all());
     if let Some(job) = named.and_then(|name| view.jobs.values().find(|job| job.spec.title() == name.as_str()))
         && let Err(refused) = audit::require_view(&audited, &caller, &view, job)
@@ -186,8 +201,8 @@ pub(crate) async fn show(
     Extension(audited): Extension<proffer_server::gate::Caller>,
     Query(Detail { brief }): Query<Detail>,
 ) -> Result<Json<JobDetail>, Failure> {
-    let view = term.view();
-    caller.require_lists(&view)?;
+    caller.require_lists(&term.view())?;
+    let view = term.view_with(&[id]).await?;
     view.jobs.get(&id).map_or(Ok(()), |job| audit::require_view(&audited, &caller, &view, job))?;
     let is_brief = brief && view.jobs.get(&id).is_some_and(|job| !job.is_over());
     let mut detail = if is_brief { view.brief(&caller, id, now())? } else { view.detail(&caller, id, now())? };

@@ -9,8 +9,9 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use batch_core::listing::Selection;
-use batch_core::{Caller, View, listing::Listing};
+use batch_core::{Caller, Job, View, listing::Listing};
 use framework_durable::now;
+use history::ArchiveFilter;
 use std::{sync::Arc, time::Duration};
 use tokio::{task::spawn_blocking, time::timeout};
 
@@ -23,6 +24,9 @@ const JOBS_TIMEOUT: Duration = Duration::from_millis(300);
 /// The longest wait for the steps of a job whose last report was lost.
 const STEPS_TIMEOUT: Duration = Duration::from_secs(5);
 
+/// The most archived jobs in one listing, which holds them all in memory.
+const ARCHIVED_MAX: usize = 50_000;
+
 pub(crate) async fn jobs(
     Extension(term): Extension<Arc<Term>>,
     Identified(caller): Identified,
@@ -31,19 +35,24 @@ pub(crate) async fn jobs(
 ) -> Result<Response, Failure> {
     let body = body::allowed(caller.require_lists(&term.view()), body)?;
     let selection = body::selection(body).await?;
-    let (_, listing) = list(&term, (&caller, &audited), &selection).await?;
+    let (_, listing) = list(&term, (&caller, &audited), &selection, true).await?;
     in_background(move || Ok(Json(listing).into_response())).await
 }
 
-/// Lists the jobs that the framework has, and returns the view that it has used.
+/// Lists the jobs that the framework has, and returns the view that it has used. Without `searches_archive`, only those
+/// archived jobs count that the selection names.
 pub(super) async fn list(
     term: &Term,
     (caller, audited): (&Caller, &proffer_server::gate::Caller),
     selection: &Selection,
+    searches_archive: bool,
 ) -> Result<(Arc<View>, Listing), Failure> {
     let agents = term.known_agents(AGENTS_AGE, JOBS_TIMEOUT).await.unwrap_or_default();
     await_steps(term, selection).await;
-    let view = term.view();
+    let mut view = term.view_with(&selection.jobs.iter().map(|target| target.number).collect::<Vec<_>>()).await?;
+    if searches_archive && selection.searches_ended_jobs() {
+        view = with_matches(term, view, caller, selection).await?;
+    }
     for (job, _) in selection.jobs.iter().filter_map(|target| view.resolve(target.number)) {
         audit::require_view(audited, caller, &view, job)?;
     }
@@ -54,6 +63,34 @@ pub(super) async fn list(
         Ok((view, listing.map_err(|error| Failure::new(StatusCode::BAD_REQUEST, error.to_string()))?))
     })
     .await
+}
+
+/// The view with the archived jobs that may match.
+async fn with_matches(
+    term: &Term,
+    view: Arc<View>,
+    caller: &Caller,
+    selection: &Selection,
+) -> Result<Arc<View>, Failure> {
+    let (now_ms, owner) = (now().wall.0, caller.only_user(&view).map(str::to_owned));
+    let filter =
+        ArchiveFilter { from_ms: selection.period.first_and_last(now_ms).0, owner, ..ArchiveFilter::default() };
+    let (numbers, mut all) = (term.archive.search(&view, filter).await?, View::clone(&view));
+    let add = |job: Job| {
+        if selection.admits_job(&job, now_ms) {
+            all.add_archived(job);
+        }
+        let why = || {
+            format!("more than {ARCHIVED_MAX} ended jobs are selected; select fewer by id, user or time, or use sacct")
+        };
+        if all.jobs.len() > view.jobs.len() + ARCHIVED_MAX {
+            Err(Failure::new(StatusCode::BAD_REQUEST, why()))
+        } else {
+            Ok(())
+        }
+    };
+    term.archive.for_each(&numbers, add).await?;
+    Ok(Arc::new(all))
 }
 
 /// Waits while the steps of a selected job that has ended are still being read from its sandbox.

@@ -4,6 +4,7 @@
 //! it is stored. A standby passes requests on to the leader.
 
 mod accounting;
+mod archive;
 mod audit;
 mod body;
 mod caller;
@@ -77,6 +78,7 @@ pub(crate) fn router(api: Api) -> Router {
         .route(framework_durable::dry_run::PATH, post(dry_run::answer))
         .route(framework_durable::dry_run::OLD_PATH, post(dry_run::answer))
         .merge(accounting::router())
+        .merge(archive::router())
         .merge(console::router())
         .route_layer(middleware::from_fn_with_state(api.clone(), forward_to_leader))
         .route_layer(middleware::from_fn(caller::identify))

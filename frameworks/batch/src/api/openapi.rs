@@ -78,6 +78,7 @@ pub fn openapi() -> Description {
     );
     super::policy::describe(api);
     super::accounting::describe(api);
+    super::archive::describe(api);
     framework_durable::openapi::describe(api);
     description
 }

@@ -55,10 +55,12 @@ pub(crate) async fn wait(
     let (mut views, start) = (term.views(), Instant::now());
     // A client that waits for the end starts no steps.
     let derive_key = (!matches!(until, Until::Over)).then(|| Arc::clone(&term.derive_key));
+    let archive = term.archive.clone();
     // The wait ends with the term, which this request must not keep alive.
     drop(term);
     loop {
         let view = Arc::clone(&views.borrow_and_update());
+        let view = archive.with_jobs(view, &[id]).await?;
         let progress = view.progress(&caller, id, derive_key.as_ref())?;
         let is_reached = matches!(
             (until, &progress),

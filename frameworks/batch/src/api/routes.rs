@@ -39,7 +39,15 @@ pub fn routes() -> Table {
     Table {
         split,
         ..Table::new(
-            &[&api[..], &super::accounting::ROUTES, &backup::ROUTES, &console::ROUTES, &web_console::ROUTES].concat(),
+            &[
+                &api[..],
+                &super::accounting::ROUTES,
+                &super::archive::ROUTES,
+                &backup::ROUTES,
+                &console::ROUTES,
+                &web_console::ROUTES,
+            ]
+            .concat(),
         )
     }
 }

@@ -1,6 +1,6 @@
 //! Stores a core's writes, and holds back its actions and views until the writes are stored.
 
-use super::storage::{Exporter, Storage, Ticket, Written};
+use super::storage::{Exporter, Storage, StoreBudget, Ticket, Written};
 use coordination::{Objects, objects::CommitError};
 use durable_core::{Action, CommitNumber, Effect, Machine};
 use proffer_framework::Handle;
@@ -30,10 +30,10 @@ pub struct DurableCore<M: Machine> {
 impl<M: Machine> DurableCore<M> {
     /// Keeps a core that was rebuilt from these. It wakes the driver when something was stored.
     #[must_use]
-    pub fn new(core: M, objects: Objects, waker: Handle) -> Self {
+    pub fn new(core: M, objects: Objects, budget: StoreBudget, waker: Handle) -> Self {
         Self {
             core,
-            storage: Storage::new(objects, waker),
+            storage: Storage::new(objects, budget, waker),
             held: VecDeque::new(),
             deferred: VecDeque::new(),
             commits: VecDeque::new(),
@@ -253,7 +253,7 @@ mod tests {
         let store = Embedded::objects(directory.to_owned());
         let (objects, _lease) = Objects::begin(&store, Candidate::default()).await.unwrap();
         let waker = proffer_framework::Framework::builder("test").build().unwrap().handle();
-        DurableCore::new(Echo::default(), objects, waker)
+        DurableCore::new(Echo::default(), objects, StoreBudget { bytes: 1000, owner_of: |key| key }, waker)
     }
 
     /// Goes on until something may be done; with it, what is shown by then.
@@ -280,7 +280,7 @@ mod tests {
         durable.apply("b".to_owned());
         durable.apply("c".to_owned());
         assert_eq!(next(&mut durable).await, (Said("b".to_owned()), Some(3)));
-        assert_eq!(durable.held(), 1);
+        assert_eq!((durable.held(), durable.exporter().usage().total()), (1, 3 * 34));
         durable.close().await;
         let store = Embedded::objects(directory.path().to_owned());
         let (objects, _lease) = Objects::begin(&store, Candidate::default()).await.unwrap();

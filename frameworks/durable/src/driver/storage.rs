@@ -2,8 +2,9 @@
 
 use coordination::{
     ObjectChange, Objects,
-    objects::{CommitError, Expected, Operation},
+    objects::{CommitError, Expected, Operation, stored_bytes},
 };
+use durable_core::StoreUsage;
 use proffer_framework::Handle;
 use proto_types::{ClusterId, Epoch};
 use std::{
@@ -11,13 +12,46 @@ use std::{
     time::{Duration, Instant},
 };
 use tokio::{
-    sync::{mpsc, oneshot},
+    sync::{mpsc, oneshot, watch},
     task::JoinHandle,
 };
 
 /// Numbers what was pushed, from 1.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Ticket(u64);
+
+/// How much a framework may store, and whose its objects are.
+#[derive(Debug, Clone, Copy)]
+pub struct StoreBudget {
+    pub bytes: u64,
+    /// The owner of the object with this key. Empty: it has none.
+    pub owner_of: fn(&str) -> &str,
+}
+
+impl StoreBudget {
+    /// For a framework whose core keeps its own budget.
+    pub const UNLIMITED: Self = Self { bytes: u64::MAX, owner_of: |_| "" };
+
+    fn usage_of(self, objects: &Objects) -> StoreUsage {
+        let (mut usage, now) = (StoreUsage::new(self.bytes), crate::now().wall);
+        for (key, object) in objects.list("") {
+            usage.change((self.owner_of)(key), 0, stored_bytes(key, &object.value), now);
+        }
+        usage
+    }
+
+    fn count(self, batch: &[Operation], objects: &Objects, usage: &mut StoreUsage) {
+        let now = crate::now().wall;
+        for operation in batch {
+            let (key, after) = match operation {
+                Operation::Put { key, value, .. } => (key, stored_bytes(key, value)),
+                Operation::Delete { key, .. } => (key, 0),
+            };
+            let before = objects.get(key).map_or(0, |object| stored_bytes(key, &object.value));
+            usage.change((self.owner_of)(key), before, after, now);
+        }
+    }
+}
 
 /// What became of a batch.
 #[derive(Debug)]
@@ -40,11 +74,15 @@ pub(crate) struct Export {
     pub(crate) objects: Vec<ObjectChange>,
 }
 
-/// Asks the writer for an export, which it makes between two batches.
+/// Asks the writer for an export, which it makes between two batches, and for the size of the store.
 #[derive(Debug, Clone)]
-pub(crate) struct Exporter(mpsc::Sender<oneshot::Sender<Export>>);
+pub(crate) struct Exporter(mpsc::Sender<oneshot::Sender<Export>>, watch::Receiver<StoreUsage>);
 
 impl Exporter {
+    pub(crate) fn usage(&self) -> StoreUsage {
+        self.1.borrow().clone()
+    }
+
     /// None: the term has ended.
     pub(crate) async fn export(self) -> Option<Export> {
         let (answer, export) = oneshot::channel();
@@ -72,11 +110,13 @@ pub(crate) struct Storage {
 
 impl Storage {
     /// Writes into these. It wakes the driver when a batch is done.
-    pub(crate) fn new(objects: Objects, waker: Handle) -> Self {
+    pub(crate) fn new(objects: Objects, budget: StoreBudget, waker: Handle) -> Self {
         let (batches, queue) = mpsc::channel(1);
         let (answers, results) = mpsc::channel(1);
         let (requests, exports) = mpsc::channel(1);
-        let (writer, exporter) = (tokio::spawn(write(objects, queue, exports, answers, waker)), Exporter(requests));
+        let (usage, counted) = watch::channel(budget.usage_of(&objects));
+        let writer = tokio::spawn(write(objects, (budget, usage), queue, exports, answers, waker));
+        let exporter = Exporter(requests, counted);
         let [last, sent, due] = [Ticket(0); 3];
         Self { batches, results, pending: BTreeMap::new(), last, sent, due, busy: false, writer, exporter }
     }
@@ -142,6 +182,7 @@ impl Storage {
 
 async fn write(
     mut objects: Objects,
+    (budget, usage): (StoreBudget, watch::Sender<StoreUsage>),
     mut batches: mpsc::Receiver<(Vec<Operation>, Ticket)>,
     mut exports: mpsc::Receiver<oneshot::Sender<Export>>,
     answers: mpsc::Sender<Written>,
@@ -158,6 +199,7 @@ async fn write(
             }
         };
         let Some((batch, ticket)) = next else { break };
+        usage.send_modify(|usage| budget.count(&batch, &objects, usage));
         let begin = Instant::now();
         let answer = match objects.commit(batch).await {
             Ok(_) => Written::Stored { ticket, took: begin.elapsed() },

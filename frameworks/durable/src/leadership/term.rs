@@ -89,6 +89,11 @@ impl<V, M> Term<V, M> {
         self.exporter.get().cloned()
     }
 
+    /// What the store holds, by the framework's [`crate::StoreBudget`].
+    pub fn store_usage(&self) -> crate::StoreUsage {
+        self.exporter.get().map_or_else(|| crate::StoreUsage::new(u64::MAX), Exporter::usage)
+    }
+
     pub const fn inbox(&self) -> &Inbox<M> {
         &self.inbox
     }

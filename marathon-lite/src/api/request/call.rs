@@ -137,6 +137,8 @@ impl Call {
     pub(crate) async fn ask(&self, term: &Term, command: Command, notice: Option<Notice>) -> Result<Answer, Failure> {
         audit::describe(&self.caller, &command);
         if let Command::Edit { edit, .. } = &command {
+            let refuse = |full| Failure::new(StatusCode::UNPROCESSABLE_ENTITY, format!("{full}; remove apps first"));
+            crate::leader::store_budget::admit(&term.store_usage(), &self.caller, edit).map_err(refuse)?;
             Box::pin(crate::api::secrets::take_those_in(term, self, edit)).await?;
             Box::pin(crate::master::volume_agents::describe(term, &self.caller, edit)).await;
         }

@@ -180,3 +180,28 @@ async fn postgres_has_every_element_once_after_a_kill_and_an_outage() -> Result<
     postgres.select("TRUNCATE job_records, job_usage").await?;
     site.check_backup(&history).await
 }
+
+#[harness::test(multi_thread)]
+async fn ended_jobs_leave_a_small_store_and_the_next_leader_still_finds_them() -> Result<()> {
+    let (zookeeper, mut site) = tokio::try_join!(Ensemble::start(1), Box::pin(Site::start()))?;
+    let flags = format!("--zk {} --zk-session-timeout 4s --store-mib 4", zookeeper.address("/batch"));
+    let (leader, _standby) = (site.batch("first", &flags).await?, site.batch("second", &flags).await?);
+    site.shell("mkdir -m 777 ran").await?;
+    // Together, these jobs are larger than the store.
+    let submit = "BIG=$(head -c 75000 /dev/urandom | base64 -w 0) sbatch -Q -o /dev/null --mem 64";
+    for _ in 0..10 {
+        let job = format!("{submit} --wrap 'echo ${{#BIG}} >>ran/$SLURM_JOB_ID'");
+        site.shell(&format!("for _ in 1 2 3 4 5; do {job} || exit; done")).await?;
+        site.prints("squeue -h | wc -l | sed s/^/=/", "=0").await?;
+    }
+    leader.signal(Signal::SIGKILL)?;
+    site.prints("scontrol show job 1 | grep -o 'JobState=[A-Z]*'", "COMPLETED").await?;
+    assert_eq!(site.shell("squeue -h -t all | wc -l").await?, "50");
+    site.shell("sbatch -Q -W -o /dev/null --mem 64 --dependency afterok:2 --wrap true && scontrol requeue 1").await?;
+    site.prints("cat ran/1", "100000\n100000").await?;
+
+    let refusal = site.shell(&format!("while {submit} --hold --wrap true 2>&1; do :; done")).await?;
+    assert!(refusal.contains("MiB"), "{refusal}");
+    site.shell("scancel --me").await?;
+    site.prints(&format!("{submit} --wrap true && echo accepted"), "accepted").await
+}

@@ -184,6 +184,7 @@ async fn write_script(client: &BatchClient, words: &[String]) -> Result<(), Fail
     if file == "-" {
         return print(&script);
     }
-    std::fs::write(&file, script).map_err(|error| Failure::Other(format!("cannot write {file}: {error}")))?;
+    std::fs::write(&file, script.as_bytes())
+        .map_err(|error| Failure::Other(format!("cannot write {file}: {error}")))?;
     print(&format!("batch script for job {} written to {file}\n", target.number))
 }

@@ -78,14 +78,14 @@ impl Submission {
         let options = head.options.overridden_by(of_variables).overridden_by(line);
         let options = if is_for_slurm { distribution::complete(options, own)? } else { options };
         options.check()?;
-        let mut spec = Spec { script, ..settings::general(&options)? };
+        let mut spec = Spec { script: script.map(Into::into), ..settings::general(&options)? };
         // A container has neither the submitter's files nor a supervisor.
         if is_for_slurm && spec.docker.is_none() && !options.has(OptionName::Sandbox) {
             settings::add_slurm(&mut spec, &options, words.first())?;
         }
         amounts::add(&mut spec, &options)?;
         let mail_note = policy::add(&mut spec, &options)?;
-        spec.environment = environment::of_job(&spec, &options, own)?;
+        spec.environment = environment::of_job(&spec, &options, own)?.into();
         if spec.slurm.is_some() && options.has(OptionName::Overcommit) {
             // The job has the cpus of one task per agent. Its variables keep the number of tasks for `srun`.
             (spec.tasks, spec.tasks_per_node) = (None, None);

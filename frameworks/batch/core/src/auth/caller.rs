@@ -199,7 +199,9 @@ impl Batch {
             Command::Submit { user, spec } | Command::Test { user, spec } => {
                 return caller.authorise_submission(view, user, spec);
             }
-            Command::As { command, .. } | Command::Once { command, .. } => return self.authorise(caller, command),
+            Command::As { command, .. } | Command::Once { command, .. } | Command::With { command, .. } => {
+                return self.authorise(caller, command);
+            }
             Command::ApplyPolicy(_) => return caller.require_operator(view, "change the policy"),
             // The report has the job's key.
             Command::RecordSteps { .. } => return Ok(()),

@@ -29,6 +29,13 @@ impl Users {
         Self { is_awaited, ..Self::default() }
     }
 
+    /// Adds what is known about the users of jobs that return from the archive.
+    pub(crate) fn add_missing(&mut self, states: BTreeMap<String, UserState>) {
+        for (id, state) in states {
+            Arc::make_mut(&mut self.states).entry(id).or_insert(state);
+        }
+    }
+
     pub(super) fn is_removed(&self, id: &str) -> bool {
         self.states.get(id) == Some(&UserState::Removed) || self.successor(id).is_some()
     }
@@ -46,6 +53,11 @@ impl Job {
         self.submitter.as_deref().map_or(Some(&self.user), Owner::user)
     }
 
+    /// The ids of the users whose removal keeps it from starting.
+    pub fn users(&self) -> impl Iterator<Item = &str> {
+        [Some(self.user.as_str()), self.responsible_user()].into_iter().flatten().filter(|id| !id.contains(':'))
+    }
+
     fn require_permissions_of(&self, identity: &Identity) -> Result<(), Forbidden> {
         identity.require(&Permission::Jobs)?;
         // Without a record of the submitter, an administrator may have chosen the Unix user.
@@ -61,8 +73,7 @@ impl View {
     /// The ids of the users that [`crate::Input::Users`] has to cover. Ended jobs count, because they can be requeued.
     #[must_use]
     pub fn users(&self) -> BTreeSet<&str> {
-        let named = self.jobs.values().flat_map(|job| [Some(job.user.as_str()), job.responsible_user()]);
-        named.flatten().filter(|id| !id.contains(':')).collect()
+        self.jobs.values().flat_map(|job| job.users()).collect()
     }
 
     /// Why a job may not start any more, although its submission was allowed.

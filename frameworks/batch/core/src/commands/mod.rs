@@ -44,12 +44,13 @@ impl Batch {
     }
 
     /// Carries out a command that its caller may give.
-    fn command_of(&mut self, caller: &Caller, command: Command) -> Result<Answer, Refused> {
+    pub(crate) fn command_of(&mut self, caller: &Caller, command: Command) -> Result<Answer, Refused> {
         match command {
             Command::As { caller, mut command } => {
                 self.authorise(&caller, &mut command)?;
                 self.command_of(&caller, *command)
             }
+            Command::With { ended, command } => self.command_with(caller, *ended, *command),
             Command::Once { id, command } => self.submit_once(caller, id, *command),
             Command::Submit { user, spec } => {
                 let spec = self.checked_spec(&user, *spec)?;
@@ -102,6 +103,7 @@ impl Batch {
         if spec.schedule.as_ref().is_some_and(|schedule| schedule.next(self.now.wall.0).is_none()) {
             return Err(invalid("schedule", "all scheduled times are in the past"));
         }
+        self.require_room(user, &spec)?;
         Ok(spec)
     }
 
@@ -110,7 +112,7 @@ impl Batch {
         for dependency in &mut dependencies.jobs {
             *dependency = self.checked(*dependency)?;
         }
-        Ok(())
+        self.require_room_again(dependencies.jobs.iter().map(|dependency| dependency.job))
     }
 
     /// A dependency with the number of an element replaced by its job and index.
@@ -261,6 +263,7 @@ impl Batch {
         if job.is_interactive() {
             return Err(Refused::Conflict(format!("job {id} is interactive; only jobs with a script can be requeued")));
         }
+        self.require_room_again(job.spec.dependency.jobs.iter().map(|dependency| dependency.job).chain([id]))?;
         let chosen = match elements {
             Some(elements) => self.chosen(&job, elements)?,
             None => job.elements.keys().copied().collect(),

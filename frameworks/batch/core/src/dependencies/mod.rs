@@ -64,6 +64,7 @@ impl Batch {
                 self.notify_aftercorr(element);
                 self.notify_dependents(element.job, Some(element.index));
             } else if let Some(id) = self.dependencies.touched.pop_first() {
+                self.count_job(id);
                 self.index(id);
                 self.update_queue(id);
                 self.notify_dependents(id, None);

@@ -18,7 +18,7 @@ impl Batch {
     pub(crate) fn change_job(&mut self, id: JobId, change: impl FnOnce(&mut Job)) {
         let Some(job) = self.view.jobs.get_mut(&id) else { return };
         change(Arc::make_mut(job));
-        self.outbox.put(&Key::Job(id), crate::store::job(job));
+        self.store_job(id);
         self.dependencies.touch(id);
     }
 

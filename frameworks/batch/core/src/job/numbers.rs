@@ -12,7 +12,8 @@ impl Job {
     }
 
     /// The highest number that the job takes.
-    pub(crate) fn last_number(&self) -> JobId {
+    #[must_use]
+    pub fn last_number(&self) -> JobId {
         JobId(self.number(self.spec.array.as_ref().map_or(0, |array| array.bounds().1)))
     }
 

@@ -107,8 +107,17 @@ pub(super) fn times(job: &Job, element: Option<&Element>) -> (Option<u64>, Optio
 }
 
 impl Selection {
+    /// Whether it names no job, and a job that has ended could match.
+    #[must_use]
+    pub fn searches_ended_jobs(&self) -> bool {
+        let has_ended = |states: &Vec<State>| states.iter().any(|state| matches!(state, State::Ended(_)));
+        self.jobs.is_empty()
+            && (matches!(self.period, Period::Between(..)) || self.states.as_ref().is_none_or(has_ended))
+    }
+
     /// Whether any row of the job can match.
-    pub(super) fn admits_job(&self, job: &Job, now_ms: u64) -> bool {
+    #[must_use]
+    pub fn admits_job(&self, job: &Job, now_ms: u64) -> bool {
         let has = |wanted: &BTreeSet<String>, value: &str| wanted.is_empty() || wanted.contains(value);
         job.ended_ms().is_none_or(|end| end >= self.bounds(now_ms).0)
             && (has(&self.users, &job.user) || has(&self.users, access::name_of(&job.user)))

@@ -32,16 +32,13 @@ impl Batch {
         let job = Job { submitter, ..Job::new(id, user, self.now.wall.0, spec) };
         self.last = job.last_number();
         self.outbox.put(&Key::Last, self.last.to_string().into_bytes());
-        self.outbox.put(&Key::Job(id), crate::store::job(&job));
-        if let Some(script) = job.spec.long_script() {
-            self.outbox.put(&Key::Script(id), script.as_bytes().to_vec());
-        }
         if let Some(begin) = job.spec.begin_ms {
             self.queue.wake_at(begin, ElementId { job: id, index: 0 });
         }
         self.record_submission(&job);
         self.view.statistics.submitted += 1;
         self.view.jobs.insert(id, Arc::new(job));
+        self.store_job(id);
         self.await_next_time(id);
         self.dependencies.touch(id);
         id

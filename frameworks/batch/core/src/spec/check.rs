@@ -25,8 +25,8 @@ impl Spec {
         if self.environment.keys().any(|name| name.is_empty() || name.contains(['=', '\0'])) {
             return wrong("environment", "a name must not be empty or contain =");
         }
-        let texts = self.command.iter().chain(&self.script).chain(self.environment.values()).chain(&self.directory);
-        if texts.chain(&self.output).chain(&self.error).any(|text| text.contains('\0')) {
+        let texts = self.command.iter().chain(self.environment.values()).chain(&self.directory).chain(&self.output);
+        if texts.chain(&self.error).map(String::as_str).chain(self.script.as_deref()).any(|text| text.contains('\0')) {
             return wrong("command", "must not contain a NUL character");
         }
         if self.dependency.any && (self.dependency.singleton || !self.dependency.aftercorr_jobs().is_empty()) {
@@ -126,7 +126,7 @@ impl Spec {
 
     /// The least number of bytes that describe all tasks of one element.
     fn launch_weight(&self) -> usize {
-        let bare = self.weight() - self.script.as_ref().map_or(0, String::len);
+        let bare = self.weight() - self.script.as_deref().map_or(0, str::len);
         let first = bare + self.inline_script().map_or(0, str::len);
         if !self.has_launcher() {
             return self.tasks() as usize * first;

@@ -4,6 +4,7 @@ mod array;
 mod check;
 mod constraint;
 mod dependency;
+mod environment;
 mod growth;
 mod mail;
 mod names;
@@ -17,6 +18,7 @@ mod strategy;
 pub use array::{Array, ELEMENTS_MAX, InvalidArray};
 pub use constraint::{InvalidConstraint, NodeConstraint};
 pub use dependency::{Condition, Dependencies, Dependency, InvalidDependency};
+pub use environment::Environment;
 pub use growth::RetryGrowth;
 pub use mail::{InvalidMail, Mail, MailType};
 pub use schedule::{InvalidSchedule, Schedule};
@@ -28,7 +30,7 @@ pub use strategy::JobStrategy;
 use crate::slurm::{Memory, Slurm};
 use proto_types::{Resource, ResourceName, Resources, Scalar, retry::Backoff};
 use serde::{Deserialize, Serialize};
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use utoipa::ToSchema;
 
 /// The most tasks that one element of a job may have: all of them are launched by one call.
@@ -48,12 +50,14 @@ pub struct Spec {
     pub command: Vec<String>,
     /// The text of a script, whose first line names its interpreter. Default: none.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub script: Option<String>,
+    #[schema(value_type = Option<String>)]
+    pub script: Option<Arc<str>>,
     /// Which tasks run the command. Default: `first` with a script, otherwise `all`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub starts: Option<Starts>,
     /// Environment variables by name. Default: none.
-    pub environment: BTreeMap<String, String>,
+    #[schema(value_type = BTreeMap<String, String>)]
+    pub environment: Environment,
     /// Variables with the values of stored secrets or configuration files: by name, a source such as `secret:/shop/pw` or
     /// `config:/shop/job.conf@3`. A source without a version gets the current one at submission. Default: none.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -205,7 +209,7 @@ impl Default for Spec {
             command: Vec::new(),
             script: None,
             starts: None,
-            environment: BTreeMap::new(),
+            environment: Environment::default(),
             secret_environment: BTreeMap::new(),
             secret_files: BTreeMap::new(),
             directory: None,
@@ -320,11 +324,11 @@ impl Spec {
     /// About how many bytes describe one of its tasks.
     #[must_use]
     pub fn weight(&self) -> usize {
-        let variables = self.environment.iter().map(|(name, value)| name.len() + value.len());
-        let texts = [&self.script, &self.directory, &self.output, &self.error, &self.docker, &self.run_as];
+        let texts = [&self.directory, &self.output, &self.error, &self.docker, &self.run_as];
         let words =
             self.command.iter().chain(texts.into_iter().flatten()).chain([&self.name]).map(|word| word.len() + 1);
-        TASK_BYTES + variables.chain(words).sum::<usize>()
+        let script = self.script.as_ref().map_or(0, |script| script.len() + 1);
+        TASK_BYTES + self.environment.bytes() + script + words.sum::<usize>()
     }
 
     #[must_use]

@@ -157,7 +157,7 @@ impl View {
             begun_ms: job.begun_ms,
             ended_ms: job.ended_ms(),
             elements: job.counts(),
-            why: self.why(job.id, now),
+            why: self.why_of(job, now),
             failures: job.failures,
             last_failure: job.last_failure.clone(),
         }

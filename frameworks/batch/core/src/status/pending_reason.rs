@@ -14,7 +14,12 @@ impl View {
     /// Why a job, or what is left of it, is not running, or was cancelled; none: there is nothing to say, or no such job.
     #[must_use]
     pub fn why(&self, id: JobId, now: Now) -> Option<String> {
-        let job = self.jobs.get(&id)?;
+        self.why_of(self.jobs.get(&id)?, now)
+    }
+
+    /// The same for a job that may be in the archive.
+    pub(crate) fn why_of(&self, job: &Job, now: Now) -> Option<String> {
+        let id = job.id;
         if job.tally.waiting() == 0 {
             return cancelled(job);
         }

@@ -1,16 +1,18 @@
 //! The stored objects and their keys. The format is JSON. Missing fields have their defaults, so that the objects of
 //! earlier versions can be read.
 
+pub(crate) mod archive;
+pub(crate) mod budget;
+pub(crate) mod job;
 pub(crate) mod recover;
 pub(crate) mod restore;
 mod retention;
+pub(crate) mod shared;
 
-use crate::{
-    Cancelled, Element, ElementId, Job, JobId, Spec, listing::ranges, scheduler::fair_share::Usage, spec::PLACEHOLDER,
-};
+use crate::{Element, ElementId, JobId, scheduler::fair_share::Usage};
 use durable_core::RESTORED_KEY;
-use serde::{Deserialize, Serialize};
-use std::{borrow::Cow, fmt};
+use serde::Serialize;
+use std::fmt;
 
 /// The key of an object.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,6 +27,8 @@ pub(crate) enum Key {
     Job(JobId),
     /// The script of a job, if it is long. It is written once.
     Script(JobId),
+    /// A script or an environment that several jobs of one owner may have.
+    Shared(u64),
     /// An element that was begun or is over.
     Element(ElementId),
     Usage(String),
@@ -34,35 +38,6 @@ pub(crate) enum Key {
     Node(String),
     /// The record of an attempt that its element no longer describes.
     Record(crate::accounting::RecordKey),
-}
-
-/// A job as it is stored.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct StoredJob<'a> {
-    pub(crate) user: Cow<'a, str>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) submitter: Option<Cow<'a, str>>,
-    pub(crate) submitted_ms: u64,
-    pub(crate) spec: Cow<'a, Spec>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) cancelled: Option<Cancelled>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) cancelled_by: Option<u32>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) next_ms: Option<u64>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) last_run: Option<JobId>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) submission: Option<String>,
-    /// The indices of the elements that are held by themselves.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub(crate) held_elements: String,
-    /// Whether an administrator holds the whole job.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) admin_held: bool,
-    /// The indices of the elements that an administrator holds by themselves.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub(crate) admin_held_elements: String,
 }
 
 impl Key {
@@ -81,6 +56,7 @@ impl Key {
             },
             Some(("jobs", id)) => Some(Self::Job(id.parse().ok()?)),
             Some(("scripts", id)) => Some(Self::Script(id.parse().ok()?)),
+            Some(("shared", number)) => Some(Self::Shared(number.parse().ok()?)),
             Some(("records", key)) => Some(Self::Record(crate::accounting::RecordKey::parse(key)?)),
             Some(("nodes", host)) => Some(Self::Node(host.to_owned())),
             Some(("usage", user)) => Some(Self::Usage(user.to_owned())),
@@ -105,33 +81,13 @@ impl fmt::Display for Key {
             Self::Restore => f.write_str("last-restore"),
             Self::Job(id) => write!(f, "jobs/{id}"),
             Self::Script(id) => write!(f, "scripts/{id}"),
+            Self::Shared(number) => write!(f, "shared/{number}"),
             Self::Element(ElementId { job, index }) => write!(f, "elements/{job}/{index}"),
             Self::Record(key) => write!(f, "records/{key}"),
             Self::Node(host) => write!(f, "nodes/{host}"),
             Self::Usage(user) => write!(f, "usage/{user}"),
         }
     }
-}
-
-pub(crate) fn job(job: &Job) -> Vec<u8> {
-    let spec = match job.spec.long_script() {
-        Some(_) => Cow::Owned(Spec { script: Some(PLACEHOLDER.to_owned()), ..Spec::clone(&job.spec) }),
-        None => Cow::Borrowed(&*job.spec),
-    };
-    json(&StoredJob {
-        user: Cow::Borrowed(&job.user),
-        submitter: job.submitter.as_deref().map(Cow::Borrowed),
-        submitted_ms: job.submitted_ms,
-        spec,
-        cancelled: job.cancelled.clone(),
-        cancelled_by: job.cancelled_by,
-        next_ms: job.next_ms,
-        last_run: job.last_run,
-        submission: job.submission.clone(),
-        held_elements: ranges(&job.held_elements.iter().copied().collect::<Vec<_>>()),
-        admin_held: job.admin_holds.all,
-        admin_held_elements: ranges(&job.admin_holds.elements.iter().copied().collect::<Vec<_>>()),
-    })
 }
 
 pub(crate) fn element(element: &Element) -> Vec<u8> {

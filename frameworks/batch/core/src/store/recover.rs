@@ -1,19 +1,22 @@
 //! Rebuilds a new leader's state from the stored objects.
 
-use super::{Key, StoredJob};
+use super::{Key, job::StoredJob};
 use crate::{
-    Batch, Config, Element, ElementId, Job, JobId, Phase,
-    scheduler::placement::Shape,
-    spec::{Array, InvalidArray},
+    Batch, Config, Element, ElementId, JobId, Phase,
+    spec::InvalidArray,
     tasks::attempts::{Attempt, RankState},
 };
 use durable_core::Unreadable;
 use proto_types::{FrameworkId, Now, ids::InvalidId};
 use serde_json::from_slice;
-use std::{num::ParseIntError, str::Utf8Error, sync::Arc};
+use std::{collections::BTreeMap, num::ParseIntError, str::Utf8Error, sync::Arc};
 
 #[derive(Debug, thiserror::Error)]
-enum Malformed {
+pub(super) enum Malformed {
+    #[error("it has no description")]
+    NoDescription,
+    #[error("its part shared/{0} is missing")]
+    NoPart(u64),
     #[error(transparent)]
     Text(#[from] Utf8Error),
     #[error(transparent)]
@@ -26,10 +29,12 @@ enum Malformed {
     Number(#[from] ParseIntError),
 }
 
-/// Objects that belong to a job, which may be read after them.
+/// Objects that can only be completed once all are read.
 #[derive(Default)]
 struct Parts {
-    scripts: Vec<(JobId, String)>,
+    /// Each with the size of its object.
+    jobs: Vec<(JobId, Box<StoredJob<'static>>, usize)>,
+    scripts: BTreeMap<JobId, Arc<str>>,
     elements: Vec<(ElementId, Element)>,
 }
 
@@ -48,9 +53,12 @@ impl Batch {
             is_restored |= name == Key::Restored;
             batch.recover_object(name, bytes, &mut parts).map_err(|why| Unreadable::new(&key, &why))?;
         }
-        for (id, script) in parts.scripts {
-            batch.recover_script(id, script);
+        for (id, stored, bytes) in parts.jobs {
+            let script = parts.scripts.remove(&id);
+            batch.recover_record_of(id, *stored, bytes, script).map_err(|why| Unreadable::new(&Key::Job(id), &why))?;
         }
+        // An earlier release forgets a job without its script.
+        parts.scripts.into_keys().for_each(|id| batch.outbox.remove(&Key::Script(id)));
         for (id, element) in parts.elements {
             batch.recover_element(id, element);
         }
@@ -62,6 +70,7 @@ impl Batch {
         batch.account_recovered();
         batch.on_policy_change();
         batch.propagate_changes();
+        batch.stop_sharing_if_possible();
         batch.check.last_recovered = Some(batch.last);
         if is_restored {
             batch.outbox.remove(&Key::Restored);
@@ -71,19 +80,25 @@ impl Batch {
         Ok(batch)
     }
 
-    fn recover_script(&mut self, id: JobId, script: String) {
-        // An earlier release forgets a job without its script.
-        let Some(job) = self.view.job_mut(id) else { return self.outbox.remove(&Key::Script(id)) };
-        Arc::make_mut(&mut job.spec).script = Some(script);
-        job.shape = Arc::new(Shape::of(&job.spec));
+    fn recover_record_of(
+        &mut self,
+        id: JobId,
+        mut stored: StoredJob<'_>,
+        bytes: usize,
+        script: Option<Arc<str>>,
+    ) -> Result<(), Malformed> {
+        let (mut spec, shared) = stored.take_spec().ok_or(Malformed::NoDescription)?;
+        self.shared.recover_use(id, &mut spec, shared).map_err(Malformed::NoPart)?;
+        let bytes = bytes + script.as_deref().map_or(0, str::len);
+        spec.script = script.or(spec.script);
+        self.show_job(Arc::new(stored.into_job(id, spec)?));
+        self.count_record(id, bytes);
+        Ok(())
     }
 
     fn recover_job(&mut self, id: JobId) {
         let Some(job) = self.view.job_mut(id) else { return };
-        // Only now it is known what was begun.
-        if let Some(cancelled) = job.cancelled.take() {
-            job.cancel(cancelled);
-        }
+        job.count_cancelled();
         if !job.is_over() {
             let times = [job.spec.begin_ms, job.next_ms];
             times.into_iter().flatten().for_each(|at| self.queue.wake_at(at, ElementId { job: id, index: 0 }));
@@ -105,26 +120,10 @@ impl Batch {
             }
             Key::Policy => self.set_policy(from_slice(bytes)?),
             Key::Restore => self.recover_restore(from_slice(bytes)?),
-            Key::Job(id) => {
-                let stored: StoredJob<'_> = from_slice(bytes)?;
-                let mut job = Job::new(id, stored.user.into_owned(), stored.submitted_ms, stored.spec.into_owned());
-                (job.cancelled, job.cancelled_by) = (stored.cancelled, stored.cancelled_by);
-                job.submitter = stored.submitter.map(Into::into);
-                (job.next_ms, job.last_run) = (stored.next_ms, stored.last_run);
-                self.submissions.extend(stored.submission.clone().map(|submission| (submission, id)));
-                job.submission = stored.submission;
-                if !stored.held_elements.is_empty() {
-                    let held = stored.held_elements.parse::<Array>()?;
-                    held.indices().for_each(|index| job.set_held(index, true));
-                }
-                job.admin_holds.all = stored.admin_held;
-                if !stored.admin_held_elements.is_empty() {
-                    job.admin_holds.elements = stored.admin_held_elements.parse::<Array>()?.indices().collect();
-                }
-                self.view.jobs.insert(id, Arc::new(job));
-            }
+            Key::Job(id) => parts.jobs.push((id, from_slice(bytes)?, bytes.len())),
+            Key::Shared(number) => self.recover_part(number, from_slice(bytes)?),
             Key::Record(key) => self.recover_record(key, from_slice(bytes)?),
-            Key::Script(id) => parts.scripts.push((id, text()?.to_owned())),
+            Key::Script(id) => drop(parts.scripts.insert(id, text()?.into())),
             Key::Element(id) => parts.elements.push((id, from_slice(bytes)?)),
             Key::Node(host) => drop(self.view.outages.insert(host, from_slice(bytes)?)),
             Key::Usage(user) => self.view.shares.recover(user, from_slice(bytes)?),

@@ -1,7 +1,7 @@
 //! Deletes the records of jobs that ended long ago.
 
 use super::Key;
-use crate::{Batch, ElementId, Job, JobId};
+use crate::{Batch, Job, JobId};
 use std::{collections::BTreeSet, sync::Arc};
 
 /// So many bytes of a job's script and environment count as much as one element.
@@ -10,6 +10,14 @@ const RECORD_BYTES: usize = 8 << 10;
 /// So many steps count as much as one element.
 const RECORD_STEPS: usize = 10;
 
+impl Job {
+    /// How much it counts against [`crate::Config::keep_max`].
+    #[must_use]
+    pub fn records(&self) -> usize {
+        self.elements.len() + 1 + self.steps / RECORD_STEPS + self.spec.weight() / RECORD_BYTES
+    }
+}
+
 impl Batch {
     /// Forgets jobs that were over long ago, and the oldest of those whose elements are too many; none for which another
     /// waits.
@@ -17,20 +25,14 @@ impl Batch {
         self.forget_records();
         self.note_idle_agents();
         let keep = u64::try_from(self.config.keep.as_millis()).unwrap_or(u64::MAX);
-        let ended = |job: &Arc<Job>| {
-            Some((
-                job.ended_ms()?,
-                job.id,
-                job.elements.len() + 1 + job.steps / RECORD_STEPS + job.spec.weight() / RECORD_BYTES,
-            ))
-        };
+        let ended = |job: &Arc<Job>| Some((job.ended_ms()?, job.id, job.records()));
         let mut over: Vec<(u64, JobId, usize)> = self.view.jobs.values().filter_map(ended).collect();
         over.sort_unstable();
         let mut kept: usize = over.iter().map(|(_, _, size)| size).sum();
         for (ended_ms, id, size) in over {
             let is_old = kept > self.config.keep_max || ended_ms.saturating_add(keep) <= self.now.wall.0;
-            if is_old && !self.dependencies.is_awaited(id) && !self.view.backlog.has_job(id) {
-                self.forget(id);
+            if is_old && self.may_leave(id) {
+                self.remove_job(id);
                 kept -= size;
             }
         }
@@ -46,18 +48,8 @@ impl Batch {
         }
     }
 
-    fn forget(&mut self, id: JobId) {
-        let Some(job) = self.view.jobs.remove(&id) else { return };
-        self.queue.remove(id);
-        if let Some(submission) = &job.submission {
-            self.submissions.remove(submission);
-        }
-        self.outbox.remove(&Key::Job(id));
-        if job.spec.long_script().is_some() {
-            self.outbox.remove(&Key::Script(id));
-        }
-        for index in job.elements.keys() {
-            self.outbox.remove(&Key::Element(ElementId { job: id, index: *index }));
-        }
+    /// Whether nothing needs an ended job in the store any more.
+    pub(super) fn may_leave(&self, id: JobId) -> bool {
+        !self.dependencies.is_awaited(id) && !self.view.backlog.has_job(id)
     }
 }

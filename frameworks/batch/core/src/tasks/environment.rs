@@ -45,7 +45,7 @@ pub(super) fn environment(attempt: &Attempt<'_>, rank: u32) -> BTreeMap<String, 
         environment.insert(STEP_KEY.to_owned(), attempt.key.to_owned());
     }
     // What the user says wins, but a script is what the job is.
-    environment.extend(spec.environment.clone());
+    environment.extend(BTreeMap::clone(&spec.environment));
     if rank == 0 || !attempt.has_launcher() {
         environment.extend(attempt.script_variables());
     }

@@ -42,7 +42,7 @@ fn a_long_script_is_stored_once_and_is_in_no_task() {
     world.crash();
     world.ask(Command::Release(job)).unwrap();
     assert_eq!(world.running().len(), 3);
-    assert!(world.job(job).spec.script.as_ref() == Some(&script));
+    assert!(world.job(job).spec.script.as_deref() == Some(script.as_str()));
     let large = world.store.iter().filter(|(_, value)| value.len() > 10_000).map(|(key, _)| key);
     assert_eq!(large.collect::<Vec<_>>(), ["scripts/1"]);
     assert!(world.tasks.values().all(|task| task.info.weight() < 10_000));

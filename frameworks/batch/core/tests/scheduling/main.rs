@@ -31,6 +31,7 @@ mod sharing;
 mod sizes;
 mod slurm;
 mod start_estimates;
+mod store;
 mod strategies;
 mod successors;
 mod updates;

@@ -21,9 +21,10 @@ const MASTER_TIMEOUT: Duration = Duration::from_secs(1);
 /// The most dependencies that are listed.
 const DEPENDENCIES_MAX: usize = 20;
 
-pub(super) async fn show(context: PageContext, Path(number): Path<String>) -> Result<Response, Failure> {
+pub(super) async fn show(mut context: PageContext, Path(number): Path<String>) -> Result<Response, Failure> {
     let unknown = |_| web_console::Failure::not_found("a job's page is at /ui/jobs/NUMBER");
     let number: JobId = number.parse().map_err(unknown)?;
+    context.view = context.term.view_with(&[number]).await?;
     let (job, index) = context.view.resolve(number).ok_or(Refused::NotFound(number))?;
     context.caller.require_view(&context.view, job)?;
     let ordered = elements::ordered(job);

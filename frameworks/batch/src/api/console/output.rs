@@ -53,11 +53,12 @@ async fn last_lines(context: &PageContext, task: &Task) -> Option<String> {
 }
 
 /// Sends what a task writes to an open page.
-pub(super) async fn follow(context: PageContext) -> Result<Response, Failure> {
+pub(super) async fn follow(mut context: PageContext) -> Result<Response, Failure> {
     let task = Task::of(&context.request)?;
     let rank =
         TaskId::new(&task.id).ok().and_then(|id| RankId::of(&id)).filter(|_| task.framework == context.framework());
     let id = rank.ok_or_else(|| web_console::Failure::not_found("this task does not belong to a job"))?.element.job;
+    context.view = context.term.view_with(&[id]).await?;
     let job = context.view.jobs.get(&id).ok_or(Refused::NotFound(id))?;
     if !may_read(&context, job) {
         return Err(Refused::Forbidden(NOT_ALLOWED.to_owned()).into());

@@ -1,13 +1,17 @@
 //! The lists of jobs: the queue, arrays, and jobs that have ended.
 
-use super::{PageContext, TABS, cells, problem_of};
+use super::{super::Failure, PageContext, TABS, cells, problem_of};
 use axum::response::Response;
 use batch_core::Job;
 use framework_durable::now;
+use history::ArchiveFilter;
 use proffer_proto::v1;
 use proto_types::{problem::Problem, subject::SubjectKind, wording::count};
-use std::cmp::Reverse;
+use std::{cmp::Reverse, sync::Arc};
 use web_console::{Body, Cell, Figure, Filter, List, Page, Section, Tone};
+
+/// The most archived jobs that a page reads. An open page is made again after each change.
+const ARCHIVED_MAX: usize = 1000;
 
 /// The first page: problems, then the jobs that run, then those that wait.
 pub(super) async fn unended(context: PageContext) -> Response {
@@ -33,7 +37,8 @@ pub(super) async fn unended(context: PageContext) -> Response {
 }
 
 /// Arrays with their elements by state. Those that have not ended come first.
-pub(super) async fn arrays(context: PageContext) -> Response {
+pub(super) async fn arrays(mut context: PageContext) -> Result<Response, Failure> {
+    let page = with_archived(&mut context).await?;
     let jobs = context.view.jobs.values().rev().map(|job| &**job);
     let mut arrays: Vec<&Job> = jobs.filter(|job| job.spec.array.is_some() && context.sees(job)).collect();
     arrays.sort_by_key(|job| job.is_over());
@@ -46,13 +51,13 @@ pub(super) async fn arrays(context: PageContext) -> Response {
         let counts = [tally.waiting(), tally.active, tally.completed, tally.unsuccessful(), tally.cancelled];
         leading_cells(job).into_iter().chain([ended]).chain(counts.map(Cell::number)).collect()
     };
-    context.render(
-        &Page::new("Jobs").tabs(&TABS, "Arrays").section(Section::new("Arrays", list.of(arrays, matches_filter, row))),
-    )
+    Ok(context
+        .render(&page.tabs(&TABS, "Arrays").section(Section::new("Arrays", list.of(arrays, matches_filter, row)))))
 }
 
 /// The jobs that have ended and are still remembered, the latest first.
-pub(super) async fn ended(context: PageContext) -> Response {
+pub(super) async fn ended(mut context: PageContext) -> Result<Response, Failure> {
+    let page = with_archived(&mut context).await?;
     let jobs = context.view.jobs.values().rev().map(|job| &**job);
     let mut jobs: Vec<&Job> = jobs.filter(|job| job.is_over() && context.sees(job)).collect();
     jobs.sort_by_cached_key(|job| Reverse(job.ended_ms()));
@@ -65,7 +70,23 @@ pub(super) async fn ended(context: PageContext) -> Response {
         leading_cells(job).into_iter().chain(rest).collect()
     };
     let section = Section::new("Ended jobs", list.of(jobs, matches_filter, row));
-    context.render(&Page::new("Jobs").tabs(&TABS, "Ended").section(section))
+    Ok(context.render(&page.tabs(&TABS, "Ended").section(section)))
+}
+
+/// Adds the newest archived jobs to the view, and returns a page that says if there are more.
+async fn with_archived(context: &mut PageContext) -> Result<Page, Failure> {
+    let owner = context.caller.only_user(&context.view).map(str::to_owned);
+    let numbers =
+        context.term.archive.search(&context.view, ArchiveFilter { owner, ..ArchiveFilter::default() }).await?;
+    let (older, newest) = numbers.split_at(numbers.len().saturating_sub(ARCHIVED_MAX));
+    let view = Arc::make_mut(&mut context.view);
+    let add = |job| {
+        view.add_archived(job);
+        Ok(())
+    };
+    context.term.archive.for_each(newest, add).await?;
+    let more = format!("proffer job list --all also shows {}", count(older.len() as u64, "older job"));
+    Ok(if older.is_empty() { Page::new("Jobs") } else { Page::new("Jobs").summary(more) })
 }
 
 fn matches_filter(filter: &Filter, job: &&Job) -> bool {

@@ -85,7 +85,7 @@ fn spec(fields: &Fields) -> Result<Spec, String> {
     };
     Ok(Spec {
         name: setting(fields, "name")?.unwrap_or_default(),
-        script: Some(script(fields.get("script").unwrap_or_default())?),
+        script: Some(script(fields.get("script").unwrap_or_default())?.into()),
         cpus: amount("cpus")?.unwrap_or(defaults.cpus),
         mem: amount("mem")?.unwrap_or(defaults.mem),
         tasks: setting(fields, "tasks")?,

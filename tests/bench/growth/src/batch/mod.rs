@@ -125,6 +125,6 @@ fn pass_at_limits(size: usize) -> Result<Cost> {
 
 /// Starts an array whose script has 110 kB.
 fn long_scripts(size: usize) -> Result<Cost> {
-    let spec = Spec { script: Some(format!("#!/bin/sh\n{}", "#".repeat(110_000))), ..array(size)? };
+    let spec = Spec { script: Some(format!("#!/bin/sh\n{}", "#".repeat(110_000)).into()), ..array(size)? };
     measure(Cluster::new(size)?, size, |cluster| cluster.submit(1, &spec))
 }
