@@ -54,6 +54,8 @@ pub(crate) struct AccessStore {
     is_adopted: bool,
     /// What the members that follow the cluster say about themselves, by principal.
     pub(crate) followers: Mutex<BTreeMap<String, Arc<v1::FollowRequest>>>,
+    /// The principals in the list of servers.
+    pub(crate) listed_servers: Mutex<std::collections::BTreeSet<String>>,
     pub(crate) ended: CancellationToken,
     /// Changes with the directory.
     pub(crate) changes: watch::Sender<()>,
@@ -154,6 +156,7 @@ impl AccessStore {
             is_restored,
             is_adopted: changes.iter().any(|change| matches!(change.fact, Fact::ClusterAdopted { .. })),
             followers: Mutex::default(),
+            listed_servers: Mutex::default(),
             ended: CancellationToken::new(),
             changes: watch::Sender::default(),
             handle: Arc::clone(&security.handle),

@@ -3,7 +3,7 @@
 use super::{AccessStore, task_users::LimitedAgents};
 use access::{
     Kind,
-    directory::{Directory, StoredToken},
+    directory::{Directory, Machine, StoredToken},
 };
 use master_core::{effect::AgentState, problems::names};
 use proffer_client::datetime;
@@ -12,7 +12,7 @@ use proto_types::{
     problem::{Problem, ProblemKind, Severity},
     time::Wall,
 };
-use std::sync::PoisonError;
+use std::{collections::BTreeSet, sync::PoisonError};
 
 const DAY_MS: u64 = 24 * 3600 * 1000;
 
@@ -190,7 +190,9 @@ impl AccessStore {
 
     fn findings(&self) -> impl Iterator<Item = Finding> {
         let history = AUDIT_BEHIND.about(self.member.audit_log().outage().into_iter());
-        let all = self.of_open_access().into_iter().chain(of_expiry(&self.directory(), datetime::now()));
+        let mut servers = self.listed_servers.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        servers.insert(self.member.principal());
+        let all = self.of_open_access().into_iter().chain(of_expiry(&self.directory(), &servers, datetime::now()));
         all.chain(self.of_task_users()).chain([self.of_operator_certificates(), history]).flatten()
     }
 
@@ -269,8 +271,12 @@ fn needs_successor(directory: &Directory, token: &StoredToken, now_ms: u64) -> b
         && !directory.tokens_of(&token.name).any(replaces)
 }
 
-fn of_expiry(directory: &Directory, now_ms: u64) -> [Option<Finding>; 5] {
-    let working = || directory.machines.iter().filter(|(_, machine)| machine.revoked.is_none());
+/// `servers` are the principals in the list of servers. Nobody needs the certificate of a server that was removed from it.
+fn of_expiry(directory: &Directory, servers: &BTreeSet<String>, now_ms: u64) -> [Option<Finding>; 5] {
+    let is_needed = |(name, machine): &(&String, &Machine)| {
+        machine.revoked.is_none() && (machine.kind == Kind::Agent || servers.contains(*name))
+    };
+    let working = || directory.machines.iter().filter(is_needed);
     let expired = working().filter(|(_, machine)| machine.expires_ms <= now_ms);
     // They are renewed after half of their time.
     let overdue = working().filter(|(_, machine)| {
@@ -310,11 +316,25 @@ mod tests {
         admission.machine.expires_ms = 30 * DAY_MS;
         let mut directory = Directory::default();
         admission.changes().into_iter().for_each(|change| directory.apply(change));
-        let on_day =
-            |day| of_expiry(&directory, day * DAY_MS).into_iter().flatten().map(|one| one.message).collect::<String>();
+        let on_day = |day| {
+            of_expiry(&directory, &BTreeSet::new(), day * DAY_MS)
+                .into_iter()
+                .flatten()
+                .map(|one| one.message)
+                .collect::<String>()
+        };
         assert_eq!(on_day(16), "");
         assert!(on_day(21).starts_with("these certificates were not renewed and expire soon: agent:a"));
         assert!(on_day(30).starts_with("certificates have expired: agent:a"));
+    }
+
+    #[test]
+    fn the_certificate_of_a_removed_server_may_expire() {
+        let admission = Admission::without_token(Kind::Service, "a".to_owned(), Vec::new());
+        let mut directory = Directory::default();
+        admission.changes().into_iter().for_each(|change| directory.apply(change));
+        let count = |servers: BTreeSet<String>| of_expiry(&directory, &servers, DAY_MS).into_iter().flatten().count();
+        assert_eq!((count(directory.machines.keys().cloned().collect()), count(BTreeSet::new())), (1, 0));
     }
 
     #[test]
@@ -322,7 +342,9 @@ mod tests {
         let authority = crate::security::authority::create(None, DAY_MS).unwrap();
         let (end, mut directory) = (authority.expires_ms, Directory::default());
         directory.settings = Some(access::directory::Settings { authorities: vec![authority], ..Default::default() });
-        let at = |now_ms| of_expiry(&directory, now_ms).into_iter().flatten().next().map(|one| one.topic.title);
+        let at = |now_ms| {
+            of_expiry(&directory, &BTreeSet::new(), now_ms).into_iter().flatten().next().map(|one| one.topic.title)
+        };
         let titles = [end - 366 * DAY_MS, end - 1, end].map(at);
         assert_eq!(titles, [None, Some(AUTHORITY.title), Some(EXPIRED_AUTHORITY.title)]);
     }

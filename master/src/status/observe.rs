@@ -1,6 +1,10 @@
 //! Keeps the status up to date while this master leads, and announces this master while it stands by.
 
-use super::{StatusMonitor, announcement::MASTER, term::election};
+use super::{
+    StatusMonitor,
+    announcement::MASTER,
+    term::{Term, election},
+};
 use crate::{read_model::ReadModel, security::AccessStore};
 use master_core::problems::{Clock, ELECTION_WINDOW, Election, VIP_PROXY, ZooKeeperServer};
 use proffer_client::datetime;
@@ -93,6 +97,9 @@ impl StatusMonitor {
     /// Looks at clocks, certificates and the history.
     pub(super) fn poll(&self, model: &ReadModel, access: &AccessStore) {
         self.note_leader(model);
+        let principals = |term: &mut Term| term.detector.servers().map(|(key, ..)| key.principal.clone()).collect();
+        let listed = self.with_term(model, principals).unwrap_or_default();
+        *access.listed_servers.lock().unwrap_or_else(std::sync::PoisonError::into_inner) = listed;
         let snapshot = model.snapshot();
         let clocks = self.usages.clock_differences().into_iter().filter_map(|(id, ahead_ms, since)| {
             let host = snapshot.agents.get(&id)?.info.hostname.clone();
