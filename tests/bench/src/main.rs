@@ -3,6 +3,7 @@
 //!
 //! They measure the binary that `cargo build --release` gives, or the one that `PROFFER_TEST_BINARY` names.
 
+mod ageing;
 mod batch;
 mod compare;
 mod console;
@@ -60,8 +61,13 @@ enum Name {
     Election,
     /// How long a large cluster is without offers when its master fails over; without and with TLS.
     Failover,
-    /// Memory, rounds, answers and failover of a master with 50,000 agents and 500,000 tasks. Needs 12 GiB of memory.
+    /// Memory, rounds, answers and failover of a master with 50,000 agents and 500,000 tasks; then `idle-site`. Needs
+    /// 12 GiB of memory.
     Scale,
+    /// What 1,000 idle agents with 10,000 instances cost with TLS, ZooKeeper, usage reports and the agents' networks.
+    IdleSite,
+    /// Memory, stored bytes and failover of a control machine with 2 GiB after 20,000 and 200,000 jobs. Needs root.
+    Ageing,
     /// Start-up, deployments, the replacement of an instance and memory, against Nomad. Installs it from conda-forge once.
     Nomad,
     /// Agents admitted per second into a registry in ZooKeeper.
@@ -199,7 +205,12 @@ async fn measure(name: Name, options: &Options) -> Result<()> {
             }
             failover::run(&figures("failover"), runs).await
         }
-        Name::Scale => failover::scale::run(&figures("scale"), runs).await,
+        Name::Scale => {
+            failover::scale::run(&figures("scale"), runs).await?;
+            Box::pin(services::idle_site::run(&figures("scale"), runs)).await
+        }
+        Name::IdleSite => Box::pin(services::idle_site::run(&figures("idle-site"), runs)).await,
+        Name::Ageing => ageing::run(&figures("ageing"), runs),
         Name::Nomad => nomad::run(&figures("nomad"), runs),
         Name::Registry => registry::run(&figures("registry")).await,
         Name::Slurm => batch::slurm::run(&figures("slurm")).await,

@@ -45,7 +45,10 @@ pub(crate) struct Link {
 
 /// Simulated agents with a connection each. They end when this is dropped.
 #[derive(Debug)]
-pub(crate) struct Agents(Vec<JoinHandle<()>>);
+pub(crate) struct Agents {
+    pub(crate) ids: Vec<String>,
+    serving: Vec<JoinHandle<()>>,
+}
 
 /// A connection to a master.
 pub(crate) async fn connect(master: &str) -> Result<Channel> {
@@ -127,18 +130,19 @@ impl Agents {
         agents: impl IntoIterator<Item = Agent>,
         lifetime: Lifetime,
     ) -> Result<Self> {
-        let mut serving = Vec::new();
+        let (mut ids, mut serving) = (Vec::new(), Vec::new());
         for mut agent in agents {
             let link = agent.link(master).await?;
             serving.push(tokio::spawn(link.serve(lifetime)));
+            ids.push(agent.id);
         }
-        Ok(Self(serving))
+        Ok(Self { ids, serving })
     }
 }
 
 impl Drop for Agents {
     fn drop(&mut self) {
-        self.0.iter().for_each(JoinHandle::abort);
+        self.serving.iter().for_each(JoinHandle::abort);
     }
 }
 

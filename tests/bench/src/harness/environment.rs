@@ -44,3 +44,24 @@ pub(crate) fn set_directory(directory: Option<&Path>) -> Result<Option<TempDir>>
     let _ = tempfile::env::override_temp_dir(new.path());
     Ok(Some(new))
 }
+
+/// Runs a script in a network that only has loopback. All its processes end with it.
+pub(crate) fn isolated_python(script: &str) -> Command {
+    // The shell stays as process 1, to collect orphans.
+    let prepare = r#"PATH=$PATH:/usr/sbin ip link set lo up && "$@"; exit $?"#;
+    let mut command = Command::new("unshare");
+    command.args([
+        "--net",
+        "--pid",
+        "--mount-proc",
+        "--fork",
+        "--kill-child",
+        "sh",
+        "-c",
+        prepare,
+        "sh",
+        "python3",
+        script,
+    ]);
+    command
+}

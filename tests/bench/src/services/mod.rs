@@ -2,6 +2,7 @@
 
 pub(crate) mod autoscaling;
 mod creation;
+pub(crate) mod idle_site;
 mod listing;
 mod replacement;
 mod scaling;
