@@ -3,16 +3,20 @@
 use crate::{
     output::{self, Listed, Output},
     security::token::join_commands::{self, Start},
-    setup::{checks::Checks, control as setup_control},
+    setup::{checks::Checks, control as setup_control, owner::AsOwner},
     usage,
 };
-use anyhow::Result;
+use anyhow::{Context, Result};
 use clap::{Args, Subcommand};
 use control::{Cluster, Removed, State};
 use proffer_client::exit::chain;
 use proffer_server::telemetry::LogOptions;
 use serde_json::{Value, json};
-use std::{net::IpAddr, path::PathBuf, process::ExitCode};
+use std::{
+    net::IpAddr,
+    path::{Path, PathBuf},
+    process::ExitCode,
+};
 
 /// What `control` takes.
 #[derive(Debug, Args)]
@@ -44,6 +48,17 @@ enum Action {
     Remove {
         /// Its address, as `proffer control list` shows it.
         address: IpAddr,
+        #[command(flatten)]
+        own: OwnMachine,
+    },
+    /// Continue the cluster from this control machine alone, after most are lost for good. Its last changes may be lost.
+    Reset {
+        /// The address of this machine from now on. Default: the one that it had, or else that of its default route.
+        #[arg(long, value_name = "IP")]
+        address: Option<IpAddr>,
+        /// Don't ask for confirmation. Default: ask on a terminal.
+        #[arg(long, short)]
+        yes: bool,
         #[command(flatten)]
         own: OwnMachine,
     },
@@ -80,7 +95,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         if is_new && machine.join.is_none() && std::env::var_os("JOURNAL_STREAM").is_none() {
             tokio::spawn(welcome(machine.clone(), state.clone()));
         }
-        anyhow::Ok(control::supervise(machine, state, &stop).await?)
+        anyhow::Ok(control::supervise(machine, state, agent::resources::memory_bytes() >> 20, &stop).await?)
     };
     match Box::pin(supervised).await {
         Err(error) if matches!(error.downcast_ref(), Some(control::Error::Removed(_))) => {
@@ -92,7 +107,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
 
 async fn welcome(machine: control::Options, state: State) {
     let welcomed = async {
-        setup_control::wait_for_roles(&machine, 0).await?;
+        setup_control::wait_for_roles(&machine.dir, machine.load_balancer, 0).await?;
         setup_control::welcome(&state, Start::Foreground).await
     };
     if let Err(error) = Box::pin(welcomed).await {
@@ -102,10 +117,14 @@ async fn welcome(machine: control::Options, state: State) {
 
 async fn act(action: Action) -> Result<()> {
     match action {
-        Action::List { own, json } => Output::new(json).list(&control::list(&State::read(&own.dir)?).await?)?,
+        Action::List { own, json } => {
+            Output::new(json).list(&control::Listed::all(&control::health(&State::read(&own.dir)?).await?))?;
+        }
+        Action::Reset { address, yes, own } => Box::pin(reset(&own.dir, address, yes)).await?,
         Action::Remove { address, own } => {
             let state = State::read(&own.dir)?;
-            if Box::pin(control::remove(&state, address)).await? == Removed::Awaited {
+            let removed = Box::pin(control::remove(&state, address)).await?;
+            if removed == Removed::Awaited {
                 eprintln!("# {address} is removed. It had not joined.");
                 return Ok(());
             }
@@ -122,6 +141,37 @@ async fn act(action: Action) -> Result<()> {
         }
     }
     Ok(())
+}
+
+async fn reset(directory: &Path, address: Option<IpAddr>, is_confirmed: bool) -> Result<()> {
+    let (state, since_ms) = (State::read(directory)?, proffer_client::datetime::now());
+    let plan = control::reset::plan(&state, address).await?;
+    if let Some(plan) = &plan {
+        let left_out: Vec<String> = plan.left_out.iter().map(ToString::to_string).collect();
+        eprintln!("# The cluster continues from {} alone. Tasks keep running.", plan.address);
+        if !left_out.is_empty() {
+            eprintln!(
+                "# Left out: {}. If this machine was cut off or down before they failed, all changes since then are lost: \
+                 releases, jobs, secrets and users. If they run, they are stopped, and they can only join again as new machines.",
+                left_out.join(", ")
+            );
+        }
+        crate::volume::confirm::ask_to_continue(is_confirmed)?;
+        let _owner = AsOwner::of(&directory.join("control"))?;
+        control::reset::request(&state, plan)?;
+    }
+    let waited = setup_control::wait_for_roles(directory, false, plan.map_or(0, |_| since_ms)).await;
+    waited
+        .context("the cluster does not work yet; start proffer-control if it is stopped, and run this command again")?;
+    let state = State::read(directory)?;
+    if state.is_paused() {
+        return Ok(output::text("the masters are paused; after `proffer control resume`, run this command again")?);
+    }
+    control::reset::finish(&state).await?;
+    eprintln!(
+        "# The cluster works again, but survives no further loss. Read `proffer status`, and add two control machines."
+    );
+    Ok(join_commands::print_as(&[Cluster::of(&state)?.token_for_machines("master").await?], Start::Unit)?)
 }
 
 impl Listed for control::Listed {

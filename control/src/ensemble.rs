@@ -2,11 +2,15 @@
 
 use crate::{
     Error, State,
-    machines::{Machines, grown},
     zookeeper::{SUPER_USER, client_address, server_line},
 };
-use coordination::zookeeper::{Session, Voters, examine_servers};
-use std::{collections::BTreeSet, net::IpAddr, time::Duration};
+use control_core::{Health, Lineage, Machines, Report, grown};
+use coordination::zookeeper::{Session, Voters, server_modes};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+    time::Duration,
+};
 use tokio::{
     sync::watch,
     time::{Instant, sleep},
@@ -17,13 +21,16 @@ const POLL: Duration = Duration::from_secs(1);
 /// A shorter failure is usual while ZooKeeper starts or elects its leader.
 const QUIET_TIME: Duration = Duration::from_secs(20);
 
+/// A single voter may be a machine whose disk was reverted. Its roles wait this long, so that the others can stop it.
+const SINGLE_VOTER_WAIT: Duration = Duration::from_secs(4);
+
 /// A control machine, for people.
 #[derive(Debug, Clone)]
 pub struct Listed {
     pub address: IpAddr,
     /// Whether its ZooKeeper server votes. None: it runs none.
     pub votes: Option<bool>,
-    /// What is wrong with that server.
+    /// What is wrong with that server, or with its ports.
     pub fault: Option<String>,
     /// Whether that server is about to vote.
     pub is_next_voter: bool,
@@ -31,9 +38,30 @@ pub struct Listed {
     pub has_joined: bool,
 }
 
-/// A session at the list of machines.
+/// A session at the list of machines. A server with an outdated copy of the cluster is refused.
 pub(crate) async fn open(state: &State) -> Result<Session, Error> {
-    Ok(Session::begin(&state.zookeeper().of_framework("control")).await?)
+    let session = Session::begin(&state.zookeeper().of_framework("control")).await;
+    let session = session.map_err(|error| {
+        if state.runs_zookeeper() && state.machines.members.len() > 1 { Error::NoMajority(error) } else { error.into() }
+    })?;
+    if state.runs_zookeeper() && lineage(&session).await?.is_outdated_by(&state.lineage()) {
+        session.close().await;
+        return Err(Error::Damaged("a ZooKeeper server with an outdated copy has answered; try again".to_owned()));
+    }
+    Ok(session)
+}
+
+pub(crate) async fn lineage(session: &Session) -> Result<Lineage, Error> {
+    let resets = read(session).await?.map_or(0, |(machines, _)| machines.resets);
+    let Voters { ids: voters, version } = session.voters().await?;
+    Ok(Lineage { resets, voters, version })
+}
+
+/// The stored list, and its version.
+pub(crate) async fn read(session: &Session) -> Result<Option<(Machines, i32)>, Error> {
+    let Some(node) = session.read().await? else { return Ok(None) };
+    let damaged = |error| Error::Damaged(format!("the list of control machines is damaged: {error}"));
+    Ok(Some((serde_json::from_slice(&node.data).map_err(damaged)?, node.version)))
 }
 
 /// Applies `change` to the stored list, and returns the new list. A lost list is replaced by this machine's copy.
@@ -43,14 +71,12 @@ pub(crate) async fn update(
     mut change: impl FnMut(&mut Machines) -> Result<(), Error>,
 ) -> Result<Machines, Error> {
     loop {
-        let node = session.read().await?;
-        let stored = node.as_ref().map(|node| serde_json::from_slice::<Machines>(&node.data)).transpose();
-        let stored =
-            stored.map_err(|error| Error::Damaged(format!("the list of control machines is damaged: {error}")))?;
-        let mut machines = stored.clone().unwrap_or_else(|| state.machines.clone());
+        let (stored, version) = read(session).await?.unzip();
+        let is_valid = |stored: &Machines| !state.is_reset || stored.resets >= state.machines.resets;
+        let mut machines = stored.clone().filter(is_valid).unwrap_or_else(|| state.machines.clone());
         change(&mut machines)?;
         let data = serde_json::to_vec(&machines).expect("it has only texts and numbers");
-        if stored.as_ref() == Some(&machines) || session.write(&data, node.map(|node| node.version)).await? {
+        if stored.as_ref() == Some(&machines) || session.write(&data, version).await? {
             return Ok(machines);
         }
     }
@@ -60,7 +86,16 @@ pub(crate) async fn update(
 pub(crate) async fn current(session: &Session, state: &State) -> Result<(State, Voters), Error> {
     let voters = if state.runs_zookeeper() { session.voters().await? } else { Voters::default() };
     let machines = update(session, state, |_| Ok(())).await?;
-    Ok((State { machines, voters: voters.ids.clone(), ..state.clone() }, voters))
+    Ok((
+        State {
+            machines,
+            voters: voters.ids.clone(),
+            voters_version: voters.version,
+            is_reset: false,
+            ..state.clone()
+        },
+        voters,
+    ))
 }
 
 pub(crate) async fn replace_voters(state: &State, known: &Voters, ids: &BTreeSet<u32>) -> Result<(), Error> {
@@ -71,40 +106,62 @@ pub(crate) async fn replace_voters(state: &State, known: &Voters, ids: &BTreeSet
     Ok(replaced?)
 }
 
-/// The fault of each member's server, and the voters that the ensemble should grow to.
-pub(crate) async fn examine(state: &State) -> (Vec<Option<String>>, Option<BTreeSet<u32>>) {
-    let members = &state.machines.members;
-    if !state.runs_zookeeper() {
-        return (vec![None; members.len()], None);
+/// Whether each of these servers leads, or why it does not serve a cluster of control machines.
+pub(crate) async fn ask_servers(state: &State, servers: Vec<String>) -> Vec<Result<bool, String>> {
+    if !state.runs_zookeeper() || servers.is_empty() {
+        return Vec::new();
     }
-    let faults = examine_servers(&state.zookeeper.with_servers(members.iter().map(client_address).collect())).await;
-    let serving = members.iter().zip(&faults).filter(|(_, fault)| fault.is_none()).map(|(member, _)| member.id);
-    let voters = state.machines.with_ids(&state.voters).map(|voter| voter.id).collect();
-    let grown = grown(&voters, &serving.collect());
-    (faults, grown)
+    let judge = |mode: Result<String, String>| match mode?.as_str() {
+        "leader" => Ok(true),
+        "follower" => Ok(false),
+        _ => Err("another program or ZooKeeper has its port".to_owned()),
+    };
+    server_modes(&state.zookeeper.with_servers(servers)).await.into_iter().map(judge).collect()
 }
 
-pub async fn list(state: &State) -> Result<Vec<Listed>, Error> {
+/// Asks the members' servers how they are now.
+pub(crate) async fn examine(state: &State) -> Health {
+    let members = &state.machines.members;
+    let answers = ask_servers(state, members.iter().map(client_address).collect()).await;
+    let faults: BTreeMap<_, _> =
+        members.iter().zip(answers).filter_map(|(member, answer)| Some((member.id, answer.err()?))).collect();
+    Health { machines: state.machines.clone(), voters: state.voters.clone(), faults, seen_from: Some(state.address) }
+}
+
+/// The voters that the ensemble should grow to.
+fn next_voters(health: &Health) -> Option<BTreeSet<u32>> {
+    let serving = health.machines.members.iter().map(|member| member.id).filter(|id| !health.faults.contains_key(id));
+    let voters = health.machines.with_ids(&health.voters).map(|voter| voter.id).collect();
+    grown(&voters, &serving.collect()).filter(|_| health.machines.has_ensemble)
+}
+
+pub async fn health(state: &State) -> Result<Health, Error> {
     let session = open(state).await?;
     let (state, _) = current(&session, state).await?;
     session.close().await;
-    let (faults, grown) = examine(&state).await;
-    let next: BTreeSet<u32> = grown.unwrap_or_default().difference(&state.voters).copied().collect();
-    let listed = state.machines.members.iter().zip(faults).map(|(member, fault)| Listed {
-        address: member.address,
-        votes: state.runs_zookeeper().then(|| state.voters.contains(&member.id)),
-        fault,
-        is_next_voter: next.contains(&member.id),
-        has_joined: true,
-    });
-    let awaited = state.machines.awaited.iter().map(|address| Listed {
-        address: *address,
-        votes: Some(false),
-        fault: Some("has not joined yet".to_owned()),
-        is_next_voter: false,
-        has_joined: false,
-    });
-    Ok(listed.chain(awaited).collect())
+    Ok(examine(&state).await)
+}
+
+impl Listed {
+    #[must_use]
+    pub fn all(health: &Health) -> Vec<Self> {
+        let next: BTreeSet<u32> = next_voters(health).unwrap_or_default().difference(&health.voters).copied().collect();
+        let listed = health.machines.members.iter().map(|member| Self {
+            address: member.address,
+            votes: health.machines.has_ensemble.then(|| health.voters.contains(&member.id)),
+            fault: health.fault_of(member),
+            is_next_voter: next.contains(&member.id),
+            has_joined: true,
+        });
+        let awaited = health.machines.awaited.iter().map(|address| Self {
+            address: *address,
+            votes: Some(false),
+            fault: Some("has not joined yet".to_owned()),
+            is_next_voter: false,
+            has_joined: false,
+        });
+        listed.chain(awaited).collect()
+    }
 }
 
 /// Has all control machines stop their masters and frameworks, or start them again. Returns whether they were paused.
@@ -119,11 +176,11 @@ pub async fn set_paused(state: &State, is_paused: bool) -> Result<bool, Error> {
     Ok(was_paused)
 }
 
-/// Keeps the state current and saved, and lets this machine's server vote when its turn has come. It never returns.
-pub(crate) async fn follow(states: &watch::Sender<State>) {
+/// Keeps the state current and saved, publishes the reports, and lets this machine's server vote when its turn has come. It never returns.
+pub(crate) async fn follow(states: &watch::Sender<State>, reports: &watch::Sender<Report>) {
     let (mut worked, mut logged) = (Instant::now(), String::new());
     loop {
-        let Err(error) = Box::pin(follow_session(states, &mut worked)).await;
+        let Err(error) = Box::pin(follow_session(states, reports, &mut worked)).await;
         let why = proffer_client::exit::chain(&error);
         if worked.elapsed() > QUIET_TIME && why != logged {
             tracing::warn!("cannot follow the list of control machines: {why}");
@@ -135,6 +192,7 @@ pub(crate) async fn follow(states: &watch::Sender<State>) {
 
 async fn follow_session(
     states: &watch::Sender<State>,
+    reports: &watch::Sender<Report>,
     worked: &mut Instant,
 ) -> Result<std::convert::Infallible, Error> {
     let (mut known, mut saved) = (states.borrow().clone(), None);
@@ -142,11 +200,25 @@ async fn follow_session(
     if known.runs_zookeeper() {
         session.close_to_others().await?;
     }
+    let may_be_reverted = known.has_data && known.voters.len() == 1 && !known.is_reset;
+    let settled = Instant::now() + if may_be_reverted { SINGLE_VOTER_WAIT } else { Duration::ZERO };
     loop {
         let (mut state, voters) = current(&session, &known).await?;
+        let report = Some(reports.borrow().clone());
+        if state.machines.members.iter().any(|member| member.key == state.key && member.report != report) {
+            let publish = |machines: &mut Machines| {
+                machines
+                    .members
+                    .iter_mut()
+                    .filter(|own| own.key == known.key)
+                    .for_each(|own| own.report.clone_from(&report));
+                Ok(())
+            };
+            state.machines = update(&session, &state, publish).await?;
+        }
         state.is_removed = state.machines.members.iter().all(|member| member.key != state.key);
         state.has_data |= state.runs_zookeeper() && crate::zookeeper::has_data(&state);
-        state.is_current = true;
+        state.is_current |= Instant::now() >= settled;
         // A full disk must not keep a pause from this machine.
         states.send_if_modified(|shown| std::mem::replace(shown, state.clone()) != state);
         if saved.as_ref() != Some(&state) {
@@ -154,7 +226,7 @@ async fn follow_session(
             saved = Some(state.clone());
         }
         if state.id.is_some_and(|id| !state.voters.contains(&id))
-            && let (_, Some(grown)) = examine(&state).await
+            && let Some(grown) = next_voters(&examine(&state).await)
         {
             replace_voters(&state, &voters, &grown).await?;
             tracing::info!(voters = grown.len(), "ZooKeeper's ensemble has grown");

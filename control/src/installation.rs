@@ -19,6 +19,10 @@ const MAIN: &str = "org.apache.zookeeper.server.quorum.QuorumPeerMain";
 const JAVA_OPTIONS: [&str; 5] =
     ["-Xms16m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-XX:+ExitOnOutOfMemoryError"];
 
+/// The budgets of the stores assume a heap of a quarter of the memory. The rest lets a store open that has outgrown them.
+/// The cache of answers would keep 400 entries of the logs that a new leader has read.
+const HEAP_OPTIONS: [&str; 2] = ["-XX:MaxRAMPercentage=50", "-Dzookeeper.maxResponseCacheSize=0"];
+
 /// A follower tries five times to reach a new leader, by default within half a second. A busy leader may not listen yet,
 /// and then waits 20 seconds for that follower before the next election.
 const FOLLOWER_PAUSE: &str = "-Dzookeeper.leaderConnectDelayDuringRetryMs=1000";
@@ -83,7 +87,8 @@ impl Installation {
     pub fn prepare(self, settings: &Path) -> Result<Vec<String>, Error> {
         let logback = settings.with_file_name("logback.xml");
         fs::write(&logback, logback_settings()).map_err(Error::of_file(&logback))?;
-        let mut arguments: Vec<String> = JAVA_OPTIONS.into_iter().chain([FOLLOWER_PAUSE]).map(str::to_owned).collect();
+        let mut arguments: Vec<String> =
+            JAVA_OPTIONS.into_iter().chain(HEAP_OPTIONS).chain([FOLLOWER_PAUSE]).map(str::to_owned).collect();
         arguments.push(format!("-Dlogback.configurationFile={}", logback.display()));
         arguments.push("-Dorg.slf4j.simpleLogger.defaultLogLevel=error".to_owned());
         arguments.extend(WARNING_PACKAGES.map(|name| format!("-Dorg.slf4j.simpleLogger.log.{name}=warn")));

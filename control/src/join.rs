@@ -3,12 +3,13 @@
 use crate::{
     Cluster, Error, Options, State,
     address::{any_address, is_of_interface},
-    ensemble,
+    ensemble, reset,
     roles::Role,
     state::random_word,
-    zookeeper::PORTS,
+    zookeeper,
 };
 use access::{Kind, token::Token};
+use control_core::{Machines, PORTS};
 use coordination::{Address, IdFile, Masters};
 use proffer_client::own_address::is_here;
 use proto_types::server::FRAMEWORK_ROLES;
@@ -25,17 +26,28 @@ pub struct Prepared {
 /// Reads the state of a control machine, or creates it.
 pub async fn prepare(options: &Options) -> Result<Prepared, Error> {
     let (state, is_new) = match (State::find(&options.dir)?, options.join.as_ref().zip(options.master.as_ref())) {
-        (Some(state), _) if state.is_member() => (state, false),
+        (Some(state), token) if state.is_in_place(options.address) || state.is_member() && token.is_none() => {
+            (state, false)
+        }
         (earlier, Some((token, masters))) => (Box::pin(join(options, token, masters, earlier)).await?, true),
         (Some(state), None) if state.is_removed => return Err(Error::Removed(state.address)),
         (Some(state), None) => (Box::pin(register(state)).await?, true),
         (None, None) => (Box::pin(start_cluster(options)).await?, true),
     };
     let own = state.address;
-    if options.address.is_some_and(|address| address != own) || !is_here(own) {
+    let has_moved = options.address.is_some_and(|address| address != own) || !is_here(own);
+    if has_moved && !reset::is_requested(&options.dir) {
+        let remedy = match state.machines.members.len() {
+            1 => {
+                let flag = options.address.map(|address| format!(" --address {address}")).unwrap_or_default();
+                format!("run `proffer control reset{flag}` here")
+            }
+            _ => format!(
+                "run `proffer control remove {own}` on another control machine, and here the command that it prints"
+            ),
+        };
         return Err(Error::Usage(format!(
-            "this control machine has joined with the address {own}, which cannot change; give it that address again, or \
-             replace it"
+            "this control machine has joined with the address {own}; give it that address again, or {remedy}"
         )));
     }
     match options.zk.clone().filter(|given| *given != state.zookeeper) {
@@ -102,22 +114,33 @@ async fn join(options: &Options, token: &Token, masters: &Masters, earlier: Opti
     }
     let mut state = State::new(&options.dir, address, parse(&zookeeper)?)?;
     check_frameworks(&mut cluster, &state.zookeeper).await?;
-    if let Some(interrupted) = earlier.filter(|earlier| !earlier.is_removed) {
-        state.key = interrupted.key;
+    let machines = listed_machines(&state).await?;
+    match earlier {
+        Some(interrupted) if interrupted.id.is_none() => state.key = interrupted.key,
+        Some(earlier) if machines.members.iter().any(|member| member.key == earlier.key) => {
+            return Err(control_core::Refused::Listed(earlier.address).into());
+        }
+        _ => {}
     }
     if options.address.is_none() {
-        state.address = address_in_list(&state).await?.unwrap_or(address);
+        state.address = address_in_list(&machines, address).unwrap_or(address);
     }
+    machines.clone().add(&state.key, state.address)?;
+    zookeeper::set_data_aside(&options.dir)?;
     register(state).await
 }
 
-/// The address that `--ensemble` has named for this machine, or with which it was added before.
-async fn address_in_list(state: &State) -> Result<Option<IpAddr>, Error> {
+async fn listed_machines(state: &State) -> Result<Machines, Error> {
     let session = ensemble::open(state).await?;
     let machines = ensemble::update(&session, state, |_| Ok(())).await?;
     session.close().await;
+    Ok(machines)
+}
+
+/// The address that `--ensemble` has named for this machine, or with which it was added before.
+fn address_in_list(machines: &Machines, preferred: IpAddr) -> Option<IpAddr> {
     let listed = machines.members.iter().map(|member| member.address).chain(machines.awaited.iter().copied());
-    Ok(listed.filter(|address| is_of_interface(*address)).min_by_key(|address| *address != state.address))
+    listed.filter(|address| is_of_interface(*address)).min_by_key(|address| *address != preferred)
 }
 
 /// With another path than the running instances have, this machine would start a second, empty framework.
@@ -140,8 +163,7 @@ async fn check_frameworks(cluster: &mut Cluster, masters: &Address) -> Result<()
 async fn register(mut state: State) -> Result<State, Error> {
     state.save()?;
     let (session, mut id) = (ensemble::open(&state).await?, None);
-    let add =
-        |machines: &mut crate::machines::Machines| machines.add(&state.key, state.address).map(|own| id = Some(own));
+    let add = |machines: &mut Machines| Ok(machines.add(&state.key, state.address).map(|own| id = Some(own))?);
     state.machines = ensemble::update(&session, &state, add).await?;
     let (current, _) = ensemble::current(&session, &State { id, ..state }).await?;
     session.close().await;

@@ -4,13 +4,15 @@
 //! until they can grow to the next odd number. Each role is the process that an operator could start by hand.
 
 mod address;
+mod backups;
+mod checks;
 mod cluster;
 mod ensemble;
 mod installation;
 mod join;
-mod machines;
 mod options;
 mod removal;
+pub mod reset;
 mod roles;
 mod state;
 mod supervise;
@@ -18,13 +20,15 @@ pub mod zookeeper;
 
 pub use address::own_address;
 pub use cluster::{BALANCER_PERMISSIONS, Cluster};
-pub use ensemble::{Listed, list, set_paused};
+pub use control_core::Health;
+pub use ensemble::{Listed, health, set_paused};
 pub use installation::{Installation, Unusable};
 pub use join::{Prepared, prepare};
-pub use options::{DIRECTORY, Options};
+pub use options::{BACKUP_EVERY, DIRECTORY, Options};
 pub use removal::{Removed, remove};
 pub use roles::{
-    balancer_defaults, balancer_ports, balancer_ports_on_all_addresses, ports, ports_on_all_addresses, words_of_setting,
+    DRAIN, Role, balancer_defaults, balancer_ports, balancer_ports_on_all_addresses, ports, ports_on_all_addresses,
+    words_of_setting,
 };
 pub use state::State;
 pub use supervise::supervise;
@@ -40,9 +44,12 @@ pub enum Error {
     #[error("{0}")]
     Damaged(String),
     #[error(
-        "{0} was removed from the control machines; to add it again, use a token from `proffer token create control`"
+        "{0} was removed from the control machines, or they have stopped its outdated copy of the cluster; to add it again, \
+         use a token from `proffer token create control`"
     )]
     Removed(IpAddr),
+    #[error("{0}; start the other control machines, or if most will not return, run `proffer control reset` here")]
+    NoMajority(coordination::zookeeper::SessionError),
     #[error("{}", path.display())]
     File {
         path: PathBuf,
@@ -57,6 +64,12 @@ pub enum Error {
     Master(#[from] proffer_framework::operator::OperatorError),
     #[error(transparent)]
     ZooKeeper(#[from] coordination::zookeeper::SessionError),
+}
+
+impl From<control_core::Refused> for Error {
+    fn from(refused: control_core::Refused) -> Self {
+        Self::Usage(refused.to_string())
+    }
 }
 
 impl Error {

@@ -3,10 +3,13 @@
 use access::token::Token;
 use clap::Args;
 use coordination::{Address, Masters};
-use std::{net::IpAddr, path::PathBuf};
+use std::{net::IpAddr, path::PathBuf, time::Duration};
 
 /// Where a control machine keeps its files, unless the operator names another place.
 pub const DIRECTORY: &str = "/var/lib/proffer";
+
+/// The default of `--backup-every`.
+pub const BACKUP_EVERY: Duration = Duration::from_secs(6 * 3600);
 
 /// How a control machine runs.
 #[derive(Debug, Clone, Args)]
@@ -26,7 +29,7 @@ pub struct Options {
     /// first. The others use --join, and take their address from this list. Default: none are named in advance.
     #[arg(long, value_name = "IPS", value_delimiter = ',', conflicts_with_all = ["join", "zk"])]
     pub ensemble: Vec<IpAddr>,
-    /// IP address at which other machines reach this one. It cannot change later. Default: its address in the cluster's
+    /// IP address at which other machines reach this one. To change it, remove the machine and add it again. Default: its address in the cluster's
     /// --ensemble, else the address from which it reaches --master, or else that of its default route.
     #[arg(long, value_name = "IP")]
     pub address: Option<IpAddr>,
@@ -36,6 +39,9 @@ pub struct Options {
     /// Start a new cluster without its master and frameworks, for `proffer backup restore --control`.
     #[arg(long, conflicts_with = "join")]
     pub paused: bool,
+    /// Time between two backups in control/backups below --dir. The last four are kept. 0 turns them off.
+    #[arg(long, default_value = "6h", value_name = "TIME", value_parser = humantime::parse_duration)]
+    pub backup_every: Duration,
     /// Directory for the state. Each role gets its own directory below it.
     #[arg(long, default_value = DIRECTORY, value_name = "DIRECTORY")]
     pub dir: PathBuf,

@@ -1,26 +1,25 @@
 //! Removes a control machine that will not return. Its entry goes last, so an interrupted removal can be repeated.
 
-use crate::{
-    Cluster, Error, State, ensemble,
-    machines::{Machine, Machines},
-    state::is_at,
-};
+use crate::{Cluster, Error, State, ensemble, state::is_at};
+use control_core::{Machine, Machines};
 use proffer_framework::operator::v1::{self, status_service_client::StatusServiceClient};
-use std::net::IpAddr;
+use std::{collections::BTreeSet, net::IpAddr};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Removed {
     Member,
     /// `--ensemble` had only named it.
     Awaited,
+    /// A restore or a reset had left it out, and the masters still listed its servers.
+    Former,
 }
 
 /// Takes the machine out of the ensemble, revokes its certificates, and lets the masters forget its servers.
 pub async fn remove(state: &State, address: IpAddr) -> Result<Removed, Error> {
     let session = ensemble::open(state).await?;
-    let mut was_awaited = false;
+    let (mut was_awaited, mut was_former) = (false, false);
     let stop_waiting = |machines: &mut Machines| {
-        was_awaited = machines.awaited.remove(&address);
+        (was_awaited, was_former) = (machines.awaited.remove(&address), machines.former.remove(&address));
         Ok(())
     };
     ensemble::update(&session, state, stop_waiting).await?;
@@ -29,24 +28,35 @@ pub async fn remove(state: &State, address: IpAddr) -> Result<Removed, Error> {
         return Ok(Removed::Awaited);
     }
     let (state, voters) = ensemble::current(&session, state).await?;
-    let Some(machine) = state.machines.members.iter().find(|member| member.address == address) else {
-        return Err(Error::Usage(format!("{address} is no control machine; `proffer control list` shows them")));
-    };
     let mut cluster = Cluster::of(&state)?;
     let status = cluster.status().await?;
     let servers = status.servers.iter().filter_map(|server| Some((server, server.announcement.as_ref()?)));
     let servers: Vec<_> = servers.filter(|(_, said)| is_at(&said.address, address)).collect();
     let leads = status.cluster.as_ref().is_some_and(|cluster| is_at(&cluster.leader, address));
     let stands_by = servers.iter().any(|(server, said)| said.role == "master" && server.down.is_empty());
+    let Some(machine) = state.machines.members.iter().find(|member| member.address == address) else {
+        let has_stopped =
+            |(server, said): &(&v1::ServerRecord, &v1::Announcement)| said.role == "master" && !server.down.is_empty();
+        if !was_former && !servers.iter().any(has_stopped) {
+            return Err(Error::Usage(format!("{address} is no control machine; `proffer control list` shows them")));
+        }
+        return forget_roles(&mut cluster, address).await.map(|()| Removed::Former);
+    };
     check_stopped(&state, machine, leads || stands_by).await?;
     if state.voters.contains(&machine.id) {
         let others = state.voters.iter().copied().filter(|id| *id != machine.id).collect();
         ensemble::replace_voters(&state, &voters, &others).await?;
     }
-    revoke(&mut cluster, address).await?;
-    let mut addresses: Vec<&String> = servers.iter().map(|(_, said)| &said.address).collect();
-    addresses.sort();
-    addresses.dedup();
+    forget_roles(&mut cluster, address).await?;
+    forget(&state, machine).await.map(|()| Removed::Member)
+}
+
+/// Revokes the certificates of a machine's roles, and lets the masters forget its servers.
+pub(crate) async fn forget_roles(cluster: &mut Cluster, address: IpAddr) -> Result<(), Error> {
+    revoke(cluster, address).await?;
+    let servers = cluster.status().await?.servers.into_iter().filter_map(|server| server.announcement);
+    let addresses: BTreeSet<String> =
+        servers.map(|said| said.address).filter(|server| is_at(server, address)).collect();
     for address in addresses {
         let request = || v1::RemoveServerRequest { address: address.clone(), machine: String::new() };
         cluster
@@ -54,7 +64,7 @@ pub async fn remove(state: &State, address: IpAddr) -> Result<Removed, Error> {
             .call(|channel| async move { StatusServiceClient::new(channel).remove_server(request()).await })
             .await?;
     }
-    forget(&state, machine).await.map(|()| Removed::Member)
+    Ok(())
 }
 
 /// It opens its own session, because a change of the voters may have ended an earlier one.
@@ -71,10 +81,9 @@ async fn forget(state: &State, machine: &Machine) -> Result<(), Error> {
 
 /// A machine that runs would make itself a voter again.
 async fn check_stopped(state: &State, machine: &Machine, has_master: bool) -> Result<(), Error> {
-    let (address, (faults, _)) = (machine.address, ensemble::examine(state).await);
-    let serving =
-        state.machines.members.iter().zip(faults).filter(|(_, fault)| state.runs_zookeeper() && fault.is_none());
-    let serving: Vec<u32> = serving.map(|(member, _)| member.id).collect();
+    let (address, faults) = (machine.address, ensemble::examine(state).await.faults);
+    let ids = state.machines.members.iter().map(|member| member.id);
+    let serving: Vec<u32> = ids.filter(|id| state.runs_zookeeper() && !faults.contains_key(id)).collect();
     if address != state.address && !has_master && !serving.contains(&machine.id) {
         return Ok(());
     }

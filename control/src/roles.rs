@@ -1,28 +1,39 @@
 //! The processes of a control machine, and the commands that start them.
 
 use crate::{Error, Options, State, address::any_address, state::VOTERS, zookeeper};
+use control_core::PORTS;
 use coordination::IdFile;
 use std::{
-    fmt, fs,
+    fmt, fs, io,
     net::{IpAddr, SocketAddr},
     path::{Path, PathBuf},
     process::Command,
 };
 
 /// How long instances behind a load balancer may finish their requests, in a new cluster.
-const DRAIN: &str = "30s";
+pub const DRAIN: &str = "30s";
 
 /// The setting with the ports on which the load balancer serves no app.
 const EXCLUDED_PORTS: &str = "excluded-ports";
 
+/// The batch framework's store gets the memory divided by this. ZooKeeper holds up to three copies of a store, and as
+/// much again in its latest writes.
+const MEMORY_PER_STORE: u64 = 32;
+
+/// A larger store would make a failover take minutes.
+const STORE_MIB_MAX: u64 = 512;
+
+/// A process on a control machine. `proffer up` and `proffer setup` use the same names, directories and ports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Role {
+pub enum Role {
     ZooKeeper,
     Master,
     Marathon,
     Batch,
     Docker,
     LoadBalancer,
+    /// It runs from time to time.
+    Backup,
 }
 
 /// The role's subcommand.
@@ -35,12 +46,17 @@ impl fmt::Display for Role {
             Self::Batch => "batch",
             Self::Docker => "docker",
             Self::LoadBalancer => "haproxy-gen",
+            Self::Backup => "backup",
         })
     }
 }
 
 impl Role {
     const WITH_STATE: [Self; 4] = [Self::Master, Self::Marathon, Self::Batch, Self::Docker];
+
+    /// The roles with a directory of their own.
+    pub const WITH_DIRECTORY: [Self; 6] =
+        [Self::ZooKeeper, Self::Master, Self::Marathon, Self::Batch, Self::Docker, Self::LoadBalancer];
 
     /// The roles that should run now.
     pub(crate) fn wanted(options: &Options, state: &State) -> Vec<Self> {
@@ -64,7 +80,8 @@ impl Role {
         if self == Self::LoadBalancer { "haproxy".to_owned() } else { self.to_string() }
     }
 
-    pub(crate) fn directory(self, below: &Path) -> PathBuf {
+    #[must_use]
+    pub fn directory(self, below: &Path) -> PathBuf {
         below.join(self.short_name())
     }
 
@@ -92,15 +109,33 @@ impl Role {
         given.map_or_else(|| self.usual_port(), |listen| listen.port())
     }
 
-    const fn usual_port(self) -> u16 {
+    #[must_use]
+    pub const fn usual_port(self) -> u16 {
         match self {
-            Self::ZooKeeper => zookeeper::PORTS[0],
+            Self::ZooKeeper => PORTS[0],
             Self::Master => 5050,
             Self::Marathon => 8080,
             Self::Batch => 8081,
             Self::Docker => 8082,
             Self::LoadBalancer => 9092,
+            Self::Backup => 0,
         }
+    }
+
+    /// The variables that give a master or framework its own place in the masters' ZooKeeper.
+    #[must_use]
+    pub fn zookeeper_variable(self, masters: &coordination::Address) -> (String, String) {
+        match self {
+            Self::Master => ("PROFFER_ZK".to_owned(), masters.reveal()),
+            _ => (self.variable("zk"), masters.of_framework(&self.to_string()).reveal()),
+        }
+    }
+
+    /// The budget of a framework's store.
+    fn store_mib(self, memory_mib: u64) -> Option<u64> {
+        let place = [Self::Batch, Self::Marathon, Self::Docker].iter().position(|role| *role == self)?;
+        // Each of these gets half as much as the one before.
+        Some(((memory_mib / MEMORY_PER_STORE).min(STORE_MIB_MAX) >> place).max(1))
     }
 
     /// The settings that the operator may replace.
@@ -111,6 +146,8 @@ impl Role {
         let own = SocketAddr::new(state.address, self.port(files)).to_string();
         let listen = SocketAddr::new(any_address(state.address), self.usual_port()).to_string();
         let mut defaults = vec![("listen", listen), ("advertise", own)];
+        let store = state.machines.least_memory_mib().and_then(|memory_mib| self.store_mib(memory_mib));
+        defaults.extend(store.map(|mib| ("store-mib", mib.to_string())));
         // marathon-lite stores this, so it is only given once.
         let has_run = IdFile::of_framework(&self.directory(&state.directory)).path().exists();
         defaults.extend((self == Self::Marathon && state.is_first && !has_run).then(|| ("drain", DRAIN.to_owned())));
@@ -129,16 +166,27 @@ impl Role {
         command.envs(defaults.map(|(name, value)| (self.variable(name), value)));
         command.envs(token.map(|token| (self.variable("join"), token)));
         command.env("PROFFER_MASTER", SocketAddr::new(state.address, Self::Master.port(files)).to_string());
-        match self {
-            Self::Master => {
-                command.arg("--secure").arg("--zk-file").arg(state.directory.join(VOTERS));
-                command.env("PROFFER_ZK", state.zookeeper().reveal())
-            }
-            Self::LoadBalancer => command.env(self.variable(EXCLUDED_PORTS), excluded_ports(files, state)),
-            _ => command.env(self.variable("zk"), state.zookeeper().of_framework(&self.to_string()).reveal()),
-        };
+        if self == Self::LoadBalancer {
+            command.env(self.variable(EXCLUDED_PORTS), excluded_ports(files, state));
+        } else {
+            command.envs([self.zookeeper_variable(&state.zookeeper())]);
+        }
+        if self == Self::Master {
+            command.arg("--secure").arg("--zk-file").arg(state.directory.join(VOTERS));
+            command.args(state.runs_zookeeper().then_some("--zk-of-control-machines"));
+        }
         Ok(command)
     }
+}
+
+/// The accounting is left out, because it grows without limit, and each control machine has a copy.
+pub(crate) fn backup_command(files: Option<&Path>, state: &State, file: &Path) -> io::Result<Command> {
+    let mut command = Command::new(proffer_os::program::own()?);
+    command
+        .args(["backup", "create", "--without-accounting", "--as-master"])
+        .arg(Role::Master.directory(&state.directory));
+    command.arg(file).env("PROFFER_MASTER", SocketAddr::new(state.address, Role::Master.port(files)).to_string());
+    Ok(command)
 }
 
 /// The operator's excluded ports, and those of the other roles. An app's service port must not take one of these while
@@ -180,7 +228,7 @@ pub fn ports(options: &Options, runs_zookeeper: bool) -> Vec<(String, u16)> {
 /// The ports of all roles but the load balancer.
 fn server_ports(files: Option<&Path>, runs_zookeeper: bool) -> Vec<(Role, u16)> {
     let mut ports: Vec<(Role, u16)> = Role::WITH_STATE.map(|role| (role, role.port(files))).into();
-    ports.extend(zookeeper::PORTS.into_iter().filter(|_| runs_zookeeper).map(|port| (Role::ZooKeeper, port)));
+    ports.extend(PORTS.into_iter().filter(|_| runs_zookeeper).map(|port| (Role::ZooKeeper, port)));
     ports
 }
 
@@ -200,7 +248,7 @@ pub fn ports_on_all_addresses(options: &Options, runs_zookeeper: bool) -> Vec<u1
         given.is_none_or(|listen| listen.ip().is_unspecified())
     };
     let mut ports: Vec<u16> = Role::WITH_STATE.into_iter().filter(is_on_all).map(|role| role.port(files)).collect();
-    ports.extend(zookeeper::PORTS.into_iter().filter(|_| runs_zookeeper));
+    ports.extend(PORTS.into_iter().filter(|_| runs_zookeeper));
     ports.extend(balancer_ports_on_all_addresses(files).into_iter().filter(|_| options.load_balancer));
     ports
 }

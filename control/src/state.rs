@@ -1,6 +1,7 @@
 //! What a control machine remembers, so that it can start while all others are down.
 
-use crate::{Error, machines::Machines, zookeeper};
+use crate::{Error, zookeeper};
+use control_core::{Lineage, Machines};
 use coordination::Address;
 use proffer_client::secrets;
 use serde::{Deserialize, Serialize};
@@ -36,9 +37,14 @@ pub struct State {
     /// Whether this process has read the lists from ZooKeeper.
     #[serde(skip)]
     pub(crate) is_current: bool,
+    /// Whether `machines` is that of a reset, and has yet to replace ZooKeeper's list.
+    #[serde(default)]
+    pub(crate) is_reset: bool,
     /// Copies of what ZooKeeper has.
     pub(crate) machines: Machines,
     pub(crate) voters: BTreeSet<u32>,
+    #[serde(default)]
+    pub(crate) voters_version: i64,
 }
 
 impl std::fmt::Debug for State {
@@ -61,6 +67,8 @@ impl State {
             is_current: false,
             machines: Machines::default(),
             voters: BTreeSet::new(),
+            voters_version: 0,
+            is_reset: false,
         })
     }
 
@@ -106,6 +114,18 @@ impl State {
     #[must_use]
     pub const fn is_member(&self) -> bool {
         self.id.is_some() && !self.is_removed
+    }
+
+    /// Whether it is a member that still has its address, and is not given another one.
+    #[must_use]
+    pub fn is_in_place(&self, given: Option<IpAddr>) -> bool {
+        self.is_member()
+            && given.is_none_or(|given| given == self.address)
+            && proffer_client::own_address::is_here(self.address)
+    }
+
+    pub(crate) fn lineage(&self) -> Lineage {
+        Lineage { resets: self.machines.resets, voters: self.voters.clone(), version: self.voters_version }
     }
 
     /// Whether a server's `host:port` is on this machine.

@@ -1,6 +1,12 @@
 //! Keeps the roles of a control machine running. Each is restarted by itself.
 
-use crate::{Cluster, Error, Options, State, ensemble, roles::Role};
+use crate::{
+    Cluster, Error, Options, State,
+    backups::Backups,
+    checks, ensemble, reset,
+    roles::{Role, backup_command},
+};
+use control_core::Report;
 use futures::{FutureExt, StreamExt, future::LocalBoxFuture, stream::FuturesUnordered};
 use nix::sys::signal::Signal;
 use proffer_client::exit::chain;
@@ -54,29 +60,48 @@ struct Supervisor<'a> {
     begun: Instant,
     processes: Processes<Role>,
     starts: BTreeMap<Role, Start>,
+    backups: Backups,
+    reports: &'a watch::Sender<Report>,
     tokens: FuturesUnordered<LocalBoxFuture<'static, (Role, Option<String>)>>,
 }
 
 /// Runs the roles until `stop`, or until the machine is removed. HAProxy keeps serving afterwards.
-pub async fn supervise(options: &Options, state: State, stop: &CancellationToken) -> Result<(), Error> {
+pub async fn supervise(
+    options: &Options,
+    mut state: State,
+    memory_mib: u64,
+    stop: &CancellationToken,
+) -> Result<(), Error> {
     let _lock = lock(&state)?;
-    let (sender, states) = watch::channel(state);
-    let processes = Processes::new().map_err(Error::Supervisor)?;
-    let mut supervisor = Supervisor {
-        options,
-        states,
-        begun: Instant::now(),
-        processes,
-        starts: BTreeMap::new(),
-        tokens: FuturesUnordered::new(),
-    };
-    let ended = tokio::select! {
-        () = ensemble::follow(&sender) => Ok(()),
-        removed = supervisor.run() => Err(removed),
-        () = stop.cancelled() => Ok(()),
-    };
-    supervisor.stop_all_but(&[]).await;
-    ended
+    loop {
+        reset::apply(&mut state).await?;
+        let (directory, own) =
+            (state.directory.clone(), state.machines.members.iter().find(|member| member.key == state.key));
+        let report = Report { memory_mib, ..own.and_then(|own| own.report.clone()).unwrap_or_default() };
+        let (states, reports) = (watch::Sender::new(State { is_current: false, ..state }), watch::Sender::new(report));
+        let mut supervisor = Supervisor {
+            options,
+            states: states.subscribe(),
+            begun: Instant::now(),
+            processes: Processes::new().map_err(Error::Supervisor)?,
+            starts: BTreeMap::new(),
+            backups: Backups::new(&directory, options.backup_every),
+            reports: &reports,
+            tokens: FuturesUnordered::new(),
+        };
+        reports.send_modify(|report| supervisor.backups.describe(report));
+        let ended = tokio::select! {
+            _ = Box::pin(async { tokio::join!(ensemble::follow(&states, &reports), checks::run(&states, &reports)) }) => Some(Ok(())),
+            removed = supervisor.run() => Some(Err(removed)),
+            () = stop.cancelled() => Some(Ok(())),
+            () = reset::requested(&directory) => None,
+        };
+        supervisor.stop_all_but(&[]).await;
+        match ended {
+            Some(ended) => return ended,
+            None => state = states.borrow().clone(),
+        }
+    }
 }
 
 fn lock(state: &State) -> Result<File, Error> {
@@ -95,8 +120,9 @@ impl Supervisor<'_> {
                 return Error::Removed(state.address);
             }
             let wanted = Role::wanted(self.options, &state);
-            self.stop_all_but(&wanted).await;
-            let next = wanted.into_iter().filter_map(|role| self.start_if_due(role, &state)).min();
+            self.stop_all_but(&[&wanted[..], &[Role::Backup]].concat()).await;
+            let backup = self.back_up_if_due(&state);
+            let next = wanted.into_iter().filter_map(|role| self.start_if_due(role, &state)).chain(backup).min();
             tokio::select! {
                 ended = self.processes.ended() => self.on_ended(&ended),
                 Some((role, token)) = self.tokens.next() => self.on_token(role, token),
@@ -128,19 +154,41 @@ impl Supervisor<'_> {
             membership::credential_in(&role.directory(&state.directory)).ok()??;
         }
         start.at = Instant::now();
+        let command = role.command(self.options.config_dir.as_deref(), state, start.token.take());
         let started =
-            role.command(self.options.config_dir.as_deref(), state, start.token.take()).and_then(|mut command| {
-                let output = labelled_output(role).map_err(Error::Supervisor)?;
-                command.stdout(output.try_clone().map_err(Error::Supervisor)?).stderr(output);
-                self.processes.start(role, command).map_err(Error::Supervisor)
-            });
+            command.and_then(|command| start_labelled(&mut self.processes, role, command).map_err(Error::Supervisor));
         let Err(error) = started else { return None };
         warn!("cannot start {role}: {}", chain(&error));
         start.at += start.backoff.next_pause();
         Some(start.at)
     }
 
-    fn on_ended(&mut self, Ended { role, how, .. }: &Ended<Role>) {
+    /// Returns when the next backup is due, unless one is being made.
+    fn back_up_if_due(&mut self, state: &State) -> Option<Instant> {
+        let due = self.backups.due_at().filter(|_| !state.is_paused() && !self.processes.has(Role::Backup))?;
+        if due > Instant::now() {
+            return Some(due);
+        }
+        let started = self.backups.prepare().and_then(|file| {
+            let command = backup_command(self.options.config_dir.as_deref(), state, &file);
+            let started = command.and_then(|command| start_labelled(&mut self.processes, Role::Backup, command));
+            started.map_err(|error| format!("The backup cannot start: {error}"))
+        });
+        let why = started.err()?;
+        warn!("{why}");
+        self.on_backup_ended(Some(why));
+        self.backups.due_at()
+    }
+
+    fn on_backup_ended(&mut self, failure: Option<String>) {
+        self.backups.on_ended(failure);
+        self.reports.send_modify(|report| self.backups.describe(report));
+    }
+
+    fn on_ended(&mut self, Ended { role, how, code }: &Ended<Role>) {
+        if *role == Role::Backup {
+            return self.on_backup_ended((*code != Some(0)).then(|| format!("The last attempt has ended with {how}")));
+        }
         let start = self.starts.entry(*role).or_default();
         if start.at.elapsed() > STABLE_TIME {
             start.backoff = Start::default().backoff;
@@ -195,6 +243,12 @@ async fn token_if_needed(role: Role, states: watch::Receiver<State>) -> Option<S
         }
         sleep(TOKEN_PAUSE.max(begun.elapsed() / 20).min(PAUSES.1)).await;
     }
+}
+
+fn start_labelled(processes: &mut Processes<Role>, role: Role, mut command: std::process::Command) -> io::Result<()> {
+    let output = labelled_output(role)?;
+    command.stdout(output.try_clone()?).stderr(output);
+    processes.start(role, command)
 }
 
 /// A pipe whose lines go to this process's standard error, behind the role's name. JSON stays as it is, and

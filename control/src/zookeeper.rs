@@ -1,11 +1,13 @@
 //! The files of a control machine's ZooKeeper server.
 
-use crate::{Error, Installation, State, machines::Machine};
+use crate::{Error, Installation, State};
 use base64::{Engine, engine::general_purpose::STANDARD};
+use control_core::{Machine, PORTS};
 use proffer_client::secrets;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use std::{
     fs,
+    io::{self, Read},
     net::SocketAddr,
     path::{Path, PathBuf},
     process::Command,
@@ -18,11 +20,9 @@ pub const SETTINGS: &str = "tickTime=2000\ninitLimit=10\nsyncLimit=5\nmaxClientC
 
 /// The voters can change, and only a server with the password may follow them.
 const OF_CONTROL_MACHINES: &str = "reconfigEnabled=true\nstandaloneEnabled=false\nquorumListenOnAllIPs=true\n\
+                                   tcpKeepAlive=true\n\
                                    quorum.auth.enableSasl=true\nquorum.auth.learnerRequireSasl=true\n\
                                    quorum.auth.serverRequireSasl=true\n";
-
-/// For clients, for following the leader, and for electing it.
-pub(crate) const PORTS: [u16; 3] = [2181, 2888, 3888];
 
 /// The user who may change the voters. The password is that of the masters' address.
 pub(crate) const SUPER_USER: &str = "super";
@@ -32,6 +32,12 @@ const ALLOW_PASSWORDS: &str = "-Dzookeeper.fips-mode=false";
 
 /// The line with which ZooKeeper replaces the list of servers in `zoo.cfg`.
 const DYNAMIC: &str = "dynamicConfigFile=";
+
+/// The directory with ZooKeeper's logs and snapshots.
+const DATA: &str = "version-2";
+
+/// A log begins with a header of this size.
+const LOG_HEADER_BYTES: u64 = 16;
 
 pub(crate) fn client_address(machine: &Machine) -> String {
     SocketAddr::new(machine.address, PORTS[0]).to_string()
@@ -49,11 +55,12 @@ pub(crate) fn command(state: &State) -> Result<Command, Error> {
     if state.has_data && !has_data(state) && state.id.is_some_and(|id| state.voters.contains(&id)) {
         return Err(Error::Damaged(format!(
             "ZooKeeper's data in {} is gone. Stop this machine, remove it on another control machine, and add it again. If \
-             there is none, delete {}, and restore a backup with `proffer setup control --paused`",
+             there is none, move {} elsewhere, and restore one of its `backups` with `proffer setup control --paused`",
             home.display(),
             state.directory.join("control").display()
         )));
     }
+    remove_empty_logs(&home.join(DATA)).map_err(Error::of_file(&home))?;
     let write = |name: &str, text: String| -> Result<PathBuf, Error> {
         let path = home.join(name);
         secrets::write(&path, text.as_bytes()).map_err(Error::of_file(&path))?;
@@ -71,6 +78,67 @@ pub(crate) fn command(state: &State) -> Result<Command, Error> {
 
 pub(crate) fn has_data(state: &State) -> bool {
     state.directory.join("zookeeper/version-2/currentEpoch").exists()
+}
+
+/// Sets aside the data of an earlier membership. ZooKeeper might take a different history for its own.
+pub(crate) fn set_data_aside(directory: &Path) -> Result<(), Error> {
+    let (home, aside) = (directory.join("zookeeper"), directory.join("zookeeper/earlier"));
+    let moved = || {
+        if home.join(DATA).exists() {
+            fs::remove_dir_all(&aside).or_else(ignore_missing)?;
+            fs::rename(home.join(DATA), &aside)?;
+        }
+        remove_configuration(&home)
+    };
+    moved().map_err(Error::of_file(&home))
+}
+
+/// Makes this machine's server the only voter. It must be stopped. Returns the version of the new voters.
+pub(crate) fn vote_alone(state: &State) -> Result<i64, Error> {
+    let home = state.directory.join("zookeeper");
+    let replace = || {
+        // A server adopts any higher version that another one names, and each version is below the next epoch.
+        let epoch: i64 =
+            fs::read_to_string(home.join(DATA).join("acceptedEpoch"))?.trim().parse().map_err(io::Error::other)?;
+        let version = (epoch + 1) << 32;
+        let voters = home.join(format!("zoo.cfg.dynamic.{version:x}"));
+        remove_configuration(&home)?;
+        secrets::write(&voters, state.machines.members.iter().map(server_line).collect::<String>().as_bytes())?;
+        secrets::write(&home.join("zoo.cfg"), format!("{DYNAMIC}{}\n", voters.display()).as_bytes()).map(|()| version)
+    };
+    replace().map_err(Error::of_file(&home))
+}
+
+/// Removes `zoo.cfg` and the lists of voters beside it.
+fn remove_configuration(home: &Path) -> io::Result<()> {
+    let files = fs::read_dir(home).into_iter().flatten().flatten();
+    files
+        .filter(|file| file.file_name().to_string_lossy().starts_with("zoo.cfg"))
+        .try_for_each(|file| fs::remove_file(file.path()))
+}
+
+/// A power cut or a full disk can leave a last log without its header, and ZooKeeper then never starts. It has confirmed
+/// nothing in such a log.
+fn remove_empty_logs(data: &Path) -> io::Result<()> {
+    let first_id = |path: &Path| u64::from_str_radix(path.file_name()?.to_str()?.strip_prefix("log.")?, 16).ok();
+    let files = fs::read_dir(data).into_iter().flatten().flatten().map(|file| file.path());
+    let logs: std::collections::BTreeMap<u64, PathBuf> =
+        files.filter_map(|path| Some((first_id(&path)?, path))).collect();
+    for path in logs.values().rev() {
+        let mut file = fs::File::open(path)?;
+        let is_short = file.metadata()?.len() < LOG_HEADER_BYTES;
+        let mut bytes = io::BufReader::new(&mut file).bytes();
+        if !is_short && bytes.any(|byte| byte.is_err() || byte.is_ok_and(|byte| byte != 0)) {
+            break;
+        }
+        tracing::warn!("removing ZooKeeper's empty log {}", path.display());
+        fs::remove_file(path)?;
+    }
+    Ok(())
+}
+
+fn ignore_missing(error: io::Error) -> io::Result<()> {
+    if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) }
 }
 
 fn password(state: &State) -> &str {
@@ -110,7 +178,18 @@ fn servers(state: &State, home: &Path) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::machines::Machines;
+    use control_core::Machines;
+
+    #[test]
+    fn only_empty_logs_at_the_end_are_removed() {
+        let data = tempfile::tempdir().unwrap();
+        let late: Vec<u8> = [0; 99].into_iter().chain([1]).collect();
+        let logs: [(&str, &[u8]); 4] =
+            [("log.1", b""), ("log.f", &late), ("log.10", &[0; 99]), ("log.100000fff", b"ZKLG")];
+        logs.iter().for_each(|(name, bytes)| fs::write(data.path().join(name), bytes).unwrap());
+        remove_empty_logs(data.path()).unwrap();
+        assert_eq!(logs.map(|(name, _)| data.path().join(name).exists()), [true, true, false, false]);
+    }
 
     #[test]
     fn a_server_keeps_the_stored_voters_only_if_it_is_one_of_them() {

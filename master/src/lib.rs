@@ -33,6 +33,7 @@ mod usage;
 
 pub use adopt::{Adopt, adopt};
 pub use error::Error;
+pub use http::EXTERNAL_ZOOKEEPER;
 pub use http::openapi::openapi;
 pub use options::Options;
 pub use restore::{MasterRestore, RestoreError};
@@ -84,6 +85,7 @@ pub async fn run_on(
     let (services, names) = rpc::services(&shared);
     let pages = http::router(&handle, metrics::registry(&shared, &metrics)).merge(console::router(&shared));
     let (router, health) = proffer_server::web::with_grpc(services, &names, pages).map_err(Error::Reflection)?;
+    let router = http::telling_zookeeper(router, &options);
     let gate = member.gate_with(routes(), format!("master {address}"), Arc::clone(&security) as _);
     let guard =
         OriginCheck::new(&options.guard).known_as(&address).with_gate(gate).with_error_pages(web_console::error_pages);

@@ -38,6 +38,9 @@ pub struct Options {
     /// File in which `proffer control` keeps the address of the present ZooKeeper servers.
     #[arg(long, hide = true, value_name = "FILE")]
     pub zk_file: Option<PathBuf>,
+    /// Whether the control machines run those servers.
+    #[arg(long, hide = true)]
+    pub zk_of_control_machines: bool,
     /// ZooKeeper session timeout. The servers may enforce a minimum and maximum.
     #[arg(long, env = "PROFFER_ZK_SESSION_TIMEOUT", default_value = "10s", value_name = "TIME", value_parser = positive)]
     pub zk_session_timeout: Duration,

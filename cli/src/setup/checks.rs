@@ -34,13 +34,16 @@ pub(crate) struct Checks {
 }
 
 impl Checks {
-    /// For the first start. A machine that joins is told only afterwards whether the cluster has its own ZooKeeper.
+    /// For the first start.
     pub(crate) async fn of_control_machine(options: &control::Options) -> Result<Self> {
-        let (mut checks, runs_zookeeper) = (Self::default(), options.zk.is_none());
         options.own_address()?;
-        match &options.zk {
-            Some(ensemble) => checks.external_zookeeper(ensemble).await,
-            None => checks.installed_zookeeper(),
+        let runs_zookeeper = options.zk.is_none() && !has_external_zookeeper(options.master.as_ref()).await;
+        let mut checks = Self::default();
+        if let Some(ensemble) = &options.zk {
+            checks.external_zookeeper(ensemble).await;
+        }
+        if runs_zookeeper {
+            checks.installed_zookeeper();
         }
         checks.ports(&control::ports(options, runs_zookeeper));
         if options.load_balancer {
@@ -123,6 +126,13 @@ impl Checks {
             false => Err(usage("nothing was changed; to go on all the same, add --ignore-checks")),
         }
     }
+}
+
+/// Whether the cluster to join says that its control machines run no ZooKeeper.
+async fn has_external_zookeeper(masters: Option<&Masters>) -> bool {
+    let Some(Masters::Listed(addresses)) = masters else { return false };
+    let answered = select_ok(addresses.iter().map(|address| Box::pin(get_health(address)))).await;
+    answered.is_ok_and(|(answer, _)| answer.headers().contains_key(master::EXTERNAL_ZOOKEEPER))
 }
 
 /// Whether any of these servers answers.

@@ -14,9 +14,9 @@ use crate::{
     usage,
 };
 use access::{Kind, token::Token};
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
-use control::{Cluster, Listed, Prepared, State};
+use control::{Cluster, Health, Listed, Prepared, Role, State};
 use coordination::{Address, Masters};
 use proffer_client::credentials::logins::{self, Addresses, Login};
 use proto_types::{server::FRAMEWORK_ROLES, wording::count};
@@ -25,9 +25,6 @@ use std::{
     net::IpAddr,
     path::{Path, PathBuf},
 };
-
-/// The directories of the unit's `StateDirectory`.
-const DIRECTORIES: [&str; 7] = ["control", "zookeeper", "master", "marathon", "batch", "docker", "haproxy"];
 
 /// What `setup control` takes.
 #[derive(Debug, Args)]
@@ -89,7 +86,8 @@ pub(super) async fn run(options: Options) -> Result<()> {
     if let Some(token) = &options.join {
         check_token(token, Kind::Master, "control", &machine.dir.join("master"))?;
     }
-    let earlier = State::find(&machine.dir)?.filter(State::is_member);
+    let earlier = State::find(&machine.dir)?
+        .filter(|earlier| earlier.is_in_place(machine.address) || earlier.is_member() && options.join.is_none());
     earlier.iter().try_for_each(|earlier| check_second_run(&options, earlier))?;
     let mut checks = if earlier.is_some() { Checks::default() } else { Checks::of_control_machine(&machine).await? };
     if earlier.is_some() && options.load_balancer && !had_balancer {
@@ -101,7 +99,8 @@ pub(super) async fn run(options: Options) -> Result<()> {
         Box::pin(membership::check_join(&machine.dir.join("master"), token, masters)).await?;
     }
 
-    DIRECTORIES.iter().try_for_each(|name| owner::create(&machine.dir.join(name)))?;
+    owner::create(&machine.dir.join("control"))?;
+    Role::WITH_DIRECTORY.iter().try_for_each(|role| owner::create(&role.directory(&machine.dir)))?;
     let (Prepared { state, is_new }, has_new_certificate) = Box::pin(prepare(&machine)).await?;
     let is_moved = earlier.is_some_and(|earlier| earlier.zookeeper() != state.zookeeper());
     if is_new || is_moved || has_new_certificate {
@@ -113,7 +112,8 @@ pub(super) async fn run(options: Options) -> Result<()> {
     Servers { ports, load_balancer: machine.load_balancer.then_some(&balancer) }.tell_agent(&unit).await?;
     let now_ms = proffer_client::datetime::now();
     let has_started = unit.start().await?;
-    let waited = unit.wait_for(wait_for_roles(&machine, if has_started { now_ms } else { 0 })).await;
+    let waited =
+        unit.wait_for(wait_for_roles(&machine.dir, machine.load_balancer, if has_started { now_ms } else { 0 })).await;
     if State::read(&machine.dir).is_ok_and(|state| !state.is_member()) {
         return Err(usage(
             "this machine had been removed from the cluster; to add it as a new one, run the command again, with a token \
@@ -127,7 +127,7 @@ pub(super) async fn run(options: Options) -> Result<()> {
     let is_of_cluster = |login: &Login| {
         membership::is_of_other_cluster(&machine.dir.join("master"), &login.token).is_ok_and(|other| !other)
     };
-    let is_alone = async || anyhow::Ok(control::list(&state).await?.iter().filter(|one| one.has_joined).count() == 1);
+    let is_alone = async || anyhow::Ok(control::health(&state).await?.machines.members.len() == 1);
     if options.join.is_none() && (is_new || !logins::all().iter().any(is_of_cluster) && is_alone().await?) {
         welcome(&state, Start::Unit).await?;
     }
@@ -165,6 +165,7 @@ fn machine_options(options: &Options, had_balancer: bool, settings: &mut Setting
         address: options.machine.address.or(settings.parsed("address")?),
         load_balancer: options.load_balancer || had_balancer,
         paused: options.paused,
+        backup_every: control::BACKUP_EVERY,
         dir: settings.set_default("dir", control::DIRECTORY)?.into(),
         config_dir: Some(settings.set_default("config-dir", &beside)?.into()),
         config: None,
@@ -207,31 +208,44 @@ fn set_acme(acme: &Acme, ca: Option<String>, machine: &control::Options, unit: &
 
 /// Waits until all roles of this machine work. Those that started before `since_ms` do not count. Returns a sentence
 /// about the failures that the cluster survives.
-pub(crate) async fn wait_for_roles(machine: &control::Options, since_ms: u64) -> Result<String> {
-    let (directory, has_balancer) = (&machine.dir, machine.load_balancer);
+pub(crate) async fn wait_for_roles(directory: &Path, has_balancer: bool, since_ms: u64) -> Result<String> {
     wait(move || async move {
+        ensure!(!control::reset::is_requested(directory), "the reset has not begun");
         let state = State::read(directory)?;
-        let machines = control::list(&state).await?;
-        let own =
-            machines.iter().find(|one| one.address == state.address).context("this machine is not in the list")?;
-        ensure!(own.fault.is_none(), "ZooKeeper {}", own.fault.clone().unwrap_or_default());
-        ensure!(!own.is_next_voter, "ZooKeeper does not vote yet");
+        let health = control::health(&state).await?;
+        let own = health.machines.members.iter().find(|one| one.address == state.address);
+        let own = own.context("this machine is not in the list")?;
+        if let Some(fault) = health.faults.get(&own.id) {
+            bail!("ZooKeeper {fault}");
+        }
+        let machines = Listed::all(&health);
+        ensure!(
+            !machines.iter().any(|one| one.address == own.address && one.is_next_voter),
+            "ZooKeeper does not vote yet"
+        );
+        ensure!(health.is_checked(own), "the control machines have not checked each other's ports");
         if state.is_paused() {
             return Ok("The masters and frameworks are paused.".to_owned());
         }
         check_servers(&state, has_balancer, since_ms).await?;
-        Ok(survived_failures(&machines) + &awaited(&machines))
+        Ok(survived_failures(&health) + &awaited(&machines))
     })
     .await
 }
 
-fn survived_failures(machines: &[Listed]) -> String {
-    let voters = || machines.iter().filter(|one| one.votes == Some(true));
-    if let Some(dead) = voters().find(|one| one.fault.is_some()) {
+fn survived_failures(health: &Health) -> String {
+    let members = &health.machines.members;
+    if let Some(dead) =
+        members.iter().find(|one| health.voters.contains(&one.id) && health.faults.contains_key(&one.id))
+    {
         return format!("{0} does not work; start it, or run `proffer control remove {0}`.", dead.address);
     }
-    match if voters().count() > 0 { (voters().count() - 1) / 2 } else { machines.len() - 1 } {
-        0 if voters().count() > 0 => "With three, the cluster survives the loss of one.".to_owned(),
+    let mut working = members.iter().filter(|one| !health.faults.contains_key(&one.id));
+    if let Some((address, fault)) = working.find_map(|one| Some((one.address, health.fault_of(one)?))) {
+        return format!("But {address} {fault}; `proffer status` says what to do.");
+    }
+    match health.survived_losses().unwrap_or(members.len() - 1) {
+        0 if health.machines.has_ensemble => "With three, the cluster survives the loss of one.".to_owned(),
         0 => "With two, the cluster survives the loss of one.".to_owned(),
         survived => format!("The cluster survives the loss of {}.", count(survived as u64, "control machine")),
     }

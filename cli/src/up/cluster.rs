@@ -220,7 +220,7 @@ impl Cluster {
     fn start_role(&mut self, role: Role) -> Result<()> {
         let (program, arguments) = self.layout.command(role)?;
         let mut environment = self.layout.environment(role);
-        environment.extend(self.tokens.variable(role));
+        environment.extend(self.tokens.variable(role).map(|(name, token)| (name.to_owned(), token)));
         let command = logged(&role.to_string(), &self.layout.directory, &program, &arguments, &environment)?;
         self.processes.start(role, command).with_context(|| format!("cannot start {role}"))
     }

@@ -18,16 +18,14 @@ use std::{net::IpAddr, ops::RangeInclusive, path::PathBuf};
 use tempfile::TempDir;
 
 /// The master's port if nobody says otherwise.
-const MASTER_PORT: u16 = 5050;
+const MASTER_PORT: u16 = control::Role::Master.usual_port();
 /// Where marathon-lite listens if nobody says otherwise.
-pub(super) const MARATHON_PORT: u16 = 8080;
+pub(super) const MARATHON_PORT: u16 = control::Role::Marathon.usual_port();
 /// Where the batch framework listens if nobody says otherwise.
-pub(super) const BATCH_PORT: u16 = 8081;
+pub(super) const BATCH_PORT: u16 = control::Role::Batch.usual_port();
 /// Where HAProxy and the name server listen if nobody says otherwise and nobody else does.
 const HTTP_PORT: u16 = 8000;
 const DNS_PORT: u16 = 8053;
-/// How long services that HAProxy serves may finish what they have.
-const DRAIN: &str = "30s";
 
 /// What is started.
 #[derive(Debug, Clone)]
@@ -261,7 +259,8 @@ impl Layout {
                 [words(&[&place[..], &flags].concat()), gpus, resolver].concat()
             }
             Role::Marathon => {
-                let drain: &[&str] = if self.http.is_some() { &["--drain", DRAIN] } else { &["--reset-setting=drain"] };
+                let drain: &[&str] =
+                    if self.http.is_some() { &["--drain", control::DRAIN] } else { &["--reset-setting=drain"] };
                 let own = ["marathon", "--listen", marathon, "--dir", &home, "--earlier-role", "marathon"];
                 [words(&[&own, drain, &["--stable-addresses", &stable_addresses()]].concat()), self.sites.of_marathon()]
                     .concat()
@@ -316,18 +315,10 @@ impl Layout {
 
     /// The address of the election, if there is one, is in the environment: other users of the machine may read arguments,
     /// and it may hold a password.
-    pub(super) fn environment(&self, role: Role) -> Vec<(&'static str, String)> {
+    pub(super) fn environment(&self, role: Role) -> Vec<(String, String)> {
         let Some(election) = self.election() else { return Vec::new() };
-        let mut variables = vec![("PROFFER_ZK", election.to_owned()), ("PROFFER_MASTER", election.to_owned())];
-        let own = match role {
-            Role::Marathon => Some(("PROFFER_MARATHON_ZK", "marathon")),
-            Role::Batch => Some(("PROFFER_BATCH_ZK", "batch")),
-            Role::Docker => Some(("PROFFER_DOCKER_ZK", "docker")),
-            _ => None,
-        };
-        let masters = election.parse::<coordination::Address>().ok();
-        variables.extend(own.zip(masters).map(|((name, role), masters)| (name, masters.of_framework(role).reveal())));
-        variables
+        let own = role.with_state().zip(election.parse().ok()).map(|(role, masters)| role.zookeeper_variable(&masters));
+        own.into_iter().chain([("PROFFER_MASTER".to_owned(), election.to_owned())]).collect()
     }
 
     fn election(&self) -> Option<&str> {

@@ -23,6 +23,17 @@ pub(super) enum Role {
 }
 
 impl Role {
+    /// The same role on a control machine, if it has stored state.
+    pub(super) const fn with_state(self) -> Option<control::Role> {
+        match self {
+            Self::Master(_) => Some(control::Role::Master),
+            Self::Marathon => Some(control::Role::Marathon),
+            Self::Batch => Some(control::Role::Batch),
+            Self::Docker => Some(control::Role::Docker),
+            _ => None,
+        }
+    }
+
     /// Whether the cluster is of use without it.
     pub(super) fn is_extra(self) -> bool {
         matches!(self, Self::Docker | Self::HaproxyGen | Self::VipProxy | Self::Dns)

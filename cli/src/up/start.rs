@@ -24,7 +24,7 @@ pub(super) fn logged(
     directory: &Path,
     program: &Path,
     arguments: &[String],
-    environment: &[(&str, String)],
+    environment: &[(String, String)],
 ) -> Result<Command> {
     let log = directory.join(format!("{name}.log"));
     let file = File::options().create(true).append(true).open(&log).with_context(|| log.display().to_string())?;

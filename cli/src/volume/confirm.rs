@@ -42,12 +42,17 @@ impl Confirmation {
             eprintln!("  volume {} on {hostname}, size {}", volume.id, volume.size_text());
         }
         eprintln!("{advice}");
-        if self.is_asked() {
-            eprint!("Continue? [y/N] ");
-            let mut answer = String::new();
-            io::stdin().read_line(&mut answer).context("cannot read the answer")?;
-            ensure!(["y", "yes"].contains(&answer.trim().to_ascii_lowercase().as_str()), "nothing was changed");
-        }
-        Ok(())
+        ask_to_continue(self.yes)
     }
+}
+
+/// Asks on a terminal, unless `--yes` has confirmed it.
+pub(crate) fn ask_to_continue(is_confirmed: bool) -> Result<()> {
+    if (Confirmation { yes: is_confirmed }).is_asked() {
+        eprint!("Continue? [y/N] ");
+        let mut answer = String::new();
+        io::stdin().read_line(&mut answer).context("cannot read the answer")?;
+        ensure!(["y", "yes"].contains(&answer.trim().to_ascii_lowercase().as_str()), "nothing was changed");
+    }
+    Ok(())
 }

@@ -39,6 +39,19 @@ pub(crate) fn router(handle: &Arc<Handle>, metrics: Arc<Registry>) -> Router {
     proffer_server::web::router(metrics).merge(api).merge(proffer_server::openapi::router(openapi::openapi))
 }
 
+/// The header by which `/health` says that a joining control machine needs no ZooKeeper of its own.
+pub const EXTERNAL_ZOOKEEPER: &str = "proffer-external-zookeeper";
+
+pub(crate) fn telling_zookeeper(router: Router, options: &crate::Options) -> Router {
+    if options.zk.is_none() || options.zk_of_control_machines {
+        return router;
+    }
+    router.layer(axum::middleware::from_fn(async |request: Request, next: Next| {
+        let header = (request.uri().path() == "/health").then_some([(EXTERNAL_ZOOKEEPER, "true")]);
+        (header, next.run(request).await)
+    }))
+}
+
 /// A standby sends everybody to the leader. A proxy that names its path gets 503 instead, and can try another master:
 /// its visitors may not reach the leader's own address.
 pub(crate) async fn redirect(State(handle): State<Arc<Handle>>, request: Request, next: Next) -> Response {

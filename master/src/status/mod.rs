@@ -5,6 +5,7 @@
 mod addresses;
 mod announcement;
 mod causes;
+mod control_machines;
 mod host_names;
 mod machines;
 mod metrics;
@@ -46,6 +47,8 @@ pub(crate) struct StatusMonitor {
     pub(crate) host_names: HostNames,
     has_zookeeper: bool,
     directory: PathBuf,
+    /// Where the supervisor of this control machine tells about the others.
+    health_socket: Option<PathBuf>,
     term: Mutex<Option<Term>>,
     shown: ArcSwapOption<v1::ClusterStatus>,
     addresses: watch::Sender<Arc<v1::ClusterAddresses>>,
@@ -73,6 +76,7 @@ impl StatusMonitor {
             host_names: HostNames::default(),
             has_zookeeper: options.zk.is_some(),
             directory: std::path::absolute(&options.dir).unwrap_or_else(|_| options.dir.clone()),
+            health_socket: options.zk_file.as_ref().map(|file| file.with_file_name(control_core::HEALTH_SOCKET)),
             term: Mutex::default(),
             shown: ArcSwapOption::empty(),
             addresses: watch::Sender::default(),
@@ -182,5 +186,6 @@ fn differ(old: &v1::ClusterStatus, new: &v1::ClusterStatus) -> bool {
         |server: &v1::ServerRecord| (server.announcement.clone().map(announcement::without_clock), server.down.clone());
     epoch_of(old) != epoch_of(new)
         || old.problems != new.problems
+        || old.control_machines != new.control_machines
         || !old.servers.iter().map(without_clock).eq(new.servers.iter().map(without_clock))
 }

@@ -68,6 +68,7 @@ impl StatusMonitor {
             self.follow(model, access),
             self.read_elections(model),
             self.examine_zookeeper(model),
+            self.follow_control_machines(model),
             self.locate_machines(model),
             self.check_host_names(model),
             self.keep_servers_stored(model)

@@ -158,6 +158,11 @@ impl Term {
         let agent_versions = self.agent_versions.clone().into_iter().collect();
         v1::ClusterStatus {
             causes: causes::group(&problems),
+            control_machines: self
+                .observations
+                .control
+                .as_ref()
+                .map(|health| super::control_machines::summary(health, &servers)),
             problems,
             servers,
             agent_versions,

@@ -45,6 +45,9 @@ pub(crate) struct Options {
     /// Leave out the accounting's records, for example because their database is down or has its own backups.
     #[arg(long)]
     without_accounting: bool,
+    /// Use the certificate in this directory of a master, as the backups of a control machine do.
+    #[arg(long, hide = true, value_name = "DIR")]
+    as_master: Option<PathBuf>,
     #[command(flatten)]
     master: MasterOption,
 }
@@ -52,6 +55,9 @@ pub(crate) struct Options {
 type Draft = Writer<BufWriter<NamedTempFile>>;
 
 pub(super) async fn run(options: Options) -> Result<ExitCode> {
+    if let Some(directory) = &options.as_master {
+        membership::credential_in(directory)?.context("the master has no certificate yet")?.adopt();
+    }
     // Opening a pipe may block, so signals are caught only afterwards.
     let destination = Destination::open(&options.file)?;
     let mut interrupts = Interrupts::listen()?;

@@ -9,6 +9,11 @@ pub(super) fn status(status: &v1::ClusterStatus) -> Value {
         "cluster": status.cluster.as_ref().map(proffer_proto::json::cluster),
         "secured": status.is_secured,
         "registry": status.registry,
+        "control_machines": status.control_machines.map(|machines| json!({
+            "count": machines.count,
+            "survived_losses": machines.survived_losses,
+            "backup_ms": (machines.backup_ms > 0).then_some(machines.backup_ms),
+        })),
         "console_url": status.console_url,
         "servers": status.servers.iter().filter_map(server).collect::<Vec<_>>(),
         "agent_versions": status.agent_versions.iter().collect::<BTreeMap<_, _>>(),

@@ -37,7 +37,13 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     if options.watch {
         return watch::run(&options.master, options.json).await;
     }
-    let status = fetch::status(&mut options.master.operator()).await?;
+    let status = fetch::status(&mut options.master.operator()).await.inspect_err(|error| {
+        if format!("{error:#}").contains("leader") {
+            eprintln!(
+                "proffer: if no master leads, run `proffer control list` on a control machine, which names the cause"
+            );
+        }
+    })?;
     match options.json {
         true => Output::new(true).value(&json::status(&status))?,
         false => output::text(&text::status(&status, proffer_client::datetime::now()))?,

@@ -40,6 +40,7 @@ fn facts(status: &v1::ClusterStatus, now_ms: u64) -> Vec<(&str, String)> {
     let is_alone = standbys.is_empty() && !status.registry.is_empty();
     facts.extend(is_alone.then(|| ("standby", "none".to_owned())));
     facts.push(("registry", status.registry.clone()));
+    facts.extend(status.control_machines.iter().flat_map(|machines| control_machines(machines, now_ms)));
     facts.extend(services.iter().map(|(said, down)| (said.role.as_str(), server(said, said.is_standby, down))));
     let frameworks = format!("{} connected, {} away", cluster.frameworks_connected, cluster.frameworks_disconnected);
     facts.extend([
@@ -50,6 +51,19 @@ fn facts(status: &v1::ClusterStatus, now_ms: u64) -> Vec<(&str, String)> {
     facts.extend(resources(&cluster, status));
     facts.push(("security", security(status)));
     facts
+}
+
+fn control_machines(machines: &v1::ControlMachines, now_ms: u64) -> [(&'static str, String); 2] {
+    let survived = match machines.survived_losses {
+        0 => "no loss".to_owned(),
+        losses => format!("the loss of {losses}"),
+    };
+    let backup =
+        if machines.backup_ms == 0 { "none".to_owned() } else { format!("{} ago", age(machines.backup_ms, now_ms)) };
+    [
+        ("control", format!("{}; the cluster survives {survived}", count(machines.count.into(), "machine"))),
+        ("backup", backup),
+    ]
 }
 
 fn server(said: &v1::Announcement, is_standby: bool, down: &str) -> String {

@@ -10,7 +10,7 @@ use proto_types::{
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
+    net::{IpAddr, SocketAddr},
 };
 
 /// What tells machines apart. Only collected while [`ProblemDetector::hosts_to_locate`] returns any.
@@ -47,10 +47,16 @@ impl ProblemDetector {
         for part in self.agent_parts(now).into_iter().chain(self.server_parts(observations, now)) {
             machines.entry(addresses.get(part.host).map_or(part.host, String::as_str)).or_default().push(part);
         }
-        for host in live {
-            machines.remove(addresses.get(host).unwrap_or(host).as_str());
-        }
-        machines.iter().filter_map(|(address, parts)| machine_down(address, parts)).collect()
+        let live: BTreeSet<&str> = live.iter().map(|host| addresses.get(host).unwrap_or(host).as_str()).collect();
+        let problem = |(address, parts): (&&str, &Vec<Part<'_>>)| {
+            let has_master = parts.iter().any(|part| part.role == "master");
+            match observations.control.as_ref().filter(|_| has_master) {
+                // An agent or its proxy may run on beside the stopped roles.
+                Some(health) => control_machine_down(address, parts, health),
+                None => machine_down(address, &parts.iter().collect::<Vec<_>>()).filter(|_| !live.contains(address)),
+            }
+        };
+        machines.iter().filter_map(problem).collect()
     }
 
     fn agent_parts(&self, now: Wall) -> Vec<Part<'_>> {
@@ -74,7 +80,29 @@ impl ProblemDetector {
     }
 }
 
-fn machine_down(address: &str, parts: &[Part<'_>]) -> Option<Problem> {
+fn control_machine_down(address: &str, parts: &[Part<'_>], health: &control_core::Health) -> Option<Problem> {
+    let own: Vec<_> = parts.iter().filter(|part| part.down.is_some() || part.role != super::VIP_PROXY).collect();
+    let general = machine_down(address, &own)?;
+    let outdated =
+        health.machines.members.iter().find(|member| member.is_outdated && member.address.to_string() == address);
+    let reason = match outdated.and_then(|member| health.fault_of(member)) {
+        Some(fault) => format!("This control machine {fault}. Remove it, and run the printed command there."),
+        None => format!(
+            "Nothing of this control machine answers: {}. Check its power, its network and `systemctl status \
+             proffer-control`. If it will not return, was installed anew or has a new address, remove it, and run the \
+             printed command on its replacement.",
+            names(own.iter().map(|part| part.role))
+        ),
+    };
+    // The masters only watch the ZooKeeper servers that vote.
+    let zookeeper = SocketAddr::new(address.parse().ok()?, control_core::PORTS[0]).to_string();
+    let zookeeper = Some(Subject::new(SubjectKind::Server, zookeeper))
+        .filter(|one| health.machines.has_ensemble && !general.subjects.contains(one));
+    let subjects = general.subjects.iter().cloned().chain(zookeeper).collect();
+    Some(Problem { reason, subjects, remedy: health.removal(address)?, ..general })
+}
+
+fn machine_down(address: &str, parts: &[&Part<'_>]) -> Option<Problem> {
     let down: Vec<&(Subject, Wall)> = parts.iter().map(|part| part.down.as_ref()).collect::<Option<_>>()?;
     // One process that has stopped says nothing about its machine.
     let [(first, _), _, ..] = down[..] else { return None };

@@ -52,6 +52,8 @@ pub struct Observations {
     pub setups: Vec<SetupProblem>,
     /// Empty: the cluster has no ZooKeeper.
     pub zookeeper: Vec<ZooKeeperServer>,
+    /// None: the leader is not on a control machine.
+    pub control: Option<control_core::Health>,
     pub machines: Option<Machines>,
     pub history_error: Option<String>,
     /// Problems with certificates and credentials.
@@ -134,7 +136,10 @@ impl ProblemDetector {
         problems.extend(clocks::problems(&clocks));
         problems.extend(setup::problems(&observations.setups, now.wall));
         problems.extend(cluster::leader_changes(&observations.elections, now.wall));
-        problems.extend(cluster::zookeeper(&observations.zookeeper, now.wall));
+        problems.extend(observations.control.iter().flat_map(|health| health.problems(now.wall)));
+        if observations.control.as_ref().is_none_or(|health| !health.machines.has_ensemble) {
+            problems.extend(cluster::zookeeper(&observations.zookeeper, now.wall));
+        }
         problems.extend(observations.history_error.as_ref().map(|error| cluster::history(error, now.wall)));
         problems.extend(observations.security.iter().cloned());
         let earlier = std::mem::take(&mut self.starts);

@@ -1,6 +1,7 @@
 //! Ordinary users work on a cluster of separate machines with default settings.
 
 mod broken_agents;
+mod control_machines;
 mod machines;
 mod units;
 

@@ -45,7 +45,7 @@ class Announcement(_message.Message):
     def __init__(self, role: _Optional[str] = ..., address: _Optional[str] = ..., url: _Optional[str] = ..., version: _Optional[str] = ..., is_standby: bool = ..., framework_id: _Optional[str] = ..., framework_name: _Optional[str] = ..., problems: _Optional[_Iterable[_Union[Problem, _Mapping]]] = ..., now_ms: _Optional[int] = ..., server_id: _Optional[str] = ..., started_ms: _Optional[int] = ..., zookeeper_path: _Optional[str] = ..., console_url: _Optional[str] = ..., behind_ms: _Optional[int] = ...) -> None: ...
 
 class ClusterStatus(_message.Message):
-    __slots__ = ["agent_versions", "authority", "causes", "cluster", "console_url", "is_secured", "problems", "registry", "servers", "used_cpus_milli", "used_memory_bytes"]
+    __slots__ = ["agent_versions", "authority", "causes", "cluster", "console_url", "control_machines", "is_secured", "problems", "registry", "servers", "used_cpus_milli", "used_memory_bytes"]
     class AgentVersionsEntry(_message.Message):
         __slots__ = ["key", "value"]
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -58,6 +58,7 @@ class ClusterStatus(_message.Message):
     CAUSES_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_FIELD_NUMBER: _ClassVar[int]
     CONSOLE_URL_FIELD_NUMBER: _ClassVar[int]
+    CONTROL_MACHINES_FIELD_NUMBER: _ClassVar[int]
     IS_SECURED_FIELD_NUMBER: _ClassVar[int]
     PROBLEMS_FIELD_NUMBER: _ClassVar[int]
     REGISTRY_FIELD_NUMBER: _ClassVar[int]
@@ -69,13 +70,24 @@ class ClusterStatus(_message.Message):
     causes: _containers.RepeatedCompositeFieldContainer[Problem]
     cluster: _operator_pb2.Cluster
     console_url: str
+    control_machines: ControlMachines
     is_secured: bool
     problems: _containers.RepeatedCompositeFieldContainer[Problem]
     registry: str
     servers: _containers.RepeatedCompositeFieldContainer[ServerRecord]
     used_cpus_milli: int
     used_memory_bytes: int
-    def __init__(self, cluster: _Optional[_Union[_operator_pb2.Cluster, _Mapping]] = ..., problems: _Optional[_Iterable[_Union[Problem, _Mapping]]] = ..., servers: _Optional[_Iterable[_Union[ServerRecord, _Mapping]]] = ..., registry: _Optional[str] = ..., agent_versions: _Optional[_Mapping[str, int]] = ..., is_secured: bool = ..., authority: _Optional[str] = ..., console_url: _Optional[str] = ..., used_cpus_milli: _Optional[int] = ..., used_memory_bytes: _Optional[int] = ..., causes: _Optional[_Iterable[_Union[Problem, _Mapping]]] = ...) -> None: ...
+    def __init__(self, cluster: _Optional[_Union[_operator_pb2.Cluster, _Mapping]] = ..., problems: _Optional[_Iterable[_Union[Problem, _Mapping]]] = ..., servers: _Optional[_Iterable[_Union[ServerRecord, _Mapping]]] = ..., registry: _Optional[str] = ..., agent_versions: _Optional[_Mapping[str, int]] = ..., is_secured: bool = ..., authority: _Optional[str] = ..., console_url: _Optional[str] = ..., used_cpus_milli: _Optional[int] = ..., used_memory_bytes: _Optional[int] = ..., causes: _Optional[_Iterable[_Union[Problem, _Mapping]]] = ..., control_machines: _Optional[_Union[ControlMachines, _Mapping]] = ...) -> None: ...
+
+class ControlMachines(_message.Message):
+    __slots__ = ["backup_ms", "count", "survived_losses"]
+    BACKUP_MS_FIELD_NUMBER: _ClassVar[int]
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    SURVIVED_LOSSES_FIELD_NUMBER: _ClassVar[int]
+    backup_ms: int
+    count: int
+    survived_losses: int
+    def __init__(self, count: _Optional[int] = ..., survived_losses: _Optional[int] = ..., backup_ms: _Optional[int] = ...) -> None: ...
 
 class GetStatusRequest(_message.Message):
     __slots__ = []

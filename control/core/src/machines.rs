@@ -1,0 +1,140 @@
+//! The list of control machines.
+
+use serde::{Deserialize, Serialize};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
+
+/// ZooKeeper puts a server's id into one byte of its session ids.
+const ID_MAX: u32 = 254;
+
+/// The control machines of a cluster.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Machines {
+    pub members: Vec<Machine>,
+    /// The machines of `--ensemble` that have not joined yet.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub awaited: BTreeSet<IpAddr>,
+    last_id: u32,
+    /// Whether they run ZooKeeper.
+    pub has_ensemble: bool,
+    /// Whether the masters and frameworks are to stay stopped.
+    pub is_paused: bool,
+    /// How often the cluster has continued from a single machine.
+    pub resets: u32,
+    /// The machines that a reset has left out. They may return with their old data.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub former: BTreeSet<IpAddr>,
+}
+
+/// Why a machine cannot be added.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Refused {
+    #[error(
+        "{0} is still a control machine of this cluster; first run `proffer control remove {0}` on another one, and then \
+         the command that it prints"
+    )]
+    Listed(IpAddr),
+    #[error("a cluster has at most {ID_MAX} control machines")]
+    TooMany,
+}
+
+/// What a machine has found out about itself and the others.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Report {
+    pub memory_mib: u64,
+    /// By the id of each machine that it has checked, the ports that it cannot reach there.
+    pub closed_ports: BTreeMap<u32, BTreeSet<u16>>,
+    /// When its newest backup was made, in milliseconds since 1970.
+    pub backup_ms: Option<u64>,
+    /// Why it has had no new backup for two of its intervals.
+    pub backup_failure: Option<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Machine {
+    /// The id of its ZooKeeper server. A server that lost its data must not vote under its old id.
+    pub id: u32,
+    /// Random. It tells a machine from an earlier one at the same address.
+    pub key: String,
+    pub address: IpAddr,
+    /// None: it has not reported yet, or it runs release 0.4.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub report: Option<Report>,
+    /// Whether it was stopped, because it ran an outdated copy of the cluster.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_outdated: bool,
+}
+
+impl Machines {
+    /// Adds a machine unless it is there, and returns its id.
+    pub fn add(&mut self, key: &str, address: IpAddr) -> Result<u32, Refused> {
+        if let Some(known) = self.members.iter().find(|member| member.address == address || member.key == key) {
+            let is_same = known.key == key && known.address == address;
+            return if is_same { Ok(known.id) } else { Err(Refused::Listed(known.address)) };
+        }
+        let mut ids = (self.last_id + 1..=ID_MAX).chain(1..=self.last_id);
+        let id = ids.find(|id| self.members.iter().all(|member| member.id != *id));
+        let id = id.ok_or(Refused::TooMany)?;
+        self.members.push(Machine { id, key: key.to_owned(), address, report: None, is_outdated: false });
+        self.awaited.remove(&address);
+        self.former.remove(&address);
+        self.last_id = id;
+        Ok(id)
+    }
+
+    /// Continues with only this machine, at this address.
+    pub fn reset(&mut self, key: &str, address: IpAddr) {
+        let others = self.members.extract_if(.., |member| member.key != key);
+        self.former.extend(others.map(|member| member.address));
+        self.former.remove(&address);
+        self.members.iter_mut().for_each(|own| (own.address, own.is_outdated) = (address, false));
+        self.resets += 1;
+    }
+
+    /// Whether the list of a server at `address` may be stopped by the machine with this key. Those that a reset has left
+    /// out may have removed that machine meanwhile, and then the operator has chosen them as the cluster.
+    #[must_use]
+    pub fn may_stop(&self, key: &str, address: IpAddr, theirs: &Self) -> bool {
+        !self.former.contains(&address) || theirs.members.iter().any(|member| member.key == key)
+    }
+
+    /// The memory of the smallest machine that has reported, because each one's ZooKeeper holds everything.
+    #[must_use]
+    pub fn least_memory_mib(&self) -> Option<u64> {
+        self.members.iter().filter_map(|member| Some(member.report.as_ref()?.memory_mib)).min()
+    }
+
+    pub fn with_ids<'a>(&'a self, ids: &'a BTreeSet<u32>) -> impl Iterator<Item = &'a Machine> {
+        self.members.iter().filter(|member| ids.contains(&member.id))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_abandoned_reset_does_not_stop_the_machines_that_have_removed_it() {
+        let (mut theirs, [first, second]) = (Machines::default(), [5, 6].map(|last| IpAddr::from([10, 0, 0, last])));
+        theirs.add("first", first).and(theirs.add("second", second)).unwrap();
+        let mut reset = theirs.clone();
+        reset.reset("second", second);
+        assert!(reset.may_stop("second", first, &theirs));
+        theirs.members.pop();
+        assert!(!reset.may_stop("second", first, &theirs));
+    }
+
+    #[test]
+    fn a_new_machine_at_an_old_address_waits_for_the_removal_and_gets_a_new_id() {
+        let (mut machines, address) = (Machines::default(), [10, 0, 0, 5].into());
+        assert_eq!(machines.add("old", address).unwrap(), 1);
+        assert_eq!(machines.add("old", address).unwrap(), 1);
+        assert!(machines.add("new", address).unwrap_err().to_string().contains("proffer control remove 10.0.0.5"));
+        machines.members.clear();
+        assert_eq!(machines.add("new", address).unwrap(), 2);
+    }
+}
