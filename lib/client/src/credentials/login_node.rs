@@ -12,6 +12,7 @@ use access::{
 use std::{
     io::Read,
     os::unix::net::UnixStream,
+    path::Path,
     sync::{Mutex, PoisonError},
     time::Duration,
 };
@@ -74,16 +75,20 @@ impl Claim {
 
 /// The login of this process's Unix user. None: this is no login node, or it has never accepted the user.
 pub(super) fn ask() -> Option<Login> {
+    ask_at(variable(SOCKET_VARIABLE).as_deref().unwrap_or(SOCKET).as_ref())
+}
+
+fn ask_at(socket: &Path) -> Option<Login> {
     // A command that waits for a job must outlast an outage of the directory server, or a restart of the login node.
     static LAST: Mutex<Option<Login>> = Mutex::new(None);
-    let answer = request();
+    let answer = request(socket);
     let mut last = LAST.lock().unwrap_or_else(PoisonError::into_inner);
     *last = answer.or_else(|| last.take());
     last.clone()
 }
 
-fn request() -> Option<Login> {
-    let stream = UnixStream::connect(variable(SOCKET_VARIABLE).as_deref().unwrap_or(SOCKET)).ok()?;
+fn request(socket: &Path) -> Option<Login> {
+    let stream = UnixStream::connect(socket).ok()?;
     stream.set_read_timeout(Some(TIMEOUT)).ok()?;
     Login::decode(&std::io::read_to_string(stream.take(ANSWER_BYTES_MAX)).ok()?)
 }
@@ -94,6 +99,21 @@ mod tests {
 
     fn token(secret: &str) -> Token {
         format!("proffer.user.{}.{secret}", "a".repeat(32)).parse().unwrap()
+    }
+
+    #[test]
+    fn a_process_keeps_its_login_while_the_node_cannot_look_up_the_user() {
+        use std::{io::Write, os::unix::net::UnixListener};
+        let directory = tempfile::tempdir().unwrap();
+        let socket = directory.path().join("socket");
+        let listener = UnixListener::bind(&socket).unwrap();
+        let login = Login { token: token(&"c".repeat(SECRET_DIGITS)), addresses: Default::default() };
+        let answers = [login.encode().unwrap(), String::new()];
+        let node = std::thread::spawn(move || {
+            answers.iter().for_each(|answer| listener.accept().unwrap().0.write_all(answer.as_bytes()).unwrap());
+        });
+        assert_eq!([ask_at(&socket), ask_at(&socket)], [Some(login.clone()), Some(login)]);
+        node.join().unwrap();
     }
 
     #[test]

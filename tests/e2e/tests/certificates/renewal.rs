@@ -5,6 +5,11 @@ use crate::certificates::{
 };
 use anyhow::{Context, Result};
 use e2e::cluster::manual::{ManualCluster, address, says};
+use proffer_client::{credentials::Credential, requests::Sender, tls::Expected};
+use std::sync::{
+    Arc,
+    atomic::{AtomicUsize, Ordering},
+};
 
 #[harness::test]
 async fn certificates_are_renewed_and_recovered_after_all_have_expired() -> Result<()> {
@@ -125,5 +130,26 @@ async fn an_agent_with_a_new_address_gets_a_certificate_for_it_and_its_instances
     site.eventually("token list --machines --json", has_moved).await?;
     let shown = site.eventually(&format!("app show /web --json --marathon {marathon}"), has_moved).await?;
     assert!(shown.contains(task), "{task} was replaced: {shown}");
+    Ok(())
+}
+
+#[harness::test]
+async fn a_refused_client_opens_a_new_connection_for_its_next_request() -> Result<()> {
+    let Small { site, master: _master, agent: _agent } = Small::start("").await?;
+    let token = site.run("user add ann --may view --quiet").await?.parse()?;
+    // Each client has its own connections.
+    let clients = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&clients);
+    let sender = Sender::new(move || {
+        counted.fetch_add(1, Ordering::Relaxed);
+        reqwest::Client::builder().no_proxy()
+    });
+    let sender = sender.expecting(Expected::Master).with(Credential::of_token(token, "as ann"));
+    let url = format!("http://{}/metrics", site.masters).parse()?;
+    let status =
+        async || anyhow::Ok(sender.send(&reqwest::Method::GET, &url, |request| request).await?.status().as_u16());
+    assert_eq!((status().await?, status().await?, clients.load(Ordering::Relaxed)), (200, 200, 1));
+    site.run("user remove ann").await?;
+    assert_eq!((status().await?, status().await?, clients.load(Ordering::Relaxed)), (401, 401, 2));
     Ok(())
 }

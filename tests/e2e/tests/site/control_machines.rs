@@ -8,9 +8,12 @@ use e2e::{
 };
 
 async fn status_shows(site: &Site, text: &str) -> Result<String> {
+    status_shows_to(&site.shell("ann", "laptop"), text).await
+}
+
+async fn status_shows_to(shell: &Shell, text: &str) -> Result<String> {
     let line = format!("status=$(proffer status 2>&1); grep -o '{text}' <<<$status || ! echo \"$status\"");
-    let ann = site.shell("ann", "laptop");
-    eventually(async || ann.run(&line).await).await
+    eventually(async || shell.run(&line).await).await
 }
 
 /// Runs the remedy that `status` prints for an address, and then the command that the remedy prints on `replacement`.
@@ -55,6 +58,8 @@ async fn the_remedies_for_lost_control_machines_keep_all_state() -> Result<()> {
     }
     let printed = survivor.run("proffer control reset --yes").await?;
     run(&site, &[("ann", "laptop", "state.sh check")]).await.context("a lost majority")?;
+    // This is bob's first command, and the login node was only given a master that is gone.
+    eventually(async || site.shell("bob", "login").run("squeue").await).await?;
 
     // A former member stops by itself, and joins like a new machine.
     site.control("boot control1").await?;
@@ -63,4 +68,39 @@ async fn the_remedies_for_lost_control_machines_keep_all_state() -> Result<()> {
     join(&former, &printed).await?;
     status_shows(&site, "2 machines").await?;
     run(&site, &[("ann", "laptop", "state.sh check")]).await
+}
+
+#[harness::test]
+async fn closed_ports_and_a_reverted_disk_are_noticed() -> Result<()> {
+    let site = Site::start().await?;
+    let (first, second, third) = tokio::try_join!(
+        site.add("control1", "10.0.0.5"),
+        site.add("control2", "10.0.0.6"),
+        site.add("control3", "10.0.0.7")
+    )?;
+    let printed = first.run("proffer setup control").await?;
+    let token = first.run("cat /var/lib/proffer/master/security/administrator.token").await?;
+    first
+        .run("systemctl stop proffer-control && tar -cf /early.tar /var/lib/proffer && systemctl start proffer-control")
+        .await?;
+    eventually(async || first.run("proffer status").await).await?;
+    for machine in [&second, &third] {
+        join(machine, &printed).await?;
+    }
+    second.run(&format!("echo {token} | proffer login 10.0.0.6:5050")).await?;
+    status_shows_to(&second, "survives the loss of 1").await?;
+
+    // The links that are open stay so, and the first machine still reaches both.
+    third.run("iptables -A INPUT -s 10.0.0.6 -p tcp --syn -j DROP").await?;
+    status_shows_to(&second, "Control machine 10.0.0.7 has closed ports").await?;
+    status_shows_to(&second, "survives no loss").await?;
+    third.run("iptables -F INPUT").await?;
+    status_shows_to(&second, "survives the loss of 1").await?;
+
+    first.run("systemctl stop proffer-control && rm -r /var/lib/proffer/* && tar -C / -xf /early.tar").await?;
+    eventually(async || second.run("proffer role set later --weight 2").await).await?;
+    first.run("systemctl start proffer-control").await?;
+    eventually(async || first.run("systemctl is-failed proffer-control").await).await?;
+    status_shows_to(&second, "outdated copy").await?;
+    second.run("proffer role list | grep later").await.map(drop)
 }

@@ -166,3 +166,18 @@ fn equal_parts_of_one_owner_are_stored_once_while_the_store_is_short_of_room() {
         assert!(jobs.iter().all(has_parts));
     }
 }
+
+#[test]
+fn a_store_that_was_filled_without_a_budget_opens_and_shrinks() {
+    let mut world = world(1 << 30);
+    for letter in 'a'..='z' {
+        let job = world.submit("ann", &large(&letter.to_string()));
+        world.ask(Command::Cancel { job, elements: None }).unwrap();
+    }
+    world.config.store_bytes = 400_000;
+    world.crash();
+    assert!(stored_bytes(&world) > 500_000);
+    world.pass(1);
+    assert!(archive(&mut world).len() > 20 && stored_bytes(&world) < 60_000);
+    world.submit("ann", &large("a"));
+}
