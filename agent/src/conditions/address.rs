@@ -48,7 +48,7 @@ fn check(layout: &Layout, hostname: &str) -> Option<AgentCondition> {
     if addresses.iter().any(|address| is_here(*address)) {
         if !was_here {
             // On a full disk, a later check writes it.
-            let _ = fs::write(&note, hostname);
+            let _ = proffer_client::secrets::write(&note, hostname.as_bytes());
         }
         return None;
     }
