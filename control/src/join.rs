@@ -145,13 +145,18 @@ fn address_in_list(machines: &Machines, preferred: IpAddr) -> Option<IpAddr> {
 
 /// With another path than the running instances have, this machine would start a second, empty framework.
 async fn check_frameworks(cluster: &mut Cluster, masters: &Address) -> Result<(), Error> {
-    for server in cluster.status().await?.servers.into_iter().filter_map(|server| server.announcement) {
+    let servers: Vec<_> =
+        cluster.status().await?.servers.into_iter().filter_map(|server| server.announcement).collect();
+    for server in &servers {
         let (role, usual) = (server.role.as_str(), masters.of_framework(&server.role));
         let is_usual_one = FRAMEWORK_ROLES.contains(&role) && ["", role].contains(&server.framework_name.as_str());
-        if is_usual_one && server.zookeeper_path != usual.path() {
+        // The leading master knows no path of a server that has not reported to it.
+        let is_vouched_for =
+            server.zookeeper_path.is_empty() && servers.iter().any(|other| other.zookeeper_path == usual.path());
+        if is_usual_one && server.zookeeper_path != usual.path() && !is_vouched_for {
             return Err(Error::Usage(format!(
-                "the {role} server at {} does not keep its state in {usual}, where control machines do; add separate \
-                 roles to this cluster, with `proffer token create all`",
+                "the {role} server at {} does not keep its state in {usual}, where control machines do; if it has just \
+                 started, try again, or else add separate roles to this cluster, with `proffer token create all`",
                 server.address
             )));
         }

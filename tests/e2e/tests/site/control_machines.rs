@@ -83,10 +83,9 @@ async fn closed_ports_and_a_reverted_disk_are_noticed() -> Result<()> {
     first
         .run("systemctl stop proffer-control && tar -cf /early.tar /var/lib/proffer && systemctl start proffer-control")
         .await?;
-    eventually(async || first.run("proffer status").await).await?;
-    for machine in [&second, &third] {
-        join(machine, &printed).await?;
-    }
+    // A machine can only join once the frameworks have reported again.
+    eventually(async || join(&second, &printed).await).await?;
+    join(&third, &printed).await?;
     second.run(&format!("echo {token} | proffer login 10.0.0.6:5050")).await?;
     status_shows_to(&second, "survives the loss of 1").await?;
 
