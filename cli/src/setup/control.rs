@@ -89,7 +89,9 @@ pub(super) async fn run(options: Options) -> Result<()> {
     let earlier = State::find(&machine.dir)?
         .filter(|earlier| earlier.is_in_place(machine.address) || earlier.is_member() && options.join.is_none());
     earlier.iter().try_for_each(|earlier| check_second_run(&options, earlier))?;
-    let mut checks = if earlier.is_some() { Checks::default() } else { Checks::of_control_machine(&machine).await? };
+    // The HAProxy of a machine that joins again has kept its ports.
+    let checked = control::Options { load_balancer: machine.load_balancer && !had_balancer, ..machine.clone() };
+    let mut checks = if earlier.is_some() { Checks::default() } else { Checks::of_control_machine(&checked).await? };
     if earlier.is_some() && options.load_balancer && !had_balancer {
         checks.ports(&control::balancer_ports(machine.config_dir.as_deref()));
         checks.haproxy().await;
