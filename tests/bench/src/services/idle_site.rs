@@ -90,6 +90,7 @@ pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
 
 async fn deploy(masters: &Masters, leader: &str) -> Result<Marathon> {
     let flags = ["--zk", &format!("{}-marathon", masters.address), "--max-running-deployments", "10000"];
+    masters.auth.note(leader);
     let marathon = Marathon::start("marathon", masters.directory(), masters.binary(), leader, &flags).await?;
     for number in 0..AGENTS {
         let mut app = app(&format!("/app{number}"), INSTANCES);
