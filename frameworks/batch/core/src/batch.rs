@@ -8,7 +8,7 @@ use crate::{
     policy::{AgentPartitions, Policy},
     scheduler::{
         aging::Aging, end_times::EndTimes, fair_share::Shares, kept_room::Competition, maintenance::Maintenance,
-        nodes::Nodes, queue::Queue,
+        nodes::Nodes, pacing::OfferPacing, queue::Queue,
     },
     store::{
         budget::Sizes,
@@ -28,14 +28,8 @@ use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 /// How often it is looked whether jobs can be forgotten.
 const FORGET_EVERY: Duration = Duration::from_secs(60);
 
-/// How often a round looks at the room that is set aside, without any other reason.
-const HELD_OFFERS_INTERVAL: Duration = Duration::from_secs(1);
-
 /// For so long after the start of a drain no offers are held, because services need them for their replacements.
 const HOLD_PAUSE: Duration = Duration::from_secs(10);
-
-/// So many commands between two ticks may be served from room that is set aside.
-const COMMANDS_PER_TICK: u32 = 5;
 
 /// Turns the stored key of an attempt into the one that its tasks and its owner get.
 pub type DeriveKey = Arc<dyn Fn(&str) -> String + Send + Sync>;
@@ -67,16 +61,6 @@ pub struct Config {
     pub sends_mail: bool,
     /// Whether a new leader starts no job before [`Input::Users`].
     pub awaits_users: bool,
-}
-
-/// When room that is set aside is looked at again. Offers are at once; reports on tasks come by the thousand, and wait
-/// for a tick.
-#[derive(Debug, Default)]
-struct OfferPacing {
-    /// Commands since the last tick for which that was done.
-    commands: u32,
-    /// When it was done for a tick.
-    ticked: Monotonic,
 }
 
 /// What readers see: everything that is stored, and why what waits does so. A copy costs nothing.
@@ -225,33 +209,6 @@ impl View {
     /// A job for changing. Readers keep the copy that they have.
     pub(crate) fn job_mut(&mut self, id: JobId) -> Option<&mut Job> {
         self.jobs.get_mut(&id).map(Arc::make_mut)
-    }
-}
-
-impl OfferPacing {
-    fn is_due(&mut self, now: Monotonic, input: &Input) -> bool {
-        match input {
-            Input::Scheduler(event) => matches!(event, SchedulerEvent::Offers(_)),
-            Input::Command { .. } => {
-                self.commands += 1;
-                self.commands <= COMMANDS_PER_TICK
-            }
-            Input::Tick if now >= self.ticked + HELD_OFFERS_INTERVAL => {
-                *self = Self { commands: 0, ticked: now };
-                true
-            }
-            Input::Secrets { .. }
-            | Input::Users(_)
-            | Input::OtherWork(_)
-            | Input::OtherUsage(_)
-            | Input::Tick
-            | Input::AgentPartitions(_)
-            | Input::Agents(_)
-            | Input::RestoreCheck(_)
-            | Input::StepFile(..)
-            | Input::Archived(_)
-            | Input::Accounted(_) => false,
-        }
     }
 }
 

@@ -16,6 +16,7 @@ pub(crate) mod nodes;
 mod offers;
 pub(crate) mod order;
 pub(crate) mod other_work;
+pub(crate) mod pacing;
 mod pilot_limits;
 pub mod pilots;
 pub(crate) mod placement;
