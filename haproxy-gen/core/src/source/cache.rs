@@ -1,6 +1,8 @@
 //! Keeps the last good state of each app and task that the source reported.
 
-use super::{App, AppId, Apps, Digest, Event, HealthState, ParsedApps, SkippedPart, Task, TaskId, read::ParsedApp};
+use super::{
+    App, AppId, Apps, Digest, Event, HealthState, ParsedApps, SkippedPart, Task, TaskId, TaskState, read::ParsedApp,
+};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -17,6 +19,8 @@ pub struct AppCache {
     /// Whether the last full answer was empty though there was something before, or nothing is known of before.
     doubted: bool,
     away: Option<String>,
+    /// Apps with an event that only an answer can explain, such as the first task of a release.
+    outdated: BTreeSet<AppId>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -110,6 +114,7 @@ impl AppCache {
         }
         self.take_all(reading.apps, &mut merge);
         self.restored.clear();
+        self.outdated.clear();
         merge
     }
 
@@ -118,12 +123,14 @@ impl AppCache {
         self.away = None;
         let mut merge = Merge { refused: reading.refused, ..Merge::default() };
         merge.kept = merge.refused.iter().filter_map(|refused| refused.app.clone()).collect();
+        self.outdated.retain(|id| !reading.apps.contains_key(id) && !merge.kept.contains(id));
         self.take_all(reading.apps, &mut merge);
         merge
     }
 
     pub fn remove(&mut self, id: &AppId) -> Merge {
         self.away = None;
+        self.outdated.remove(id);
         let gone = self.apps.remove(id).map(|_| id.clone());
         Merge { changed: gone.into_iter().collect(), ..Merge::default() }
     }
@@ -142,9 +149,9 @@ impl AppCache {
 
     fn apply_task(&mut self, id: &AppId, task: &TaskId, mut new: Option<Task>, is_unreachable: bool) -> (Merge, Next) {
         let is_known = |app: &&Arc<App>| !app.is_pod() && new.as_ref().is_none_or(|new| app.knows_version_of(new));
-        let Some(app) = self.apps.get(id).filter(is_known) else {
-            return (Merge::default(), Next::Apps([id.clone()].into()));
-        };
+        // A task that is being killed still serves, and the task that replaces it may be what the cache lacks.
+        let waits = self.outdated.contains(id) && new.as_ref().is_some_and(|new| new.state == TaskState::Killing);
+        let Some(app) = self.apps.get(id).filter(is_known).filter(|_| !waits) else { return self.await_answer(id) };
         let old = app.tasks.get(task).map(Arc::as_ref);
         if let (Some(old), Some(new)) = (old, &mut new) {
             new.verdict = old.verdict;
@@ -183,7 +190,7 @@ impl AppCache {
         let app = self.apps.get(id).filter(|app| !app.is_pod());
         let found = app.and_then(|app| Some((app, task_of_instance(app, instance)?)));
         let Some((app, task)) = found.filter(|(app, task)| app.definition_of(task).checks.len() <= 1) else {
-            return (Merge::default(), Next::Apps([id.clone()].into()));
+            return self.await_answer(id);
         };
         let verdict = if alive { HealthState::Alive } else { HealthState::Dead };
         if task.verdict == verdict {
@@ -191,6 +198,11 @@ impl AppCache {
         }
         let (task, next) = (Task { verdict, ..Task::clone(task) }, next_after_change(app));
         (self.put_task(id, task.id.clone(), Some(task)), next)
+    }
+
+    fn await_answer(&mut self, id: &AppId) -> (Merge, Next) {
+        self.outdated.insert(id.clone());
+        (Merge::default(), Next::Apps([id.clone()].into()))
     }
 
     /// Replaces or removes one task.

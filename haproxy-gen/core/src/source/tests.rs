@@ -254,6 +254,29 @@ fn events_are_taken_over_or_say_what_to_ask() {
 }
 
 #[test]
+fn the_old_instance_is_not_drained_before_the_new_one_is_known() {
+    let release = |version: &str, names: &[&str]| {
+        let mut web = app("/web", &names.iter().map(|name| task(name, None)).collect::<Vec<_>>());
+        (web["version"], web["tasks"][0]["version"]) = (json!(version), json!("1"));
+        answer(&[web])
+    };
+    let event = |task: &str, version: &str, state: &str| {
+        let event = json!({"eventType": "status_update_event", "appId": "/web", "taskId": task, "taskStatus": state,
+                           "host": "10.0.0.1", "ports": [31000], "version": version});
+        read_event(event.to_string().as_bytes()).unwrap()
+    };
+    let states = |known: &AppCache| known.apps()[&id("/web")].tasks.values().map(|task| task.state).collect::<Vec<_>>();
+    let mut known = AppCache::default();
+    known.merge(release("1", &["first"]));
+    known.apply(event("second", "2", "TASK_RUNNING"));
+    let (_, next) = known.apply(event("first", "1", "TASK_KILLING"));
+    assert_eq!((next, states(&known)), (Next::Apps([id("/web")].into()), vec![TaskState::Running]));
+    known.merge_app(release("2", &["first", "second"]));
+    known.apply(event("first", "1", "TASK_KILLING"));
+    assert_eq!(states(&known), [TaskState::Killing, TaskState::Running]);
+}
+
+#[test]
 fn one_of_several_checks_does_not_speak_for_the_others() {
     let mut checked = app("/a", &[task("a.1", Some(&[true, true]))]);
     checked["healthChecks"] = json!([{"protocol": "HTTP"}, {"protocol": "TCP"}]);
