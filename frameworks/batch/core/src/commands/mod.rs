@@ -95,7 +95,7 @@ impl Batch {
         }
         spec.environment.retain(|name, _| !is_credential(name));
         spec.admit_further_hosts();
-        self.check_dependencies(&mut spec.dependency)?;
+        self.check_dependencies(user, &mut spec.dependency)?;
         self.admit(user, &mut spec)?;
         // The defaults of the policy have become a part of it.
         spec.check()?;
@@ -108,11 +108,11 @@ impl Batch {
     }
 
     /// Checks that the jobs of dependencies exist, and resolves the numbers of elements.
-    pub(crate) fn check_dependencies(&self, dependencies: &mut Dependencies) -> Result<(), Refused> {
+    pub(crate) fn check_dependencies(&self, user: &str, dependencies: &mut Dependencies) -> Result<(), Refused> {
         for dependency in &mut dependencies.jobs {
             *dependency = self.checked(*dependency)?;
         }
-        self.require_room_again(dependencies.jobs.iter().map(|dependency| dependency.job))
+        self.require_room_again(user, dependencies.jobs.iter().map(|dependency| dependency.job))
     }
 
     /// A dependency with the number of an element replaced by its job and index.
@@ -263,7 +263,10 @@ impl Batch {
         if job.is_interactive() {
             return Err(Refused::Conflict(format!("job {id} is interactive; only jobs with a script can be requeued")));
         }
-        self.require_room_again(job.spec.dependency.jobs.iter().map(|dependency| dependency.job).chain([id]))?;
+        self.require_room_again(
+            &job.user,
+            job.spec.dependency.jobs.iter().map(|dependency| dependency.job).chain([id]),
+        )?;
         let chosen = match elements {
             Some(elements) => self.chosen(&job, elements)?,
             None => job.elements.keys().copied().collect(),

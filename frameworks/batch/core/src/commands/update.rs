@@ -177,7 +177,7 @@ impl Batch {
             return Err(Refused::Conflict(why));
         }
         if let Some(dependencies) = &mut update.dependency {
-            self.check_dependencies(dependencies)?;
+            self.check_dependencies(&job.user, dependencies)?;
             if self.leads_to(dependencies, id) {
                 return Err(invalid("dependency", "Circular job dependency"));
             }

@@ -128,14 +128,32 @@ impl Batch {
         self.require_bytes(owner, (json(spec).len() as u64).saturating_sub(present) + elements * element_bytes(spec))
     }
 
-    /// Checks that there is room for those of these jobs that would return from the archive.
-    pub(crate) fn require_room_again(&self, jobs: impl IntoIterator<Item = JobId>) -> Result<(), Refused> {
+    /// Checks that there is room for the jobs that a job of `user` needs in the store. They may return from the archive.
+    pub(crate) fn require_room_again(&self, user: &str, jobs: impl IntoIterator<Item = JobId>) -> Result<(), Refused> {
         let mut needs: BTreeMap<&str, u64> = BTreeMap::new();
-        let returning: BTreeSet<JobId> = jobs.into_iter().filter(|id| !self.sizes.has(*id)).collect();
-        for job in returning.into_iter().filter_map(|id| self.job(id)) {
-            *needs.entry(&job.user).or_default() += job.spec.weight() as u64 + bytes_of_elements(job);
+        let named: BTreeSet<JobId> = jobs.into_iter().filter(|id| !self.dependencies.is_awaited(*id)).collect();
+        for job in named.into_iter().filter_map(|id| self.job(id)) {
+            let returning = if self.sizes.has(job.id) { 0 } else { job.spec.weight() as u64 + bytes_of_elements(job) };
+            *needs.entry(&job.user).or_default() += returning;
         }
-        needs.into_iter().try_for_each(|(owner, bytes)| self.require_bytes(owner, bytes))
+        needs.into_iter().try_for_each(|(owner, bytes)| {
+            if owner != user {
+                self.require_room_of_other(owner, bytes)?;
+            }
+            if bytes > 0 { self.require_bytes(owner, bytes) } else { Ok(()) }
+        })
+    }
+
+    /// Awaited jobs count for their owner, whose share others must not use up.
+    fn require_room_of_other(&self, owner: &str, bytes: u64) -> Result<(), Refused> {
+        let awaited = self.sizes.ended.iter().filter(|(_, id)| self.dependencies.is_awaited(*id));
+        let sizes = awaited.filter_map(|(_, id)| self.sizes.jobs.get(id)).filter(|size| size.owner == owner);
+        if sizes.map(|size| size.total).sum::<u64>() + bytes <= self.config.store_bytes / SPARE_DIVISOR {
+            return Ok(());
+        }
+        Err(Refused::Conflict(format!(
+            "too many jobs wait for ended jobs of {owner}, which then stay in the store; leave out the dependency"
+        )))
     }
 
     fn require_bytes(&self, owner: &str, bytes: u64) -> Result<(), Refused> {

@@ -128,6 +128,24 @@ fn ended_jobs_never_fill_the_store() {
 }
 
 #[test]
+fn dependencies_on_archived_jobs_do_not_use_up_the_share_of_their_owner() {
+    let (mut world, mut archived) = (world(400_000), Vec::new());
+    for _ in 0..20 {
+        let job = world.submit("bob", &large("b"));
+        world.ask(Command::Cancel { job, elements: None }).unwrap();
+        world.pass(3602);
+        archived.extend(archive(&mut world));
+    }
+    let refusal = archived.chunks(1).find_map(|one| {
+        let spec = json!({"command": ["x"], "dependency": format!("afterany:{}", one[0].id), "held": true});
+        world.ask(with(one, submit("ann", &spec.to_string()))).err()
+    });
+    assert!(refusal.is_some_and(|why| why.to_string().contains("too many jobs wait for ended jobs of bob")));
+    assert!(stored_bytes(&world) < 60_000);
+    world.submit("bob", &large("b"));
+}
+
+#[test]
 fn the_largest_owner_is_refused_first_and_can_still_cancel() {
     let mut world = world(400_000);
     let refusal = ('a'..='z').find_map(|letter| world.ask(submit("ann", &large(&letter.to_string()))).err()).unwrap();
