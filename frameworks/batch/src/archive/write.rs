@@ -115,6 +115,7 @@ fn row(reader: &ArchiveReader, job: &Job) -> ArchivedJob {
         moved_ms: now().wall.0,
         expires_ms: ended_ms.saturating_add(reader.keep_ms),
         records: job.records() as u64,
+        is_array: job.spec.array.is_some(),
         body,
         input,
     }

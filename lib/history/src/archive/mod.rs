@@ -36,6 +36,7 @@ pub struct ArchiveFilter {
     pub from_ms: u64,
     pub owner: Option<String>,
     pub name: Option<String>,
+    pub only_arrays: bool,
 }
 
 impl JobArchive {
@@ -70,14 +71,17 @@ impl JobArchive {
         // Each of these indexes has all that the search needs, so it skips the table with its long rows.
         let (index, further) = match (&filter.name, &filter.owner) {
             (Some(name), _) => ("jobs_name", format!("name = {} AND", values.text(name))),
+            (None, _) if filter.only_arrays => ("jobs_array", String::new()),
             (None, Some(_)) => ("jobs_owner", String::new()),
             (None, None) => ("jobs_end", String::new()),
         };
         let owner =
             filter.owner.as_ref().map(|owner| format!("owner = {} AND", values.text(owner))).unwrap_or_default();
+        let arrays = if filter.only_arrays { "is_array = 1 AND" } else { "" };
         let (queue, from) = (values.text(&filter.queue), values.number(filter.from_ms));
         let statement = format!(
-            "SELECT job FROM jobs INDEXED BY {index} WHERE {further} {owner} queue = {queue} AND ended_ms >= {from} ORDER BY job"
+            "SELECT job FROM jobs INDEXED BY {index} WHERE {further} {owner} {arrays} queue = {queue}
+             AND ended_ms >= {from} ORDER BY job"
         );
         self.select(statement, values, |row| unsigned(row, "job")).await
     }
@@ -167,7 +171,15 @@ mod tests {
     fn job(job: u64, last_number: u64, owner: &str) -> ArchivedJob {
         let (queue, owner, submission) = ("q".to_owned(), owner.to_owned(), format!("id {job}"));
         let (body, input) = ("b".repeat(100_000), "input".to_owned());
-        let texts = ArchivedJob { queue, owner, submission, body, input, ..ArchivedJob::default() };
+        let texts = ArchivedJob {
+            is_array: last_number > job,
+            queue,
+            owner,
+            submission,
+            body,
+            input,
+            ..ArchivedJob::default()
+        };
         ArchivedJob { job, last_number, ended_ms: job, moved_ms: 1, expires_ms: job + 100, records: 2, ..texts }
     }
 
@@ -184,9 +196,17 @@ mod tests {
         assert_eq!([archive.find("q", 6).await.unwrap(), archive.find("other", 1).await.unwrap()], [None, None]);
         assert_eq!(archive.find_submission("q", "id 7").await.unwrap().unwrap().job, 7);
         for name in [None, Some(String::new())] {
-            let filter = ArchiveFilter { queue: "q".to_owned(), from_ms: 2, owner: Some("ann".to_owned()), name };
+            let filter = ArchiveFilter {
+                queue: "q".to_owned(),
+                from_ms: 2,
+                owner: Some("ann".to_owned()),
+                name,
+                only_arrays: false,
+            };
             assert_eq!(archive.search(&filter).await.unwrap(), [7]);
         }
+        let arrays = ArchiveFilter { queue: "q".to_owned(), only_arrays: true, ..ArchiveFilter::default() };
+        assert_eq!(archive.search(&arrays).await.unwrap(), [2]);
         let summary = ArchivedJob { input: String::new(), ..job(7, 7, "ann") };
         assert_eq!(archive.summaries("q", &[6, 7]).await.unwrap(), [summary]);
         archive.remove_excess(6).await.unwrap();

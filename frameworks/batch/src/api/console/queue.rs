@@ -38,7 +38,7 @@ pub(super) async fn unended(context: PageContext) -> Response {
 
 /// Arrays with their elements by state. Those that have not ended come first.
 pub(super) async fn arrays(mut context: PageContext) -> Result<Response, Failure> {
-    let page = with_archived(&mut context).await?;
+    let page = with_archived(&mut context, ArchiveFilter { only_arrays: true, ..ArchiveFilter::default() }).await?;
     let jobs = context.view.jobs.values().rev().map(|job| &**job);
     let mut arrays: Vec<&Job> = jobs.filter(|job| job.spec.array.is_some() && context.sees(job)).collect();
     arrays.sort_by_key(|job| job.is_over());
@@ -57,7 +57,7 @@ pub(super) async fn arrays(mut context: PageContext) -> Result<Response, Failure
 
 /// The jobs that have ended and are still remembered, the latest first.
 pub(super) async fn ended(mut context: PageContext) -> Result<Response, Failure> {
-    let page = with_archived(&mut context).await?;
+    let page = with_archived(&mut context, ArchiveFilter::default()).await?;
     let jobs = context.view.jobs.values().rev().map(|job| &**job);
     let mut jobs: Vec<&Job> = jobs.filter(|job| job.is_over() && context.sees(job)).collect();
     jobs.sort_by_cached_key(|job| Reverse(job.ended_ms()));
@@ -74,10 +74,9 @@ pub(super) async fn ended(mut context: PageContext) -> Result<Response, Failure>
 }
 
 /// Adds the newest archived jobs to the view, and returns a page that says if there are more.
-async fn with_archived(context: &mut PageContext) -> Result<Page, Failure> {
+async fn with_archived(context: &mut PageContext, filter: ArchiveFilter) -> Result<Page, Failure> {
     let owner = context.caller.only_user(&context.view).map(str::to_owned);
-    let numbers =
-        context.term.archive.search(&context.view, ArchiveFilter { owner, ..ArchiveFilter::default() }).await?;
+    let numbers = context.term.archive.search(&context.view, ArchiveFilter { owner, ..filter }).await?;
     let (older, newest) = numbers.split_at(numbers.len().saturating_sub(ARCHIVED_MAX));
     let view = Arc::make_mut(&mut context.view);
     let add = |job| {
