@@ -4,6 +4,7 @@
 //! repeated.
 
 use crate::{Cluster, Error, State, ensemble, own_address, removal, zookeeper};
+use control_core::Machines;
 use coordination::zookeeper::NO_MAJORITY;
 use proffer_client::{own_address::is_here, secrets};
 use std::{
@@ -74,9 +75,16 @@ pub fn is_requested(directory: &Path) -> bool {
 /// Revokes the certificates of the machines that were left out, and lets the master forget their servers.
 pub async fn finish(state: &State) -> Result<(), Error> {
     let mut cluster = Cluster::of(state)?;
-    for address in &state.machines.former {
-        removal::forget_roles(&mut cluster, *address).await?;
+    let session = ensemble::open(state).await?;
+    for address in ensemble::update(&session, state, |_| Ok(())).await?.unrevoked {
+        removal::forget_roles(&mut cluster, address).await?;
+        let note = |machines: &mut Machines| {
+            machines.unrevoked.remove(&address);
+            Ok(())
+        };
+        ensemble::update(&session, state, note).await?;
     }
+    session.close().await;
     Ok(())
 }
 

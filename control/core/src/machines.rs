@@ -27,6 +27,9 @@ pub struct Machines {
     /// The machines that a reset has left out. They may return with their old data.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub former: BTreeSet<IpAddr>,
+    /// Those of them whose certificates are still to be revoked. Afterwards, other servers may take their addresses.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub unrevoked: BTreeSet<IpAddr>,
 }
 
 /// Why a machine cannot be added.
@@ -82,6 +85,7 @@ impl Machines {
         self.members.push(Machine { id, key: key.to_owned(), address, report: None, is_outdated: false });
         self.awaited.remove(&address);
         self.former.remove(&address);
+        self.unrevoked.remove(&address);
         self.last_id = id;
         Ok(id)
     }
@@ -89,7 +93,9 @@ impl Machines {
     /// Continues with only this machine, at this address.
     pub fn reset(&mut self, key: &str, address: IpAddr) {
         let others = self.members.extract_if(.., |member| member.key != key);
-        self.former.extend(others.map(|member| member.address));
+        self.unrevoked.extend(others.map(|member| member.address));
+        self.unrevoked.remove(&address);
+        self.former.extend(&self.unrevoked);
         self.former.remove(&address);
         self.members.iter_mut().for_each(|own| (own.address, own.is_outdated) = (address, false));
         self.resets += 1;
@@ -126,6 +132,18 @@ mod tests {
         assert!(reset.may_stop("second", first, &theirs));
         theirs.members.pop();
         assert!(!reset.may_stop("second", first, &theirs));
+    }
+
+    #[test]
+    fn a_second_reset_does_not_revoke_the_certificates_at_addresses_that_the_first_has_freed() {
+        let (mut machines, [first, second, third]) =
+            (Machines::default(), [5, 6, 7].map(|last| [10, 0, 0, last].into()));
+        machines.add("first", first).and(machines.add("second", second)).unwrap();
+        machines.reset("first", first);
+        assert_eq!(std::mem::take(&mut machines.unrevoked), [second].into());
+        machines.add("third", third).unwrap();
+        machines.reset("first", first);
+        assert_eq!((machines.unrevoked, machines.former), ([third].into(), [second, third].into()));
     }
 
     #[test]
