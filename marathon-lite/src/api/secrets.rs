@@ -55,7 +55,7 @@ pub(super) async fn answer(api: &Api, term: &Term, call: &Call, kind: Kind) -> A
         None => value_in(call, &name).map(|value| (SecretChange::Set(seal(api, &name, &value)), Change::Set(value)))?,
     };
     if let Some(masters) = masters_for(term, &name) {
-        Box::pin(masters.take_again(term, &name)).await?;
+        Box::pin(masters.take_again(term, Some(&name))).await?;
     }
     let answer = match masters_for(term, &name) {
         Some(masters) if masters.change(&call.caller, &name, at_master).await? => match change {
@@ -97,6 +97,12 @@ async fn change_here(term: &Term, call: &Call, name: &Name, change: SecretChange
 
 /// Takes the names from the masters that an edit mentions, as far as the caller may use them.
 pub(super) async fn take_those_in(term: &Term, call: &Call, edit: &Edit) -> Result<(), Failure> {
+    let is_rollback =
+        matches!(edit, Edit::RollBack { .. }) || edit.body().is_some_and(|body| body["version"].is_string());
+    if let Some(masters) = term.cluster_secrets.as_ref().filter(|_| is_rollback) {
+        // Most rollbacks need no secret. The core refuses one that lacks its own.
+        drop(masters.take_again(term, None).await);
+    }
     let (mut open, mut names) = (Vec::from_iter(edit.body()), BTreeSet::new());
     while let Some(value) = open.pop() {
         names.extend(value["source"].as_str().and_then(Name::in_source));

@@ -164,9 +164,9 @@ impl ClusterSecrets {
             .map(drop)?)
     }
 
-    /// Takes a name again that an earlier leader had, so that its change is deployed.
-    pub(crate) async fn take_again(&self, term: &Term, name: &Name) -> Result<(), Failure> {
-        match self.list(Some(name)).await {
+    /// Takes the names again that an earlier leader had, or only this one. A request may come before the first comparison.
+    pub(crate) async fn take_again(&self, term: &Term, only: Option<&Name>) -> Result<(), Failure> {
+        match self.list(only).await {
             Err(missing) if missing.status == StatusCode::NOT_FOUND => Ok(()),
             known => self.take_own(term, &known?).await,
         }

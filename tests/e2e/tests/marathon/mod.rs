@@ -18,4 +18,5 @@ mod resident;
 mod roles;
 mod rolling;
 mod secret_files;
+mod secret_rollback;
 mod service;
