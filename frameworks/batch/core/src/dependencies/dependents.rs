@@ -33,6 +33,11 @@ impl Dependents {
         from.map(|(dependency, _)| *dependency).take_while(move |dependency| dependency.job == job)
     }
 
+    /// The jobs that wait for this one.
+    pub(super) fn waiting_for(&self, job: JobId) -> impl Iterator<Item = JobId> {
+        self.on(job, None).flat_map(|dependency| self.0[&dependency].jobs.iter().copied())
+    }
+
     /// Removes the dependencies of a job.
     pub(super) fn remove(&mut self, job: &Job) {
         for dependency in &job.spec.dependency.jobs {

@@ -33,6 +33,10 @@ impl DependencyTracker {
         self.dependents.on(job, None).next().is_some()
     }
 
+    pub(crate) fn waiting_for(&self, job: JobId) -> impl Iterator<Item = JobId> {
+        self.dependents.waiting_for(job)
+    }
+
     /// Removes a job from the indexes. It enters them again with its next change, unless it has ended.
     pub(crate) fn remove(&mut self, job: &Job) {
         self.indexed.remove(&job.id);

@@ -130,29 +130,35 @@ impl Batch {
 
     /// Checks that there is room for the jobs that a job of `user` needs in the store. They may return from the archive.
     pub(crate) fn require_room_again(&self, user: &str, jobs: impl IntoIterator<Item = JobId>) -> Result<(), Refused> {
-        let mut needs: BTreeMap<&str, u64> = BTreeMap::new();
-        let named: BTreeSet<JobId> = jobs.into_iter().filter(|id| !self.dependencies.is_awaited(*id)).collect();
-        for job in named.into_iter().filter_map(|id| self.job(id)) {
-            let returning = if self.sizes.has(job.id) { 0 } else { job.spec.weight() as u64 + bytes_of_elements(job) };
-            *needs.entry(&job.user).or_default() += returning;
-        }
-        needs.into_iter().try_for_each(|(owner, bytes)| {
-            if owner != user {
-                self.require_room_of_other(owner, bytes)?;
+        let (mut returning, mut of_others) = (BTreeMap::<&str, u64>::new(), BTreeMap::<&str, Vec<u64>>::new());
+        for job in jobs.into_iter().collect::<BTreeSet<_>>().into_iter().filter_map(|id| self.job(id)) {
+            let mut bytes = self.sizes.of(job.id);
+            if !self.sizes.has(job.id) {
+                bytes = job.spec.weight() as u64 + bytes_of_elements(job);
+                *returning.entry(&job.user).or_default() += bytes;
             }
-            if bytes > 0 { self.require_bytes(owner, bytes) } else { Ok(()) }
-        })
+            if job.user != user && !self.is_awaited_by_other(job.id, &job.user) {
+                of_others.entry(&job.user).or_default().push(bytes);
+            }
+        }
+        of_others.into_iter().try_for_each(|(owner, sizes)| self.require_room_of_other(owner, sizes))?;
+        returning.into_iter().try_for_each(|(owner, bytes)| self.require_bytes(owner, bytes))
     }
 
-    /// Awaited jobs count for their owner, whose share others must not use up.
-    fn require_room_of_other(&self, owner: &str, bytes: u64) -> Result<(), Refused> {
-        let awaited = self.sizes.ended.iter().filter(|(_, id)| self.dependencies.is_awaited(*id));
-        let sizes = awaited.filter_map(|(_, id)| self.sizes.jobs.get(id)).filter(|size| size.owner == owner);
-        if sizes.map(|size| size.total).sum::<u64>() + bytes <= self.config.store_bytes / SPARE_DIVISOR {
+    fn is_awaited_by_other(&self, id: JobId, owner: &str) -> bool {
+        self.dependencies.waiting_for(id).filter_map(|waiting| self.job(waiting)).any(|waiting| waiting.user != owner)
+    }
+
+    /// An awaited job stays in the store after its end, and counts for its owner, whose share others must not use up.
+    fn require_room_of_other(&self, owner: &str, mut sizes: Vec<u64>) -> Result<(), Refused> {
+        let awaited =
+            self.sizes.jobs.iter().filter(|(id, size)| size.owner == owner && self.is_awaited_by_other(**id, owner));
+        sizes.extend(awaited.map(|(_, size)| size.total));
+        if sizes.len() == 1 || sizes.iter().sum::<u64>() <= self.config.store_bytes / SPARE_DIVISOR {
             return Ok(());
         }
         Err(Refused::Conflict(format!(
-            "too many jobs wait for ended jobs of {owner}, which then stay in the store; leave out the dependency"
+            "other owners wait for too many jobs of {owner}, which then stay in the store; leave out the dependency"
         )))
     }
 

@@ -140,9 +140,12 @@ fn dependencies_on_archived_jobs_do_not_use_up_the_share_of_their_owner() {
         let spec = json!({"command": ["x"], "dependency": format!("afterany:{}", one[0].id), "held": true});
         world.ask(with(one, submit("ann", &spec.to_string()))).err()
     });
-    assert!(refusal.is_some_and(|why| why.to_string().contains("too many jobs wait for ended jobs of bob")));
+    assert!(refusal.is_some_and(|why| why.to_string().contains("other owners wait for too many jobs of bob")));
     assert!(stored_bytes(&world) < 60_000);
-    world.submit("bob", &large("b"));
+    let live = world.submit("bob", &large("b"));
+    let after = json!({"command": ["x"], "dependency": format!("afterany:{live}")}).to_string();
+    world.submit("bob", &after);
+    assert!(world.ask(submit("ann", &after)).is_err(), "it would stay after its end too");
 }
 
 #[test]
