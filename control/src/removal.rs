@@ -19,6 +19,7 @@ pub async fn remove(state: &State, address: IpAddr) -> Result<Removed, Error> {
     let session = ensemble::open(state).await?;
     let (mut was_awaited, mut was_former) = (false, false);
     let stop_waiting = |machines: &mut Machines| {
+        machines.unrevoked.remove(&address);
         (was_awaited, was_former) = (machines.awaited.remove(&address), machines.former.remove(&address));
         Ok(())
     };
