@@ -42,10 +42,13 @@ impl Master {
         if let Some(old) = old {
             self.check_change(framework, old, "reservation.id")?;
         }
-        let old = old.map(|reserved| &reserved.info);
-        if old.is_some_and(|old| **old == info) {
+        if old.is_some_and(|old| *old.info == info) {
             return Ok(agent.written);
         }
+        old.map_or(Ok(()), |old| self.check_owner(framework, old, "reservation.id"))?;
+        // An operator who enlarges a reservation does not take it from its owner.
+        let kept = old.filter(|old| framework.is_none() && old.by.is_verified() && old.info.role == info.role);
+        let (owner, old) = (kept.map_or(principal, |old| &old.by).clone(), old.map(|reserved| &reserved.info));
         check_count(agent_id, agent, &info)?;
         self.check_reserved_budget(framework, (agent_id, &info))?;
         check_volumes(agent, &info)?;
@@ -57,7 +60,7 @@ impl Master {
         let same_role = old.is_some_and(|old| old.role == info.role);
         let more = if same_role { info.needs().minus(&before) } else { info.needs() };
         offers.extend(self.check_bounds(framework, &info.role, &more.quantities(), &offers)?);
-        Ok(Some(self.store_reservation(principal, agent_id, info, offers)))
+        Ok(Some(self.store_reservation(&owner, agent_id, info, offers)))
     }
 
     fn store_reservation(
@@ -115,6 +118,7 @@ impl Master {
         let agent = self.reservable(agent_id)?;
         let Some(old) = agent.reservations.get(id) else { return Ok(agent.written) };
         self.check_change(framework, old, "reservation_id")?;
+        self.check_owner(framework, old, "reservation_id")?;
         let total = agent.total_with(id, None);
         let offers = self.conflicting_offers(agent_id, agent, &total, framework)?;
         let fact = Fact::AgentUnreserved { agent: agent_id.clone(), reservation: id.clone() };

@@ -1,14 +1,14 @@
-//! Keeps the volumes of apps from users' frameworks.
+//! Decides which reservations and volumes a user's framework may change and use.
 //!
-//! A reservation is open to all frameworks of its role. But all teams' apps share the role of their service, and a user
-//! may have that role without the permission to deploy any of them.
+//! It changes only its user's own reservations, and uses all of its role. But all teams' apps share the role of their
+//! service, and a user may have that role without the permission to deploy any of them.
 
 use crate::{
     Master,
     agents::Reserved,
     roles::owners::{may_name_owners, user_of},
 };
-use proto_types::{AgentId, FrameworkId, Principal, Resources, Role, VolumeId, VolumeInfo};
+use proto_types::{AgentId, FrameworkId, Principal, Resources, Role, VolumeId, VolumeInfo, scheduling::Refusal};
 
 /// The end of each refusal.
 pub(crate) const OF_SERVICE: &str = "belongs to a service such as marathon-lite, so a user's framework cannot have it";
@@ -29,6 +29,23 @@ impl Master {
         self.user_behind(framework).is_some_and(|user| {
             *user != reserved.by && (may_name_owners(&reserved.by) || self.is_role_of_service(&reserved.info.role))
         })
+    }
+
+    /// A reservation from before the cluster was secured has no owner until its first change.
+    pub(super) fn check_owner(
+        &self,
+        framework: Option<&FrameworkId>,
+        old: &Reserved,
+        field: &str,
+    ) -> Result<(), Refusal> {
+        if !old.by.is_verified() || self.user_behind(framework).is_none_or(|user| *user == old.by) {
+            return Ok(());
+        }
+        let message = format!(
+            "reservation {} belongs to {}, and only its owner or an operator can change it; use another id",
+            old.info.id, old.by
+        );
+        Err(Refusal::Invalid { field: field.to_owned(), message })
     }
 
     /// A volume without a role may be an app's too.

@@ -14,7 +14,7 @@ pub struct VolumeDetails {
     pub removing: Vec<VolumeId>,
     /// Mounted by tasks that don't have them among their resources.
     pub borrowed: Vec<VolumeId>,
-    /// Who has made or last changed each reservation that has volumes.
+    /// The owner of each reservation that has volumes.
     pub reserved_by: BTreeMap<ReservationId, Principal>,
 }
 

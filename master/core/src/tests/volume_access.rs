@@ -78,6 +78,21 @@ fn users_keep_their_own_volumes_and_share_those_of_a_role_without_a_service() {
 }
 
 #[test]
+fn only_its_owner_and_operators_change_a_reservation() {
+    let mut world = World::new();
+    let agent = world.agent(AGENT);
+    let [ann, bob] = ["user:ann", "user:bob"].map(|by| scheduler(&mut world, by));
+    reserve_own(&mut world, &ann, &agent, database()).unwrap();
+    reserve(&mut world, &agent, reservation("r", "a", "cpus:1", &[("v", 100)])).unwrap();
+    let refusals = [
+        why(reserve_own(&mut world, &bob, &agent, reservation("r", "a", "", &[("w", 100)]))),
+        why(world.call(&bob, unreserve(&agent))),
+    ];
+    assert!(refusals.iter().all(|why| why.contains("reservation r belongs to user:ann")), "{refusals:?}");
+    world.call(&ann, unreserve(&agent)).unwrap();
+}
+
+#[test]
 fn a_user_keeps_a_reservation_from_which_an_operator_has_removed_a_volume() {
     let mut world = World::new();
     let agent = world.agent(AGENT);
