@@ -16,6 +16,9 @@ use std::{collections::BTreeMap, time::Duration};
 /// The message of a task that no executor has seen.
 const KILLED_EARLY: &str = "killed before it was started";
 
+/// A custom executor gets this beyond a task's own times. Killing the executor also ends its other tasks.
+const SLOW_KILL_MARGIN: Duration = Duration::from_secs(20);
+
 impl Agent {
     pub(crate) fn on_kill(
         &mut self,
@@ -33,6 +36,7 @@ impl Agent {
                 self.limit_kill(&key, most);
             }
             if let Some(connection) = connection {
+                self.limit_sent_kill(&key, policy);
                 running.entry((connection, policy)).or_default().push(key.task);
             }
         }
@@ -60,6 +64,12 @@ impl Agent {
         let grace = policy.grace.unwrap_or(self.config.kill_grace).min(most);
         let drain = policy.drain.unwrap_or_default().min(most - grace);
         KillPolicy { drain: Some(drain), grace: Some(grace) }
+    }
+
+    /// The task's times count from when its executor hears of the kill.
+    fn limit_sent_kill(&mut self, key: &TaskKey, policy: KillPolicy) {
+        let KillPolicy { drain, grace } = self.limit_kill_policy(key, policy, Duration::MAX);
+        self.limit_kill(key, [drain, grace].into_iter().flatten().fold(SLOW_KILL_MARGIN, Duration::saturating_add));
     }
 
     /// A custom executor that hangs must not hold a task for longer than whoever has it killed allows. The built-in one
@@ -136,6 +146,7 @@ impl Agent {
         let mut kills: BTreeMap<KillPolicy, Vec<TaskId>> = BTreeMap::new();
         for key in keys {
             if let Some(policy) = self.frameworks.task(key).and_then(|task| task.kill) {
+                self.limit_sent_kill(key, policy);
                 kills.entry(policy).or_default().push(key.task.clone());
             }
         }

@@ -291,7 +291,7 @@ fn a_limited_kill_needs_no_connection() {
 }
 
 #[test]
-fn an_executor_that_ends_its_tasks_in_time_lives_on_and_so_does_one_that_may_take_its_time() {
+fn an_executor_that_ends_its_tasks_in_time_lives_on_and_so_does_one_that_is_a_little_late() {
     let (mut world, connection) = with_custom(&["a", "b"]);
     world.kill("b");
     world.kill_within("a", Some(Duration::from_secs(1)));
@@ -299,6 +299,16 @@ fn an_executor_that_ends_its_tasks_in_time_lives_on_and_so_does_one_that_may_tak
     world.done();
     world.wait(25);
     assert_eq!(world.done(), ["master: a#1 RUNNING, a#2 KILLED", "master: b#1 RUNNING"]);
+}
+
+#[test]
+fn a_kill_without_a_limit_is_enforced_too() {
+    let (mut world, _) = with_custom(&["a"]);
+    world.kill("a");
+    world.wait(29);
+    assert!(!world.done().contains(&"machine: kill mine".to_owned()));
+    world.wait(1);
+    assert!(world.done().contains(&"machine: kill mine".to_owned()));
 }
 
 #[test]

@@ -40,6 +40,7 @@ pub trait Executor: Send {
 
     /// Kill a task. Unset fields of the policy come from the task's own kill policy, or else from the agent's defaults.
     /// Report the task as KILLING as soon as it starts draining. A second kill can only shorten its remaining time.
+    /// If the task has not ended 25 s after that time, the agent kills the executor.
     fn kill(&mut self, context: &mut Context<'_>, task: TaskId, policy: KillPolicy);
 
     /// A message from the scheduler has arrived.
