@@ -1,6 +1,7 @@
 """Placement strategies."""
 
 import collections
+import dataclasses
 import random
 
 import pytest
@@ -39,6 +40,12 @@ def test_a_running_executor_needs_no_room():
     offers = [offer("a", "cpus:2", executors=("other",)), offer("b", "cpus:2", executors=("model",))]
     tasks = [Task(name, "true", cpus=1) for name in "wxyz"]
     assert packed(offers, tasks, executor=ExecutorInfo("model", "true", cpus=1)) == [["w"], ["x", "y"]]
+
+
+def test_an_executor_gets_the_reserved_resources_that_were_kept_for_it():
+    reserved = dataclasses.replace(offer("a", "cpus(shop):2"), role="shop")
+    [acceptance], _ = pack([reserved], [Task("t", "true", cpus=1)], ExecutorInfo("model", "true", cpus=1))
+    assert Resources.from_proto(acceptance.launches[0].executor.to_proto().resources) == Resources.parse("cpus(shop):1")
 
 
 @pytest.mark.parametrize("strategy", [None, *Strategy])

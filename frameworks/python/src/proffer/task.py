@@ -266,6 +266,14 @@ class ExecutorInfo:
     def resources(self) -> Resources:
         return self._resources
 
+    def with_resources(self, resources: Resources) -> ExecutorInfo:
+        """The same executor with other resources, such as the reserved ones of an offer."""
+        executor = object.__new__(ExecutorInfo)
+        executor._info, executor._resources = self.to_proto(), resources
+        del executor._info.resources[:]
+        executor._info.resources.extend(resources.to_proto())
+        return executor
+
     def __repr__(self) -> str:
         return f"<ExecutorInfo {self.id} {self._resources}>"
 

@@ -37,7 +37,8 @@ impl Packing {
         }
         let mut left = self.left.clone();
         let mut taken = Resources::default();
-        for resource in needed.iter() {
+        let (particular, plain): (Vec<_>, Vec<_>) = needed.iter().partition(|resource| is_particular(&resource.kind));
+        for resource in particular.into_iter().chain(plain) {
             take_from_reservations(&mut left, &mut taken, resource)?;
         }
         self.left = left;
@@ -59,16 +60,19 @@ impl Packing {
     }
 }
 
+/// Whether no other resource can stand in for this one.
+fn is_particular(kind: &Kind) -> bool {
+    kind.volume.is_some() || kind.reservation.as_ref().is_some_and(|reservation| reservation.id.is_some())
+}
+
 /// Takes a resource from whatever reservations have it.
 fn take_from_reservations(left: &mut Resources, taken: &mut Resources, needed: &Resource) -> Option<()> {
     let mut missing = needed.value.clone();
-    let candidates: Vec<Resource> = left
-        .iter()
-        .filter(|resource| {
-            resource.kind.name == needed.kind.name && !resource.kind.revocable && resource.kind.volume.is_none()
-        })
-        .cloned()
-        .collect();
+    let serves = |kind: &Kind| match is_particular(&needed.kind) {
+        true => *kind == needed.kind,
+        false => kind.name == needed.kind.name && !kind.revocable && kind.volume.is_none(),
+    };
+    let candidates: Vec<Resource> = left.iter().filter(|resource| serves(&resource.kind)).cloned().collect();
     for candidate in candidates {
         let part = match (&candidate.value, &mut missing) {
             (Value::Scalar(has), Value::Scalar(wanted)) => {
@@ -126,6 +130,21 @@ mod tests {
         let taken = packing.take(&"cpus:1.5".parse().unwrap()).unwrap();
         assert_eq!(taken.quantities().to_string(), "cpus:1.5");
         assert!(packing.take(&"cpus:1".parse().unwrap()).is_none());
+    }
+
+    #[test]
+    fn plain_disk_does_not_stand_in_for_a_volume() {
+        let reservation = proto_types::ReservationInfo {
+            id: "r".parse().unwrap(),
+            role: Role::new("a").unwrap(),
+            resources: Resources::default(),
+            volumes: [("v".parse().unwrap(), proto_types::Scalar::from_units(10))].into(),
+        };
+        let (mut needed, mut offer) = (reservation.makes(), offer("cpus(a):1;disk:100"));
+        needed.add(&"cpus:1".parse().unwrap());
+        assert_eq!(Packing::new(&offer).take(&needed), None);
+        offer.resources.add(&reservation.makes());
+        assert!(Packing::new(&offer).take(&needed).unwrap().contains(&reservation.makes()));
     }
 
     #[test]

@@ -145,7 +145,8 @@ impl Master {
     }
 
     /// Plans the tasks of one launch: each for itself, or as a group all or none.
-    fn plan_launch(&self, plan: &mut Plan, id: &FrameworkId, place: TaskPosition, step: &mut Step, launch: Launch) {
+    fn plan_launch(&self, plan: &mut Plan, id: &FrameworkId, place: TaskPosition, step: &mut Step, mut launch: Launch) {
+        launch.executor.iter_mut().for_each(|executor| self.match_running_executor(&step.agent, id, executor));
         let kind = if launch.group { "launch_group" } else { "launch" };
         let at = format_args!("accepts[{}].operations[{}].{kind}", place.acceptance, place.launch);
         let first = plan.verdicts.len();

@@ -32,6 +32,15 @@ impl Master {
         }
     }
 
+    /// Gives an executor the resources with which it runs already. An offer does not say from which reservations they came.
+    pub(crate) fn match_running_executor(&self, agent: &AgentId, id: &FrameworkId, executor: &mut ExecutorInfo) {
+        let running = self.agents.get(agent).and_then(|agent| agent.executors.get(&(id.clone(), executor.id.clone())));
+        let Some(held) = running.map(|running| &running.info.resources) else { return };
+        if (held.quantities(), held.ports()) == (executor.resources.quantities(), executor.resources.ports()) {
+            executor.resources = held.clone();
+        }
+    }
+
     /// Checks a framework's own executor. Says whether it has to be started on the agent, and so paid for. `planned` is the
     /// one of this id that the same call starts there.
     pub(crate) fn needs_executor(

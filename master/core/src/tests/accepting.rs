@@ -216,6 +216,28 @@ fn offers_of_two_agents_are_accepted_apart() {
 }
 
 #[test]
+fn a_later_launch_need_not_know_the_reservation_of_its_executor() {
+    let mut world = World::new();
+    let scheduler = world.scheduler("f", &["a"]);
+    world.agent("cpus(a):4");
+    for (id, resources, kind) in
+        [("t1", "cpus(a):1", None), ("t2", "cpus:1", None), ("t3", "cpus:0.5", Some(RejectionKind::Invalid))]
+    {
+        let executor = ExecutorInfo {
+            id: ExecutorId::new("e").unwrap(),
+            name: "e".to_owned(),
+            command: Command { value: "run".to_owned(), ..Command::default() },
+            resources: resources.parse().unwrap(),
+            data: Vec::new(),
+        };
+        world.call(&scheduler, Call::Revive(Vec::new())).unwrap();
+        world.allocate();
+        let launch = Launch { executor: Some(executor), ..launch(&[task(id, "cpus(a):0.5")]) };
+        assert_eq!(kinds(&world.accept(&scheduler, &world.offers(&scheduler), vec![launch])), [kind]);
+    }
+}
+
+#[test]
 fn an_executor_keeps_its_description_and_is_paid_once() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);

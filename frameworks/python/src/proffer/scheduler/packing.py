@@ -74,7 +74,8 @@ class Packing:
             self.left -= needed
             return needed
         left, taken = self.left, Resources()
-        for wanted, missing in needed.items():
+        # Plain resources come last, so that they leave the reserved ones that the task names.
+        for wanted, missing in sorted(needed.items(), key=lambda item: not item[0].role):
             for kind, value in left.items():
                 if kind == wanted or (wanted == Kind(kind.name) and not kind.revocable and not kind.volume_id):
                     rest = without(missing, value)
@@ -123,7 +124,7 @@ def pack(
     bins = [_Bin(together, executor) for together in grouped.values()]
     search = _Search(bins, None if strategy is None else Strategy(strategy))
     rest = _assign(one_or_many("tasks", Task, tasks), search)
-    return [Acceptance(one.offers, [Launch(one.tasks, executor)] if one.tasks else []) for one in bins], rest
+    return [Acceptance(one.offers, [Launch(one.tasks, one.executor)] if one.tasks else []) for one in bins], rest
 
 
 def _assign(tasks: list[Task], search: _Search) -> list[Task]:
@@ -162,9 +163,12 @@ class _Bin:
         self.tasks: list[Task] = []
         self.packing = Packing(*offers)
         self.has_gpus = self.packing.left.gpus > 0
-        is_running = executor and any(executor.id in offer.executors for offer in offers)
-        if executor and not is_running and self.packing.take(executor.resources) is None:
-            self.packing.left = Resources()
+        self.executor = executor
+        if executor and not any(executor.id in offer.executors for offer in offers):
+            if (taken := self.packing.take(executor.resources)) is None:
+                self.packing.left = Resources()
+            elif taken is not executor.resources:
+                self.executor = executor.with_resources(taken)
 
     def fit(self, task: Task, shape: _Shape) -> Task | None:
         return self.packing.fit(task) if shape.time_limit <= self.packing.time_limit else None
