@@ -1,7 +1,7 @@
 //! What the agent's other tasks tell its driver.
 
 use agent_core::{Closed, ConnectionId, Input, LinkId};
-use proto_types::{VolumeId, executor_messages::ToExecutor, link::FromAgent};
+use proto_types::{ExecutorId, VolumeId, executor_messages::ToExecutor, link::FromAgent};
 use tokio::sync::{mpsc, oneshot};
 use tonic::Status;
 
@@ -12,6 +12,8 @@ pub(crate) enum Event {
     ExecutorOpened(ConnectionId, mpsc::Sender<Result<Vec<ToExecutor>, Status>>),
     /// An executor said something that is wrong: it receives the error, and its connection is ended.
     ExecutorProtocolError(ConnectionId, Status),
+    /// Say which executor has this connection, and its Unix user.
+    FindExecutor(ConnectionId, oneshot::Sender<Option<(ExecutorId, Option<String>)>>),
     /// Say why this volume cannot be exported or imported now, if there is a reason.
     CheckTransfer(VolumeId, oneshot::Sender<Option<String>>),
     /// End all tasks and executors, and say when that is done.

@@ -165,6 +165,10 @@ impl Driver {
                 self.end_connection(connection, status);
                 Input::ExecutorClosed { connection }
             }
+            Event::FindExecutor(connection, answer) => {
+                let _ = answer.send(self.agent.executor_of(connection));
+                return;
+            }
             Event::CheckTransfer(volume, answer) => {
                 let _ = answer.send(self.agent.transfer_conflict(&volume));
                 return;

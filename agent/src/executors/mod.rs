@@ -14,6 +14,7 @@ pub(crate) mod server;
 pub(crate) mod socket;
 pub(crate) mod supervisor;
 mod systemd_scope;
+mod task_sandboxes;
 
 pub(crate) use cgroups::ExecutorCgroups;
 pub(crate) use cluster_variables::ClusterVariables;

@@ -1,6 +1,6 @@
 //! Where executors connect: `ExecutorService` on the agent's Unix socket, and the same in plain frames on a second one.
 
-use super::ClusterVariables;
+use super::{ClusterVariables, task_sandboxes::TaskSandboxes};
 use crate::event::Event;
 use agent_core::{ConnectionId, Input};
 use agent_executor::{framed, host::users};
@@ -28,7 +28,6 @@ use std::{
     time::Duration,
 };
 use tokio::{net::UnixStream, sync::mpsc};
-use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Request, Response, Status, Streaming};
 use tracing::{debug, warn};
 
@@ -111,7 +110,15 @@ impl ExecutorServer {
         let stopping = |_| Status::unavailable("the agent is stopping");
         self.events.send(Event::ExecutorOpened(connection, sender)).await.map_err(stopping)?;
         tokio::spawn(listen(connection, is_other_user, calls.boxed(), self.events.clone()));
-        let events = ReceiverStream::new(receiver).flat_map(|batch| match batch {
+        let sandboxes = TaskSandboxes::new(connection, self.events.clone());
+        let batches = stream::unfold((receiver, sandboxes), |(mut receiver, mut sandboxes)| async move {
+            let batch = match receiver.recv().await? {
+                Ok(messages) => Ok(sandboxes.make(messages).await),
+                Err(status) => Err(status),
+            };
+            Some((batch, (receiver, sandboxes)))
+        });
+        let events = batches.fuse().flat_map(|batch| match batch {
             Ok(messages) => stream::iter(messages).map(ExecutorEvent::from).map(Ok).left_stream(),
             Err(status) => stream::iter([Err(status)]).right_stream(),
         });

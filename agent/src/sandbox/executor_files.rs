@@ -39,7 +39,8 @@ pub(crate) async fn root(
     else {
         return own;
     };
-    if fs::symlink_metadata(own.join(&request.path)).is_ok() {
+    let is_used = fs::read_dir(&own).is_ok_and(|mut entries| entries.next().is_some());
+    if is_used && fs::symlink_metadata(own.join(&request.path)).is_ok() {
         return own;
     }
     // An executor's next start gets a new sandbox, which says nothing about this task.

@@ -35,6 +35,11 @@ class Plain(proffer.Executor):
                     output = proffer.TaskOutput(b"out", b"err")
                     self.update(task.id, TaskState.FINISHED, "bad \udcff", data=b"42", exit_code=0, output=output)
                     assert not self.update(task.id, TaskState.FAILED)
+                case b"append":
+                    (launch.sandbox / "own").write_text(task.id)
+                    with open(launch.sandbox / "data/rows", "a") as rows:
+                        rows.write(task.id)
+                    self.update(task.id, TaskState.FINISHED, data=(launch.sandbox / "data/rows").read_bytes())
                 case b"large":
                     self.update(task.id, TaskState.FINISHED, data=bytes(1 << 20))
                 case b"raise":

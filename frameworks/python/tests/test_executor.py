@@ -34,6 +34,7 @@ class Client(proffer.Scheduler):
         command = [sys.executable, str(PROGRAM), kind, str(self.directory)]
         self.executor = proffer.ExecutorInfo("scripted", command, cpus=0.1, mem=256)
         self.offers, self.messages, self.statuses = queue.SimpleQueue(), queue.SimpleQueue(), {}
+        self.rejections = queue.SimpleQueue()
 
     def on_offers(self, offers):
         for offer in offers:
@@ -42,6 +43,10 @@ class Client(proffer.Scheduler):
     def on_update(self, status):
         if status.source is not proffer.Source.MASTER:
             self.statuses.setdefault(status.task_id, []).append(status)
+
+    def on_rejected(self, task_id, rejection):
+        super().on_rejected(task_id, rejection)
+        self.rejections.put(rejection)
 
     def on_message(self, agent_id, executor_id, data):
         self.messages.put(data)
@@ -184,6 +189,32 @@ def test_stop_waits_for_running_tasks(open_cluster):
         client.reaches("b", TaskState.FINISHED)
         client.noted("returned")
         assert "launch a group=True" in client.evidence()
+
+
+def test_tasks_get_their_sandbox_and_a_volume_that_outlives_them(start_cluster):
+    cluster = start_cluster(resources="cpus:2;mem:1024;disk:100")
+    client = Client(cluster, "plain")
+    outcome = client.start("stateful", cluster.master, roles="shop")
+    client.offers.get(timeout=60)
+    client.reserve(client.agent_id, "node", "shop", volumes={"db": 10}).result(60)
+
+    def launch(name, path):
+        while True:
+            offer = client.offers.get(timeout=60)
+            if volume := proffer.Resources.of(item for item in offer.resources.items() if item[0].volume_id):
+                break
+            client.decline(offer, 0.1)
+        mounts = [proffer.Directory(path, volume_id="db")]
+        appending = proffer.Task(name, data=b"append", cpus=0.1, resources=volume, directories=mounts)
+        client.launch(offer, appending, executor=client.executor, refuse=0)
+
+    launch("absolute", "/data")
+    assert client.rejections.get(timeout=60).field.endswith("command.directories[0].path")
+    for name, rows in [("a", b"a"), ("b", b"ab")]:
+        launch(name, "data")
+        assert client.reaches(name, TaskState.FINISHED).data == rows
+    client.teardown()
+    outcome.result(60)
 
 
 def test_the_example_of_the_manual(secured_cluster, tmp_path, evidence):

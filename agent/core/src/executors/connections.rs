@@ -13,6 +13,14 @@ use proto_types::{
 use std::collections::BTreeSet;
 
 impl Agent {
+    /// The executor that has this connection, and its Unix user unless that is the agent's.
+    #[must_use]
+    pub fn executor_of(&self, connection: ConnectionId) -> Option<(ExecutorId, Option<String>)> {
+        let (framework, id) = self.connections.get(&connection)?;
+        let executor = self.frameworks.executor(framework, id)?;
+        Some((id.clone(), executor.info.command.user.clone().or_else(|| executor.user.clone())))
+    }
+
     pub(crate) fn on_executor(&mut self, connection: ConnectionId, message: FromExecutor) {
         let bound = self.connections.get(&connection).cloned();
         match (bound, message) {

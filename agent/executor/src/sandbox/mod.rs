@@ -1,7 +1,7 @@
 //! Creates sandboxes, and sets their owner and permissions.
 
 mod chown;
-pub(crate) mod prepare;
+pub mod prepare;
 pub mod replacement;
 pub(crate) mod secret_files;
 pub(crate) mod staging;

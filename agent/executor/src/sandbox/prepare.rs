@@ -5,7 +5,7 @@ use crate::{
     fetch,
     sandbox::{self, Access},
 };
-use proto_types::executor_messages::TaskLaunch;
+use proto_types::{TaskInfo, executor_messages::TaskLaunch, task::DirectorySource};
 use std::{borrow::Cow, io, path::Path, sync::Arc};
 
 /// Fetches what a task needs into its sandbox. Until all is there nobody else gets at it; where something cannot be
@@ -27,6 +27,20 @@ pub(crate) async fn fill(launch: &Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>, 
 /// Makes a task's sandbox, if it is not there. The engine must not make it: it would be root's.
 pub(crate) async fn make_sandbox(launch: &Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>) -> Result<(), Error> {
     blocking(launch, move |launch| make(stage(launch)?.as_ref(), &group, sandbox::make)).await.map(drop)
+}
+
+/// Makes the sandbox of a custom executor's task, with its volumes and shared directories. They belong to the executor's
+/// user, because the executor decides as whom and in which container the task runs.
+pub fn make_for_executor(launch: &TaskLaunch, group: &[TaskLaunch], user: Option<&str>) -> io::Result<()> {
+    let as_process = |launch: &TaskLaunch| {
+        let mut task = TaskInfo { container: None, ..TaskInfo::clone(&launch.task) };
+        task.command.user = user.map(str::to_owned);
+        task.command.directories.retain(|directory| !matches!(directory.source, DirectorySource::Host(_)));
+        Arc::new(TaskLaunch { task: Arc::new(task), user: None, ..launch.clone() })
+    };
+    let owners: Vec<_> =
+        group.iter().filter(|other| other.task.own_volumes().next().is_some()).map(as_process).collect();
+    make(&as_process(launch), &owners, sandbox::make).map(drop).map_err(io::Error::other)
 }
 
 fn stage(launch: &TaskLaunch) -> Result<Cow<'_, TaskLaunch>, Error> {

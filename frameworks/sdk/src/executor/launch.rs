@@ -11,7 +11,7 @@ use std::{path::PathBuf, sync::Arc};
 pub struct TaskLaunch {
     /// The task.
     pub task: Arc<TaskInfo>,
-    /// Its sandbox.
+    /// Its own directory, with its volumes. It belongs to the executor's user.
     pub sandbox: PathBuf,
     /// The user to run the task as, unless its command names one.
     pub user: Option<String>,

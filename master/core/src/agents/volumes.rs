@@ -51,8 +51,17 @@ pub(crate) fn check_mounts(
     at: FieldPath<'_>,
     task: &TaskInfo,
     of_group: Option<&BTreeSet<VolumeId>>,
+    has_custom_executor: bool,
 ) -> Result<(), Rejection> {
     for (index, directory) in task.command.directories.iter().enumerate() {
+        if has_custom_executor
+            && directory.path.starts_with('/')
+            && !matches!(directory.source, DirectorySource::Host(_))
+        {
+            let message =
+                "must be relative, because a custom executor finds the directory in the task's sandbox".to_owned();
+            return Err(reject(RejectionKind::Invalid, format!("{at}.command.directories[{index}].path"), message));
+        }
         let DirectorySource::Volume(id) = &directory.source else { continue };
         let message = match of_group {
             Some(volumes) if !volumes.contains(id) => {

@@ -172,7 +172,7 @@ impl Master {
             let readable = self.check_readable(&step.agent, at, &task, launch.executor.is_some());
             let readable = readable.and_then(|()| self.check_unix_id(&step.agent, at, (id, &task), executor));
             let result = readable
-                .and_then(|()| check_mounts(at, &task, volumes.as_ref()))
+                .and_then(|()| check_mounts(at, &task, volumes.as_ref(), executor.is_some()))
                 .and_then(|()| self.plan_description(plan, id, at, &task))
                 .and_then(|()| self.check_backfill(id, at, step, &task))
                 .and_then(|()| match task.successor_of() {

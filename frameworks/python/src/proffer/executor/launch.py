@@ -15,6 +15,7 @@ class TaskLaunch:
 
     task: Task
     sandbox: Path
+    """The task's own directory, with its volumes. It belongs to the executor's user."""
     user: str | None = None
     """The user to run the task as, unless its command names one."""
     gpus: tuple[str, ...] = ()
