@@ -118,8 +118,8 @@ impl TryFrom<Builder> for Framework {
 impl Builder {
     /// Sets the address of any master, `host:port`, or several separated by commas. The driver finds the leader through
     /// them, and learns and stores the other masters.
-    /// With the feature `zookeeper`, `zk://host:port[,host:port ...]/path` also works. Default: the masters of the
-    /// latest login, or else 127.0.0.1:5050.
+    /// With the feature `zookeeper`, `zk://host:port[,host:port ...]/path` also works. Default: `PROFFER_MASTER`,
+    /// or else the masters of the latest login, or else 127.0.0.1:5050.
     #[must_use]
     pub fn master(mut self, addresses: impl Into<String>) -> Self {
         self.masters.push(addresses.into());
@@ -320,6 +320,10 @@ impl Builder {
         let mut masters = Vec::new();
         for list in &self.masters {
             masters.extend(MasterAddress::list(list)?.iter().map(|master| master.as_str().to_owned()));
+        }
+        if masters.is_empty() {
+            let of_variable = MasterAddress::list(&std::env::var("PROFFER_MASTER").unwrap_or_default())?;
+            masters.extend(of_variable.iter().map(|master| master.as_str().to_owned()));
         }
         if masters.is_empty() {
             let of_login = MasterAddress::list(&proffer_client::credentials::logins::addresses().master)?;

@@ -54,8 +54,8 @@ pub use task_queue::TaskQueue;
 
 pub use proto_types::{
     AgentCondition, AgentId, AgentInfo, ClusterId, ConditionKind, DirectoryId, ExecutorId, Filters, FrameworkId,
-    KillPolicy, Offer, OfferId, Rejection, RejectionKind, ResourceName, Resources, Role, Scalar, TaskId, TaskState,
-    TaskStatus,
+    FrameworkInfo, KillPolicy, Offer, OfferId, Rejection, RejectionKind, ReservationId, ReservationInfo, ResourceName,
+    Resources, Role, Scalar, TaskId, TaskState, TaskStatus, VolumeId,
     agent::{Drain, Unavailability},
     constraints, container,
     demand::{Demand, KeptFor, KeptRoom, OfferDetails, ReleaseRequest},
@@ -68,9 +68,9 @@ pub use proto_types::{
     reconcile::Query,
     reported_output::TaskOutput,
     resources,
-    scheduling::{Explanation, ReasonLine, Refusal, Subject},
+    scheduling::{Explanation, ReasonLine, Refusal, Subject, Wants},
     status::{Reason, Source},
-    task::{Command, Directory, DirectorySource, ExecutorInfo, Uri},
+    task::{Command, Directory, DirectorySource, Discovery, ExecutorInfo, Uri},
 };
 
 // The name in 0.2.

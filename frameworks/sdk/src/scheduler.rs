@@ -46,8 +46,11 @@ pub trait Scheduler: Send {
     fn update(&mut self, context: &mut Context<'_>, status: TaskStatus);
 
     /// A task was not launched, and its offer is no longer valid. This also happens if the leader changed during the
-    /// launch, and neither the new leader nor the agent has a record of the task.
-    fn rejected(&mut self, context: &mut Context<'_>, task: TaskId, rejection: Rejection) {}
+    /// launch, and neither the new leader nor the agent has a record of the task. By default, this logs the reason.
+    fn rejected(&mut self, context: &mut Context<'_>, task: TaskId, rejection: Rejection) {
+        let field = if rejection.field.is_empty() { String::new() } else { format!("{}: ", rejection.field) };
+        warn(&format!("task {task} was not launched: {field}{}", rejection.message));
+    }
 
     /// A message from an executor has arrived.
     fn message(&mut self, context: &mut Context<'_>, agent: AgentId, executor: ExecutorId, data: Vec<u8>) {}
@@ -61,11 +64,11 @@ pub trait Scheduler: Send {
 
     /// The master refused a whole call. This indicates a bug in the scheduler.
     fn refused(&mut self, context: &mut Context<'_>, call: &'static str, refusal: Refusal) {
-        tracing::warn!(call, %refusal, "the master refused a call");
+        warn(&format!("the master refused the call {call}: {refusal}"));
     }
 
-    /// The handlers above have seen all events that arrived together. Use this for work that costs the same for one
-    /// event as for many, such as starting a write. The driver sends calls and acknowledgements only afterwards.
+    /// All events, timers and wake-ups of a batch are handled. Use this for work that costs the same for one event as
+    /// for many, such as storing changes. The driver sends calls and acknowledgements only afterwards.
     fn after_events(&mut self, context: &mut Context<'_>) {}
 
     /// A timer from [`Context::after`] has expired.

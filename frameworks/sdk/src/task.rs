@@ -7,14 +7,14 @@ use crate::{
     invalid_task::{InvalidTask, implausible_amount},
 };
 use proto_types::{
-    KillPolicy, Labels, ResourceName, Resources, Scalar, TaskId, TaskOptions,
+    KillPolicy, Labels, ResourceName, Resources, Scalar, TaskId, TaskOptions, VolumeId,
     container::{Container, Docker},
     health::{HealthCheck, Probe},
     ipc::PrivateIpc,
     limits::{Limit, ResourceLimits},
     resources::{Kind, Ranges, Resource, Value},
     successors::SUCCESSOR_OF,
-    task::{Command, Discovery, JOB_LABEL, OWNER_LABEL, PATH_LABEL, Uri},
+    task::{Command, Directory, DirectorySource, Discovery, JOB_LABEL, OWNER_LABEL, PATH_LABEL, Uri},
 };
 use std::{collections::BTreeMap, time::Duration};
 
@@ -119,6 +119,15 @@ impl TaskBuilder {
     #[must_use]
     pub fn uri(mut self, uri: Uri) -> Self {
         self.command.uris.push(uri);
+        self
+    }
+
+    /// Mounts a persistent volume at a path, which is absolute or in the sandbox. The volume must be among the task's
+    /// [resources](Self::resources), or those of its group.
+    #[must_use]
+    pub fn persistent_volume(mut self, volume: VolumeId, path: impl Into<String>) -> Self {
+        let source = DirectorySource::Volume(volume);
+        self.command.directories.push(Directory { source, path: path.into(), read_only: false });
         self
     }
 

@@ -85,7 +85,7 @@ fn may_use_roles(caller: &Identity, framework: &FrameworkInfo) -> Result<(), For
     framework.roles.iter().try_for_each(|role| {
         caller.require(&Permission::Framework(role.to_string())).map_err(|Forbidden(why)| match role.is_any() {
             true => {
-                Forbidden(format!("{why}. Or choose a role that you may use, with --role; `proffer whoami` lists them"))
+                Forbidden(format!("{why}. Or choose a role that you may use, with --role or a scheduler's setting `roles`; `proffer whoami` lists them"))
             }
             false => Forbidden(why),
         })
