@@ -1,5 +1,9 @@
 """The SDK's queue runs each task once, and lets short ones follow each other without offers."""
 
+import random
+
+import pytest
+
 import proffer
 from proffer.testing import World
 
@@ -7,8 +11,8 @@ NAMES = [f"t{number:03}" for number in range(120)]
 
 
 class Runner(proffer.Scheduler):
-    def __init__(self, names=NAMES):
-        self.queue = proffer.TaskQueue(self)
+    def __init__(self, names=NAMES, file=None):
+        self.queue = proffer.TaskQueue(self, file)
         self.offers, self.ended = 0, []
         for name in names:
             self.queue.push(proffer.Task(name, "work", cpus=1, mem=64 if name == "t050" else 32))
@@ -69,3 +73,58 @@ def test_a_timer_pushes_more_than_fits_one_launch():
             runner.call_later(1, runner.queue.push, proffer.Task("t", "work", cpus=1, mem=32, data=bytes(64 << 10)))
         world.advance(60)
         assert (len(world.running()), len(runner.queue)) == (64, 64)
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_each_task_runs_once_although_the_scheduler_crashes(tmp_path, seed):
+    chance, ended, file = random.Random(seed), [], tmp_path / "queue"
+    with World() as world:
+        world.add_agent("a", "cpus:2;mem:1024")
+        runner = world.start(Runner(file=file), id_file=tmp_path / "id")
+        for _ in range(8):
+            finish(world, chance.randrange(20))
+            if chance.random() < 0.5:
+                # The queue stores the launches on this new agent, but the master never gets them.
+                world.delay_calls()
+                world.add_agent(f"agent{chance.random()}", "cpus:1;mem:1024")
+            ended += runner.ended
+            world.kill_scheduler()
+            finish(world, chance.randrange(3))
+            world.advance(chance.choice([0, 5]))
+            with file.open("a") as torn:
+                torn.write("end\tt119\nlaunch\tt1")
+            runner = world.restart_scheduler(Runner(chance.choice([NAMES, []]), file))
+        world.advance(10)
+        finish(world, len(NAMES))
+        assert sorted(ended + runner.ended, key=str) == [(name, proffer.TaskState.FINISHED) for name in NAMES]
+        assert sorted(name.split(".")[0] for name in world.started()) == NAMES
+        assert not Runner(file=file).queue
+
+
+def test_a_task_that_a_timer_pushes_is_stored_without_an_offer(tmp_path):
+    with World() as world:
+        runner = world.start(Runner([], tmp_path / "queue"))
+        runner.call_later(1, runner.queue.push, proffer.Task("t", "work", cpus=1, mem=32))
+        world.advance(2)
+    assert len(Runner([], tmp_path / "queue").queue) == 1
+
+
+def test_a_foreign_file_and_a_second_writer_are_refused(tmp_path):
+    (tmp_path / "notes").write_text("not a queue")
+    with pytest.raises(proffer.errors.ConfigurationError, match="not the file of a queue"):
+        Runner(file=tmp_path / "notes")
+    first, second = Runner(file=tmp_path / "queue"), Runner(file=tmp_path / "queue")
+    first.after_events()
+    with pytest.raises(proffer.errors.ConfigurationError, match="another scheduler"):
+        second.after_events()
+
+
+@pytest.mark.parametrize(("mem", "warnings"), [(1024, 0), (8192, 1)])
+def test_a_task_that_fits_no_agent_is_reported(caplog, mem, warnings):
+    with World() as world:
+        world.add_agent("a", "cpus:2;mem:1024")
+        runner = Runner(["first"])
+        runner.queue.push(proffer.Task("large", "work", cpus=1, mem=mem))
+        world.start(runner)
+        world.advance(20)
+    assert sum("task large holds up the queue" in message for message in caplog.messages) == warnings

@@ -6,9 +6,12 @@ use crate::{
     timers::{Clock, Timers},
 };
 use framework_core::{Effect, Input, Moment, Outcome, Session, Ticket, Unanswered, UserCall};
-use proto_types::{SchedulerEvent, scheduling::Reply, time::Monotonic};
+use proto_types::{SchedulerEvent, TaskId, scheduling::Reply, time::Monotonic};
 use std::collections::HashMap;
 use tokio::sync::oneshot;
+
+/// The ticket of the question whether the next task of a [`crate::TaskQueue`] can ever run.
+pub(crate) const QUEUE_TICKET: Ticket = Ticket(u64::MAX);
 
 #[derive(Debug)]
 pub(crate) struct Handlers {
@@ -18,11 +21,13 @@ pub(crate) struct Handlers {
     masters: String,
     /// Whether a subscription stands, or stood when the scheduler last heard of it.
     subscribed: bool,
-    /// Whether the scheduler got an event since the last [`Scheduler::after_events`].
+    /// Whether the scheduler got an event or a timer since the last [`Scheduler::after_events`].
     has_delivered: bool,
     calls: Vec<UserCall>,
     answers: HashMap<Ticket, oneshot::Sender<Result<Reply, Unanswered>>>,
     next_ticket: u64,
+    /// The task that [`QUEUE_TICKET`] asks about.
+    queue_head: Option<TaskId>,
 }
 
 impl Handlers {
@@ -36,6 +41,7 @@ impl Handlers {
             calls: Vec::new(),
             answers: HashMap::new(),
             next_ticket: 0,
+            queue_head: None,
         }
     }
 
@@ -70,7 +76,10 @@ impl Handlers {
     pub(crate) fn on_command(&mut self, scheduler: &mut impl Scheduler, command: Command) {
         match command {
             Command::Call(call) => self.calls.push(call),
-            Command::Wake => scheduler.woken(&mut self.context()),
+            Command::Wake => {
+                self.has_delivered = true;
+                scheduler.woken(&mut self.context());
+            }
             Command::Ask { question, answer } => {
                 self.next_ticket += 1;
                 let ticket = Ticket(self.next_ticket);
@@ -82,6 +91,7 @@ impl Handlers {
 
     pub(crate) fn on_timers(&mut self, scheduler: &mut impl Scheduler) {
         for token in self.timers.take_due() {
+            self.has_delivered = true;
             scheduler.timer(&mut self.context(), token);
         }
     }
@@ -90,6 +100,12 @@ impl Handlers {
         if let Some(answer) = self.answers.remove(&ticket) {
             // Whoever asked may have gone.
             let _ = answer.send(result);
+        } else if let (QUEUE_TICKET, Ok(Reply::Explanation(explanation)), Some(task)) =
+            (ticket, result, &self.queue_head)
+        {
+            for reason in explanation.reasons.iter().filter(|reason| reason.code == "impossible") {
+                crate::scheduler::warn(&format!("task {task} holds up the queue, because it {}", reason.message));
+            }
         }
     }
 
@@ -138,6 +154,11 @@ impl Handlers {
     }
 
     fn context(&mut self) -> Context<'_> {
-        Context { calls: &mut self.calls, timers: &mut self.timers, handle: &self.handle }
+        Context {
+            calls: &mut self.calls,
+            timers: &mut self.timers,
+            handle: &self.handle,
+            queue_head: &mut self.queue_head,
+        }
     }
 }

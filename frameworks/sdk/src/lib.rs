@@ -31,6 +31,7 @@ mod identity;
 mod invalid_task;
 mod launch;
 pub mod operator;
+mod queue_file;
 mod scheduler;
 mod task;
 mod task_queue;

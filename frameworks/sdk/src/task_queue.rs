@@ -1,12 +1,23 @@
 //! A queue that runs many tasks in their order.
 
 use crate::{
-    Context, Demand, Offer, Packing, Reason, Rejection, RejectionKind, Resources, TaskId, TaskInfo, TaskState,
-    TaskStatus,
+    AgentId, Context, Demand, Offer, Packing, Query, Reason, Rejection, RejectionKind, Resources, Subject, TaskId,
+    TaskInfo, TaskState, TaskStatus,
+    handlers::QUEUE_TICKET,
+    queue_file::{QueueFile, StoredTask, launch_id},
+    scheduler::warn,
 };
-use framework_core::Chains;
+use framework_core::{Chains, Question, UserCall};
 use proto_types::weight::Weigh;
-use std::collections::{HashMap, HashSet, VecDeque};
+use std::{
+    collections::{HashMap, HashSet, VecDeque},
+    io,
+    path::Path,
+    time::Duration,
+};
+
+/// How often the master is asked whether the next task can ever run, while it fits no offer.
+const EXPLAIN_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Tasks are added to a launch up to this size in bytes, which is well below the limit of an Accept.
 const LAUNCH_BYTES_MAX: usize = 1 << 20;
@@ -29,6 +40,13 @@ pub struct TaskQueue {
     killed: HashSet<TaskId>,
     chains: Chains,
     is_suppressed: bool,
+    /// The last size that the master was asked about, and when.
+    explained: Option<(Resources, Duration)>,
+    file: Option<QueueFile>,
+    /// The launches of earlier schedulers that are over for the queue.
+    given_up: HashSet<TaskId>,
+    /// Their other launches, until the master is asked about them.
+    unreconciled: Vec<Query>,
 }
 
 #[derive(Debug)]
@@ -38,11 +56,13 @@ struct Entry {
     /// The first task of its chain, if it is a successor.
     follows: Option<TaskId>,
     has_run: bool,
+    /// Whether an earlier scheduler has stored its launch, and may have crashed before it was sent.
+    is_restored: bool,
 }
 
 /// The tasks for one offer.
-#[derive(Default)]
 struct Launch {
+    agent: AgentId,
     tasks: Vec<TaskInfo>,
     bytes: usize,
 }
@@ -56,18 +76,15 @@ impl Launch {
 }
 
 impl Entry {
-    /// Each launch needs a new id. None: the id would be too long.
     fn next_id(&self) -> Option<TaskId> {
-        match self.launches {
-            0 => Some(self.task.id.clone()),
-            launches => TaskId::new(format!("{}.launch-{}", self.task.id, launches + 1)).ok(),
-        }
+        launch_id(&self.task.id, self.launches + 1)
     }
 
     /// Whether the cluster has ended it before its start, or has lost it while it waited on its agent.
     fn was_dropped(&self, status: &TaskStatus) -> bool {
         let by_cluster = match status.state {
             TaskState::Dropped => true,
+            TaskState::Unknown | TaskState::Gone | TaskState::GoneByOperator if self.is_restored => true,
             _ if self.follows.is_none() => false,
             TaskState::Killed => matches!(status.reason, Some(Reason::AgentDraining | Reason::ContainerPreempted)),
             TaskState::Finished | TaskState::Failed | TaskState::Error => false,
@@ -82,10 +99,35 @@ fn has_ended(state: TaskState) -> bool {
 }
 
 impl TaskQueue {
+    /// A queue that stores its tasks in this file, and continues with them after a crash. The framework also needs an
+    /// [id file](crate::Builder::id_file). The queue ignores a task whose id was ever pushed before.
+    ///
+    /// # Errors
+    /// The file cannot be written, or has other content.
+    pub fn open(path: impl AsRef<Path>) -> io::Result<Self> {
+        let (file, stored) = QueueFile::open(path.as_ref())?;
+        let mut queue = Self { file: Some(file), given_up: stored.launches, ..Self::default() };
+        for StoredTask { task, launches, launch, follows } in stored.tasks.into_iter().flatten() {
+            let name = task.id.clone();
+            let refuse = |why: &_| warn(&format!("the stored task {name} is left out, because it is invalid: {why}"));
+            let Ok(task) = TaskInfo::try_from(task).inspect_err(refuse) else { continue };
+            let entry = Entry { task, launches, follows, has_run: false, is_restored: true };
+            let Some((id, agent)) = launch else {
+                queue.append(entry);
+                continue;
+            };
+            queue.given_up.remove(&id);
+            queue.unreconciled.push(Query { task: id.clone(), agent: Some(agent) });
+            queue.launched.insert(id, entry);
+        }
+        Ok(queue)
+    }
+
     /// Adds a task at the end.
     pub fn push(&mut self, task: TaskInfo) {
-        *self.sizes.entry(task.resources.clone()).or_default() += 1;
-        self.waiting.push_back(Entry { task, launches: 0, follows: None, has_run: false });
+        if self.file.as_mut().is_none_or(|file| file.push(&task)) {
+            self.append(Entry { task, launches: 0, follows: None, has_run: false, is_restored: false });
+        }
     }
 
     /// Removes a task, and kills it if it was launched. You get no further updates of it.
@@ -95,6 +137,7 @@ impl TaskQueue {
             self.end(context, &id, false);
         } else if let Some(position) = self.waiting.iter().position(|entry| entry.task.id == *task) {
             self.take_waiting(position);
+            self.record(&["end", task.as_str()]);
         }
     }
 
@@ -114,6 +157,9 @@ impl TaskQueue {
     pub fn offers(&mut self, context: &mut Context<'_>, offers: &[Offer]) {
         // Free resources come first. Only tasks that find no room become successors.
         let launches: Vec<Launch> = offers.iter().map(|offer| self.fill(context, offer)).collect();
+        if launches.iter().all(|launch| launch.tasks.is_empty()) {
+            self.warn_if_too_large(context);
+        }
         let successors = self.chains.successors(self.waiting.len());
         for (offer, mut launch) in offers.iter().zip(launches) {
             self.add_successors(context, &mut launch, successors);
@@ -127,6 +173,12 @@ impl TaskQueue {
         if self.killed.contains(&status.task) {
             if has_ended(status.state) {
                 self.killed.remove(&status.task);
+            }
+            return None;
+        }
+        if self.given_up.contains(&status.task) {
+            if !has_ended(status.state) {
+                self.kill(context, &status.task);
             }
             return None;
         }
@@ -155,8 +207,19 @@ impl TaskQueue {
         (!self.end(context, &task, !is_final)).then_some(pushed)
     }
 
-    /// Tells the master what waits. Also call it after a [`Self::push`] in the handlers `timer` and `woken`.
+    /// Writes the queue's file, and tells the master what waits. Store your own results before you call this.
+    ///
+    /// # Panics
+    /// The file cannot be written. The launches and acknowledgements of this batch must then not be sent.
     pub fn after_events(&mut self, context: &mut Context<'_>) {
+        if let Some(file) = &mut self.file
+            && let Err(error) = file.write()
+        {
+            panic!("cannot write the queue's file {}: {error}", file.path().display());
+        }
+        if !self.unreconciled.is_empty() {
+            context.reconcile(self.unreconciled.drain(..));
+        }
         let size = self.waiting.front().map(|next| &next.task.resources);
         context.set_demands(size.map(|size| Demand::new("queue", size, self.sizes[size])));
         match (std::mem::replace(&mut self.is_suppressed, self.waiting.is_empty()), self.is_suppressed) {
@@ -166,12 +229,33 @@ impl TaskQueue {
         }
     }
 
+    fn append(&mut self, entry: Entry) {
+        *self.sizes.entry(entry.task.resources.clone()).or_default() += 1;
+        self.waiting.push_back(entry);
+    }
+
+    fn record(&mut self, fields: &[&str]) {
+        self.file.iter_mut().for_each(|file| file.add(fields));
+    }
+
+    fn warn_if_too_large(&mut self, context: &mut Context<'_>) {
+        let Some(Entry { task: TaskInfo { id, resources: next, .. }, .. }) = self.waiting.front() else { return };
+        let now = context.now();
+        if self.explained.as_ref().is_none_or(|(size, at)| size != next || now >= *at + EXPLAIN_INTERVAL) {
+            self.explained = Some((next.clone(), now));
+            *context.queue_head = Some(id.clone());
+            let question = Question::Explain(Subject::Shape { resources: next.clone(), role: None });
+            context.calls.push(UserCall::Ask { ticket: QUEUE_TICKET, question });
+        }
+    }
+
     fn fill(&mut self, context: &Context<'_>, offer: &Offer) -> Launch {
-        let (mut packing, mut launch) = (Packing::new(offer), Launch::default());
+        let (mut packing, mut launch) =
+            (Packing::new(offer), Launch { agent: offer.agent.clone(), tasks: Vec::new(), bytes: 0 });
         while let Some(next) = self.waiting.front()
             && let Some(resources) = packing.take(&next.task.resources)
             && launch.admits(&next.task)
-            && let Some(task) = self.launch_next(context, resources, None)
+            && let Some(task) = self.launch_next(context, &launch.agent, resources, None)
         {
             launch.tasks.push(task);
         }
@@ -187,7 +271,10 @@ impl TaskQueue {
             if next.task.resources != self.launched[&first.id].task.resources {
                 return;
             }
-            let Some(task) = self.launch_next(context, first.resources.clone(), Some(first.id.clone())) else { return };
+            let Some(task) = self.launch_next(context, &launch.agent, first.resources.clone(), Some(first.id.clone()))
+            else {
+                return;
+            };
             launch.tasks.push(task);
         }
     }
@@ -195,6 +282,7 @@ impl TaskQueue {
     fn launch_next(
         &mut self,
         context: &Context<'_>,
+        agent: &AgentId,
         resources: Resources,
         follows: Option<TaskId>,
     ) -> Option<TaskInfo> {
@@ -208,7 +296,11 @@ impl TaskQueue {
         let mut task = TaskInfo { id: id.clone(), resources, ..entry.task.clone() };
         follows.iter().for_each(|first| task.follow(first));
         self.chains.add(follows.as_ref().unwrap_or(&id).clone(), context.now());
-        self.launched.insert(id, Entry { launches: entry.launches + 1, follows, ..entry });
+        let (launches, first) = (entry.launches + 1, follows.as_ref().map_or("", TaskId::as_str));
+        if let Some(file) = &mut self.file {
+            file.add(&["launch", entry.task.id.as_str(), &launches.to_string(), agent.as_str(), first]);
+        }
+        self.launched.insert(id, Entry { launches, follows, is_restored: false, ..entry });
         Some(task)
     }
 
@@ -230,7 +322,12 @@ impl TaskQueue {
     fn end(&mut self, context: &Context<'_>, id: &TaskId, is_unstarted: bool) -> bool {
         let Some(entry) = self.launched.remove(id) else { return false };
         self.chains.remove(entry.follows.as_ref().unwrap_or(id), !is_unstarted, context.now());
+        if entry.is_restored {
+            // Its end arrives both as an update and as the answer to the reconciliation.
+            self.given_up.insert(id.clone());
+        }
         let waits_again = is_unstarted && entry.next_id().is_some();
+        self.record(&[if waits_again { "wait" } else { "end" }, entry.task.id.as_str()]);
         if waits_again {
             *self.sizes.entry(entry.task.resources.clone()).or_default() += 1;
             self.waiting.push_front(entry);

@@ -50,6 +50,8 @@ pub(crate) struct Driver<S: Shell> {
     changes: watch::Sender<u64>,
     ticks: bool,
     has_deferral_timer: bool,
+    /// Whether the master has sent an event in this batch. Timers and wake-ups settle by themselves.
+    has_events: bool,
     /// Told why the term is over; taken when it is.
     end: Option<oneshot::Sender<CommitError>>,
 }
@@ -61,7 +63,18 @@ impl<S: Shell> Driver<S> {
         term.set_exporter(durable.exporter());
         // It sets its clock when it is first woken.
         term.inbox().wake();
-        Self { shell, durable, term, messages, member, changes, ticks: false, has_deferral_timer: false, end: None }
+        Self {
+            shell,
+            durable,
+            term,
+            messages,
+            member,
+            changes,
+            ticks: false,
+            has_deferral_timer: false,
+            has_events: false,
+            end: None,
+        }
     }
 
     /// Its term.
@@ -84,6 +97,7 @@ impl<S: Shell> Driver<S> {
     }
 
     fn deliver(&mut self, event: SchedulerEvent) {
+        self.has_events = true;
         self.shell.on_event(&event);
         if let Some(input) = <S::Core as Machine>::input_for(event) {
             self.shell.handle(&mut self.durable, input);
@@ -164,7 +178,9 @@ impl<S: Shell> Scheduler for Driver<S> {
     }
 
     fn after_events(&mut self, context: &mut Context<'_>) {
-        self.settle(context, true);
+        if std::mem::take(&mut self.has_events) {
+            self.settle(context, true);
+        }
     }
 
     fn timer(&mut self, context: &mut Context<'_>, token: u64) {

@@ -3,7 +3,7 @@
 use proffer_framework::{
     Context, Framework, Offer, Rejection, Scheduler, TaskId, TaskQueue, TaskStatus, task, testing::World,
 };
-use std::time::Duration;
+use std::{fs, io::Write, time::Duration};
 
 #[derive(Default)]
 struct Runner {
@@ -32,12 +32,15 @@ impl Scheduler for Runner {
         self.cancelled.drain(..).for_each(|task| self.queue.cancel(context, &task));
         self.queue.after_events(context);
     }
+
+    fn woken(&mut self, _: &mut Context<'_>) {
+        self.queue.push(task("late").shell("work").cpus(1).build().unwrap());
+    }
 }
 
 const TASKS: usize = 200;
 
-fn started() -> World<Runner> {
-    let (mut world, mut queue) = (World::new(), TaskQueue::default());
+fn filled(mut queue: TaskQueue) -> Runner {
     (0..TASKS).for_each(|number| {
         queue.push(
             task(format!("t{number:03}"))
@@ -48,8 +51,13 @@ fn started() -> World<Runner> {
                 .unwrap(),
         )
     });
+    Runner { queue, ..Runner::default() }
+}
+
+fn started() -> World<Runner> {
+    let mut world = World::new();
     world.add_agent("a", "cpus:1;mem:1024");
-    world.start(Framework::builder("queue"), Runner { queue, ..Runner::default() });
+    world.start(Framework::builder("queue"), filled(TaskQueue::default()));
     world
 }
 
@@ -114,4 +122,46 @@ fn tasks_that_exceed_one_launch_together_all_run_even_with_the_same_id() {
     world.start(Framework::builder("queue"), Runner { queue, ..Runner::default() });
     world.advance(Duration::from_secs(60));
     assert_eq!((world.running().len(), world.scheduler().queue.len()), (64, 64));
+}
+
+#[test]
+fn each_task_runs_once_although_the_scheduler_crashes() {
+    let directory = tempfile::tempdir().unwrap();
+    let (mut world, file) = (World::new(), directory.path().join("queue"));
+    world.add_agent("a", "cpus:2;mem:1024");
+    world.start(
+        Framework::builder("queue").id_file(directory.path().join("id")),
+        filled(TaskQueue::open(&file).unwrap()),
+    );
+    for round in 0..8 {
+        finish(&mut world, 3 * round);
+        if round % 2 == 1 {
+            // The queue stores the launches on this new agent, but the master never gets them.
+            world.delay_calls();
+            world.add_agent(&format!("agent{round}"), "cpus:1;mem:1024");
+        }
+        let ended = world.kill_scheduler().ended;
+        finish(&mut world, round % 3);
+        world.advance(Duration::from_secs(if round < 4 { 0 } else { 5 }));
+        fs::OpenOptions::new().append(true).open(&file).unwrap().write_all(b"end\tt199\nlaunch\tt1").unwrap();
+        world.restart_scheduler(Runner { ended, ..filled(TaskQueue::open(&file).unwrap()) });
+    }
+    world.advance(Duration::from_secs(10));
+    finish(&mut world, TASKS);
+    assert_each_has_finished_once(&mut world);
+    assert!(filled(TaskQueue::open(&file).unwrap()).queue.is_empty());
+}
+
+#[test]
+fn a_task_that_a_wake_up_pushes_is_stored_without_an_offer() {
+    let directory = tempfile::tempdir().unwrap();
+    let (mut world, file) = (World::new(), directory.path().join("queue"));
+    world.start(Framework::builder("queue"), Runner { queue: TaskQueue::open(&file).unwrap(), ..Runner::default() });
+    // This task has no resources, so the master would reject it.
+    world.scheduler_mut().queue.push(task("invalid").shell("work").build().unwrap());
+    world.scheduler_mut().cancelled.push(TaskId::new("invalid").unwrap());
+    world.wake();
+    assert_eq!(TaskQueue::open(&file).unwrap().len(), 1);
+    fs::write(&file, "notes").unwrap();
+    assert!(TaskQueue::open(&file).unwrap_err().to_string().contains("is not the file of a queue"));
 }

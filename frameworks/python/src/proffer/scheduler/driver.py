@@ -192,10 +192,11 @@ class Driver:
         self.thread = threading.get_ident()
         self._take_inputs()
         self._take_timers()
+        has_events = bool(self._work)
         if self._must_interrupt:
             self._must_interrupt = False
             self._work.append(partial(self._call_handler, "on_interrupt"))
-        if self._has_delivered:
+        if has_events:
             self._work.append(partial(self._call_handler, "after_events"))
         # Events that arrive while a handler waits for an answer go into the next batch, so that this one ends.
         batch, self._work, self._has_delivered = self._work, deque(), False

@@ -109,7 +109,7 @@ class Scheduler(BaseScheduler):
         log.warning("the master refused the call %s: %s", call, error)
 
     def after_events(self) -> None:
-        """The handlers have seen all events that arrived together. Calls and acknowledgements leave after this."""
+        """All events and timers of a batch are handled. Calls and acknowledgements leave after this."""
 
     def on_interrupt(self) -> None:
         """The user pressed Ctrl-C. Default: `stop`. When the scheduler has stopped, `run` raises KeyboardInterrupt."""

@@ -3,22 +3,28 @@
 from __future__ import annotations
 
 import dataclasses
+import os
 from collections import Counter, deque
 from collections.abc import Iterable
 
 from proffer.resources import Resources
-from proffer.scheduler.base import BaseScheduler
+from proffer.scheduler.base import BaseScheduler, log
 from proffer.scheduler.chains import Chains
 from proffer.scheduler.demand import Demand
 from proffer.scheduler.packing import Packing
+from proffer.scheduler.pending_calls import Answer
+from proffer.scheduler.queue_file import QueueFile, launch_id
 from proffer.task import Task
-from proffer.types import Offer, Reason, Rejection, RejectionKind, TaskState, TaskStatus
+from proffer.types import Explanation, Offer, Reason, Rejection, RejectionKind, TaskState, TaskStatus
 
 _LAUNCH_BYTES_MAX = 1 << 20
 """Tasks are added to a launch up to this size, which is well below the limit of an Accept."""
 
 _TASK_BYTES = 256
 """A surcharge that also keeps the number of tasks below the limit."""
+
+_EXPLAIN_SECONDS = 60
+"""How often the master is asked whether the next task can ever run, while it fits no offer."""
 
 
 @dataclasses.dataclass
@@ -28,11 +34,15 @@ class _Entry:
     follows: str | None = None
     """The first task of its chain, if it is a successor."""
     has_run: bool = False
+    is_restored: bool = False
+    """Whether an earlier scheduler has stored its launch, and may have crashed before it was sent."""
 
     def was_dropped(self, status: TaskStatus) -> bool:
         """Whether the cluster has ended it before its start, or has lost it while it waited on its agent."""
         if self.has_run or status.exit_code is not None or status.signal is not None:
             return False
+        if self.is_restored and status.state in (TaskState.UNKNOWN, TaskState.GONE, TaskState.GONE_BY_OPERATOR):
+            return True
         if self.follows is None:
             return status.state is TaskState.DROPPED
         if status.state is TaskState.KILLED:
@@ -42,14 +52,14 @@ class _Entry:
 
     @property
     def launch_id(self) -> str:
-        """Each launch needs a new id."""
-        return self.task.id if self.launches == 1 else f"{self.task.id}.launch-{self.launches}"
+        return launch_id(self.task.id, self.launches)
 
 
 @dataclasses.dataclass
 class _Launch:
     """The tasks for one offer."""
 
+    agent_id: str
     tasks: list[Task] = dataclasses.field(default_factory=list)
     size: int = 0
 
@@ -72,9 +82,13 @@ class TaskQueue:
 
     Call the four methods that have the names of the scheduler's handlers from these handlers. If you acknowledge
     updates yourself, acknowledge those that you pass in.
+
+    Args:
+        file: The queue stores its tasks there in `after_events`, and continues with them after a crash. The scheduler
+            also needs an `id_file`. The queue then ignores a task whose id was ever pushed before.
     """
 
-    def __init__(self, scheduler: BaseScheduler) -> None:
+    def __init__(self, scheduler: BaseScheduler, file: str | os.PathLike[str] | None = None) -> None:
         self._scheduler = scheduler
         self._waiting: deque[_Entry] = deque()
         self._sizes: Counter[Resources] = Counter()
@@ -84,6 +98,12 @@ class TaskQueue:
         """The launches that the queue has killed, until they end. Their updates are not passed on."""
         self._chains = Chains()
         self._is_suppressed = False
+        self._explained: tuple[Resources, float] | None = None
+        self._given_up: set[str] = set()
+        """The launches of earlier schedulers that are over for the queue."""
+        self._file = None if file is None else QueueFile(file)
+        if self._file:
+            self._restore(self._file)
 
     def __len__(self) -> int:
         """The number of tasks that have not ended."""
@@ -91,28 +111,33 @@ class TaskQueue:
 
     def push(self, task: Task) -> None:
         """Adds a task at the end."""
+        if self._file and not self._file.push(task):
+            return
         self._waiting.append(_Entry(task))
         self._sizes[task.resources] += 1
-        # No `after_events` follows a timer, and no offer would arrive either.
+        # Outside of a handler, no `after_events` follows, and no offer would arrive either.
         if self._is_suppressed:
-            self.after_events()
+            self._state_demand()
 
     def cancel(self, task_id: str) -> None:
         """Removes a task, and kills it if it was launched. You get no further updates of it."""
-        if launch_id := next((key for key, entry in self._launched.items() if entry.task.id == task_id), None):
-            self._kill(launch_id)
-            self._end(launch_id, waits_again=False)
+        if launched := next((key for key, entry in self._launched.items() if entry.task.id == task_id), None):
+            self._kill(launched)
+            self._end(launched, waits_again=False)
         elif (at := next((at for at, entry in enumerate(self._waiting) if entry.task.id == task_id), None)) is not None:
             self._take_waiting(at)
+            self._record("end", task_id)
 
     def on_offers(self, offers: Iterable[Offer]) -> None:
         """Launches waiting tasks on these offers, and declines the rest."""
         # Free resources come first. Only tasks that find no room become successors.
-        launches = [(offer, self._fill(Packing(offer))) for offer in offers]
+        launches = [(offer, self._fill(offer)) for offer in offers]
         successors = self._chains.successors(len(self._waiting))
         for offer, launch in launches:
             self._add_successors(launch, successors)
             self._scheduler.launch(offer, launch.tasks)
+        if self._waiting and not any(launch.tasks for _, launch in launches):
+            self._warn_if_too_large(self._waiting[0].task)
 
     def on_update(self, status: TaskStatus) -> TaskStatus | None:
         """Returns the update with the id that its task was pushed with.
@@ -122,6 +147,10 @@ class TaskQueue:
         if status.task_id in self._killed:
             if _has_ended(status):
                 self._killed.remove(status.task_id)
+            return None
+        if status.task_id in self._given_up:
+            if not _has_ended(status):
+                self._kill(status.task_id)
             return None
         if (entry := self._launched.get(status.task_id)) is None:
             return status
@@ -150,19 +179,54 @@ class TaskQueue:
         return entry.task.id if is_final else None
 
     def after_events(self) -> None:
-        """Tells the master what waits."""
+        """Writes the queue's file, and tells the master what waits. Store your own results before you call this."""
+        if self._file:
+            self._file.write()
+        self._state_demand()
+
+    def _restore(self, file: QueueFile) -> None:
+        tasks, self._given_up = file.read()
+        for stored in tasks:
+            entry = _Entry(stored.task, stored.launches, stored.follows, is_restored=True)
+            if stored.agent_id:
+                self._launched[entry.launch_id] = entry
+                self._given_up.remove(entry.launch_id)
+                self._scheduler.reconcile({entry.launch_id: stored.agent_id})
+            else:
+                self._waiting.append(entry)
+                self._sizes[entry.task.resources] += 1
+
+    def _record(self, *fields: str) -> None:
+        if self._file:
+            self._file.add(*fields)
+
+    def _warn_if_too_large(self, task: Task) -> None:
+        now = self._scheduler.now()
+        if self._explained and self._explained[0] == task.resources and now < self._explained[1] + _EXPLAIN_SECONDS:
+            return
+        self._explained = task.resources, now
+
+        def warn(answer: Answer[Explanation]) -> None:
+            for reason in () if answer.exception() else answer.result().reasons:
+                if reason.code == "impossible":
+                    log.warning("task %s holds up the queue, because it %s", task.id, reason.message)
+
+        answer = self._scheduler.explain(task)
+        answer.add_done_callback(lambda _: warn(answer))
+
+    def _state_demand(self) -> None:
         sizes = [self._waiting[0].task.resources] if self._waiting else []
         self._scheduler.set_demands([Demand("queue", size, self._sizes[size]) for size in sizes])
         if self._is_suppressed == bool(self._waiting):
             self._is_suppressed = not self._waiting
             (self._scheduler.suppress if self._is_suppressed else self._scheduler.revive)()
 
-    def _fill(self, packing: Packing) -> _Launch:
-        launch = _Launch()
+    def _fill(self, offer: Offer) -> _Launch:
+        packing, launch = Packing(offer), _Launch(offer.agent_id)
         while self._waiting and (resources := packing.take(self._waiting[0].task.resources)) is not None:
             if not launch.admits(self._waiting[0].task):
                 break
-            launch.tasks.append(self._launch_next(resources, None))
+            launch.tasks.append(self._launch_next(launch.agent_id, resources, None))
         return launch
 
     def _add_successors(self, launch: _Launch, successors: int) -> None:
@@ -171,16 +235,17 @@ class TaskQueue:
             task = self._waiting[0].task
             if not launch.admits(task) or task.resources != self._launched[first.id].task.resources:
                 break
-            launch.tasks.append(self._launch_next(first.resources, first.id))
+            launch.tasks.append(self._launch_next(launch.agent_id, first.resources, first.id))
 
-    def _launch_next(self, resources: Resources, follows: str | None) -> Task:
+    def _launch_next(self, agent_id: str, resources: Resources, follows: str | None) -> Task:
         entry = self._take_waiting(0)
-        entry.launches, entry.follows = entry.launches + 1, follows
+        entry.launches, entry.follows, entry.is_restored = entry.launches + 1, follows, False
         # Two tasks may have been pushed with one id.
         while (task_id := entry.launch_id) in self._launched or task_id in self._killed:
             entry.launches += 1
         self._chains.add(follows or task_id, self._scheduler.now())
         self._launched[task_id] = entry
+        self._record("launch", entry.task.id, str(entry.launches), agent_id, follows or "")
         return entry.task._for_launch(task_id, resources, follows)
 
     def _take_waiting(self, position: int) -> _Entry:
@@ -191,13 +256,18 @@ class TaskQueue:
             del self._sizes[entry.task.resources]
         return entry
 
-    def _kill(self, launch_id: str) -> None:
-        self._killed.add(launch_id)
-        self._scheduler.kill(launch_id)
+    def _kill(self, task_id: str) -> None:
+        self._killed.add(task_id)
+        self._scheduler.kill(task_id)
 
     def _end(self, task_id: str, waits_again: bool) -> None:
         entry = self._launched.pop(task_id)
-        self._chains.remove(entry.follows or task_id, not waits_again, self._scheduler.now())
+        self._record("wait" if waits_again else "end", entry.task.id)
+        if entry.is_restored:
+            # Its end arrives both as an update and as the answer to the reconciliation.
+            self._given_up.add(task_id)
+        else:
+            self._chains.remove(entry.follows or task_id, not waits_again, self._scheduler.now())
         if waits_again:
             self._waiting.appendleft(entry)
             self._sizes[entry.task.resources] += 1

@@ -1,0 +1,145 @@
+//! The file of a [`crate::TaskQueue`]. It has the Python package's format.
+//!
+//! Each line is a record whose fields are separated by tabs. An empty line ends each write, so that a crash in the middle
+//! of one leaves none of its records.
+
+use crate::{AgentId, TaskId, TaskInfo};
+use proffer_proto::v1;
+use prost::Message;
+use std::{
+    collections::{HashMap, HashSet},
+    fmt::Write as _,
+    fs::{File, OpenOptions},
+    io::{self, Read},
+    os::unix::fs::{FileExt, OpenOptionsExt},
+    path::{Path, PathBuf},
+};
+
+const HEADER: &str = "proffer-queue\t1\n";
+
+/// Collects records until [`Self::write`].
+#[derive(Debug)]
+pub(crate) struct QueueFile {
+    path: PathBuf,
+    file: File,
+    records: String,
+    ids: HashSet<TaskId>,
+    size: u64,
+    /// The same without an interrupted write.
+    complete_size: u64,
+}
+
+/// What a file has.
+#[derive(Default)]
+pub(crate) struct Stored {
+    /// In the order of their pushes. None: it has ended.
+    pub(crate) tasks: Vec<Option<StoredTask>>,
+    pub(crate) launches: HashSet<TaskId>,
+    positions: HashMap<TaskId, usize>,
+}
+
+pub(crate) struct StoredTask {
+    /// It is not checked yet, because a queue takes invalid tasks too.
+    pub(crate) task: v1::TaskInfo,
+    pub(crate) launches: u32,
+    /// The id and the agent of its last launch. None: it waits.
+    pub(crate) launch: Option<(TaskId, AgentId)>,
+    pub(crate) follows: Option<TaskId>,
+}
+
+/// Each launch needs a new id. None: the id would be too long.
+pub(crate) fn launch_id(task: &TaskId, launches: u32) -> Option<TaskId> {
+    if launches == 1 { Some(task.clone()) } else { TaskId::new(format!("{task}.launch-{launches}")).ok() }
+}
+
+impl Stored {
+    /// None: the record is invalid.
+    fn replay(&mut self, line: &str) -> Option<()> {
+        let fields: Vec<&str> = line.split('\t').collect();
+        if let ["push", hex] = fields[..] {
+            let byte = |at| u8::from_str_radix(hex.get(at..at + 2)?, 16).ok();
+            let bytes: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect::<Option<_>>()?;
+            let task = v1::TaskInfo::decode(bytes.as_slice()).ok()?;
+            self.positions.insert(TaskId::new(&task.id).ok()?, self.tasks.len());
+            self.tasks.push(Some(StoredTask { task, launches: 0, launch: None, follows: None }));
+            return Some(());
+        }
+        let task = TaskId::new(*fields.get(1)?).ok()?;
+        let place = &mut self.tasks[*self.positions.get(&task)?];
+        match (&fields[..], place.as_mut()?) {
+            (["launch", _, number, agent, follows], stored) => {
+                stored.launches = number.parse().ok()?;
+                let id = launch_id(&task, stored.launches)?;
+                self.launches.insert(id.clone());
+                (stored.launch, stored.follows) = (Some((id, AgentId::new(*agent).ok()?)), TaskId::new(*follows).ok());
+            }
+            (["wait", _], stored) => stored.launch = None,
+            (["end", _], _) => *place = None,
+            _ => return None,
+        }
+        Some(())
+    }
+}
+
+impl QueueFile {
+    /// A missing file is created.
+    pub(crate) fn open(path: &Path) -> io::Result<(Self, Stored)> {
+        let path = std::path::absolute(path)?;
+        let mut file =
+            OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(0o600).open(&path)?;
+        File::open(path.parent().unwrap_or(&path))?.sync_all()?;
+        let mut content = Vec::new();
+        file.read_to_end(&mut content)?;
+        let complete_size = content.windows(2).rposition(|pair| pair == b"\n\n").map_or(0, |at| at + 2);
+        let (mut stored, complete) = (Stored::default(), String::from_utf8_lossy(&content[..complete_size]));
+        let mut records = complete.split('\n').skip(1).filter(|line| !line.is_empty());
+        let has_header = content.iter().zip(HEADER.as_bytes()).all(|(byte, wanted)| byte == wanted);
+        if !has_header || !records.all(|line| stored.replay(line).is_some()) {
+            let why = format!("{} is not the file of a queue, or is damaged", path.display());
+            return Err(io::Error::new(io::ErrorKind::InvalidData, why));
+        }
+        let (ids, size) = (stored.positions.keys().cloned().collect(), content.len() as u64);
+        Ok((Self { path, file, records: String::new(), ids, size, complete_size: complete_size as u64 }, stored))
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
+    }
+
+    /// Returns whether the task's id is new.
+    pub(crate) fn push(&mut self, task: &TaskInfo) -> bool {
+        let is_new = self.ids.insert(task.id.clone());
+        if is_new {
+            let mut hex = String::new();
+            for byte in v1::TaskInfo::from(task).encode_to_vec() {
+                let _ = write!(hex, "{byte:02x}");
+            }
+            self.add(&["push", &hex]);
+        }
+        is_new
+    }
+
+    pub(crate) fn add(&mut self, fields: &[&str]) {
+        self.records.extend([&fields.join("\t"), "\n"]);
+    }
+
+    /// Returns when the records would survive a crash of the machine.
+    pub(crate) fn write(&mut self) -> io::Result<()> {
+        if self.records.is_empty() {
+            return Ok(());
+        }
+        if self.file.metadata()?.len() != self.size {
+            return Err(io::Error::other("another scheduler has changed it"));
+        }
+        if self.complete_size < self.size {
+            self.file.set_len(self.complete_size)?;
+        }
+        let data = [if self.complete_size == 0 { HEADER } else { "" }, &self.records, "\n"].concat();
+        self.file.write_all_at(data.as_bytes(), self.complete_size)?;
+        self.file.sync_data()?;
+        self.complete_size += data.len() as u64;
+        self.size = self.complete_size;
+        self.records.clear();
+        Ok(())
+    }
+}
