@@ -109,6 +109,15 @@ def test_a_task_that_a_timer_pushes_is_stored_without_an_offer(tmp_path):
     assert len(Runner([], tmp_path / "queue").queue) == 1
 
 
+@pytest.mark.parametrize("has_id_file", [False, True])
+def test_a_queue_with_a_file_warns_if_the_framework_cannot_be_taken_over(tmp_path, caplog, has_id_file):
+    with World() as world:
+        world.add_agent("a", "cpus:1;mem:1024")
+        world.start(Runner(["t"], tmp_path / "queue"), **({"id_file": tmp_path / "id"} if has_id_file else {}))
+        finish(world, 1)
+    assert sum("no id_file" in message for message in caplog.messages) == (not has_id_file)
+
+
 def test_a_foreign_file_and_a_second_writer_are_refused(tmp_path):
     (tmp_path / "notes").write_text("not a queue")
     with pytest.raises(proffer.errors.ConfigurationError, match="not the file of a queue"):

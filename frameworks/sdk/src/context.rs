@@ -18,6 +18,7 @@ pub struct Context<'a> {
     pub(crate) calls: &'a mut Vec<UserCall>,
     pub(crate) timers: &'a mut Timers,
     pub(crate) handle: &'a Handle,
+    pub(crate) stores_id: bool,
     pub(crate) queue_head: &'a mut Option<TaskId>,
 }
 

@@ -93,6 +93,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
             found,
             work: JoinSet::new(),
         };
+        driver.handlers.stores_id = driver.id_store.is_some();
         let mut batch = vec![Input::Start];
         let mut asked = Vec::new();
         // One timer for all turns: moving it to a later time takes no lock and wakes no thread, unlike a new one.

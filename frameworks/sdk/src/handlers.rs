@@ -17,6 +17,8 @@ pub(crate) const QUEUE_TICKET: Ticket = Ticket(u64::MAX);
 pub(crate) struct Handlers {
     pub(crate) handle: Handle,
     pub(crate) timers: Timers,
+    /// Whether the next scheduler can take over the framework.
+    pub(crate) stores_id: bool,
     /// The masters' addresses, for messages.
     masters: String,
     /// Whether a subscription stands, or stood when the scheduler last heard of it.
@@ -35,6 +37,7 @@ impl Handlers {
         Self {
             handle,
             timers: Timers::new(clock),
+            stores_id: true,
             masters,
             subscribed: false,
             has_delivered: false,
@@ -158,6 +161,7 @@ impl Handlers {
             calls: &mut self.calls,
             timers: &mut self.timers,
             handle: &self.handle,
+            stores_id: self.stores_id,
             queue_head: &mut self.queue_head,
         }
     }

@@ -1,4 +1,4 @@
-//! The file of a [`crate::TaskQueue`]. It has the Python package's format.
+//! The file of a [`crate::TaskQueue`].
 //!
 //! Each line is a record whose fields are separated by tabs. An empty line ends each write, so that a crash in the middle
 //! of one leaves none of its records.

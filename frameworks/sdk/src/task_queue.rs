@@ -43,6 +43,7 @@ pub struct TaskQueue {
     /// The last size that the master was asked about, and when.
     explained: Option<(Resources, Duration)>,
     file: Option<QueueFile>,
+    has_warned_of_id: bool,
     /// The launches of earlier schedulers that are over for the queue.
     given_up: HashSet<TaskId>,
     /// Their other launches, until the master is asked about them.
@@ -216,6 +217,11 @@ impl TaskQueue {
             && let Err(error) = file.write()
         {
             panic!("cannot write the queue's file {}: {error}", file.path().display());
+        }
+        if self.file.is_some() && !context.stores_id && !std::mem::replace(&mut self.has_warned_of_id, true) {
+            warn(
+                "the queue has a file, but the framework has no `id_file`; after a crash, running tasks would run twice",
+            );
         }
         if !self.unreconciled.is_empty() {
             context.reconcile(self.unreconciled.drain(..));

@@ -91,6 +91,10 @@ class Driver:
         return self._session.identity
 
     @property
+    def stores_id(self) -> bool:
+        return self._store is not None
+
+    @property
     def has_room(self) -> bool:
         return len(self._inputs) < _INPUTS_MAX
 

@@ -97,7 +97,7 @@ class TaskQueue:
         self._killed: set[str] = set()
         """The launches that the queue has killed, until they end. Their updates are not passed on."""
         self._chains = Chains()
-        self._is_suppressed = False
+        self._is_suppressed = self._has_warned_of_id = False
         self._explained: tuple[Resources, float] | None = None
         self._given_up: set[str] = set()
         """The launches of earlier schedulers that are over for the queue."""
@@ -182,6 +182,7 @@ class TaskQueue:
         """Writes the queue's file, and tells the master what waits. Store your own results before you call this."""
         if self._file:
             self._file.write()
+            self._warn_without_id_file()
         self._state_demand()
 
     def _restore(self, file: QueueFile) -> None:
@@ -199,6 +200,12 @@ class TaskQueue:
     def _record(self, *fields: str) -> None:
         if self._file:
             self._file.add(*fields)
+
+    def _warn_without_id_file(self) -> None:
+        driver = self._scheduler._proffer_pending.driver
+        if driver and not driver.stores_id and not self._has_warned_of_id:
+            self._has_warned_of_id = True
+            log.warning("the queue has a file, but the scheduler has no id_file; after a crash, tasks would run twice")
 
     def _warn_if_too_large(self, task: Task) -> None:
         now = self._scheduler.now()
