@@ -106,7 +106,7 @@ async fn revoke(cluster: &mut Cluster, address: IpAddr) -> Result<(), Error> {
     let access = cluster.operator.access(|mut client| async move { client.get_access(request).await }).await?;
     let is_own = |machine: &&v1::MachineRecord| {
         machine.revoked.is_empty()
-            && !machine.principal.starts_with("agent:")
+            && access::Kind::of(&machine.principal) != access::Kind::Agent
             && machine.hosts.contains(&address.to_string())
     };
     for machine in access.machines.iter().filter(is_own) {

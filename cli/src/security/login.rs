@@ -116,7 +116,8 @@ fn masters(url: &str) -> Result<Vec<MasterAddress>> {
 
 /// Users will show their tokens there, so only services count.
 fn address_of(frameworks: &[v1::FrameworkRecord], name: &str) -> String {
-    let services = frameworks.iter().filter(|one| !one.removed && one.principal.starts_with("service:"));
+    let services =
+        frameworks.iter().filter(|one| !one.removed && access::Kind::of(&one.principal) == access::Kind::Service);
     let named = services.filter_map(|one| one.info.as_ref()).find(|info| info.name == name);
     named.and_then(|info| info.webui_url.split_once("://")).map(|(_, address)| address.to_owned()).unwrap_or_default()
 }
@@ -129,7 +130,7 @@ async fn of_administrator(directory: &Path, operator: Operator) -> Result<Token>
     let users = overview(&mut operator, false).await?.users;
     let administrator =
         users.into_iter().find(|user| user.permissions == "administrator").context("there is no administrator")?;
-    let name = administrator.principal.trim_start_matches("user:").to_owned();
+    let name = access::Kind::split(&administrator.principal).1.to_owned();
     let request = v1::CreateTokenRequest { kind: "user".to_owned(), name, ..v1::CreateTokenRequest::default() };
     Ok(call!(operator, create_token, request)?.token.parse()?)
 }

@@ -49,7 +49,7 @@ pub(crate) async fn role_or_own(named: Option<String>, master: &MasterOption) ->
     let identity = call!(Operator::of(master.masters.to_vec()), who_am_i, v1::WhoAmIRequest {}).ok()?.identity?;
     let permissions = identity.permissions.parse::<Permissions>().ok()?;
     if !permissions.include_a_framework() {
-        let name = identity.principal.strip_prefix("user:")?;
+        let name = access::Kind::User.name_in(&identity.principal)?;
         return proto_types::Role::new(name).is_ok().then(|| name.to_owned());
     }
     permissions.iter().find_map(|permission| match permission {

@@ -110,7 +110,7 @@ impl Listed for v1::Identity {
         let limits = self.limits.unwrap_or_default();
         let limits = [limits.calls(), limits.frameworks(), limits.streams(), limits.bytes()];
         let limits = limits.map(|limit| if limit == 0 { "-".to_owned() } else { limit.to_string() });
-        let name = self.principal.strip_prefix("user:").unwrap_or(&self.principal);
+        let name = access::Kind::User.name_in(&self.principal).unwrap_or(&self.principal);
         [name, &self.permissions, &self.unix_user].map(str::to_owned).into_iter().chain(limits).collect()
     }
 

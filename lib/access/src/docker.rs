@@ -23,8 +23,7 @@ impl Owner<'_> {
     /// Whether this owner's tasks may use the image with this name.
     #[must_use]
     pub fn may_use_image(self, name: &str) -> bool {
-        !is_private(name)
-            || matches!(self, Self::User(id) if name.starts_with(&private_prefix(&format!("{}:{id}", Kind::User))))
+        !is_private(name) || matches!(self, Self::User(id) if name.starts_with(&private_prefix(&Kind::User.join(id))))
     }
 
     /// Whether this owner's tasks may join a network that `principal` has created through the Docker front.

@@ -1,59 +1,11 @@
 //! A caller whose credential was checked.
 
 use crate::{Limits, OWNER, Permission, Permissions, name_of};
-use proto_types::{Principal, TaskKey};
-use serde::{Deserialize, Serialize};
+use proto_types::{Principal, TaskKey, principal::Kind};
 use std::fmt;
 
 /// The Unix user of tasks that name none, on a cluster that gives owners no ids. Everybody may run tasks as this user.
 pub const NOBODY: &str = "nobody";
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Kind {
-    Anonymous,
-    User,
-    /// marathon-lite, the batch framework, the Docker front, haproxy-gen or the DNS server.
-    Service,
-    Agent,
-    Master,
-    /// A task of a job, an app or another framework.
-    Task,
-}
-
-impl Kind {
-    /// The word that stands before the colon in a principal, and in tokens.
-    #[must_use]
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Anonymous => "anonymous",
-            Self::User => "user",
-            Self::Service => "service",
-            Self::Agent => "agent",
-            Self::Master => "master",
-            Self::Task => "task",
-        }
-    }
-
-    /// The kind of this name, in any letter case.
-    #[must_use]
-    pub fn named(name: &str) -> Option<Self> {
-        let all = [Self::Anonymous, Self::User, Self::Service, Self::Agent, Self::Master, Self::Task];
-        all.into_iter().find(|kind| kind.name().eq_ignore_ascii_case(name))
-    }
-
-    /// Whether principals of this kind join the cluster and have certificates.
-    #[must_use]
-    pub const fn is_machine(self) -> bool {
-        matches!(self, Self::Service | Self::Agent | Self::Master)
-    }
-}
-
-impl fmt::Display for Kind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.name())
-    }
-}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Identity {
@@ -106,9 +58,7 @@ impl Identity {
     /// A principal of this kind and name, without permissions. A name that is too long for a principal is cut.
     #[must_use]
     pub fn new(kind: Kind, name: &str) -> Self {
-        let text = format!("{kind}:{name}");
-        let text = &text[..text.floor_char_boundary(proto_types::ids::ID_BYTES_MAX)];
-        Self { principal: Principal::new(text).unwrap_or_else(|_| Principal::anonymous()), kind, ..Self::anonymous() }
+        Self { principal: Principal::of(kind, name), kind, ..Self::anonymous() }
     }
 
     #[must_use]
@@ -120,8 +70,7 @@ impl Identity {
     /// The principal without its kind, such as `alice` or `sam~2`. No two users ever have the same.
     #[must_use]
     pub fn id(&self) -> &str {
-        let principal = self.principal.as_str();
-        principal.split_once(':').map_or(principal, |(_, id)| id)
+        self.principal.name()
     }
 
     /// The name under which a user is managed, such as `sam`. For other kinds it is the id.

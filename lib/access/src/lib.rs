@@ -15,9 +15,9 @@ mod rate_limits;
 pub mod tasks;
 pub mod token;
 
-pub use identity::{Forbidden, Identity, Kind, NOBODY};
-pub use owner::{Owner, RESPONSIBLE_FOR, name_of};
+pub use identity::{Forbidden, Identity, NOBODY};
+pub use owner::{Owner, name_of};
 pub use permission::{InvalidPermission, InvalidScope, Permission};
 pub use permissions::Permissions;
-pub use proto_types::unix_id::OWNER;
+pub use proto_types::{principal::Kind, unix_id::OWNER};
 pub use rate_limits::Limits;

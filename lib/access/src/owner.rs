@@ -6,9 +6,6 @@ use proto_types::TaskOptions;
 /// Stands between a name and its number in the id of a user whose name a removed user had before.
 pub(crate) const REUSE_MARK: char = '~';
 
-/// Before a user's id, this asks the master for the user who is responsible for that user's stored work.
-pub const RESPONSIBLE_FOR: &str = "responsible-for:";
-
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Owner<'a> {
     /// A user, by their id.
@@ -21,7 +18,7 @@ impl<'a> Owner<'a> {
     /// The user with this principal. None for other kinds of principals.
     #[must_use]
     pub fn user(principal: &'a str) -> Option<&'a str> {
-        principal.strip_prefix(Kind::User.name())?.strip_prefix(':')
+        Kind::User.name_in(principal)
     }
 
     /// The owner of a task that `principal` has launched. A user's tasks are their own, whatever they say. Services

@@ -36,7 +36,7 @@ pub fn identity(identity: &Identity) -> v1::Identity {
 /// Reads an identity. Permissions that only later versions know are left out.
 pub(crate) fn read_identity(wire: v1::Identity) -> Result<Identity, UnknownPrincipal> {
     let wrong = || UnknownPrincipal(wire.principal.clone());
-    let kind = wire.principal.split_once(':').and_then(|(kind, _)| Kind::named(kind)).ok_or_else(wrong)?;
+    let kind = Some(Kind::of(&wire.principal)).filter(|kind| *kind != Kind::Anonymous).ok_or_else(wrong)?;
     let known = wire.permissions.split(',').filter_map(|word| word.parse().ok());
     let limits = wire.limits.unwrap_or_default();
     let task = wire.framework_id.parse().ok().zip(wire.task_id.parse().ok());

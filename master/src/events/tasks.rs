@@ -91,7 +91,7 @@ fn described(kind: &str, moment: Wall, key: &TaskKey, task: &TaskView, ran_ms: O
         id: id(kind, key, &task.agent, moment),
         time_ms: status.timestamp.0.min(proffer_client::datetime::now()),
         is_failure: is_failure(status),
-        owner: owner.map(|name| format!("{}:{name}", access::Kind::User)).unwrap_or_default(),
+        owner: owner.map(|name| access::Kind::User.join(name)).unwrap_or_default(),
         details: details(task, ran_ms),
         ..event(kind, subjects.into_iter().flatten().collect(), summary(key, task, ran_ms))
     }

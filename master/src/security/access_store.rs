@@ -286,7 +286,7 @@ impl AccessStore {
     /// Where masters are, the leader first. The others are known while they follow it.
     pub(crate) fn masters(&self) -> Vec<String> {
         let followers = self.followers.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
-        let standbys = followers.iter().filter(|(principal, _)| principal.starts_with("master:"));
+        let standbys = followers.iter().filter(|(principal, _)| Kind::of(principal) == Kind::Master);
         let addresses = standbys.map(|(_, standby)| standby.address.clone()).filter(|address| !address.is_empty());
         [self.model.leader.clone()].into_iter().chain(addresses).collect()
     }
@@ -302,10 +302,9 @@ impl AccessStore {
                 let hash = proffer_client::secrets::hash(&token.secret);
                 directory.identify_user(token, &hash, datetime::now()).map_err(|refusal| {
                     match directory.holder(&hash) {
-                        Some(user) => Denial::ExpiredOrWithdrawn {
-                            holder: format!("{}:{user}", Kind::User),
-                            why: refusal.to_string(),
-                        },
+                        Some(user) => {
+                            Denial::ExpiredOrWithdrawn { holder: Kind::User.join(user), why: refusal.to_string() }
+                        }
                         None => denied(refusal),
                     }
                 })?

@@ -40,8 +40,7 @@ pub(crate) fn caller<T>(request: &Request<T>) -> Result<(Caller, Principal), Sta
     let principal =
         Principal::new(text).map_err(|error| Status::unauthenticated(format!("proffer-principal: {error}")))?;
     // Only a credential makes somebody a user or a machine.
-    let is_claimed = text.split_once(':').is_some_and(|(kind, _)| Kind::named(kind).is_some());
-    Ok((caller, if is_claimed { Principal::anonymous() } else { principal }))
+    Ok((caller, if principal.is_verified() { Principal::anonymous() } else { principal }))
 }
 
 pub(crate) fn authorise(caller: &Caller, snapshot: &Snapshot, action: Action<'_>) -> Result<(), Status> {
@@ -106,10 +105,10 @@ fn may_schedule(
         None if framework.id.is_some() && access.has_lost_frameworks() => "",
         None => return may_add_framework(caller, snapshot),
     };
-    let (is_free, whose) = match owner.split_once(':').and_then(|(kind, _)| Kind::named(kind)) {
+    let (is_free, whose) = match Kind::of(owner) {
         // The instances of a service have a certificate each.
-        Some(Kind::Service) => (caller.kind == Kind::Service, owner),
-        Some(Kind::User | Kind::Master) => (false, owner),
+        Kind::Service => (caller.kind == Kind::Service, owner),
+        Kind::User | Kind::Master => (false, owner),
         // It is from before the cluster was secured, or from a registry that was lost. It may be marathon-lite's.
         _ => (caller.kind == Kind::Service || !access.is_secured(), "an unknown user"),
     };

@@ -60,7 +60,7 @@ impl AccessStore {
         let name = self
             .member
             .operator_name()
-            .or_else(|| Some(principal.split_once(':')?.1.to_owned()))
+            .or_else(|| Kind::Master.name_in(&principal).map(str::to_owned))
             .unwrap_or_else(suffix);
         let mut admission =
             Admission::without_token(Kind::Master, name, directory.hosts_for(Kind::Master, &request.hosts, ""));
@@ -81,7 +81,7 @@ impl AccessStore {
     ) -> Result<(Enrolment, WriteLock), Status> {
         let (chain, now_ms) = (self.sign(&mut admission, request, certified)?, datetime::now());
         let (key, machine) = (self.key()?, &admission.machine);
-        let principal = format!("{}:{}", machine.kind, admission.name);
+        let principal = machine.kind.join(&admission.name);
         let runs_frameworks = machine.kind == Kind::Service && machine.account.permissions.include_a_framework();
         let master_key = if machine.kind == Kind::Master { key.bytes().to_vec() } else { Vec::new() };
         let framework_key = if runs_frameworks { key.for_frameworks() } else { Vec::new() };

@@ -24,7 +24,7 @@ impl Visibility {
 
     /// Users also see marathon-lite and the batch framework, so that their commands find them.
     pub(crate) fn framework(&self, framework: &v1::FrameworkRecord) -> bool {
-        let is_service = || framework.principal.split_once(':').is_some_and(|(kind, _)| kind == Kind::Service.name());
+        let is_service = || Kind::of(&framework.principal) == Kind::Service;
         self.is_complete || self.is(&framework.principal) || self.caller.kind == Kind::User && is_service()
     }
 

@@ -146,22 +146,8 @@ text_id! {
     RequestId
 }
 text_id! {
-    /// Who caused an input or a stored record.
+    /// Who caused an input or a stored record. It has a [kind](crate::principal::Kind) and a name.
     Principal(ShortText)
-}
-
-impl Principal {
-    /// Whoever has not said who they are.
-    #[must_use]
-    pub fn anonymous() -> Self {
-        Self("anonymous".into())
-    }
-
-    /// Whether a credential vouches for it. Such principals begin with their kind and a colon.
-    #[must_use]
-    pub fn is_verified(&self) -> bool {
-        self.0.contains(':')
-    }
 }
 
 impl ExecutorId {

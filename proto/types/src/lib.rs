@@ -11,6 +11,7 @@ pub mod framework;
 pub mod ids;
 mod offers;
 pub mod old_forms;
+pub mod principal;
 mod protocol;
 pub mod resources;
 pub mod retry;

@@ -25,7 +25,7 @@ pub struct Certified {
 impl Certified {
     #[must_use]
     pub fn principal(&self) -> String {
-        format!("{}:{}", self.kind, self.name)
+        self.kind.join(&self.name)
     }
 }
 
@@ -59,7 +59,7 @@ impl Admission {
 
     #[must_use]
     pub fn changes(self) -> Vec<Change> {
-        let principal = format!("{}:{}", self.machine.kind, self.name);
+        let principal = self.machine.kind.join(&self.name);
         self.spent.into_iter().chain([Change::Machine(principal, Some(self.machine))]).collect()
     }
 }
@@ -82,8 +82,7 @@ impl Directory {
     /// It is not known, or was revoked.
     pub fn identify_machine(&self, principal: &str) -> Result<Identity, Refusal> {
         let machine = self.working_machine(principal)?;
-        let name = principal.split_once(':').map_or(principal, |(_, name)| name);
-        Ok(self.identity(machine.kind, name, &machine.account))
+        Ok(self.identity(machine.kind, Kind::split(principal).1, &machine.account))
     }
 
     fn working_machine(&self, principal: &str) -> Result<&Machine, Refusal> {
@@ -177,8 +176,8 @@ impl Directory {
     /// unless it asks from their `address`, and so shares their machine.
     #[must_use]
     pub fn hosts_for(&self, kind: Kind, wanted: &[String], address: &str) -> Vec<String> {
-        let servers = ["master:", "service:"].into_iter().filter(|_| kind == Kind::Agent).flat_map(|prefix| {
-            self.machines.range(prefix.to_owned()..).take_while(move |(principal, _)| principal.starts_with(prefix))
+        let servers = [Kind::Master, Kind::Service].into_iter().filter(|_| kind == Kind::Agent).flat_map(|server| {
+            self.machines.range(server.join("")..).take_while(move |(principal, _)| Kind::of(principal) == server)
         });
         let working = servers
             .filter(|(_, machine)| machine.revoked.is_none() && !machine.hosts.iter().any(|host| host == address));

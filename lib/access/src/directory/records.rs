@@ -85,11 +85,23 @@ impl From<StoredAccount> for Account {
     }
 }
 
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "Kind", rename_all = "lowercase")]
+enum StoredKind {
+    Anonymous,
+    User,
+    Service,
+    Agent,
+    Master,
+    Task,
+}
+
 /// A token, without its secret.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredToken {
     /// The SHA-256 of its secret, in hexadecimal.
     pub hash: String,
+    #[serde(with = "StoredKind")]
     pub kind: Kind,
     /// The user that it identifies, or the name for the machines that join with it. The latter may be empty.
     pub name: String,
@@ -106,6 +118,7 @@ pub struct StoredToken {
 /// An agent, master or service that has joined.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Machine {
+    #[serde(with = "StoredKind")]
     pub kind: Kind,
     pub account: Account,
     /// The id of the token with which it joined. Empty: it needed none.

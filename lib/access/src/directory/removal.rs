@@ -7,7 +7,7 @@ use crate::{Identity, Kind, Limits, Owner, Permission, name_of, owner::REUSE_MAR
 const LEFTOVERS_VALID_MS: u64 = 24 * 3600 * 1000;
 
 pub(super) fn principal(id: &str) -> String {
-    format!("{}:{id}", Kind::User)
+    Kind::User.join(id)
 }
 
 /// The id of the `number`th user with this name.

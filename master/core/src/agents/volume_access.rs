@@ -3,11 +3,7 @@
 //! It changes only its user's own reservations, and uses all of its role. But all teams' apps share the role of their
 //! service, and a user may have that role without the permission to deploy any of them.
 
-use crate::{
-    Master,
-    agents::Reserved,
-    roles::owners::{may_name_owners, user_of},
-};
+use crate::{Master, agents::Reserved};
 use proto_types::{AgentId, FrameworkId, Principal, Resources, Role, VolumeId, VolumeInfo, scheduling::Refusal};
 
 /// The end of each refusal.
@@ -16,18 +12,18 @@ pub(crate) const OF_SERVICE: &str = "belongs to a service such as marathon-lite,
 impl Master {
     /// None: it is an operator, a service, or a framework without a credential.
     fn user_behind(&self, framework: Option<&FrameworkId>) -> Option<&Principal> {
-        Some(&self.frameworks.get(framework?)?.principal).filter(|principal| user_of(principal).is_some())
+        Some(&self.frameworks.get(framework?)?.principal).filter(|principal| principal.user().is_some())
     }
 
     fn is_role_of_service(&self, role: &Role) -> bool {
-        self.frameworks.iter().any(|(_, one)| may_name_owners(&one.principal) && one.info.roles.contains(role))
+        self.frameworks.iter().any(|(_, one)| one.principal.is_service() && one.info.roles.contains(role))
     }
 
     /// The role counts too, because an app's reservation may be older than the cluster's security, or may have been
     /// changed by an operator.
     pub(super) fn is_closed_reservation(&self, framework: Option<&FrameworkId>, reserved: &Reserved) -> bool {
         self.user_behind(framework).is_some_and(|user| {
-            *user != reserved.by && (may_name_owners(&reserved.by) || self.is_role_of_service(&reserved.info.role))
+            *user != reserved.by && (reserved.by.is_service() || self.is_role_of_service(&reserved.info.role))
         })
     }
 

@@ -9,7 +9,6 @@ use crate::{
     Master,
     frameworks::Framework,
     offers::plan::{FieldPath, Plan},
-    roles::owners::{may_name_owners, user_of},
 };
 use access::{Owner, budget::Budgets};
 use proto_types::{
@@ -91,7 +90,7 @@ impl Accounts {
 
     /// Notes who owns a framework from now on, and moves what it holds to them.
     pub(crate) fn set_owner(&mut self, id: &FrameworkId, framework: Option<&Framework>, now: Wall) {
-        let new = framework.and_then(|framework| Some((user_of(&framework.principal)?, &framework.used)));
+        let new = framework.and_then(|framework| Some((framework.principal.user()?, &framework.used)));
         if self.frameworks.get(id).map(|(user, _)| user.as_str()) == new.map(|(user, _)| user) {
             return;
         }
@@ -121,13 +120,13 @@ impl Accounts {
 
     /// How much more a framework may be offered. Only those of users are limited: a service works for many.
     pub(crate) fn room_for_offers(&self, framework: &Framework) -> Limits {
-        let user = user_of(&framework.principal).filter(|_| !self.policies.is_empty());
+        let user = framework.principal.user().filter(|_| !self.policies.is_empty());
         user.map(|user| self.room_of(user, &framework.offered)).unwrap_or_default()
     }
 
     /// Whether these amounts for a demand would exceed the budget of its owner.
     pub(crate) fn is_exceeded(&self, by: &Principal, demand: &Demand, amounts: &Quantities) -> bool {
-        let user = user_of(by).or(demand.owner.as_deref().filter(|_| may_name_owners(by)));
+        let user = by.user().or(demand.owner.as_deref().filter(|_| by.is_service()));
         !self.policies.is_empty() && user.is_some_and(|user| !self.room_of(user, &Quantities::default()).admit(amounts))
     }
 
@@ -164,7 +163,10 @@ impl Master {
         (agent, new): (&AgentId, &ReservationInfo),
     ) -> Result<(), Refusal> {
         let principal = framework.and_then(|id| self.frameworks.get(id)).map(|framework| &framework.principal);
-        let limits = principal.and_then(user_of).map(|user| self.budgets.limits_of(user)).unwrap_or_default();
+        let limits = principal
+            .and_then(proto_types::Principal::user)
+            .map(|user| self.budgets.limits_of(user))
+            .unwrap_or_default();
         if limits.is_empty() {
             return Ok(());
         }

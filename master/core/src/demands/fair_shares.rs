@@ -13,7 +13,6 @@ use crate::{
     Master,
     roles::{
         WEIGHT_DEFAULT_MILLI, ancestors,
-        owners::may_name_owners,
         shares::{ByScope, WHOLE, dominant, scope, without_gpus},
         slots::Slot,
     },
@@ -327,7 +326,7 @@ fn split_services(master: &Master, members: &mut Members, capacity: &Quantities)
     for ((id, role), member) in
         members.iter_mut().filter(|((_, role), one)| one.wanted.is_some() && roles.contains(role))
     {
-        if !master.frameworks.get(id).is_some_and(|framework| may_name_owners(&framework.principal)) {
+        if !master.frameworks.get(id).is_some_and(|framework| framework.principal.is_service()) {
             continue;
         }
         for (owner, used) in master.roles.use_by_owner(member.slot) {

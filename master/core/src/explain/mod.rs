@@ -18,7 +18,6 @@ use crate::{
     effect::AgentState,
     frameworks::Framework,
     problems::names,
-    roles::owners::user_of,
 };
 use proto_types::{
     ConditionKind, FrameworkId, ResourceName, Role, Scalar, TaskKey,
@@ -117,7 +116,7 @@ impl Master {
         }
         let counts = self.count_agents(id, framework, role);
         self.explain_limits(role, &counts, reasons);
-        let user = user_of(&framework.principal).filter(|_| !self.budgets.room_for_offers(framework).is_empty());
+        let user = framework.principal.user().filter(|_| !self.budgets.room_for_offers(framework).is_empty());
         reasons.extend(user.map(|user| line("budget", self.budgets.explain(user), 0)));
         let earmarks = self.demands.earmarks.values().filter(|earmark| earmark.framework != *id);
         reasons.extend(self.explain_kept(earmarks, audience));

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     Body, ConnectionId, Master, frameworks::FailoverTimeout, offers::expiry_backoff::ExpiryBackoff,
-    roles::owners::user_of, state::timers::Timer,
+    state::timers::Timer,
 };
 use proto_types::{
     Epoch, FrameworkId, FrameworkInfo, Principal, Role,
@@ -193,7 +193,7 @@ impl Master {
         self.budgets.set_owner(id, Some(framework), self.now.wall);
         for role in &framework.info.roles {
             self.roles.subscribe(role, id);
-            self.roles.set_owner(role, id, user_of(&framework.principal));
+            self.roles.set_owner(role, id, framework.principal.user());
         }
         self.activate(id);
     }

@@ -10,7 +10,7 @@ use super::{
     slots::Slot,
 };
 use crate::state::collections::Handle;
-use proto_types::{FrameworkId, Principal, Role, resources::Quantities};
+use proto_types::{FrameworkId, Role, resources::Quantities};
 use std::collections::BTreeMap;
 
 /// A framework or an owner in one role.
@@ -31,16 +31,6 @@ impl Client {
         let shares = shares(&self.allocated, total);
         self.weights_milli.map_or(shares, |weights| weighted(shares, weights))
     }
-}
-
-/// The name of the user, as tasks and demands spell it. None for other kinds of principals.
-pub(crate) fn user_of(principal: &Principal) -> Option<&str> {
-    access::Owner::user(principal.as_str())
-}
-
-/// Anybody else could gain shares by inventing owners, or use up the shares of others.
-pub(crate) fn may_name_owners(principal: &Principal) -> bool {
-    principal.as_str().starts_with("service:")
 }
 
 impl Roles {

@@ -5,7 +5,7 @@ use crate::{
     agents::{Agent, volumes::borrowed_by},
     budgets::Booking,
     demands::{earmarks::EarmarkId, guarantees::count_offer},
-    roles::{owners::user_of, slots::Slot},
+    roles::slots::Slot,
     tasks::Task,
 };
 use proto_types::{
@@ -51,7 +51,7 @@ impl Master {
         if let Some(found) = self.frameworks.change(framework) {
             found.used.add(resources);
             // Subscribing sets the owner only in the framework's present roles.
-            if let Some(user) = user_of(&found.principal).filter(|_| !found.info.roles.contains(role)) {
+            if let Some(user) = found.principal.user().filter(|_| !found.info.roles.contains(role)) {
                 self.roles.set_owner(role, framework, Some(user));
             }
         }

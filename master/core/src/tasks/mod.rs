@@ -11,7 +11,7 @@ pub(crate) mod truncate;
 pub(crate) mod updates;
 pub(crate) mod validate;
 
-use crate::{effect::TaskView, roles::owners::may_name_owners};
+use crate::effect::TaskView;
 use access::Owner;
 use proto_types::{
     AgentId, Epoch, ExecutorId, Principal, Resources, Role, TaskId, TaskInfo, TaskState, TaskStatus,
@@ -67,7 +67,7 @@ impl Task {
     /// Its description, if a service runs it for a user or an app.
     pub(crate) fn owned_info(&self) -> Option<Arc<TaskInfo>> {
         let has_owner = |info: &&Arc<TaskInfo>| Owner::of_task(self.principal.as_str(), &info.options).is_some();
-        self.info.as_ref().filter(|_| may_name_owners(&self.principal)).filter(has_owner).cloned()
+        self.info.as_ref().filter(|_| self.principal.is_service()).filter(has_owner).cloned()
     }
 
     /// For how long it keeps its place after its end.

@@ -130,7 +130,7 @@ fn principal(owner: &str) -> String {
     match owner {
         ANONYMOUS => String::new(),
         _ if owner.contains(':') => owner.to_owned(),
-        user => format!("{}:{user}", Kind::User),
+        user => Kind::User.join(user),
     }
 }
 

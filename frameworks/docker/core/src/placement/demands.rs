@@ -55,7 +55,7 @@ fn demand(name: &str, owner: &str, amounts: Amounts, agents: BTreeSet<AgentId>) 
     let mut id = format!("container {name}");
     id.truncate(id.floor_char_boundary(DEMAND_ID_BYTES_MAX));
     let mut demand = Demand::new(id, &amounts.resources(), 1);
-    demand.owner = Some(owner.strip_prefix("user:").unwrap_or(owner).to_owned());
+    demand.owner = Some(proto_types::principal::Kind::User.name_in(owner).unwrap_or(owner).to_owned());
     // Without the parts, a refusal could not say how much is free.
     (demand.agents, demand.offer_parts) = (agents, true);
     demand

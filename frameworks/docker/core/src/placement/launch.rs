@@ -159,7 +159,7 @@ impl Pool {
         resources.add(&ports);
         let mut task = task(id, lasting_name(container), resources);
         // The master reads the owner as the name of a user, not as a principal.
-        let owner = container.owner.strip_prefix("user:").unwrap_or(&container.owner);
+        let owner = proto_types::principal::Kind::User.name_in(&container.owner).unwrap_or(&container.owner);
         task.options.owner = Some(owner.to_owned());
         // Other containers are like jobs, whose room should be free as soon as they end.
         let keeps_place = container.has_restart_policy || lacks_ports || is_compose_1_service(&container.labels);

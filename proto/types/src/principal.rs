@@ -1,0 +1,142 @@
+//! The kinds of principals. Only this module knows that a principal is written as its kind, a colon and its name.
+
+use crate::{Principal, ids::ID_BYTES_MAX};
+use std::fmt;
+
+/// What a principal is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    /// No credential vouches for it, whatever it calls itself.
+    Anonymous,
+    /// A person, or a program with a person's token.
+    User,
+    /// marathon-lite, the batch framework, the Docker front, haproxy-gen or the DNS server.
+    Service,
+    /// An agent.
+    Agent,
+    /// A master.
+    Master,
+    /// A task of a job, an app or another framework.
+    Task,
+}
+
+impl Kind {
+    /// Its word in principals and tokens.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Anonymous => "anonymous",
+            Self::User => "user",
+            Self::Service => "service",
+            Self::Agent => "agent",
+            Self::Master => "master",
+            Self::Task => "task",
+        }
+    }
+
+    /// The kind of this name, in any letter case.
+    #[must_use]
+    pub fn named(name: &str) -> Option<Self> {
+        let all = [Self::Anonymous, Self::User, Self::Service, Self::Agent, Self::Master, Self::Task];
+        all.into_iter().find(|kind| kind.name().eq_ignore_ascii_case(name))
+    }
+
+    /// Whether principals of this kind join the cluster and have certificates.
+    #[must_use]
+    pub const fn is_machine(self) -> bool {
+        matches!(self, Self::Service | Self::Agent | Self::Master)
+    }
+
+    /// The kind and the name of a principal as messages and records have it.
+    #[must_use]
+    pub fn split(principal: &str) -> (Self, &str) {
+        let parts = principal.split_once(':').and_then(|(kind, name)| Some((Self::named(kind)?, name)));
+        parts.unwrap_or((Self::Anonymous, principal))
+    }
+
+    /// The kind of such a principal.
+    #[must_use]
+    pub fn of(principal: &str) -> Self {
+        Self::split(principal).0
+    }
+
+    /// The name of such a principal, if it is of this kind.
+    #[must_use]
+    pub fn name_in(self, principal: &str) -> Option<&str> {
+        let (kind, name) = Self::split(principal);
+        (kind == self).then_some(name)
+    }
+
+    /// The principal of this kind and name, for messages and records.
+    #[must_use]
+    pub fn join(self, name: &str) -> String {
+        format!("{self}:{name}")
+    }
+}
+
+impl fmt::Display for Kind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(self.name())
+    }
+}
+
+impl Principal {
+    /// Whoever has not said who they are.
+    #[must_use]
+    pub fn anonymous() -> Self {
+        Self::new(Kind::Anonymous.name()).expect("the word is an id")
+    }
+
+    /// A name that is too long is cut. With any other invalid name, the principal is anonymous.
+    #[must_use]
+    pub fn of(kind: Kind, name: &str) -> Self {
+        let text = kind.join(name);
+        Self::new(&text[..text.floor_char_boundary(ID_BYTES_MAX)]).unwrap_or_else(|_| Self::anonymous())
+    }
+
+    /// Its kind.
+    #[must_use]
+    pub fn kind(&self) -> Kind {
+        Kind::of(self.as_str())
+    }
+
+    /// Its name, such as `alice`.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        Kind::split(self.as_str()).1
+    }
+
+    /// The id of the user, as tasks and demands spell it. None for other kinds.
+    #[must_use]
+    pub fn user(&self) -> Option<&str> {
+        Kind::User.name_in(self.as_str())
+    }
+
+    /// Whether it is one of the cluster's own services. Only these may name the owners of their tasks.
+    #[must_use]
+    pub fn is_service(&self) -> bool {
+        self.kind() == Kind::Service
+    }
+
+    /// Whether a credential vouches for it.
+    #[must_use]
+    pub fn is_verified(&self) -> bool {
+        self.kind() != Kind::Anonymous
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_known_kind_makes_a_principal_verified() {
+        let task = Principal::of(Kind::Task, "framework:task");
+        assert_eq!((task.kind(), task.name(), task.user()), (Kind::Task, "framework:task", None));
+        assert_eq!(Principal::of(Kind::User, "ann").user(), Some("ann"));
+        for claimed in ["anonymous", "ann", "team:ann"] {
+            let principal = Principal::new(claimed).unwrap();
+            assert_eq!((principal.is_verified(), principal.name()), (false, claimed));
+        }
+    }
+}
