@@ -29,7 +29,7 @@ const SCHEDULERS: [Route; 15] = [
     call!("Scheduler", "Explain", Framework),
 ];
 
-const MACHINES: [Route; 9] = [
+const MACHINES: [Route; 10] = [
     call!("Discovery", "ListMachines", Machine),
     call!("Discovery", "LookUpHost", Machine),
     call!("Agent", "Link", Agent).stream(),
@@ -37,6 +37,7 @@ const MACHINES: [Route; 9] = [
     call!("Membership", "Enrol", Nothing).changes("issue certificate"),
     call!("Membership", "Follow", Machine).stream(),
     call!("Membership", "Identify", Machine),
+    call!("Membership", "FindResponsibleUser", Machine),
     call!("Membership", "Report", Machine),
     call!("Membership", "Replicate", Master),
 ];

@@ -1,10 +1,9 @@
 //! Tells the core which of its jobs' users still exist, and what they may do now.
 
 use crate::{driver::Message, term::Term};
-use access::RESPONSIBLE_FOR;
 use batch_core::{Input, UserState};
 use membership::Member;
-use proffer_server::gate::{Denial, Proof, Verifier};
+use proffer_server::gate::{Denial, Verifier};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -43,7 +42,7 @@ pub(crate) async fn states(member: &Member, ids: BTreeSet<String>) -> Option<BTr
         return Some(states);
     }
     for id in ids {
-        let state = match member.verify(&Proof::Certified(format!("{RESPONSIBLE_FOR}{id}")), false).await {
+        let state = match member.responsible_user(&id).await {
             Ok(verified) => UserState::Present(verified.identity),
             Err(Denial::ExpiredOrWithdrawn { .. }) => UserState::Removed,
             Err(Denial::Unavailable(_)) => return None,

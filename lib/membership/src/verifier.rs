@@ -4,7 +4,10 @@ use crate::{Member, wire};
 use access::Kind;
 use futures::{FutureExt, future::BoxFuture};
 use proffer_client::datetime;
-use proffer_proto::v1::{IdentifyRequest, identify_request::Credential};
+use proffer_proto::{
+    convert::status::is_unknown_call,
+    v1::{FindResponsibleUserRequest, IdentifyRequest, IdentifyResponse, identify_request::Credential},
+};
 use proffer_server::gate::{Denial, Proof, Verified, Verifier};
 use std::{
     collections::HashMap,
@@ -12,6 +15,7 @@ use std::{
     time::{Duration, Instant},
 };
 use tokio::{sync::watch, time::timeout};
+use tonic::Status;
 
 /// How long an answer about a task counts. The master does not announce the ends of tasks.
 const TASK_FRESHNESS: Duration = Duration::from_secs(1);
@@ -100,11 +104,40 @@ impl Answers {
 }
 
 impl Member {
+    /// The user who is responsible for the stored work of the user with this id.
+    pub async fn responsible_user(&self, id: &str) -> Result<Verified, Denial> {
+        let old_form = format!("{}{id}", wire::RESPONSIBLE_FOR);
+        let asking = async {
+            let request = FindResponsibleUserRequest { user_id: id.to_owned() };
+            let answer = self.0.leader.call(|mut client| {
+                let request = request.clone();
+                async move { client.find_responsible_user(request).await }
+            });
+            match answer.await {
+                Err(status) if is_unknown_call(&status) => {
+                    self.identify_at_leader(Credential::Certified(old_form.clone())).await
+                }
+                answer => read_answer(answer),
+            }
+        };
+        self.cached_or_asked(old_form.clone(), false, asking).await
+    }
+
     async fn identify(&self, proof: &Proof) -> Result<Verified, Denial> {
         let (key, credential) = match proof {
             Proof::Token(token) => (proffer_client::secrets::hash(token.reveal()), Credential::Token(token.reveal())),
             Proof::Certified(principal) => (principal.clone(), Credential::Certified(principal.clone())),
         };
+        let is_task = matches!(proof, Proof::Token(token) if token.kind == Kind::Task);
+        self.cached_or_asked(key, is_task, self.identify_at_leader(credential)).await
+    }
+
+    async fn cached_or_asked(
+        &self,
+        key: String,
+        is_task: bool,
+        asking: impl Future<Output = Result<Verified, Denial>>,
+    ) -> Result<Verified, Denial> {
         let answers = &self.0.answers;
         let cached = match answers.cached(&key, Instant::now()) {
             Some((verified, true)) => return Ok(verified),
@@ -112,11 +145,11 @@ impl Member {
         };
         let generation = *answers.generation.borrow();
         let time_limit = if cached.is_some() { TIMEOUT_IF_KNOWN } else { TIMEOUT };
-        let asked = timeout(time_limit, self.identify_at_leader(credential)).await;
+        let asked = timeout(time_limit, asking).await;
         match asked.unwrap_or_else(|_| Err(Denial::Unavailable("no answer in time".to_owned()))) {
             Err(Denial::Unavailable(why)) => {
                 // A task of an agent that has not returned to a new leader says nothing about the leader.
-                if !matches!(proof, Proof::Token(token) if token.kind == Kind::Task) {
+                if !is_task {
                     answers.known().failed = Some(Instant::now());
                 }
                 cached.ok_or_else(|| Denial::Unavailable(format!("no master can check the credential now: {why}")))
@@ -135,14 +168,18 @@ impl Member {
             let request = request.clone();
             async move { client.identify(request).await }
         });
-        let answer = answer.await.map_err(|status| Denial::Unavailable(status.message().to_owned()))?;
-        let identity = answer.identity.ok_or(match answer.holder.is_empty() {
-            true => Denial::Unauthenticated(answer.refusal),
-            false => Denial::ExpiredOrWithdrawn { holder: answer.holder, why: answer.refusal },
-        })?;
-        let identity = wire::read_identity(identity).map_err(|error| Denial::Unavailable(error.to_string()))?;
-        Ok(Verified { identity: Arc::new(identity), expires_ms: answer.expires_ms })
+        read_answer(answer.await)
     }
+}
+
+fn read_answer(answer: Result<IdentifyResponse, Status>) -> Result<Verified, Denial> {
+    let answer = answer.map_err(|status| Denial::Unavailable(status.message().to_owned()))?;
+    let identity = answer.identity.ok_or(match answer.holder.is_empty() {
+        true => Denial::Unauthenticated(answer.refusal),
+        false => Denial::ExpiredOrWithdrawn { holder: answer.holder, why: answer.refusal },
+    })?;
+    let identity = wire::read_identity(identity).map_err(|error| Denial::Unavailable(error.to_string()))?;
+    Ok(Verified { identity: Arc::new(identity), expires_ms: answer.expires_ms })
 }
 
 impl Verifier for Member {

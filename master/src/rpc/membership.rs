@@ -7,7 +7,7 @@ use futures::{Stream, StreamExt};
 use membership::wire;
 use proffer_client::datetime;
 use proffer_proto::v1::{self, identify_request::Credential, membership_service_server::MembershipService};
-use proffer_server::gate::{Caller, Denial, Proof, Verifier};
+use proffer_server::gate::{Caller, Denial, Proof, Verified, Verifier};
 use std::{
     collections::HashMap,
     pin::Pin,
@@ -81,6 +81,20 @@ impl Drop for Following {
     }
 }
 
+fn identified(found: Result<Verified, Denial>) -> Answer<v1::IdentifyResponse> {
+    Ok(Response::new(match found {
+        Ok(verified) => {
+            let identity = Some(wire::identity(&verified.identity));
+            v1::IdentifyResponse { identity, expires_ms: verified.expires_ms, ..v1::IdentifyResponse::default() }
+        }
+        Err(Denial::Unavailable(why)) => return Err(Status::failed_precondition(why)),
+        Err(Denial::ExpiredOrWithdrawn { holder, why }) => {
+            v1::IdentifyResponse { refusal: why, holder, ..v1::IdentifyResponse::default() }
+        }
+        Err(denial) => v1::IdentifyResponse { refusal: denial.to_string(), ..v1::IdentifyResponse::default() },
+    }))
+}
+
 #[tonic::async_trait]
 impl MembershipService for MembershipHandler {
     type FollowStream = SecurityStates;
@@ -112,25 +126,26 @@ impl MembershipService for MembershipHandler {
     }
 
     async fn identify(&self, request: Request<v1::IdentifyRequest>) -> Answer<v1::IdentifyResponse> {
-        let proof =
-            match request.into_inner().credential.ok_or_else(|| Status::invalid_argument("credential: is missing"))? {
-                Credential::Token(text) => {
-                    text.parse().map(Proof::Token).map_err(|why| Denial::Unauthenticated(why.to_string()))
-                }
-                Credential::Certified(principal) => Ok(Proof::Certified(principal)),
-            };
+        let credential = request.into_inner().credential;
+        let credential = credential.ok_or_else(|| Status::invalid_argument("credential: is missing"))?;
         let access = self.security.access().await?;
-        Ok(Response::new(match proof.and_then(|proof| access.identify(&proof)) {
-            Ok(verified) => {
-                let identity = Some(wire::identity(&verified.identity));
-                v1::IdentifyResponse { identity, expires_ms: verified.expires_ms, ..v1::IdentifyResponse::default() }
+        identified(match credential {
+            Credential::Token(text) => {
+                let proof = text.parse().map(Proof::Token).map_err(|why| Denial::Unauthenticated(why.to_string()));
+                proof.and_then(|proof| access.identify(&proof))
             }
-            Err(Denial::Unavailable(why)) => return Err(Status::failed_precondition(why)),
-            Err(Denial::ExpiredOrWithdrawn { holder, why }) => {
-                v1::IdentifyResponse { refusal: why, holder, ..v1::IdentifyResponse::default() }
-            }
-            Err(denial) => v1::IdentifyResponse { refusal: denial.to_string(), ..v1::IdentifyResponse::default() },
-        }))
+            Credential::Certified(principal) => match principal.strip_prefix(wire::RESPONSIBLE_FOR) {
+                Some(id) => access.responsible_user(id),
+                None => access.identify(&Proof::Certified(principal)),
+            },
+        })
+    }
+
+    async fn find_responsible_user(
+        &self,
+        request: Request<v1::FindResponsibleUserRequest>,
+    ) -> Answer<v1::IdentifyResponse> {
+        identified(self.security.access().await?.responsible_user(&request.into_inner().user_id))
     }
 
     async fn report(&self, request: Request<v1::ReportRequest>) -> Answer<v1::ReportResponse> {

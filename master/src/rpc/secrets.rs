@@ -6,7 +6,7 @@ use crate::{
     shared::Shared,
 };
 use access::{
-    Identity, Kind, Owner, Permission, RESPONSIBLE_FOR,
+    Identity, Kind, Owner, Permission,
     directory::{
         Addition, Directory, Refusal,
         secrets::{Name, Publication, Secret, Value, Version},
@@ -94,8 +94,10 @@ fn requester(access: &AccessStore, caller: &Caller, name: Name<'_>, principal: &
         if principal.is_empty() || principal == proto_types::Principal::anonymous().as_str() {
             return Ok(Arc::new(Identity::unchecked()));
         }
-        let responsible = Owner::user(principal).map(|id| format!("{RESPONSIBLE_FOR}{id}"));
-        let found = access.identify(&Proof::Certified(responsible.unwrap_or_else(|| principal.to_owned())));
+        let found = match Owner::user(principal) {
+            Some(id) => access.responsible_user(id),
+            None => access.identify(&Proof::Certified(principal.to_owned())),
+        };
         found.map_err(|denial| Status::permission_denied(denial.to_string()))?.identity
     };
     name.require_user(&requester).map_err(refused)?;

@@ -313,9 +313,6 @@ impl AccessStore {
             Proof::Certified(principal) if let Some(id) = access::Owner::user(principal) => {
                 (directory.identify_owner(id, datetime::now()).map_err(|why| denied_user(principal, why))?, None)
             }
-            Proof::Certified(asked) if let Some(id) = asked.strip_prefix(access::RESPONSIBLE_FOR) => {
-                (directory.identify_responsible(id, datetime::now()).map_err(|why| denied_user(asked, why))?, None)
-            }
             Proof::Certified(asked) if let Some((signer, user)) = Claim::parse_session(asked) => {
                 let node = directory.login_node(signer, datetime::now()).map_err(denied)?;
                 (directory.identify_unix_user(node, user).map_err(denied)?, node.expires_ms)
@@ -327,6 +324,12 @@ impl AccessStore {
             identity.unix_user = None;
         }
         Ok(Verified { identity: Arc::new(identity), expires_ms })
+    }
+
+    pub(crate) fn responsible_user(&self, id: &str) -> Result<Verified, Denial> {
+        let found = self.directory().identify_responsible(id, datetime::now());
+        let identity = found.map_err(|why| denied_user(&Kind::User.join(id), why))?;
+        Ok(Verified { identity: Arc::new(identity), expires_ms: None })
     }
 
     fn identify_task(&self, token: &Token) -> Result<Identity, Denial> {

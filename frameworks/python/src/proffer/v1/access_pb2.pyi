@@ -169,6 +169,12 @@ class ExplainMissingResponse(_message.Message):
     __slots__ = []
     def __init__(self) -> None: ...
 
+class FindResponsibleUserRequest(_message.Message):
+    __slots__ = ["user_id"]
+    USER_ID_FIELD_NUMBER: _ClassVar[int]
+    user_id: str
+    def __init__(self, user_id: _Optional[str] = ...) -> None: ...
+
 class FollowRequest(_message.Message):
     __slots__ = ["address", "certificate_expires_ms", "is_insecure"]
     ADDRESS_FIELD_NUMBER: _ClassVar[int]

@@ -244,6 +244,11 @@ class MembershipServiceStub(object):
                 request_serializer=proffer_dot_v1_dot_access__pb2.IdentifyRequest.SerializeToString,
                 response_deserializer=proffer_dot_v1_dot_access__pb2.IdentifyResponse.FromString,
                 )
+        self.FindResponsibleUser = channel.unary_unary(
+                '/proffer.v1.MembershipService/FindResponsibleUser',
+                request_serializer=proffer_dot_v1_dot_access__pb2.FindResponsibleUserRequest.SerializeToString,
+                response_deserializer=proffer_dot_v1_dot_access__pb2.IdentifyResponse.FromString,
+                )
         self.Report = channel.unary_unary(
                 '/proffer.v1.MembershipService/Report',
                 request_serializer=proffer_dot_v1_dot_access__pb2.ReportRequest.SerializeToString,
@@ -281,6 +286,13 @@ class MembershipServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def FindResponsibleUser(self, request, context):
+        """Returns the user who is responsible for a user's stored work: that user, or whoever got it at their removal.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def Report(self, request, context):
         """Sends entries of the audit log to the master. The master ignores duplicates.
         """
@@ -311,6 +323,11 @@ def add_MembershipServiceServicer_to_server(servicer, server):
             'Identify': grpc.unary_unary_rpc_method_handler(
                     servicer.Identify,
                     request_deserializer=proffer_dot_v1_dot_access__pb2.IdentifyRequest.FromString,
+                    response_serializer=proffer_dot_v1_dot_access__pb2.IdentifyResponse.SerializeToString,
+            ),
+            'FindResponsibleUser': grpc.unary_unary_rpc_method_handler(
+                    servicer.FindResponsibleUser,
+                    request_deserializer=proffer_dot_v1_dot_access__pb2.FindResponsibleUserRequest.FromString,
                     response_serializer=proffer_dot_v1_dot_access__pb2.IdentifyResponse.SerializeToString,
             ),
             'Report': grpc.unary_unary_rpc_method_handler(

@@ -295,6 +295,12 @@ class MembershipServiceStub:
     ]
     """Returns the owner of a credential that a client presented to the caller."""
 
+    FindResponsibleUser: grpc.UnaryUnaryMultiCallable[
+        proffer.v1.access_pb2.FindResponsibleUserRequest,
+        proffer.v1.access_pb2.IdentifyResponse,
+    ]
+    """Returns the user who is responsible for a user's stored work: that user, or whoever got it at their removal."""
+
     Report: grpc.UnaryUnaryMultiCallable[
         proffer.v1.access_pb2.ReportRequest,
         proffer.v1.access_pb2.ReportResponse,
@@ -327,6 +333,12 @@ class MembershipServiceAsyncStub:
         proffer.v1.access_pb2.IdentifyResponse,
     ]
     """Returns the owner of a credential that a client presented to the caller."""
+
+    FindResponsibleUser: grpc.aio.UnaryUnaryMultiCallable[
+        proffer.v1.access_pb2.FindResponsibleUserRequest,
+        proffer.v1.access_pb2.IdentifyResponse,
+    ]
+    """Returns the user who is responsible for a user's stored work: that user, or whoever got it at their removal."""
 
     Report: grpc.aio.UnaryUnaryMultiCallable[
         proffer.v1.access_pb2.ReportRequest,
@@ -366,6 +378,14 @@ class MembershipServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[proffer.v1.access_pb2.IdentifyResponse, collections.abc.Awaitable[proffer.v1.access_pb2.IdentifyResponse]]:
         """Returns the owner of a credential that a client presented to the caller."""
+
+    @abc.abstractmethod
+    def FindResponsibleUser(
+        self,
+        request: proffer.v1.access_pb2.FindResponsibleUserRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[proffer.v1.access_pb2.IdentifyResponse, collections.abc.Awaitable[proffer.v1.access_pb2.IdentifyResponse]]:
+        """Returns the user who is responsible for a user's stored work: that user, or whoever got it at their removal."""
 
     @abc.abstractmethod
     def Report(

@@ -52,6 +52,7 @@ pub(super) fn request(objects: &Objects, session: &Session, case: &Case) -> Vec<
         ("Membership", "Enrol") => {
             message!(EnrolRequest { kind: case.variant, signing_request: &objects.signing_request })
         }
+        ("Membership", "FindResponsibleUser") => message!(FindResponsibleUserRequest { user_id: "nobody" }),
         ("Membership", "Identify") => {
             message!(IdentifyRequest {
                 credential: v1::identify_request::Credential::Token(objects.spare_token.clone())
