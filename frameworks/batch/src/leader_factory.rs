@@ -42,7 +42,7 @@ impl LeaderFactory for BatchLeaderFactory {
         let flags = options.settings.resolve(&mut settings)?;
         let role = settings.role(options.role.as_deref(), Fallback { new: "jobs", earlier: "*" })?;
         let builder = instance.framework(&options.instance, objects.epoch().0).roles([role.as_str()]);
-        let builder = builder.failover_timeout(flags.failover_timeout);
+        let builder = builder.failover_timeout(flags.failover_timeout).skip_reservations();
         let framework =
             builder.drain_policy(proffer_framework::DrainPolicy::FinishJobs).build().map_err(Error::Framework)?;
         let stored = objects.list("").map(|(key, object)| (key, &*object.value));

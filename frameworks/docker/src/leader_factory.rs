@@ -39,8 +39,12 @@ impl LeaderFactory for DockerLeaderFactory {
         let config = Config { cluster: Arc::new(move || member.cluster()), ..settings.core() };
         let builder = instance.framework(&options.instance, objects.epoch().0).roles([&settings.role]);
         // Node executors must also start on full agents.
-        let framework =
-            builder.failover_timeout(settings.failover_timeout).small_offers().build().map_err(Error::Framework)?;
+        let framework = builder
+            .failover_timeout(settings.failover_timeout)
+            .small_offers()
+            .skip_reservations()
+            .build()
+            .map_err(Error::Framework)?;
         let stored = objects.list("").map(|(key, object)| (key, &*object.value));
         let core = Pool::recover(config.clone(), stored, framework_durable::now())
             .map_err(|error| Error::Stored(error.into()))?;

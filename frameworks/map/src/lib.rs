@@ -95,7 +95,10 @@ pub async fn run(
     if scheduler.is_done() {
         return Ok(scheduler.progress());
     }
-    let mut builder = Framework::builder(scheduler.name()).failover_timeout(FAILOVER).connect_timeout(CONNECT_TIMEOUT);
+    let mut builder = Framework::builder(scheduler.name())
+        .skip_reservations()
+        .failover_timeout(FAILOVER)
+        .connect_timeout(CONNECT_TIMEOUT);
     for master in masters {
         builder = builder.master(master.as_str());
     }

@@ -47,6 +47,7 @@ pub struct Builder {
     constraints: BTreeMap<String, OfferConstraints>,
     credit: Credit,
     small_offers: bool,
+    skips_reservations: bool,
     drain_policy: DrainPolicy,
     id_file: Option<PathBuf>,
     #[cfg(feature = "zookeeper")]
@@ -72,6 +73,7 @@ impl Framework {
             constraints: BTreeMap::new(),
             credit: Credit::default(),
             small_offers: false,
+            skips_reservations: false,
             drain_policy: DrainPolicy::default(),
             id_file: None,
             #[cfg(feature = "zookeeper")]
@@ -183,6 +185,14 @@ impl Builder {
         self
     }
 
+    /// Asks for no offers of the reservations that your other schedulers have made. Use this if the scheduler takes
+    /// whatever it is offered. Operators' reservations are still offered.
+    #[must_use]
+    pub fn skip_reservations(mut self) -> Self {
+        self.skips_reservations = true;
+        self
+    }
+
     /// Sets the maximum numbers of outstanding offers and unacknowledged updates.
     #[must_use]
     pub fn credit(mut self, offers: u32, updates: u32) -> Self {
@@ -288,6 +298,7 @@ impl Builder {
             incarnation: self.incarnation.unwrap_or(now.max(last + 1)),
             wants: Wants { suppressed, constraints, credit: self.credit },
             small_offers: self.small_offers,
+            skips_reservations: self.skips_reservations,
             drain_policy: self.drain_policy,
             masters,
             request_prefix: format!("{now:x}-{:x}", u64::from_be_bytes(proffer_client::secrets::random())),

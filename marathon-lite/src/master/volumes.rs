@@ -53,6 +53,7 @@ fn listed(record: VolumeRecord) -> Option<ListedVolume> {
         size: Scalar::from_units(record.size_mib),
         app: PathId::parse(&record.app_id).ok().filter(|app| !app.is_root()),
         host: record.hostname,
+        path: record.path,
         presence,
     })
 }

@@ -108,7 +108,8 @@ fn fact(wire: Change, at: &FieldPath<'_>) -> Result<Fact, Invalid> {
         Change::AgentReserved(wire) => {
             let at = at.field("agent_reserved");
             let reservation = reservation_info(wire.reservation, &at.field("reservation"))?;
-            Fact::AgentReserved { agent: agent_id(&wire.agent_id, &at)?, reservation: Arc::new(reservation) }
+            let (agent, by_scheduler) = (agent_id(&wire.agent_id, &at)?, wire.by_scheduler);
+            Fact::AgentReserved { agent, reservation: Arc::new(reservation), by_scheduler }
         }
         Change::AgentUnreserved(wire) => {
             let at = at.field("agent_unreserved");
@@ -218,9 +219,10 @@ impl From<&Fact> for Change {
             Fact::AgentMaintenanceEnded { agent } => {
                 Self::AgentMaintenanceEnded(v1::AgentMaintenanceEnded { agent_id: agent.to_string() })
             }
-            Fact::AgentReserved { agent, reservation } => Self::AgentReserved(v1::AgentReserved {
+            Fact::AgentReserved { agent, reservation, by_scheduler } => Self::AgentReserved(v1::AgentReserved {
                 agent_id: agent.to_string(),
                 reservation: Some((&**reservation).into()),
+                by_scheduler: *by_scheduler,
             }),
             Fact::AgentUnreserved { agent, reservation } => Self::AgentUnreserved(v1::AgentUnreserved {
                 agent_id: agent.to_string(),

@@ -19,6 +19,8 @@ pub(super) fn volume_info(wire: v1::VolumeInfo, at: &FieldPath<'_>) -> Result<Vo
         role: Role::stored(&wire.role).ok(),
         size: (1..=Scalar::MAX.milli() / 1000).contains(&wire.size_mib).then(|| Scalar::from_units(wire.size_mib)),
         app: Some(wire.app_id).filter(|app| !app.is_empty()),
+        path: Some(wire.path).filter(|path| !path.is_empty()),
+        owner: wire.owner.parse().ok(),
     })
 }
 
@@ -30,6 +32,8 @@ impl From<VolumeInfo> for v1::VolumeInfo {
             reservation_id: or_empty(info.reservation),
             role: or_empty(info.role),
             app_id: info.app.unwrap_or_default(),
+            path: info.path.unwrap_or_default(),
+            owner: or_empty(info.owner),
         }
     }
 }

@@ -88,8 +88,10 @@ pub(crate) struct Options {
 pub(crate) async fn run(options: Box<Options>) -> Result<ExitCode> {
     let tasks = tasks::describe(&options)?;
     let name = options.name.clone().unwrap_or_else(|| tasks::title(&options));
-    let mut builder =
-        Framework::builder(format!("run {name}")).failover_timeout(FAILOVER).connect_timeout(CONNECT_TIMEOUT);
+    let mut builder = Framework::builder(format!("run {name}"))
+        .skip_reservations()
+        .failover_timeout(FAILOVER)
+        .connect_timeout(CONNECT_TIMEOUT);
     for master in options.master.masters.iter() {
         builder = builder.master(master.as_str());
     }

@@ -21,6 +21,8 @@ pub struct Config {
     pub drain_policy: DrainPolicy,
     /// Whether it takes offers below the master's minimum.
     pub small_offers: bool,
+    /// Whether it gets no offers of reservations that schedulers have made.
+    pub skips_reservations: bool,
     /// Addresses of masters, `host:port`. At least one.
     pub masters: Vec<String>,
     /// The prefix of request ids. No other scheduler of the framework may ever use the same one. Masters use it to

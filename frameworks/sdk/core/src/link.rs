@@ -163,6 +163,7 @@ impl Session {
             wants: self.config.wants.clone(),
             drain_policy: self.config.drain_policy,
             small_offers: self.config.small_offers,
+            skips_reservations: self.config.skips_reservations,
             resume: resume
                 .map(|subscription| Resume { session: subscription.session.clone(), after_event: subscription.last }),
         };

@@ -66,6 +66,7 @@ impl World {
             explicit_acknowledgements: false,
             drain_policy: Default::default(),
             small_offers: false,
+            skips_reservations: false,
             tasks_max: 1000,
             connect_timeout: None,
         };

@@ -19,6 +19,7 @@ pub(super) fn config(start: &Line) -> Config {
         wants: subscribe.wants,
         drain_policy: subscribe.drain_policy,
         small_offers: subscribe.small_offers,
+        skips_reservations: subscribe.skips_reservations,
         masters: vec!["127.0.0.1:5050".to_owned()],
         request_prefix: subscribe.scheduler.unwrap().to_string(),
         check: invalid_tasks,

@@ -21,6 +21,8 @@ pub struct ListedVolume {
     pub size: Scalar,
     /// The app or pod that used it last, if the agent knows that.
     pub app: Option<PathId>,
+    /// Its [`Slot::path`]. Empty: unknown.
+    pub path: String,
     pub presence: Presence,
 }
 
@@ -77,7 +79,10 @@ impl Reservation {
     fn learn(&mut self, volume: &ListedVolume) {
         let Some((_, index)) = names::split(volume.name.as_str()) else { return };
         self.slots.resize(self.slots.len().max(index + 1), Slot::default());
-        let size = &mut self.slots[index].size;
+        let Slot { size, path, .. } = &mut self.slots[index];
+        if path.is_empty() {
+            path.clone_from(&volume.path);
+        }
         // A volume of unknown size still needs one, or it could not be reserved.
         *size = if volume.size > Scalar::ZERO { volume.size } else { Scalar::from_units(1).max(*size) };
         if self.placeholder.host != volume.host && !volume.host.is_empty() {

@@ -30,7 +30,7 @@ pub fn persistent(app: &AppDefinition) -> impl Iterator<Item = (&str, Scalar)> {
 
 type Rule = fn(&Slot, &str, Scalar) -> bool;
 
-/// The path decides. Where it is unknown, the size does, and then the order.
+/// The path decides. Agents before 0.5 did not store it. Then the size decides, and then the order.
 const RULES: [Rule; 3] = [
     |slot, path, _| slot.path == path,
     |slot, _, size| slot.path.is_empty() && slot.size == size,

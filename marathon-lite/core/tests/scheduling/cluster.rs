@@ -71,6 +71,8 @@ pub(crate) struct Cluster {
     pub(crate) tasks: BTreeMap<TaskId, Task>,
     /// Every task that was ever launched; evidence, which outlives everything.
     pub(crate) ever_launched: BTreeSet<TaskId>,
+    /// What agents have stored beside the volumes.
+    pub(crate) volume_paths: BTreeMap<proto_types::VolumeId, String>,
     outstanding: BTreeMap<OfferId, (AgentId, Resources)>,
     /// The roles that the framework subscribed for; none: the role `*`.
     pub(crate) roles: Vec<Role>,
@@ -233,6 +235,7 @@ impl Cluster {
             assert!(free.contains(&wanted), "{} does not fit into {free}: {wanted}", task.id);
             assert!(self.ever_launched.insert(task.id.clone()), "{} is launched twice", task.id);
             let command = format!("{} {}", task.command.value, task.command.arguments.join(" "));
+            self.volume_paths.extend(task.options.volume_paths.clone());
             let task_of = Task {
                 agent: agent.clone(),
                 resources: task.resources.clone(),
@@ -324,7 +327,16 @@ impl Cluster {
         for (id, agent) in &self.agents {
             let presence = if agent.reachable { Presence::Reserved } else { Presence::Unreachable };
             for (name, size) in agent.reservations.values().flat_map(|info| info.volumes.clone()) {
-                volumes.push(ListedVolume { name, agent: id.clone(), host: id.to_string(), size, app: None, presence });
+                let path = self.volume_paths.get(&name).cloned().unwrap_or_default();
+                volumes.push(ListedVolume {
+                    name,
+                    agent: id.clone(),
+                    host: id.to_string(),
+                    size,
+                    app: None,
+                    path,
+                    presence,
+                });
             }
         }
         VolumeList { volumes, awaits_agents: self.awaits_agents }

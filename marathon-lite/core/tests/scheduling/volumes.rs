@@ -384,6 +384,19 @@ fn only_the_named_volume_is_removed_and_only_if_no_instance_needs_it() {
 }
 
 #[test]
+fn found_volumes_return_to_the_paths_that_their_agent_has_stored() {
+    let mut world = world(&AGENTS);
+    only(&mut world, &[with_volumes(&[("data", 9), ("log", 9)])]);
+    let mut before = resident_hosts(&world).remove(0).1;
+    restore(&mut world, BTreeMap::new());
+    only(&mut world, &[with_volumes(&[("log", 9), ("data", 9)])]);
+    let mut after = resident_hosts(&world).remove(0).1;
+    before.sort();
+    after.sort();
+    assert_eq!((after, problem(&world)), (before, None));
+}
+
+#[test]
 fn found_volumes_that_could_swap_their_paths_wait_for_a_confirmation() {
     for (original, changed) in [
         ([("data", 9), ("log", 9)], [("log", 9), ("data", 9)]),
@@ -393,6 +406,7 @@ fn found_volumes_that_could_swap_their_paths_wait_for_a_confirmation() {
         only(&mut world, &[with_volumes(&original)]);
         let data = resident_hosts(&world);
         let name = &data[0].1[0].1;
+        world.cluster.volume_paths.clear();
         restore(&mut world, BTreeMap::new());
         assert!(matches!(run(&mut world, attach(name, "/db")), Err(Refused::Conflict(_))), "no paths to confirm");
         only(&mut world, &[with_volumes(&changed)]);

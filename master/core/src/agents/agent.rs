@@ -35,6 +35,8 @@ pub(crate) struct Agent {
     pub(crate) discarded: BTreeSet<VolumeId>,
     /// Volumes with data but without a reservation: those that it reported, or those that it had when it became gone.
     pub(crate) unreserved: BTreeMap<VolumeId, Arc<VolumeInfo>>,
+    /// Where the last tasks had its volumes.
+    pub(crate) volume_paths: BTreeMap<VolumeId, String>,
     /// Who registered the description.
     pub(crate) principal: Principal,
     pub(crate) state: AgentState,
@@ -97,7 +99,10 @@ pub(crate) struct Agent {
 #[derive(Debug, Clone)]
 pub(crate) struct Reserved {
     pub(crate) info: Arc<ReservationInfo>,
+    /// Its owner.
     pub(crate) by: Principal,
+    /// Whether a scheduler has made it, instead of an operator. None: unknown.
+    pub(crate) by_scheduler: Option<bool>,
 }
 
 #[derive(Debug, Default)]
@@ -126,6 +131,7 @@ impl Agent {
             reservations: BTreeMap::new(),
             discarded: BTreeSet::new(),
             unreserved: BTreeMap::new(),
+            volume_paths: BTreeMap::new(),
             principal,
             state,
             since,
@@ -173,6 +179,7 @@ impl Agent {
             let kept = reserved.as_ref().map(|reserved| &reserved.info.volumes);
             let lost = old.info.volumes.keys().filter(|volume| kept.is_none_or(|kept| !kept.contains_key(*volume)));
             self.discarded.extend(lost.cloned());
+            self.volume_paths.retain(|volume, _| !self.discarded.contains(volume));
         }
         if let Some(reserved) = reserved {
             self.unreserved.retain(|volume, _| !reserved.info.volumes.contains_key(volume));
@@ -260,6 +267,7 @@ impl Agent {
             volume_details: VolumeDetails {
                 unreserved: self.unreserved.values().cloned().collect(),
                 removing: self.discarded.iter().cloned().collect(),
+                paths: self.volume_paths.clone(),
                 borrowed: self.borrowed.ids().cloned().collect(),
                 reserved_by: with_volumes.map(|(id, reserved)| (id.clone(), reserved.by.clone())).collect(),
             },

@@ -10,6 +10,7 @@ pub(crate) mod liveness;
 pub(crate) mod maintenance;
 pub(crate) mod notices;
 pub(crate) mod register;
+pub(crate) mod reservation_owners;
 pub(crate) mod reservations;
 pub(crate) mod unknown_users;
 mod unreserved_volumes;

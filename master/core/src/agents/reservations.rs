@@ -42,13 +42,17 @@ impl Master {
         if let Some(old) = old {
             self.check_change(framework, old, "reservation.id")?;
         }
-        if old.is_some_and(|old| *old.info == info) {
-            return Ok(agent.written);
+        if let Some(old) = old.filter(|old| *old.info == info) {
+            let gets_owner = old.is_schedulers() && !old.by.is_verified() && principal.is_verified();
+            let is_unclaimed = gets_owner || old.by_scheduler.is_none() && old.belongs_to(principal);
+            if framework.is_none() || !is_unclaimed {
+                return Ok(agent.written);
+            }
+            let claimed = Reserved { by: principal.clone(), by_scheduler: Some(true), ..old.clone() };
+            return Ok(Some(self.store_reservation(agent_id, claimed, BTreeSet::new())));
         }
         old.map_or(Ok(()), |old| self.check_owner(framework, old, "reservation.id"))?;
-        // An operator who enlarges a reservation does not take it from its owner.
-        let kept = old.filter(|old| framework.is_none() && old.by.is_verified() && old.info.role == info.role);
-        let (owner, old) = (kept.map_or(principal, |old| &old.by).clone(), old.map(|reserved| &reserved.info));
+        let old = old.map(|reserved| &reserved.info);
         check_count(agent_id, agent, &info)?;
         self.check_reserved_budget(framework, (agent_id, &info))?;
         check_volumes(agent, &info)?;
@@ -60,22 +64,16 @@ impl Master {
         let same_role = old.is_some_and(|old| old.role == info.role);
         let more = if same_role { info.needs().minus(&before) } else { info.needs() };
         offers.extend(self.check_bounds(framework, &info.role, &more.quantities(), &offers)?);
-        Ok(Some(self.store_reservation(&owner, agent_id, info, offers)))
+        let reserved = match framework {
+            Some(_) => Reserved { info: Arc::new(info), by: principal.clone(), by_scheduler: Some(true) },
+            None => self.operators_reservation(principal, agent, info),
+        };
+        Ok(Some(self.store_reservation(agent_id, reserved, offers)))
     }
 
-    fn store_reservation(
-        &mut self,
-        principal: &Principal,
-        agent_id: &AgentId,
-        info: ReservationInfo,
-        offers: BTreeSet<OfferId>,
-    ) -> LogIndex {
-        let reservation = Arc::new(info);
-        let fact = Fact::AgentReserved { agent: agent_id.clone(), reservation: Arc::clone(&reservation) };
-        let written = self.out.append(principal, fact);
-        let id = reservation.id.clone();
-        let reserved = Reserved { info: reservation, by: principal.clone() };
-        self.change_reservation(agent_id, &id, Some(reserved), offers, written);
+    fn store_reservation(&mut self, agent_id: &AgentId, reserved: Reserved, offers: BTreeSet<OfferId>) -> LogIndex {
+        let written = self.out.append(&reserved.by, reserved.fact(agent_id));
+        self.change_reservation(agent_id, &reserved.info.id.clone(), Some(reserved), offers, written);
         written
     }
 
@@ -102,8 +100,8 @@ impl Master {
             return self.unreserve(None, principal, agent_id, &rest.id);
         }
         let offers = self.conflicting_offers(agent_id, agent, &agent.total_with(&rest.id, Some(&rest)), None)?;
-        // The rest stays with whoever has reserved it, because that decides who may use it.
-        Ok(Some(self.store_reservation(&reserved.by.clone(), agent_id, rest, offers)))
+        let rest = Reserved { info: Arc::new(rest), ..reserved.clone() };
+        Ok(Some(self.store_reservation(agent_id, rest, offers)))
     }
 
     /// Has reserved resources be for everybody again, if nothing uses them.

@@ -3,10 +3,14 @@
 //! Agents report their volumes when they register. The registry lacks some of them after a restore, and all of them if
 //! the agent has a new id. Their data stays until somebody reserves the same id, or an operator removes it.
 
-use crate::{LogIndex, Master, agents::Agent, effect::AgentState};
+use crate::{
+    LogIndex, Master,
+    agents::{Agent, Reserved},
+    effect::AgentState,
+};
 use proto_types::{
-    AgentId, FrameworkId, Principal, ReservationId, ReservationInfo, Resources, Role, VolumeId, VolumeInfo,
-    registry::Fact, scheduling::Refusal,
+    AgentId, FrameworkId, Principal, ReservationId, ReservationInfo, Resources, VolumeId, VolumeInfo, registry::Fact,
+    scheduling::Refusal,
 };
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -14,25 +18,27 @@ impl Agent {
     /// Ends the reservations of an agent that is gone, and remembers their volumes.
     pub(super) fn lose_volumes(&mut self) {
         let reservations = std::mem::take(&mut self.reservations);
-        let volumes = reservations.values().flat_map(|reserved| VolumeInfo::of_reservation(&reserved.info));
+        let volumes = reservations.values().flat_map(|reserved| {
+            let owner = Some(reserved.by.clone()).filter(Principal::is_verified);
+            VolumeInfo::of_reservation(&reserved.info).map(move |info| VolumeInfo { owner: owner.clone(), ..info })
+        });
         self.unreserved = volumes.map(|info| (info.id.clone(), Arc::new(info))).collect();
         self.discarded.clear();
     }
 
     /// The reservations from which [`Agent::lose_volumes`] rebuilds the volumes of an agent that is gone.
-    pub(crate) fn lost_reservations(&self) -> Vec<ReservationInfo> {
+    pub(crate) fn lost_reservations(&self) -> Vec<Reserved> {
         let mut all = BTreeMap::new();
         for volume in self.unreserved.values() {
             let (Some(id), Some(role), Some(size)) = (&volume.reservation, &volume.role, volume.size) else { continue };
-            let reservation = all.entry(id).or_insert_with(|| ReservationInfo {
-                id: id.clone(),
-                role: role.clone(),
-                resources: Resources::default(),
-                volumes: BTreeMap::new(),
+            let (reservation, _) = all.entry(id).or_insert_with(|| {
+                let (resources, volumes) = (Resources::default(), BTreeMap::new());
+                let owner = volume.owner.clone().unwrap_or_else(Principal::anonymous);
+                (ReservationInfo { id: id.clone(), role: role.clone(), resources, volumes }, owner)
             });
             reservation.volumes.insert(volume.id.clone(), size);
         }
-        all.into_values().collect()
+        all.into_values().map(|(info, by)| Reserved { info: Arc::new(info), by, by_scheduler: None }).collect()
     }
 
     pub(super) fn uses_volume(&self, volume: &VolumeId) -> bool {
@@ -45,6 +51,7 @@ impl Master {
     /// Compares the volumes on an agent's disk with the registry.
     pub(super) fn take_volumes(&mut self, id: &AgentId, reported: Vec<VolumeInfo>) {
         let Some(agent) = self.agents.change(id) else { return };
+        agent.volume_paths = reported.iter().filter_map(|info| Some((info.id.clone(), info.path.clone()?))).collect();
         agent.unreserved = reported.into_iter().map(|info| (info.id.clone(), Arc::new(info))).collect();
         for known in agent.reservations.values().flat_map(|one| one.info.volumes.keys()).chain(&agent.discarded) {
             agent.unreserved.remove(known);
@@ -79,10 +86,14 @@ impl Master {
         reservation: &ReservationId,
     ) {
         let Some(agent) = self.agents.get(id).filter(|agent| agent.state == AgentState::Gone) else { return };
-        let is_open = |role: &Role| self.may_reserve_for(framework, role) && !self.is_closed_role(framework, role);
-        let is_meant = |lost: &ReservationInfo| lost.id == *reservation && is_open(&lost.role);
+        let is_meant = |lost: &Reserved| {
+            lost.info.id == *reservation
+                && self.may_reserve_for(framework, &lost.info.role)
+                && !self.is_closed_reservation(framework, lost)
+                && !self.is_another_users(framework, &lost.by)
+        };
         let Some(lost) = agent.lost_reservations().into_iter().find(is_meant) else { return };
-        for volume in lost.volumes.keys() {
+        for volume in lost.info.volumes.keys() {
             self.forget_lost_volume(principal, id, volume);
         }
     }
@@ -137,6 +148,10 @@ impl Master {
                     "the agent has a volume {id} with data that may be an app's; use another id, or ask an operator to \
                      reserve it for a role that no service has"
                 );
+                return Err(Refusal::Invalid { field: format!("reservation.volumes[{index}].id"), message });
+            }
+            if let Some(owner) = volume.owner.as_ref().filter(|owner| self.is_another_users(framework, owner)) {
+                let message = format!("the agent has a volume {id} with data of {owner}; use another id");
                 return Err(Refusal::Invalid { field: format!("reservation.volumes[{index}].id"), message });
             }
             // Under another reservation it would look free, and a second task could get it.

@@ -15,16 +15,23 @@ impl Master {
         Some(&self.frameworks.get(framework?)?.principal).filter(|principal| principal.user().is_some())
     }
 
-    fn is_role_of_service(&self, role: &Role) -> bool {
+    pub(super) fn is_role_of_service(&self, role: &Role) -> bool {
         self.frameworks.iter().any(|(_, one)| one.principal.is_service() && one.info.roles.contains(role))
     }
 
-    /// The role counts too, because an app's reservation may be older than the cluster's security, or may have been
-    /// changed by an operator.
+    /// The role only counts if no scheduler is recorded as the owner. An app's reservation may be older than the
+    /// cluster's security, or an operator may have made it.
     pub(super) fn is_closed_reservation(&self, framework: Option<&FrameworkId>, reserved: &Reserved) -> bool {
+        let is_recorded = reserved.is_schedulers() && reserved.by.is_verified();
         self.user_behind(framework).is_some_and(|user| {
-            *user != reserved.by && (reserved.by.is_service() || self.is_role_of_service(&reserved.info.role))
+            *user != reserved.by
+                && (reserved.by.is_service() || !is_recorded && self.is_role_of_service(&reserved.info.role))
         })
+    }
+
+    /// Whether the framework is a user's, and `owner` is known to be somebody else.
+    pub(super) fn is_another_users(&self, framework: Option<&FrameworkId>, owner: &Principal) -> bool {
+        owner.is_verified() && self.user_behind(framework).is_some_and(|user| user != owner)
     }
 
     /// A reservation from before the cluster was secured has no owner until its first change.
@@ -34,7 +41,7 @@ impl Master {
         old: &Reserved,
         field: &str,
     ) -> Result<(), Refusal> {
-        if !old.by.is_verified() || self.user_behind(framework).is_none_or(|user| *user == old.by) {
+        if !self.is_another_users(framework, &old.by) {
             return Ok(());
         }
         let message = format!(
@@ -49,10 +56,6 @@ impl Master {
         self.user_behind(framework).is_some() && (volume.app.is_some() || volume.role.is_none())
     }
 
-    pub(super) fn is_closed_role(&self, framework: Option<&FrameworkId>, role: &Role) -> bool {
-        self.user_behind(framework).is_some() && self.is_role_of_service(role)
-    }
-
     /// The first volume among a task's resources that its framework may not use.
     pub(crate) fn closed_volume<'a>(
         &self,
@@ -61,8 +64,8 @@ impl Master {
         resources: &'a Resources,
     ) -> Option<&'a VolumeId> {
         resources.iter().find_map(|resource| {
-            let (volume, reservation) = (resource.kind.volume.as_ref()?, resource.kind.reservation.as_ref()?);
-            let reserved = self.agents.get(agent)?.reservations.get(reservation.id.as_ref()?)?;
+            let (volume, reserved) =
+                (resource.kind.volume.as_ref()?, self.agents.get(agent)?.reservation_of(resource)?);
             self.is_closed_reservation(Some(framework), reserved).then_some(volume)
         })
     }

@@ -64,7 +64,9 @@ impl Master {
         let Earmark { framework, role, .. } = earmarks[0].1;
         // The free rest has the ports, and lets a task be larger than its demand said.
         let room = self.room(role);
-        let mut resources = room.beside_guarantees(agent, role, agent.free.usable_by(role)).shrunk_to(&room.limit);
+        let mut resources = room
+            .beside_guarantees(agent, role, self.usable_on(agent, &agent.free, framework, role))
+            .shrunk_to(&room.limit);
         earmarks.iter().for_each(|(_, earmark)| resources.add(&earmark.kept));
         let is_due = earmarks.iter().any(|(_, earmark)| earmark.ignores_filters && self.demands.is_ready(earmark));
         let candidate = self
@@ -98,7 +100,7 @@ impl Master {
             .min()
             .filter(|until| self.time_until(*until) >= time)?;
         let (room, need) = (self.room(role), need_on(&waiting.demand, id, agent));
-        let mut resources = room.beside_guarantees(agent, role, agent.free.usable_by(role));
+        let mut resources = room.beside_guarantees(agent, role, self.usable_on(agent, &agent.free, framework, role));
         let fits_anyway = period.is_none() && need.fits_in(&resources.quantities());
         let own = idle.iter().filter(|(id, _)| waiting.earmarks.contains(id));
         let earmarks: Vec<_> = lenders.into_iter().chain(own).collect();

@@ -131,7 +131,7 @@ pub(crate) fn offerable(
     if agent.conditions.ignored_by.contains(id) {
         return Err(WhyNot::Condition);
     }
-    let usable = agent.free.usable_by(role);
+    let usable = agent.usable(&agent.free, framework, role);
     let enough =
         |resources: &Resources| !resources.is_empty() && is_enough(framework, role, |name| resources.scalar(name));
     if !enough(&usable) {

@@ -8,17 +8,16 @@ use proto_types::{
 };
 
 impl Agent {
-    /// The amounts among these resources that any task of the role could use. A reservation with volumes belongs to
-    /// particular tasks.
+    /// The amounts among these resources that any task of the role could use. A reservation belongs to particular tasks
+    /// if it has volumes, or if a scheduler has made it.
     pub(crate) fn keepable(&self, resources: &Resources, role: &Role) -> Resources {
         if !resources.has_reservations() {
             return resources.clone();
         }
-        let has_volumes = |resource: &Resource| {
-            let id = resource.kind.reservation.as_ref().and_then(|reservation| reservation.id.as_ref());
-            id.and_then(|id| self.reservations.get(id)).is_some_and(|reserved| !reserved.info.volumes.is_empty())
+        let is_particular = |resource: &Resource| {
+            self.reservation_of(resource).is_some_and(|one| one.is_schedulers() || !one.info.volumes.is_empty())
         };
-        resources.iter().filter(|resource| resource.kind.usable_by(role) && !has_volumes(resource)).cloned().collect()
+        resources.iter().filter(|one| one.kind.usable_by(role) && !is_particular(one)).cloned().collect()
     }
 }
 

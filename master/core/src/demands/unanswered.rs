@@ -103,7 +103,8 @@ impl Master {
             **id != offer.framework
                 && agent.is_open_to(id)
                 && demand.admits(&offer.agent, &agent.info)
-                && need_on(demand, &offer.agent, agent).fits_in(&agent.unused.usable_by(role).quantities())
+                && need_on(demand, &offer.agent, agent)
+                    .fits_in(&self.usable_on(agent, &agent.unused, id, role).quantities())
         };
         self.earmarks_on(&offer.agent).any(|(_, earmark)| earmark.framework != offer.framework)
             || waiting.iter().any(could_start)

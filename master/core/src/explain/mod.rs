@@ -148,7 +148,7 @@ impl Master {
         );
         push(counts.ignored, "ignored", ignored);
         push(counts.busy, "busy", format!("{} without free resources", count_of(counts.busy)));
-        push(counts.small, "insufficient", self.explain_minimum(framework, role, &counts));
+        push(counts.small, "insufficient", self.explain_minimum(id, framework, role, &counts));
         if let Some(holders) = holders {
             push(counts.busy + counts.small, "held", holders);
         }
@@ -198,12 +198,18 @@ impl Master {
         )
     }
 
-    fn explain_minimum(&self, framework: &Framework, role: &Role, counts: &AgentCounts<'_>) -> String {
+    fn explain_minimum(
+        &self,
+        id: &FrameworkId,
+        framework: &Framework,
+        role: &Role,
+        counts: &AgentCounts<'_>,
+    ) -> String {
         let minimum = framework.wants.constraints.get(role).map(|constraints| &constraints.minimum);
         match minimum.filter(|minimum| !minimum.is_empty()) {
             Some(minimum) => format!(
                 "it wants at least {minimum} on one agent, but the largest has {} free",
-                each(minimum, &self.largest_free(role, minimum))
+                each(minimum, &self.largest_free(id, role, minimum))
             ),
             None => format!("{} with too few free resources for an offer", count_of(counts.small)),
         }

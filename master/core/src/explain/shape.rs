@@ -73,12 +73,13 @@ impl Master {
             };
             count(self.agents.iter().filter(has_enough))
         };
-        let open = |agent: &Agent| if agent.is_open_to(id) { agent.free.usable_by(role) } else { Resources::default() };
+        let usable = |agent: &Agent| self.usable_on(agent, &agent.free, id, role);
+        let open = |agent: &Agent| if agent.is_open_to(id) { usable(agent) } else { Resources::default() };
         let allowed = fitting(&|agent| room.beside_guarantees(agent, role, open(agent)));
         if allowed > 0 {
             return Some(line("fits", format!("{wanted} fit on {} now", count_of(allowed)), allowed));
         }
-        let (agents, code, rule) = match (fitting(&open), fitting(&|agent| agent.free.usable_by(role))) {
+        let (agents, code, rule) = match (fitting(&open), fitting(&usable)) {
             (0, 0) => return None,
             (0, agents) => (
                 agents,
@@ -97,12 +98,12 @@ impl Master {
         if let Some(reason) = self.explain_free(id, role, need) {
             return reason;
         }
-        let large_enough = |agent: &&Agent| need.fits(&agent.total.usable_by(role));
+        let large_enough = |agent: &&Agent| need.fits(&self.usable_on(agent, &agent.total, id, role));
         let ever = count(here().filter(large_enough));
         if ever > 0 {
             let message = format!(
                 "needs {wanted} on one agent, but {}; {} would have room without other tasks and offers",
-                need.compare(&self.largest_free(role, &need.amounts), "free"),
+                need.compare(&self.largest_free(id, role, &need.amounts), "free"),
                 count_of(ever)
             );
             return line("insufficient", message, all);
@@ -122,7 +123,7 @@ impl Master {
         let reserved = count(here().filter(|agent| need.fits(&agent.total)));
         if reserved > 0 {
             let message = format!(
-                "needs {wanted} on one agent; {} would have room, but the resources are reserved for other roles",
+                "needs {wanted} on one agent; {} would have room, but the resources are reserved for other roles or schedulers",
                 count_of(reserved)
             );
             return line("reserved", message, all);
@@ -130,7 +131,7 @@ impl Master {
         if all == 0 {
             return line("no_agents", format!("needs {wanted} on one agent, and no agent is connected"), 0);
         }
-        let largest = self.largest(&need.amounts, |agent| agent.total.usable_by(role));
+        let largest = self.largest(&need.amounts, |agent| self.usable_on(agent, &agent.total, id, role));
         let message = if need.amounts.is_empty() {
             format!("needs {wanted} on one agent, but no agent has all of these ports; it will never run here")
         } else {
@@ -142,8 +143,8 @@ impl Master {
         line("impossible", message, all)
     }
 
-    pub(super) fn largest_free(&self, role: &Role, need: &Quantities) -> Quantities {
-        self.largest(need, |agent| agent.free.usable_by(role))
+    pub(super) fn largest_free(&self, id: &FrameworkId, role: &Role, need: &Quantities) -> Quantities {
+        self.largest(need, |agent| self.usable_on(agent, &agent.free, id, role))
     }
 
     /// The amounts, of the names asked for, of the agent that comes nearest to having enough.

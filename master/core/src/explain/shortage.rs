@@ -48,8 +48,8 @@ impl<'a> Wanted<'a> {
     }
 
     fn suits(self, id: &AgentId, agent: &Agent) -> bool {
-        self.demand.admits(id, &agent.info)
-            && need_on(self.demand, id, agent).fits_in(&agent.total.usable_by(self.role).quantities())
+        let usable = || self.master.usable_on(agent, &agent.total, self.framework, self.role);
+        self.demand.admits(id, &agent.info) && need_on(self.demand, id, agent).fits_in(&usable().quantities())
     }
 
     /// None if the first `agents_max` agents have room for so many tasks.

@@ -79,6 +79,7 @@ pub(crate) struct Framework {
     pub(crate) drain_policy: DrainPolicy,
     /// Whether it takes offers below the master's minimum.
     pub(crate) small_offers: bool,
+    pub(crate) offered_reservations: crate::agents::reservation_owners::OfferedReservations,
     pub(crate) suppressed: OrdSet<Role>,
     /// Boxed, because the tree moves the neighbours of each task that comes or goes.
     pub(crate) tasks: BTreeMap<TaskId, Box<Task>>,
@@ -165,6 +166,7 @@ impl Framework {
             wants: Wants::default(),
             drain_policy: DrainPolicy::default(),
             small_offers: false,
+            offered_reservations: Default::default(),
             suppressed: OrdSet::new(),
             tasks: BTreeMap::new(),
             completed: VecDeque::new(),

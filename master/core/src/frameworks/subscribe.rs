@@ -5,8 +5,8 @@ use super::{
     session::{BufferedEvent, Session},
 };
 use crate::{
-    Body, ConnectionId, Master, frameworks::FailoverTimeout, offers::expiry_backoff::ExpiryBackoff,
-    state::timers::Timer,
+    Body, ConnectionId, Master, agents::reservation_owners::OfferedReservations, frameworks::FailoverTimeout,
+    offers::expiry_backoff::ExpiryBackoff, state::timers::Timer,
 };
 use proto_types::{
     Epoch, FrameworkId, FrameworkInfo, Principal, Role,
@@ -115,6 +115,8 @@ impl Master {
         self.open_session(id, connection);
         let Some(framework) = self.frameworks.change(id) else { return };
         framework.small_offers = request.small_offers;
+        framework.offered_reservations =
+            if request.skips_reservations { OfferedReservations::OfOperators } else { OfferedReservations::All };
         framework.active_scheduler =
             framework.session.as_ref().map(|session| ActiveScheduler::new(request, &session.id));
     }

@@ -4,7 +4,11 @@
 use super::plan::{FieldPath, Plan, Savepoint, Step};
 use crate::{
     CallId, Master,
-    agents::{volume_access::OF_SERVICE, volumes::check_mounts},
+    agents::{
+        reservation_owners::{OfferedReservations, named_by},
+        volume_access::OF_SERVICE,
+        volumes::check_mounts,
+    },
     roles::ancestors,
     state::ids::epoch_of,
     tasks::{successors::ChainHeads, validate::validate_task},
@@ -49,6 +53,9 @@ impl Master {
         let mut verdicts = plan.verdicts;
         shorten(&mut verdicts);
         if let Some(framework) = self.frameworks.change(id) {
+            if plan.takes_reservations {
+                framework.offered_reservations = framework.offered_reservations.min(OfferedReservations::Own);
+            }
             framework.verdict_cache.keep(accept.request, verdicts.clone());
         }
         self.out.reply(written, call, Ok(Reply::Verdicts(verdicts)));
@@ -165,6 +172,7 @@ impl Master {
             }
         };
         let volumes = launch.group.then(|| launch.tasks.iter().flat_map(|task| task.own_volumes()).cloned().collect());
+        let of_group = named_by(if launch.group { &launch.tasks } else { &[] });
         let (mut accepted, mut heads) = (Vec::new(), ChainHeads::of(&launch));
         for (index, task) in numbers.into_iter().zip(launch.tasks) {
             let at = format_args!("{at}.tasks[{index}]");
@@ -175,6 +183,11 @@ impl Master {
                 .and_then(|()| check_mounts(at, &task, volumes.as_ref(), executor.is_some()))
                 .and_then(|()| self.plan_description(plan, id, at, &task))
                 .and_then(|()| self.check_backfill(id, at, step, &task))
+                .and_then(|()| {
+                    let named = &of_group | &named_by(std::slice::from_ref(&task));
+                    let mut all = extra.map(|executor| &executor.resources).into_iter().chain([&task.resources]);
+                    all.try_for_each(|one| self.check_reservations(plan, at, (id, &step.agent), one, &named))
+                })
                 .and_then(|()| match task.successor_of() {
                     Some(first) => heads.check(at, &task, first),
                     None => self.plan_resources(plan, at, step, (id, &task), extra),

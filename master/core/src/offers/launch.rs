@@ -32,7 +32,10 @@ impl Master {
             }
         }
         for mut launch in step.launches {
-            launch.tasks.iter_mut().for_each(|info| self.shared_resources.share(info));
+            for info in &mut launch.tasks {
+                self.shared_resources.share(info);
+                self.agents.change(&step.agent).into_iter().for_each(|agent| agent.describe_volumes(info));
+            }
             self.launch(principal, id, &step.agent, &step.role, launch);
         }
         if !step.rejected || repeated {

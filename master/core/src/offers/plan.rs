@@ -20,6 +20,8 @@ pub(crate) type FieldPath<'a> = fmt::Arguments<'a>;
 pub(crate) struct Plan {
     /// The agents whose conditions have refused a task.
     pub(super) unfit_agents: Vec<AgentId>,
+    /// Whether a task was refused because it would take a reservation that is meant for other work.
+    pub(crate) takes_reservations: bool,
     pub(crate) steps: Vec<Step>,
     /// Tasks that were left out as malformed: they count as refused.
     pub(crate) malformed: BTreeSet<TaskPosition>,

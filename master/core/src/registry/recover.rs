@@ -64,6 +64,7 @@ impl Master {
         for change in registry {
             master.replay(change, &mut remaining);
         }
+        master.migrate_reservations();
         master.agents.notices_due.clear();
         master.arm(&remaining);
         if !master.frameworks.with_periods.is_empty() {
@@ -124,10 +125,10 @@ impl Master {
                 self.agents.set_unavailability(&id, Some(unavailability), &change.principal);
             }
             Fact::AgentMaintenanceEnded { agent: id } => self.agents.end_maintenance(&id, &change.principal),
-            Fact::AgentReserved { agent: id, reservation } => {
+            Fact::AgentReserved { agent: id, reservation, by_scheduler } => {
                 if let Some(agent) = self.agents.change(&id) {
                     let id = reservation.id.clone();
-                    agent.reserve(&id, Some(Reserved { info: reservation, by: change.principal }));
+                    agent.reserve(&id, Some(Reserved { info: reservation, by: change.principal, by_scheduler }));
                 }
             }
             Fact::AgentUnreserved { agent: id, reservation } => {
@@ -249,8 +250,8 @@ impl Master {
                     push(&agent.marked_by, Fact::AgentMarkedUnreachable { agent: id.clone(), since });
                 }
                 AgentState::Gone => {
-                    for reservation in agent.lost_reservations().into_iter().map(Arc::new) {
-                        push(&agent.marked_by, Fact::AgentReserved { agent: id.clone(), reservation });
+                    for lost in agent.lost_reservations() {
+                        push(&lost.by, lost.fact(id));
                     }
                     push(&agent.marked_by, Fact::AgentMarkedGone { agent: id.clone(), since });
                 }
@@ -268,8 +269,7 @@ impl Master {
             }
             if agent.state != AgentState::Gone {
                 for reserved in agent.reservations.values() {
-                    let reservation = Arc::clone(&reserved.info);
-                    push(&reserved.by, Fact::AgentReserved { agent: id.clone(), reservation });
+                    push(&reserved.by, reserved.fact(id));
                 }
                 if !agent.discarded.is_empty() {
                     let volumes = agent.discarded.iter().cloned().collect();

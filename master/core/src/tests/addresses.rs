@@ -17,6 +17,7 @@ fn subscribe(world: &mut World, id: Option<&FrameworkId>) -> Scheduler {
         wants: Wants::default(),
         drain_policy: DrainPolicy::MoveTasks,
         small_offers: false,
+        skips_reservations: false,
         resume: None,
     });
     world.subscribed(connection)

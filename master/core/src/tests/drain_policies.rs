@@ -28,6 +28,7 @@ fn subscribe(world: &mut World, before: Option<&Scheduler>, drain_policy: DrainP
         resume: None,
         drain_policy,
         small_offers: false,
+        skips_reservations: false,
     });
     world.subscribed(connection)
 }

@@ -213,6 +213,7 @@ fn a_leader_that_is_none_any_more_calls_no_framework_removed() {
     let request = Subscribe {
         drain_policy: Default::default(),
         small_offers: false,
+        skips_reservations: false,
         framework: info,
         incarnation: 1,
         scheduler: None,

@@ -311,6 +311,7 @@ impl World {
             resume,
             drain_policy: Default::default(),
             small_offers: false,
+            skips_reservations: false,
         })
     }
 

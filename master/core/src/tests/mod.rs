@@ -20,6 +20,7 @@ mod problems;
 mod random_inputs;
 mod reconciling;
 mod reference;
+mod reservation_owners;
 mod reserving;
 mod restoring;
 mod servers;

@@ -346,6 +346,7 @@ fn the_ports_of_a_full_agent_are_offered_only_on_request() {
         resume: None,
         drain_policy: Default::default(),
         small_offers: true,
+        skips_reservations: false,
     });
     let small = world.subscribed(connection);
     world.allocate();

@@ -115,6 +115,7 @@ fn a_scheduler_of_a_later_epoch_ends_the_term_as_well() {
         resume: None,
         drain_policy: Default::default(),
         small_offers: false,
+        skips_reservations: false,
     });
     assert_eq!(ends_above(&world), Some(Epoch(7)));
 }

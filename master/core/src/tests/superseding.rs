@@ -20,6 +20,7 @@ fn again(of: &Scheduler, resume: bool) -> Subscribe {
     Subscribe {
         drain_policy: Default::default(),
         small_offers: false,
+        skips_reservations: false,
         framework: FrameworkInfo { id: Some(of.id.clone()), ..framework("f", &["*"]) },
         incarnation: 0,
         scheduler: None,

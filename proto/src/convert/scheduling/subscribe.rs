@@ -32,6 +32,7 @@ fn subscribe(wire: v1::SubscribeRequest, at: &FieldPath<'_>) -> Result<Subscribe
         cluster: optional_id(&wire.cluster_id, &at.field("cluster_id"))?,
         resume,
         small_offers: wire.small_offers,
+        skips_reservations: wire.skips_reservations,
         drain_policy: drain_policy(wire.drain_policy),
     })
 }
@@ -85,6 +86,7 @@ impl From<Subscribe> for v1::SubscribeRequest {
                 .map(|resume| v1::Resume { session_id: resume.session.to_string(), after_event: resume.after_event }),
             scheduler_id: or_empty(subscribe.scheduler),
             small_offers: subscribe.small_offers,
+            skips_reservations: subscribe.skips_reservations,
             drain_policy: v1::DrainPolicy::from(subscribe.drain_policy).into(),
         }
     }

@@ -72,6 +72,8 @@ fn take_fields(wire: &mut v1::TaskInfo, at: &FieldPath<'_>) -> Result<TaskOption
         })?,
         stop_without_agent: wire.stop_without_agent_ms.take().map(text::millis),
         kept_image_digests: digests(mem::take(&mut wire.kept_image_digests), &at.field("kept_image_digests"))?,
+        volume_paths: by_volume(mem::take(&mut wire.volume_paths), &at.field("volume_paths"))?,
+        volume_owners: by_volume(mem::take(&mut wire.volume_owners), &at.field("volume_owners"))?,
     })
 }
 
@@ -114,8 +116,18 @@ pub(super) fn fields(options: &TaskOptions) -> v1::TaskInfo {
         avoided_gpus: options.avoided_gpus.as_deref().map(|gpus| v1::AvoidedGpus { gpus: gpus_to_wire(gpus) }),
         stop_without_agent_ms: options.stop_without_agent.map(text::to_millis),
         kept_image_digests: options.kept_image_digests.clone(),
+        volume_paths: options.volume_paths.iter().map(|(id, path)| (id.to_string(), path.clone())).collect(),
+        volume_owners: options.volume_owners.iter().map(|(id, owner)| (id.to_string(), owner.to_string())).collect(),
         ..v1::TaskInfo::default()
     }
+}
+
+fn by_volume<T: std::str::FromStr<Err: std::fmt::Display>>(
+    wire: impl IntoIterator<Item = (String, String)>,
+    at: &FieldPath<'_>,
+) -> Result<std::collections::BTreeMap<proto_types::VolumeId, T>, Invalid> {
+    let read = |(id, value): (String, String)| Ok((text::id(&id, at)?, value.parse().map_err(|why| at.invalid(why))?));
+    wire.into_iter().map(read).collect()
 }
 
 fn job_details(wire: v1::JobDetails) -> Option<Box<JobDetails>> {

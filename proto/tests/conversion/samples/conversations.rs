@@ -52,6 +52,7 @@ pub(crate) fn subscribe() -> impl Strategy<Value = Subscribe> {
         (framework_info(roles.clone()), any::<u64>(), ids, wants(roles), option::of(resume()), drain_policy()).prop_map(
             |(framework, incarnation, (scheduler, cluster), wants, resume, drain_policy)| Subscribe {
                 small_offers: incarnation % 2 == 0,
+                skips_reservations: incarnation % 3 == 0,
                 drain_policy,
                 framework,
                 incarnation,
@@ -314,8 +315,16 @@ fn conditions() -> BoxedStrategy<Vec<AgentCondition>> {
 
 fn volume_info() -> impl Strategy<Value = proto_types::VolumeInfo> {
     let size = (1..1_000_000_u64).prop_map(proto_types::Scalar::from_units);
-    (id(), option::of(id()), option::of(role()), option::of(size), option::of("/[a-z]{1,8}"))
-        .prop_map(|(id, reservation, role, size, app)| proto_types::VolumeInfo { id, reservation, role, size, app })
+    (id(), option::of(id()), option::of(role()), option::of(size), option::of("/[a-z]{1,8}"), option::of(id()))
+        .prop_map(|(id, reservation, role, size, app, owner)| proto_types::VolumeInfo {
+            id,
+            reservation,
+            role,
+            size,
+            path: app.clone(),
+            app,
+            owner,
+        })
 }
 
 fn kept_place() -> impl Strategy<Value = KeptPlace> {
@@ -543,7 +552,9 @@ pub(crate) fn registry_change() -> impl Strategy<Value = RegistryChange> {
         (id(), duration()).prop_map(|(framework, remaining)| Fact::FrameworkDisconnected { framework, remaining }),
         id().prop_map(|framework| Fact::FrameworkConnected { framework }),
         id().prop_map(|framework| Fact::FrameworkRemoved { framework }),
-        (id(), reservation_info()).prop_map(|(agent, info)| Fact::AgentReserved { agent, reservation: Arc::new(info) }),
+        (id(), reservation_info(), any::<Option<bool>>()).prop_map(|(agent, info, by_scheduler)| {
+            Fact::AgentReserved { agent, reservation: Arc::new(info), by_scheduler }
+        }),
         (id(), id()).prop_map(|(agent, reservation)| Fact::AgentUnreserved { agent, reservation }),
         (id(), vec(id(), 0..3)).prop_map(|(agent, volumes)| Fact::AgentVolumesDiscarded { agent, volumes }),
         (id(), vec(id(), 0..3)).prop_map(|(agent, volumes)| Fact::AgentVolumesWiped { agent, volumes }),

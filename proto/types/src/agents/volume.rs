@@ -1,9 +1,12 @@
 //! The description of a persistent volume, which outlives its reservation.
 
-use crate::{ReservationId, ReservationInfo, Role, Scalar, TaskInfo, VolumeId, resources::Value};
+use crate::{
+    Principal, ReservationId, ReservationInfo, Role, Scalar, TaskInfo, VolumeId, resources::Value,
+    task::DirectorySource,
+};
 
-/// Longer ids of apps are left out, so that descriptions stay small.
-const APP_BYTES_MAX: usize = 1024;
+/// Longer paths and ids of apps are left out, so that descriptions stay small.
+const TEXT_BYTES_MAX: usize = 1024;
 
 /// A persistent volume. Agents before 0.4 stored only its id.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,23 +21,26 @@ pub struct VolumeInfo {
     pub size: Option<Scalar>,
     /// The app of the last task that had it. Only agents know this.
     pub app: Option<String>,
+    /// Where that task had it, or its name in a pod.
+    pub path: Option<String>,
+    /// The owner of its last reservation, once the registry lacks that.
+    pub owner: Option<Principal>,
 }
 
 impl VolumeInfo {
     /// A volume of which only the id is known.
     #[must_use]
     pub fn new(id: VolumeId) -> Self {
-        Self { id, reservation: None, role: None, size: None, app: None }
+        Self { id, reservation: None, role: None, size: None, app: None, path: None, owner: None }
     }
 
     /// The volumes of a reservation.
     pub fn of_reservation(info: &ReservationInfo) -> impl Iterator<Item = Self> {
         info.volumes.iter().map(|(id, size)| Self {
-            id: id.clone(),
             reservation: Some(info.id.clone()),
             role: Some(info.role.clone()),
             size: Some(*size),
-            app: None,
+            ..Self::new(id.clone())
         })
     }
 
@@ -44,11 +50,13 @@ impl VolumeInfo {
             let (id, reservation) = (resource.kind.volume.clone()?, resource.kind.reservation.as_ref()?);
             let Value::Scalar(size) = &resource.value else { return None };
             Some(Self {
+                path: path_of(task, &id).filter(|path| path.len() <= TEXT_BYTES_MAX).cloned(),
+                owner: task.options.volume_owners.get(&id).cloned(),
                 id,
                 reservation: reservation.id.clone(),
                 role: Some(reservation.role.clone()),
                 size: Some(*size),
-                app: task.options.app_id.clone().filter(|app| app.len() <= APP_BYTES_MAX),
+                app: task.options.app_id.clone().filter(|app| app.len() <= TEXT_BYTES_MAX),
             })
         })
     }
@@ -58,4 +66,11 @@ impl VolumeInfo {
     pub fn size_mib(&self) -> Option<u64> {
         self.size.map(|size| size.milli().div_ceil(1000))
     }
+}
+
+/// A pod knows its volumes by names, so an app's path is never guessed.
+fn path_of<'a>(task: &'a TaskInfo, id: &VolumeId) -> Option<&'a String> {
+    let mut directories = task.command.directories.iter().filter(|_| task.options.app_id.is_none());
+    let mounted = directories.find(|one| matches!(&one.source, DirectorySource::Volume(own) if own == id));
+    task.options.volume_paths.get(id).or(mounted.map(|directory| &directory.path))
 }

@@ -100,6 +100,8 @@ pub enum Fact {
         agent: AgentId,
         /// What.
         reservation: Arc<ReservationInfo>,
+        /// Whether a scheduler has made it, instead of an operator. None: unknown.
+        by_scheduler: Option<bool>,
     },
     /// Resources of an agent are for everybody again. The data of their volumes has to go.
     AgentUnreserved {

@@ -38,6 +38,8 @@ pub struct Subscribe {
     pub drain_policy: DrainPolicy,
     /// Whether it takes offers below the master's minimum.
     pub small_offers: bool,
+    /// Whether it gets no offers of reservations that schedulers have made.
+    pub skips_reservations: bool,
 }
 
 /// What offers a framework wants and how much it can take.

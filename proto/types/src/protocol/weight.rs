@@ -160,6 +160,8 @@ impl Weigh for TaskInfo {
                 .as_ref()
                 .map_or(0, |image| texts(image.digest.iter().chain(&image.content).chain([&image.id])))
             + gpus.map(|gpu| BASE + gpu.to_string().len()).sum::<usize>()
+            + self.options.volume_paths.iter().map(|(id, path)| BASE + id.as_str().len() + path.len()).sum::<usize>()
+            + self.options.volume_owners.keys().map(|id| 2 * BASE + id.as_str().len()).sum::<usize>()
             + self.discovery.as_ref().map_or(0, Weigh::weight)
             + self.health_check.as_ref().map_or(0, Weigh::weight);
         4 * BASE + more + described + self.resources.weight() + self.command.weight()

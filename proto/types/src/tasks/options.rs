@@ -1,7 +1,7 @@
 //! The optional features of a task. A new feature gets a field here.
 
-use crate::{GpuDevice, ResolvedImage, ipc::PrivateIpc, limits::ResourceLimits};
-use std::time::Duration;
+use crate::{GpuDevice, Principal, ResolvedImage, VolumeId, ipc::PrivateIpc, limits::ResourceLimits};
+use std::{collections::BTreeMap, time::Duration};
 
 /// The optional features of a task. `TaskInfo` in `proto/v1/types.proto` describes each in full.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -42,6 +42,10 @@ pub struct TaskOptions {
     pub stop_without_agent: Option<Duration>,
     /// The digests of further images that the agent must keep for the task's app.
     pub kept_image_digests: Vec<String>,
+    /// The paths or names that the agent stores beside the data of the task's volumes.
+    pub volume_paths: BTreeMap<VolumeId, String>,
+    /// The owners that it stores there. The master sets them.
+    pub volume_owners: BTreeMap<VolumeId, Principal>,
 }
 
 /// What prologs and epilogs learn about a job. They never see a task's variables, which the job's owner chooses.

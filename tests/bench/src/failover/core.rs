@@ -87,6 +87,7 @@ fn inputs() -> Result<Vec<Input>> {
         let request = Box::new(Subscribe {
             drain_policy: Default::default(),
             small_offers: false,
+            skips_reservations: false,
             framework,
             incarnation: 1,
             scheduler: None,

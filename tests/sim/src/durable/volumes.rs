@@ -55,6 +55,7 @@ impl World {
                     host,
                     size: volume.info.size.unwrap_or_default(),
                     app,
+                    path: volume.info.path.unwrap_or_default(),
                     presence,
                 });
             }

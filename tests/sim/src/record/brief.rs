@@ -325,7 +325,7 @@ pub fn fact(fact: &Fact) -> impl Display {
         }
         Fact::FrameworkConnected { framework } => write!(f, "framework {framework} connected"),
         Fact::FrameworkRemoved { framework } => write!(f, "framework {framework} removed"),
-        Fact::AgentReserved { agent, reservation } => {
+        Fact::AgentReserved { agent, reservation, .. } => {
             write!(f, "{} of agent {agent} reserved", reservation.makes())
         }
         Fact::AgentUnreserved { agent, reservation } => write!(f, "{reservation} of agent {agent} given back"),

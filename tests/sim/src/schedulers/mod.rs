@@ -272,6 +272,7 @@ impl World {
             check: |_| Vec::new(),
             drain_policy: self.drain_policy(&framework.behaviour),
             small_offers: false,
+            skips_reservations: false,
             explicit_acknowledgements: framework.behaviour.is_durable(),
             tasks_max: framework_core::TASKS_MAX,
             connect_timeout: None,

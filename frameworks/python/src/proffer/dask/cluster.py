@@ -170,6 +170,7 @@ class Cluster(DaskCluster):  # type: ignore[misc]
             user=self._user,
             failover_timeout=self._failover_timeout,
             drain_policy=DrainPolicy.MOVE_TASKS,
+            skip_reservations=True,
         )
         self._subscription.add_done_callback(lambda done: self.loop.add_callback(self._on_unsubscribed, done))
         atexit.register(self._tear_down)

@@ -76,6 +76,7 @@ class Dispatcher:
             user=settings.user,
             failover_timeout=settings.failover_timeout,
             drain_policy=DrainPolicy.FINISH_JOBS,
+            skip_reservations=True,
             suppressed=settings.min_workers == 0,
         )
         try:

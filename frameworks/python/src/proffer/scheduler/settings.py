@@ -98,6 +98,8 @@ class Settings(ChangeableSettings, total=False):
     """The keyword arguments of `Scheduler.run`."""
 
     drain_policy: DrainPolicy
+    skip_reservations: bool
+    """Asks for no offers of the reservations that your other schedulers have made."""
     id_file: str | os.PathLike[str] | None
     """Stores the framework's id, so that the next scheduler takes over. Default: each run is a new framework."""
     framework_id: str | None
@@ -139,6 +141,7 @@ def make_config(
         cluster_id=cluster_id,
         scheduler_id=scheduler_id,
         drain_policy=_DRAIN_POLICIES[policy],
+        skips_reservations=settings.get("skip_reservations", False),
     )
     apply(request, {"roles": (), "failover_timeout": 3600, "max_offers": _CREDIT_MAX, "max_updates": _CREDIT_MAX})
     apply(request, settings)

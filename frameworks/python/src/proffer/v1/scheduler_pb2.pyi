@@ -384,7 +384,7 @@ class SetDemandsResponse(_message.Message):
     def __init__(self) -> None: ...
 
 class SubscribeRequest(_message.Message):
-    __slots__ = ["cluster_id", "credit", "drain_policy", "framework", "incarnation", "offer_constraints", "resume", "scheduler_id", "small_offers", "suppressed_roles"]
+    __slots__ = ["cluster_id", "credit", "drain_policy", "framework", "incarnation", "offer_constraints", "resume", "scheduler_id", "skips_reservations", "small_offers", "suppressed_roles"]
     class OfferConstraintsEntry(_message.Message):
         __slots__ = ["key", "value"]
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -400,6 +400,7 @@ class SubscribeRequest(_message.Message):
     OFFER_CONSTRAINTS_FIELD_NUMBER: _ClassVar[int]
     RESUME_FIELD_NUMBER: _ClassVar[int]
     SCHEDULER_ID_FIELD_NUMBER: _ClassVar[int]
+    SKIPS_RESERVATIONS_FIELD_NUMBER: _ClassVar[int]
     SMALL_OFFERS_FIELD_NUMBER: _ClassVar[int]
     SUPPRESSED_ROLES_FIELD_NUMBER: _ClassVar[int]
     cluster_id: str
@@ -410,9 +411,10 @@ class SubscribeRequest(_message.Message):
     offer_constraints: _containers.MessageMap[str, _types_pb2.OfferConstraints]
     resume: Resume
     scheduler_id: str
+    skips_reservations: bool
     small_offers: bool
     suppressed_roles: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, framework: _Optional[_Union[_types_pb2.FrameworkInfo, _Mapping]] = ..., incarnation: _Optional[int] = ..., cluster_id: _Optional[str] = ..., suppressed_roles: _Optional[_Iterable[str]] = ..., offer_constraints: _Optional[_Mapping[str, _types_pb2.OfferConstraints]] = ..., credit: _Optional[_Union[Credit, _Mapping]] = ..., resume: _Optional[_Union[Resume, _Mapping]] = ..., scheduler_id: _Optional[str] = ..., drain_policy: _Optional[_Union[_types_pb2.DrainPolicy, str]] = ..., small_offers: bool = ...) -> None: ...
+    def __init__(self, framework: _Optional[_Union[_types_pb2.FrameworkInfo, _Mapping]] = ..., incarnation: _Optional[int] = ..., cluster_id: _Optional[str] = ..., suppressed_roles: _Optional[_Iterable[str]] = ..., offer_constraints: _Optional[_Mapping[str, _types_pb2.OfferConstraints]] = ..., credit: _Optional[_Union[Credit, _Mapping]] = ..., resume: _Optional[_Union[Resume, _Mapping]] = ..., scheduler_id: _Optional[str] = ..., drain_policy: _Optional[_Union[_types_pb2.DrainPolicy, str]] = ..., small_offers: bool = ..., skips_reservations: bool = ...) -> None: ...
 
 class Subscribed(_message.Message):
     __slots__ = ["capabilities", "cluster_id", "framework_id", "heartbeat_interval_ms", "master_version", "resumed", "session_id"]

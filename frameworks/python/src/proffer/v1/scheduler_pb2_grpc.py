@@ -171,7 +171,8 @@ class SchedulerServiceServicer(object):
     def Reserve(self, request, context):
         """Reserves resources of an agent for one of the framework's roles. They must be free or offered to this framework.
         The reserved resources arrive as new offers. The call replaces a reservation with the same id. If you leave out an
-        existing volume, it is removed with its data.
+        existing volume, it is removed with its data. Only the caller's user or an operator can change the reservation.
+        Another user's task can only use it together with one of its volumes, and is rejected with CONFLICT otherwise.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

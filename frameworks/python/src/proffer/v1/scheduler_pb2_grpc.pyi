@@ -110,7 +110,8 @@ class SchedulerServiceStub:
     ]
     """Reserves resources of an agent for one of the framework's roles. They must be free or offered to this framework.
     The reserved resources arrive as new offers. The call replaces a reservation with the same id. If you leave out an
-    existing volume, it is removed with its data.
+    existing volume, it is removed with its data. Only the caller's user or an operator can change the reservation.
+    Another user's task can only use it together with one of its volumes, and is rejected with CONFLICT otherwise.
     """
 
     Unreserve: grpc.UnaryUnaryMultiCallable[
@@ -210,7 +211,8 @@ class SchedulerServiceAsyncStub:
     ]
     """Reserves resources of an agent for one of the framework's roles. They must be free or offered to this framework.
     The reserved resources arrive as new offers. The call replaces a reservation with the same id. If you leave out an
-    existing volume, it is removed with its data.
+    existing volume, it is removed with its data. Only the caller's user or an operator can change the reservation.
+    Another user's task can only use it together with one of its volumes, and is rejected with CONFLICT otherwise.
     """
 
     Unreserve: grpc.aio.UnaryUnaryMultiCallable[
@@ -332,7 +334,8 @@ class SchedulerServiceServicer(metaclass=abc.ABCMeta):
     ) -> typing.Union[proffer.v1.scheduler_pb2.ReserveResponse, collections.abc.Awaitable[proffer.v1.scheduler_pb2.ReserveResponse]]:
         """Reserves resources of an agent for one of the framework's roles. They must be free or offered to this framework.
         The reserved resources arrive as new offers. The call replaces a reservation with the same id. If you leave out an
-        existing volume, it is removed with its data.
+        existing volume, it is removed with its data. Only the caller's user or an operator can change the reservation.
+        Another user's task can only use it together with one of its volumes, and is rejected with CONFLICT otherwise.
         """
 
     @abc.abstractmethod

@@ -65,6 +65,7 @@ impl Competitor {
             resume: None,
             drain_policy: DrainPolicy::StopTasks,
             small_offers: false,
+            skips_reservations: false,
         });
         Input::Subscribe { connection: self.connection, principal: Principal::anonymous(), request }
     }

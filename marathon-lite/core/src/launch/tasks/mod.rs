@@ -71,7 +71,16 @@ pub(super) fn launch(
     instance.reservation = Some(reservation.id.clone());
     instance.volumes = reservation.mounts(spec);
     let mut left = candidate.take_reservation(&reservation.id).ok_or(LaunchError::ResourcesTaken)?;
-    with_tasks(spec, instance, &ports, context, |amounts, ports| take::take_of_reservation(&mut left, amounts, ports))
+    let take = |amounts: &AppResources, ports: &[u16]| take::take_of_reservation(&mut left, amounts, ports);
+    let mut new = with_tasks(spec, instance, &ports, context, take)?;
+    new.tasks.iter_mut().for_each(|task| name_volumes(Arc::make_mut(task), &new.instance.volumes));
+    Ok(new)
+}
+
+/// The agent stores each volume's path, so that it finds its place again after a restore.
+fn name_volumes(task: &mut proto_types::TaskInfo, paths: &[String]) {
+    let path = |id: &proto_types::VolumeId| paths.get(crate::reservations::names::split(id.as_str())?.1).cloned();
+    task.options.volume_paths = task.own_volumes().filter_map(|id| Some((id.clone(), path(id)?))).collect();
 }
 
 /// Makes the tasks of an instance. `take` gives each task its resources.

@@ -42,6 +42,7 @@ fn config() -> Config {
         explicit_acknowledgements: false,
         drain_policy: Default::default(),
         small_offers: false,
+        skips_reservations: false,
         tasks_max: TASKS_MAX,
         connect_timeout: None,
     }

@@ -105,6 +105,7 @@ impl World {
                     host: String::new(),
                     size: *size,
                     app: None,
+                    path: String::new(),
                     presence: Presence::Reserved,
                 }));
                 self.reserved.insert(agent.clone(), reservation.makes());

@@ -166,6 +166,7 @@ impl Cluster {
             let request = Subscribe {
                 drain_policy: Default::default(),
                 small_offers: false,
+                skips_reservations: false,
                 framework,
                 incarnation: 1,
                 scheduler: None,

@@ -1,0 +1,167 @@
+//! Decides whose a reservation is, and which tasks it serves.
+//!
+//! An operator's reservation serves its whole role. A scheduler's serves its owner, and tasks that name one of its
+//! volumes. Other users' schedulers see it, so that they can name a volume, until they try to take it for other work.
+
+use crate::{
+    Master,
+    agents::{Agent, Reserved},
+    frameworks::Framework,
+    offers::{
+        accept::reject,
+        plan::{FieldPath, Plan},
+    },
+};
+use proto_types::{
+    AgentId, FrameworkId, Principal, Rejection, RejectionKind, ReservationId, ReservationInfo, Resource, Resources,
+    Role, TaskInfo, VolumeInfo, registry::Fact,
+};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+/// The longest default failover timeout of commands and pools, which never reserve.
+const COMMANDS_FAILOVER_MAX: Duration = Duration::from_secs(60);
+
+/// The reservations of its roles that a framework is offered. Later variants have more.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum OfferedReservations {
+    OfOperators,
+    /// Also those of its own user.
+    Own,
+    #[default]
+    All,
+}
+
+impl Reserved {
+    pub(crate) fn is_schedulers(&self) -> bool {
+        self.by_scheduler == Some(true)
+    }
+
+    /// Each instance of a service has its own principal. A reservation from before the cluster was secured is anybody's.
+    pub(super) fn belongs_to(&self, principal: &Principal) -> bool {
+        !self.by.is_verified() || self.by == *principal || self.by.is_service() && principal.is_service()
+    }
+
+    fn serves(&self, framework: &Framework) -> bool {
+        !self.is_schedulers()
+            || framework.offered_reservations >= OfferedReservations::Own && self.belongs_to(&framework.principal)
+    }
+
+    pub(crate) fn fact(&self, agent: &AgentId) -> Fact {
+        let (agent, reservation) = (agent.clone(), Arc::clone(&self.info));
+        Fact::AgentReserved { agent, reservation, by_scheduler: self.by_scheduler }
+    }
+}
+
+impl Agent {
+    pub(crate) fn reservation_of(&self, resource: &Resource) -> Option<&Reserved> {
+        self.reservations.get(reservation_id(resource)?)
+    }
+
+    /// The part of these resources of the agent that the framework may be offered in the role.
+    pub(crate) fn usable(&self, resources: &Resources, framework: &Framework, role: &Role) -> Resources {
+        let usable = resources.usable_by(role);
+        if self.reservations.is_empty() || framework.offered_reservations == OfferedReservations::All {
+            return usable;
+        }
+        let is_offered = |one: &&Resource| self.reservation_of(one).is_none_or(|reserved| reserved.serves(framework));
+        usable.iter().filter(is_offered).cloned().collect()
+    }
+
+    /// Notes where a new task has its volumes, and adds their owners. The agent stores both beside the data.
+    pub(crate) fn describe_volumes(&mut self, task: &mut Arc<TaskInfo>) {
+        let owner = |one: &Resource| {
+            let (volume, reserved) = (one.kind.volume.as_ref()?, self.reservation_of(one)?);
+            reserved.by.is_verified().then(|| (volume.clone(), reserved.by.clone()))
+        };
+        let owners = task.resources.iter().filter_map(owner).collect();
+        if task.options.volume_owners != owners {
+            Arc::make_mut(task).options.volume_owners = owners;
+        }
+        self.volume_paths.extend(VolumeInfo::of_task(task).filter_map(|info| Some((info.id, info.path?))));
+    }
+}
+
+fn reservation_id(resource: &Resource) -> Option<&ReservationId> {
+    resource.kind.reservation.as_ref()?.id.as_ref()
+}
+
+/// The reservations that these tasks ask for by naming their volumes.
+pub(crate) fn named_by(tasks: &[Arc<TaskInfo>]) -> BTreeSet<ReservationId> {
+    let all = tasks.iter().flat_map(|task| task.resources.iter());
+    all.filter(|one| one.kind.volume.is_some()).filter_map(reservation_id).cloned().collect()
+}
+
+impl Master {
+    /// [`Agent::usable`] for a framework's id.
+    pub(crate) fn usable_on(&self, agent: &Agent, resources: &Resources, id: &FrameworkId, role: &Role) -> Resources {
+        match self.frameworks.get(id) {
+            Some(framework) => agent.usable(resources, framework, role),
+            None => resources.usable_by(role),
+        }
+    }
+
+    /// Checks that these resources of a task or an executor are of no reservation that is meant for other work.
+    pub(crate) fn check_reservations(
+        &self,
+        plan: &mut Plan,
+        at: FieldPath<'_>,
+        (id, agent): (&FrameworkId, &AgentId),
+        resources: &Resources,
+        named: &BTreeSet<ReservationId>,
+    ) -> Result<(), Rejection> {
+        let foreign = resources.iter().find_map(|one| {
+            reservation_id(one).filter(|id| !named.contains(*id))?;
+            let framework = self.frameworks.get(id)?;
+            self.agents.get(agent)?.reservation_of(one).filter(|reserved| !reserved.serves(framework))
+        });
+        let Some(Reserved { info, by, .. }) = foreign else { return Ok(()) };
+        plan.takes_reservations = true;
+        let message = format!("reservation {} is kept for a scheduler of {by}; use other resources", info.id);
+        Err(reject(RejectionKind::Conflict, format!("{at}.resources"), message))
+    }
+
+    /// An operator who changes a reservation, or reserves a volume again, does not take it from its owner.
+    pub(super) fn operators_reservation(&self, operator: &Principal, agent: &Agent, info: ReservationInfo) -> Reserved {
+        let found = info.volumes.keys().find_map(|volume| agent.unreserved.get(volume));
+        let (by, by_scheduler) = match agent.reservations.get(&info.id).filter(|old| old.info.role == info.role) {
+            Some(old) => (Some(&old.by).filter(|by| by.is_verified() || old.is_schedulers()), old.by_scheduler),
+            None => {
+                let of_role = found.filter(|volume| volume.role.as_ref() == Some(&info.role));
+                (of_role.and_then(|volume| volume.owner.as_ref()), found.is_none().then_some(false))
+            }
+        };
+        let mut reserved = Reserved { info: Arc::new(info), by: by.unwrap_or(operator).clone(), by_scheduler };
+        if self.seems_schedulers(&reserved) {
+            reserved.by_scheduler = Some(true);
+        }
+        reserved
+    }
+
+    /// Masters before 0.5 did not store who made a reservation. One that stays unknown serves its whole role, until its
+    /// owner's scheduler repeats it.
+    pub(crate) fn migrate_reservations(&mut self) {
+        let mut found = Vec::new();
+        for (id, agent) in self.agents.iter() {
+            let of_schedulers = agent.reservations.values().filter(|reserved| self.seems_schedulers(reserved));
+            found.extend(of_schedulers.map(|reserved| (id.clone(), reserved.info.id.clone())));
+        }
+        for (agent, id) in found {
+            if let Some(reserved) = self.agents.change(&agent).and_then(|agent| agent.reservations.get_mut(&id)) {
+                reserved.by_scheduler = Some(true);
+            }
+        }
+    }
+
+    fn seems_schedulers(&self, Reserved { info, by, by_scheduler }: &Reserved) -> bool {
+        let is_lasting = |one: &Framework| !one.removed && one.info.failover_timeout > COMMANDS_FAILOVER_MAX;
+        let is_owners =
+            |one: &Framework| is_lasting(one) && one.principal == *by && one.info.roles.contains(&info.role);
+        // In a service's role, it may be an app's that an operator has changed.
+        let has_scheduler = || {
+            by.user().is_some()
+                && !self.is_role_of_service(&info.role)
+                && self.frameworks.iter().any(|(_, one)| is_owners(one))
+        };
+        by_scheduler.is_none() && (by.is_service() || !info.volumes.is_empty() && has_scheduler())
+    }
+}
