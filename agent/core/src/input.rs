@@ -45,6 +45,16 @@ pub enum Input {
         token: String,
         /// How, for people.
         message: String,
+        /// Whether it is known to have exited with 0.
+        is_success: bool,
+    },
+    /// A custom executor does not get these tasks, because their sandboxes cannot be made.
+    SandboxesFailed {
+        connection: ConnectionId,
+        tasks: Vec<proto_types::TaskId>,
+        /// Why, for people.
+        message: String,
+        is_machine_fault: bool,
     },
     /// An executor cannot be started, and the machine is at fault.
     ExecutorCannotStart {

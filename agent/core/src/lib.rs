@@ -104,8 +104,11 @@ impl Agent {
             Input::FromMaster { link, epoch, message } => self.on_master(link, epoch, message),
             Input::FromExecutor { connection, message } => self.on_executor(connection, message),
             Input::ExecutorClosed { connection } => self.on_executor_closed(connection),
-            Input::ExecutorExited { framework, executor, token, message } => {
-                self.on_executor_exited(&framework, &executor, &token, &message);
+            Input::ExecutorExited { framework, executor, token, message, is_success } => {
+                self.on_executor_exited(&framework, &executor, &token, &message, is_success);
+            }
+            Input::SandboxesFailed { connection, tasks, message, is_machine_fault } => {
+                self.on_sandboxes_failed(connection, tasks, &message, is_machine_fault);
             }
             Input::ExecutorCannotStart { framework, executor, token, message, unknown_user } => {
                 self.on_executor_cannot_start(&framework, &executor, &token, &message, unknown_user.as_deref());

@@ -100,10 +100,12 @@ impl Supervisor {
 }
 
 async fn carry_out(request: SupervisorRequest, launcher: Launcher, known: StartsByToken, events: mpsc::Sender<Event>) {
+    let mut is_success = false;
     let (framework, executor, token, message) = match request {
         SupervisorRequest::Start(start) => {
             let (framework, executor, token) = (start.framework.clone(), start.info.id.clone(), start.token.clone());
-            let message = run(*start, &launcher, &known, &events).await;
+            let message;
+            (message, is_success) = run(*start, &launcher, &known, &events).await;
             (framework, executor, token, message)
         }
         SupervisorRequest::Watch { framework, executor, token } => {
@@ -165,7 +167,7 @@ async fn carry_out(request: SupervisorRequest, launcher: Launcher, known: Starts
         output::copied(&launcher.layout.executor_sandbox(&framework, &executor)).await;
     }
     lock(&known).remove(&token);
-    let input = Input::ExecutorExited { framework, executor, token, message };
+    let input = Input::ExecutorExited { framework, executor, token, message, is_success };
     let _ = events.send(Event::Input(input)).await;
 }
 
@@ -183,8 +185,13 @@ async fn wipe(layout: Layout, volume: VolumeId) -> bool {
     true
 }
 
-/// Starts an executor and waits for its end; says how that was.
-async fn run(start: ExecutorStart, launcher: &Launcher, known: &StartsByToken, events: &mpsc::Sender<Event>) -> String {
+/// Starts an executor and waits for its end. Returns how it ended, and whether that was with exit code 0.
+async fn run(
+    start: ExecutorStart,
+    launcher: &Launcher,
+    known: &StartsByToken,
+    events: &mpsc::Sender<Event>,
+) -> (String, bool) {
     let (framework, executor, token) = (start.framework.clone(), start.info.id.clone(), start.token.clone());
     let stop = match lock(known).get(&token) {
         Some(Stage::Preparing(stop)) => stop.clone(),
@@ -208,7 +215,7 @@ async fn run(start: ExecutorStart, launcher: &Launcher, known: &StartsByToken, e
                 let input = Input::ExecutorCannotStart { framework, executor, token, message, unknown_user };
                 let _ = events.send(Event::Input(input)).await;
             }
-            return format!("it cannot be started: {error}");
+            return (format!("it cannot be started: {error}"), false);
         }
     };
     let process = child.id().and_then(|pid| Process::of(i32::try_from(pid).ok()?));
@@ -219,7 +226,9 @@ async fn run(start: ExecutorStart, launcher: &Launcher, known: &StartsByToken, e
         }
         info!(%framework, %executor, pid = process.pid, "started an executor");
     }
-    let end = match child.wait().await {
+    let status = child.wait().await;
+    let is_success = status.as_ref().is_ok_and(ExitStatus::success);
+    let end = match status {
         Ok(status) => match (status.code(), what) {
             (Some(126), Some(what)) => format!("exited with 126: the shell may not run {what}; see its stderr"),
             _ => describe(status),
@@ -228,7 +237,7 @@ async fn run(start: ExecutorStart, launcher: &Launcher, known: &StartsByToken, e
     };
     kill_leftovers(process, &executor, &token, &launcher.cgroups).await;
     tokio::time::sleep(EXIT_REPORT_DELAY).await;
-    end
+    (end, is_success)
 }
 
 /// What a custom executor leaves behind ends with it: its tasks are reported as over. Those of the built-in one live on.

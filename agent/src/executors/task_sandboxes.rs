@@ -4,13 +4,11 @@
 
 use crate::event::Event;
 use agent_core::{ConnectionId, Input};
-use agent_executor::sandbox::prepare::make_for_executor;
+use agent_executor::sandbox::prepare::{SandboxFailure, make_for_executor};
 use proto_types::{
-    TaskState, TaskStatus,
-    executor_messages::{FromExecutor, NumberedStatus, TaskLaunch, ToExecutor},
-    status::{Reason, Source},
+    TaskId,
+    executor_messages::{TaskLaunch, ToExecutor},
     task::DirectorySource,
-    time::Wall,
 };
 use tokio::sync::{mpsc, oneshot};
 use tracing::warn;
@@ -45,44 +43,37 @@ impl TaskSandboxes {
             (messages, failed)
         });
         let (messages, failed) = making.await.unwrap_or_default();
-        if !failed.is_empty() {
-            let input = Input::FromExecutor { connection: self.connection, message: FromExecutor::Updates(failed) };
+        for (tasks, SandboxFailure { message, is_machine_fault }) in failed {
+            let input = Input::SandboxesFailed { connection: self.connection, tasks, message, is_machine_fault };
             let _ = self.events.send(Event::Input(input)).await;
         }
         messages
     }
 }
 
-/// Removes the tasks that cannot start from a launch, and returns their updates. A group fails as a whole.
-fn make_all(message: &mut ToExecutor, user: Option<&str>) -> Vec<NumberedStatus> {
+/// Takes the tasks that cannot start out of a launch. A group fails as a whole.
+fn make_all(message: &mut ToExecutor, user: Option<&str>) -> Vec<(Vec<TaskId>, SandboxFailure)> {
     let ToExecutor::Launch { tasks, group } = message else { return Vec::new() };
-    let members = if *group { tasks.as_slice() } else { &[] };
-    let mut failures: Vec<Option<String>> = tasks.iter().map(|launch| make_one(launch, members, user).err()).collect();
-    if let Some(first) = failures.iter().flatten().next().filter(|_| *group).cloned() {
-        failures.fill(Some(first));
+    if *group {
+        let failure = tasks.iter().find_map(|launch| make_one(launch, tasks, user).err());
+        let of_all = |failure| (tasks.drain(..).map(|launch| launch.task.id.clone()).collect(), failure);
+        return Vec::from_iter(failure.map(of_all));
     }
-    let mut updates = Vec::new();
-    for (launch, failure) in std::mem::take(tasks).into_iter().zip(failures) {
-        let Some(why) = failure else {
-            tasks.push(launch);
-            continue;
-        };
-        let status = TaskStatus::new(launch.task.id.clone(), TaskState::Failed, Source::Agent, Wall(0));
-        // The executor may have reported on the task before it reconnected, so no number is known to be new but the last.
-        updates.push(NumberedStatus { number: u64::MAX, status: status.because(Reason::ContainerLaunchFailed, why) });
-    }
-    updates
+    let mut failed = Vec::new();
+    tasks.retain(|launch| {
+        make_one(launch, &[], user).map_err(|failure| failed.push((vec![launch.task.id.clone()], failure))).is_ok()
+    });
+    failed
 }
 
 /// Most tasks never use their sandbox, so only one that would lack a volume or a shared directory fails.
-fn make_one(launch: &TaskLaunch, group: &[TaskLaunch], user: Option<&str>) -> Result<(), String> {
-    let Err(error) = make_for_executor(launch, group, user) else { return Ok(()) };
-    let why = proffer_client::exit::chain(&error);
-    warn!(task = %launch.task.id, why, "a custom executor's task has no sandbox");
+fn make_one(launch: &TaskLaunch, group: &[TaskLaunch], user: Option<&str>) -> Result<(), SandboxFailure> {
+    let Err(failure) = make_for_executor(launch, group, user) else { return Ok(()) };
+    warn!(task = %launch.task.id, why = failure.message, "a custom executor's task has no sandbox");
     let directories = &launch.task.command.directories;
     if directories.iter().all(|directory| matches!(directory.source, DirectorySource::Host(_))) {
         Ok(())
     } else {
-        Err(why)
+        Err(failure)
     }
 }

@@ -157,11 +157,19 @@ impl Agent {
         }
     }
 
-    pub(crate) fn on_executor_exited(&mut self, framework: &FrameworkId, id: &ExecutorId, token: &str, message: &str) {
+    pub(crate) fn on_executor_exited(
+        &mut self,
+        framework: &FrameworkId,
+        id: &ExecutorId,
+        token: &str,
+        message: &str,
+        is_success: bool,
+    ) {
         let Some(executor) = self.frameworks.change_executor(framework, id) else { return };
         if executor.token != token || executor.phase == Phase::RestartBackoff {
             return;
         }
+        executor.has_succeeded = is_success;
         if executor.any_connection().is_some() {
             // What it said last may still be on its way; the end of its connection comes after that.
             executor.exited = Some(message.to_owned());
@@ -218,11 +226,14 @@ impl Agent {
             self.close_executor(connection, crate::ExecutorCloseReason::Replaced);
         }
         let Some(executor) = self.frameworks.change_executor(framework, id) else { return };
-        executor.connected_at = None;
+        let was_connected = executor.connected_at.take().is_some();
         executor.exited = None;
         executor.restarts = if was_stable || expected { 1 } else { executor.restarts + 1 };
         let fault = executor.fault.take();
         if !executor.is_built_in() {
+            if was_connected {
+                self.drop_unstarted(framework, id, message);
+            }
             self.end_with_tasks(framework, id, fault, message);
             return;
         }

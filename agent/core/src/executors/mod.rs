@@ -1,6 +1,7 @@
 //! The table of executors.
 
 mod connections;
+mod custom;
 mod lifecycle;
 
 use crate::{ConnectionId, effect::ExecutorView, journal::fact::ExecutorStart, timers::TimerKey};
@@ -49,6 +50,10 @@ pub(crate) struct Executor {
     /// How its process ended, while what it said last is still on its way.
     pub(crate) exited: Option<String>,
     pub(crate) connected_at: Option<Monotonic>,
+    /// Whether it has reported the end of a task.
+    pub(crate) has_ended_task: bool,
+    /// Whether its process has exited with 0.
+    pub(crate) has_succeeded: bool,
 }
 
 impl Executor {
@@ -68,6 +73,8 @@ impl Executor {
             fault: None,
             exited: None,
             connected_at: None,
+            has_ended_task: false,
+            has_succeeded: false,
         }
     }
 

@@ -72,6 +72,10 @@ impl Agent {
     ) -> Option<TaskStatus> {
         let twice = self.breaks(Switch::TakeUpdatesTwice);
         let task = self.frameworks.task(key)?;
+        // A new start of the built-in executor finds no trace of a container that somebody has removed.
+        if executor.is_built_in() && status.state == TaskState::Dropped && !task.latest.state.may_become(status.state) {
+            status.state = TaskState::Failed;
+        }
         let repeated = number <= task.number && !twice;
         let meant =
             task.executor == *executor && may_report(status.state) && task.latest.state.may_become(status.state);
@@ -172,6 +176,7 @@ impl Agent {
         }
         if let Some(executor) = self.frameworks.change_executor(&key.framework, &executor) {
             executor.tasks.remove(&key.task);
+            executor.has_ended_task |= number > 0;
         }
     }
 

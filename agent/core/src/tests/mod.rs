@@ -3,6 +3,7 @@
 mod conditions;
 mod controls;
 mod cores;
+mod custom_executors;
 mod executors;
 mod gpus;
 mod launches;

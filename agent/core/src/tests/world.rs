@@ -271,10 +271,14 @@ impl World {
     }
 
     pub(crate) fn exit(&mut self, executor: &str) {
+        self.exit_with(executor, 1);
+    }
+
+    pub(crate) fn exit_with(&mut self, executor: &str, code: i32) {
         let token = self.token(executor);
         let executor = ExecutorId::new(executor).unwrap();
-        let message = "exited with 1".to_owned();
-        self.give(Input::ExecutorExited { framework: framework(), executor, token, message });
+        let message = format!("exited with {code}");
+        self.give(Input::ExecutorExited { framework: framework(), executor, token, message, is_success: code == 0 });
     }
 
     /// An earlier run of the agent did not come to start the executor.

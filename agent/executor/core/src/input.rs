@@ -121,7 +121,9 @@ pub enum Adoption {
         ran: Duration,
     },
     Exited(Exit),
-    /// There is no trace of it; for people.
+    /// It has not run.
+    Unstarted,
+    /// It may have run, but there is no trace of it; for people.
     Lost(String),
 }
 

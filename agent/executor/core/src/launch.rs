@@ -184,6 +184,11 @@ impl Executor {
         match adoption {
             Adoption::Running { container, ran } => self.on_running(id, container, ran),
             Adoption::Exited(exit) => self.on_exited(id, exit),
+            Adoption::Unstarted => {
+                let dropped = self.tasks.get(id).map(|task| status(task, TaskState::Dropped, self.now.wall));
+                let why = "its executor ended, and nothing of the task was found";
+                dropped.into_iter().for_each(|status| self.end(id, status.because(Reason::ExecutorTerminated, why)));
+            }
             Adoption::Lost(message) => self.fail(id, Reason::ExecutorTerminated, message),
         }
     }

@@ -503,11 +503,13 @@ fn updates_are_sent_again_until_acknowledged() {
 #[test]
 fn an_adopted_task_is_never_started() {
     let mut world = World::new();
-    world.launch(&[task("runs"), task("over"), task("lost")], false, true);
+    world.launch(&[task("runs"), task("over"), task("lost"), task("new")], false, true);
     assert!(world.effects.iter().all(|effect| matches!(effect, Effect::Adopt(_))));
     world.give(Input::Adopted { task: id("runs"), adoption: running_for(0) });
     world.give(Input::Adopted { task: id("over"), adoption: Adoption::Exited(Exit::Code(0)) });
     world.give(Input::Adopted { task: id("lost"), adoption: Adoption::Lost("no trace".to_owned()) });
+    world.give(Input::Adopted { task: id("new"), adoption: Adoption::Unstarted });
+    assert_eq!(world.states("new"), [TaskState::Dropped]);
     assert_eq!(world.states("runs"), [TaskState::Running]);
     assert_eq!(world.states("over"), [TaskState::Finished]);
     assert_eq!((world.last("lost").state, world.last("lost").message.as_str()), (TaskState::Failed, "no trace"));

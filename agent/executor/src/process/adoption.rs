@@ -42,6 +42,8 @@ pub(crate) async fn adopt(client: &Client, launch: &TaskLaunch) -> (Adoption, Op
         }
         Some(Recorded::Exited(exited)) => return (Adoption::Exited(exit(&exited)), usage(&exited)),
         Some(Recorded::Failed(failed)) => Adoption::Lost(failed.message),
+        // The launcher creates this file before each process.
+        None if fs::exists(launch.sandbox.join("stdout")).is_ok_and(|exists| !exists) => Adoption::Unstarted,
         None => {
             let killed = kill_unrecorded(&launch.sandbox);
             let killed_note =

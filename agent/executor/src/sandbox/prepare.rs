@@ -4,8 +4,9 @@ use super::{Error, secret_files, staging, volumes};
 use crate::{
     fetch,
     sandbox::{self, Access},
+    start_failure::StartFailure,
 };
-use proto_types::{TaskInfo, executor_messages::TaskLaunch, task::DirectorySource};
+use proto_types::{ConditionKind, TaskInfo, executor_messages::TaskLaunch, task::DirectorySource};
 use std::{borrow::Cow, io, path::Path, sync::Arc};
 
 /// Fetches what a task needs into its sandbox. Until all is there nobody else gets at it; where something cannot be
@@ -29,9 +30,16 @@ pub(crate) async fn make_sandbox(launch: &Arc<TaskLaunch>, group: Vec<Arc<TaskLa
     blocking(launch, move |launch| make(stage(launch)?.as_ref(), &group, sandbox::make)).await.map(drop)
 }
 
+/// Why a custom executor's task has no sandbox.
+#[derive(Debug, Clone)]
+pub struct SandboxFailure {
+    pub message: String,
+    pub is_machine_fault: bool,
+}
+
 /// Makes the sandbox of a custom executor's task, with its volumes and shared directories. They belong to the executor's
 /// user, because the executor decides as whom and in which container the task runs.
-pub fn make_for_executor(launch: &TaskLaunch, group: &[TaskLaunch], user: Option<&str>) -> io::Result<()> {
+pub fn make_for_executor(launch: &TaskLaunch, group: &[TaskLaunch], user: Option<&str>) -> Result<(), SandboxFailure> {
     let as_process = |launch: &TaskLaunch| {
         let mut task = TaskInfo { container: None, ..TaskInfo::clone(&launch.task) };
         task.command.user = user.map(str::to_owned);
@@ -40,7 +48,10 @@ pub fn make_for_executor(launch: &TaskLaunch, group: &[TaskLaunch], user: Option
     };
     let owners: Vec<_> =
         group.iter().filter(|other| other.task.own_volumes().next().is_some()).map(as_process).collect();
-    make(&as_process(launch), &owners, sandbox::make).map(drop).map_err(io::Error::other)
+    make(&as_process(launch), &owners, sandbox::make).map(drop).map_err(|error| SandboxFailure {
+        message: proffer_client::exit::chain(&error),
+        is_machine_fault: error.condition() == Some(ConditionKind::CannotLaunch),
+    })
 }
 
 fn stage(launch: &TaskLaunch) -> Result<Cow<'_, TaskLaunch>, Error> {

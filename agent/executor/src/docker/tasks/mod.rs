@@ -165,7 +165,7 @@ impl Containers {
             };
             let adopted = |adoption| Input::Adopted { task: task.clone(), adoption };
             let input = match found {
-                None => adopted(Adoption::Lost("its executor ended before its container was created".to_owned())),
+                None => adopted(Adoption::Unstarted),
                 Some(found) => {
                     lock(&known).insert(task.clone(), Some(found.id.clone()));
                     if found.running {
@@ -178,6 +178,7 @@ impl Containers {
                         let _ = events.send(Event::Input(adopted(running))).await;
                         exited(&engine, &launch, &found.id, &events).await
                     } else {
+                        // The engine may still be carrying out the earlier executor's start.
                         let unknown = || Exit::Unknown("its container was created but never ran".to_owned());
                         let exit = found.exit.map_or_else(unknown, |exit| exit_of(&launch, &exit, false));
                         adopted(Adoption::Exited(exit))

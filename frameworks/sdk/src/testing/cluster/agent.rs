@@ -94,7 +94,13 @@ impl Agent {
             if executor.has_exited {
                 let Identity { framework, executor, token, .. } = executor.identity.clone();
                 inputs.push_back(Input::ExecutorClosed { connection });
-                inputs.push_back(Input::ExecutorExited { framework, executor, token, message: "it exited".to_owned() });
+                inputs.push_back(Input::ExecutorExited {
+                    framework,
+                    executor,
+                    token,
+                    message: "it exited".to_owned(),
+                    is_success: false,
+                });
             }
             !executor.has_exited
         });

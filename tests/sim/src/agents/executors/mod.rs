@@ -167,7 +167,7 @@ impl World {
     ) {
         if self.machine(index).find(&framework, &executor, &token).is_none() {
             let message = "it was not there any more".to_owned();
-            self.give_agent(index, Input::ExecutorExited { framework, executor, token, message });
+            self.give_agent(index, Input::ExecutorExited { framework, executor, token, message, is_success: false });
         }
     }
 
@@ -182,7 +182,10 @@ impl World {
             Some(id) => self.end_process(index, id, "it was killed"),
             None => {
                 let message = "it was not there any more".to_owned();
-                self.give_agent(index, Input::ExecutorExited { framework, executor, token, message });
+                self.give_agent(
+                    index,
+                    Input::ExecutorExited { framework, executor, token, message, is_success: false },
+                );
             }
         }
     }
@@ -375,7 +378,7 @@ impl World {
         let Some((life, framework, executor, token)) = self.dead_executors.remove(&id) else { return };
         // An agent that was started since finds out when it looks for its executors.
         if self.agent(index).life == life {
-            self.give_agent(index, Input::ExecutorExited { framework, executor, token, message });
+            self.give_agent(index, Input::ExecutorExited { framework, executor, token, message, is_success: false });
         }
     }
 

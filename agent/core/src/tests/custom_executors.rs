@@ -1,0 +1,77 @@
+//! Custom executors that end while tasks arrive.
+
+use super::world::{World, custom, id, status, task};
+use crate::{ConnectionId, Input};
+use proto_types::TaskState::{Dropped, Finished, Running};
+
+fn launch(world: &mut World, executor_needs: &str, name: &str) {
+    world.launch_on(Some(custom("mine", executor_needs)), &[task(name, "cpus:1")], false);
+}
+
+/// A custom executor that has finished its only task.
+fn idle() -> (World, ConnectionId) {
+    let mut world = World::new();
+    launch(&mut world, "cpus:1", "first");
+    let connection = world.attach("mine", &[], vec![]);
+    world.report(connection, 1, status("first", Finished));
+    world.acknowledge("first", 1);
+    world.done();
+    (world, connection)
+}
+
+fn exit(world: &mut World, connection: ConnectionId, code: i32) -> Vec<String> {
+    world.done();
+    world.give(Input::ExecutorClosed { connection });
+    world.exit_with("mine", code);
+    world.done()
+}
+
+#[test]
+fn a_task_that_a_stopping_executor_has_missed_is_dropped() {
+    for (code, expected) in
+        [(0, "master: a#1 DROPPED ExecutorTerminated"), (1, "master: a#1 FAILED ExecutorTerminated")]
+    {
+        let (mut world, connection) = idle();
+        launch(&mut world, "cpus:1", "a");
+        assert_eq!(exit(&mut world, connection, code), [expected, "master: executor mine exited"]);
+    }
+}
+
+#[test]
+fn an_executor_that_never_serves_a_task_makes_it_fail() {
+    let mut world = World::new();
+    launch(&mut world, "cpus:1", "a");
+    let connection = world.attach("mine", &[], vec![]);
+    assert_eq!(exit(&mut world, connection, 0)[0], "master: a#1 FAILED ExecutorTerminated");
+}
+
+#[test]
+fn a_task_that_waits_for_a_lost_connection_is_dropped_after_a_crash_too() {
+    let (mut world, connection) = idle();
+    world.give(Input::ExecutorClosed { connection });
+    launch(&mut world, "cpus:1", "a");
+    assert_eq!(exit(&mut world, connection, 1)[0], "master: a#1 DROPPED ExecutorTerminated");
+}
+
+#[test]
+fn a_task_that_has_run_is_never_dropped() {
+    let mut world = World::new();
+    world.launch(&[task("a", "cpus:1")]);
+    let connection = world.attach("built-in", &[], vec![]);
+    world.report(connection, 1, status("a", Running));
+    world.done();
+    world.report(connection, 2, status("a", Dropped));
+    assert_eq!(world.done()[0], "master: a#2 FAILED");
+}
+
+#[test]
+fn only_a_machines_fault_with_a_sandbox_keeps_work_away() {
+    for is_machine_fault in [false, true] {
+        let (mut world, connection) = idle();
+        launch(&mut world, "cpus:1", "a");
+        let (tasks, message) = (vec![id("a")], "no space left".to_owned());
+        world.give(Input::SandboxesFailed { connection, tasks, message, is_machine_fault });
+        assert!(world.done().iter().any(|line| line.starts_with("master: a#1 FAILED ContainerLaunchFailed")));
+        assert_eq!(world.agent.conditions.list().len(), usize::from(is_machine_fault));
+    }
+}
