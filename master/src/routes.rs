@@ -10,7 +10,7 @@ macro_rules! call {
     };
 }
 
-const SCHEDULERS: [Route; 15] = [
+const SCHEDULERS: [Route; 16] = [
     // The handler checks the roles, so that a refusal can name them.
     call!("Scheduler", "Subscribe", Caller).changes("subscribe framework").stream(),
     call!("Scheduler", "Accept", Framework).changes("launch tasks"),
@@ -22,6 +22,7 @@ const SCHEDULERS: [Route; 15] = [
     call!("Scheduler", "Acknowledge", Framework),
     call!("Scheduler", "Reconcile", Framework),
     call!("Scheduler", "SendMessage", Framework),
+    call!("Scheduler", "ShutdownExecutor", Framework).changes("shut down executor"),
     call!("Scheduler", "Reserve", Framework).changes("reserve"),
     call!("Scheduler", "Unreserve", Framework).changes("unreserve"),
     call!("Scheduler", "UpdateFramework", Framework).changes("change framework"),

@@ -110,6 +110,7 @@ impl Agent {
                 self.pong();
             }
             ToAgent::ShutdownFramework(framework) => self.on_shutdown_framework(&framework, FrameworkState::ShutDown),
+            ToAgent::ShutdownExecutor(framework, executor) => self.on_shutdown_executor(&framework, &executor),
             ToAgent::Message(message) => self.on_message_for_executor(message),
             ToAgent::ControlTask(framework, control) => self.on_control_task(&framework, control),
             ToAgent::WipeVolumes(volumes) => self.on_wipe(volumes),
@@ -269,6 +270,7 @@ impl Agent {
         let link = self.link.take()?;
         self.timers.cancel(link.timer);
         self.forget_chains();
+        self.forget_held_launches();
         self.touched = true;
         Some(link.id)
     }

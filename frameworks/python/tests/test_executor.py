@@ -191,6 +191,25 @@ def test_stop_waits_for_running_tasks(open_cluster):
         assert "launch a group=True" in client.evidence()
 
 
+def test_a_scheduler_replaces_its_idle_executor_and_shuts_it_down(open_cluster):
+    with subscribed(open_cluster, "plain") as client:
+        client.begin(task("old", b"wait"))
+        old = client.reaches("old", TaskState.RUNNING).labels["pid"]
+        command = [sys.executable, str(PROGRAM), "async", str(client.directory)]
+        client.executor = proffer.ExecutorInfo("scripted", command, cpus=0.1, mem=256)
+        client.begin(task("early", b"wait"))
+        assert client.rejections.get(timeout=60).kind is proffer.RejectionKind.CONFLICT
+        client.kill("old")
+        client.reaches("old", TaskState.KILLED)
+
+        client.begin(task("new", b"wait"))
+        new = client.reaches("new", TaskState.RUNNING).labels["pid"]
+        assert new != old and not Path("/proc", old).exists()
+        assert client.shutdown_executor(client.agent_id, "scripted").result(60)
+        client.reaches("new", TaskState.KILLED)
+        until("the executor has ended", lambda: not Path("/proc", new).exists())
+
+
 def test_tasks_get_their_sandbox_and_a_volume_that_outlives_them(start_cluster):
     cluster = start_cluster(resources="cpus:2;mem:1024;disk:100")
     client = Client(cluster, "plain")

@@ -1,6 +1,10 @@
 //! What a handler may do.
 
-use crate::{Acceptance, Handle, TaskInfo, timers::Timers};
+use crate::{
+    Acceptance, Handle, TaskInfo,
+    handlers::{RESERVE_TICKET, SHUTDOWN_TICKET, UNRESERVE_TICKET},
+    timers::Timers,
+};
 use framework_core::{Question, Ticket, UserCall};
 use proto_types::{
     AgentId, ExecutorId, Filters, FrameworkInfo, KillPolicy, Offer, OfferId, Role, TaskId, TaskStatus,
@@ -141,6 +145,24 @@ impl Context<'_> {
     pub fn send_message(&mut self, agent: AgentId, executor: ExecutorId, data: Vec<u8>) {
         // Nobody waits for the answer.
         self.calls.push(UserCall::Ask { ticket: Ticket(0), question: Question::Message { agent, executor, data } });
+    }
+
+    /// Shuts a custom executor down, like [`Handle::shutdown_executor`]. A refusal arrives in [`crate::Scheduler::refused`].
+    pub fn shutdown_executor(&mut self, agent: AgentId, executor: ExecutorId) {
+        self.calls
+            .push(UserCall::Ask { ticket: SHUTDOWN_TICKET, question: Question::ShutdownExecutor { agent, executor } });
+    }
+
+    /// Reserves resources, like [`Handle::reserve`]. A refusal arrives in [`crate::Scheduler::refused`].
+    pub fn reserve(&mut self, agent: AgentId, reservation: crate::ReservationInfo) {
+        let question = Question::Reserve { agent, reservation: Box::new(reservation) };
+        self.calls.push(UserCall::Ask { ticket: RESERVE_TICKET, question });
+    }
+
+    /// Releases a reservation and deletes the data on its volumes. A refusal arrives in [`crate::Scheduler::refused`].
+    pub fn unreserve(&mut self, agent: AgentId, reservation: crate::ReservationId) {
+        self.calls
+            .push(UserCall::Ask { ticket: UNRESERVE_TICKET, question: Question::Unreserve { agent, reservation } });
     }
 
     /// Changes a running task. It is for the built-in frameworks, and may change in any release.

@@ -169,7 +169,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
                     }
                 }
                 Effect::Deliver(notice) => self.handlers.deliver(self.scheduler, notice),
-                Effect::Answer { ticket, result } => self.handlers.answer(ticket, result),
+                Effect::Answer { ticket, result } => self.handlers.answer(self.scheduler, ticket, result),
                 Effect::Keep { framework, cluster } => {
                     if let Some(id_store) = &self.id_store {
                         id_store.write(&Identity { framework, cluster, incarnation: self.incarnation }).await?;

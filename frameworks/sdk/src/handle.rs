@@ -81,6 +81,16 @@ impl Handle {
         Ok(matches!(reply, Reply::Sent(true)))
     }
 
+    /// Shuts a custom executor down with its tasks, and returns whether its agent was connected. The driver calls
+    /// [`crate::Scheduler::failure`] when the executor has ended. The next launch starts it again.
+    ///
+    /// # Errors
+    /// The master or the agent is older than 0.5, the call was lost, or the driver has stopped.
+    pub async fn shutdown_executor(&self, agent: AgentId, executor: ExecutorId) -> Result<bool, Unanswered> {
+        let reply = self.ask(Question::ShutdownExecutor { agent, executor }).await?;
+        Ok(matches!(reply, Reply::Sent(true)))
+    }
+
     /// Reserves an agent's resources for one of the framework's roles. The resources must be free or on offer to this
     /// framework. They then arrive in new offers, marked with the reservation's id. If the id exists, this updates that
     /// reservation.

@@ -13,6 +13,11 @@ use tokio::sync::oneshot;
 /// The ticket of the question whether the next task of a [`crate::TaskQueue`] can ever run.
 pub(crate) const QUEUE_TICKET: Ticket = Ticket(u64::MAX);
 
+/// The tickets of a [`Context`]'s calls whose refusals go to [`Scheduler::refused`].
+pub(crate) const RESERVE_TICKET: Ticket = Ticket(u64::MAX - 1);
+pub(crate) const UNRESERVE_TICKET: Ticket = Ticket(u64::MAX - 2);
+pub(crate) const SHUTDOWN_TICKET: Ticket = Ticket(u64::MAX - 3);
+
 #[derive(Debug)]
 pub(crate) struct Handlers {
     pub(crate) handle: Handle,
@@ -99,16 +104,30 @@ impl Handlers {
         }
     }
 
-    pub(crate) fn answer(&mut self, ticket: Ticket, result: Result<Reply, Unanswered>) {
+    pub(crate) fn answer(&mut self, scheduler: &mut impl Scheduler, ticket: Ticket, result: Result<Reply, Unanswered>) {
         if let Some(answer) = self.answers.remove(&ticket) {
             // Whoever asked may have gone.
             let _ = answer.send(result);
-        } else if let (QUEUE_TICKET, Ok(Reply::Explanation(explanation)), Some(task)) =
-            (ticket, result, &self.queue_head)
-        {
-            for reason in explanation.reasons.iter().filter(|reason| reason.code == "impossible") {
-                crate::scheduler::warn(&format!("task {task} holds up the queue, because it {}", reason.message));
-            }
+            return;
+        }
+        let call = match ticket {
+            QUEUE_TICKET => return self.warn_of_queue_head(result),
+            RESERVE_TICKET => "Reserve",
+            UNRESERVE_TICKET => "Unreserve",
+            SHUTDOWN_TICKET => "ShutdownExecutor",
+            _ => return,
+        };
+        match result {
+            Err(Unanswered::Refused(refusal)) => self.deliver(scheduler, SchedulerEvent::Refused { call, refusal }),
+            Err(Unanswered::Lost(why)) => crate::scheduler::warn(&format!("the call {call} may be lost: {why}")),
+            _ => {}
+        }
+    }
+
+    fn warn_of_queue_head(&self, result: Result<Reply, Unanswered>) {
+        let (Ok(Reply::Explanation(explanation)), Some(task)) = (result, &self.queue_head) else { return };
+        for reason in explanation.reasons.iter().filter(|reason| reason.code == "impossible") {
+            crate::scheduler::warn(&format!("task {task} holds up the queue, because it {}", reason.message));
         }
     }
 

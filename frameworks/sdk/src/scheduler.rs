@@ -62,7 +62,7 @@ pub trait Scheduler: Send {
     /// new attributes. The driver only calls this with [`crate::Builder::drain_policy`].
     fn agent_notices(&mut self, context: &mut Context<'_>, notices: AgentNotices) {}
 
-    /// The master refused a whole call. This indicates a bug in the scheduler.
+    /// The master refused a whole call. Unless it is a conflict, this indicates a bug in the scheduler.
     fn refused(&mut self, context: &mut Context<'_>, call: &'static str, refusal: Refusal) {
         warn(&format!("the master refused the call {call}: {refusal}"));
     }

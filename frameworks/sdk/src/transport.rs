@@ -89,6 +89,7 @@ async fn make(mut client: SchedulerServiceClient<Channel>, request: Request) -> 
         Request::Acknowledge(request) => Reply::try_from(client.acknowledge(request).await?.into_inner()),
         Request::Reconcile(request) => Reply::try_from(client.reconcile(request).await?.into_inner()),
         Request::SendMessage(request) => Reply::try_from(client.send_message(request).await?.into_inner()),
+        Request::ShutdownExecutor(request) => Reply::try_from(client.shutdown_executor(request).await?.into_inner()),
         Request::Reserve(request) => Reply::try_from(client.reserve(request).await?.into_inner()),
         Request::Unreserve(request) => Reply::try_from(client.unreserve(request).await?.into_inner()),
         Request::UpdateFramework(request) => Reply::try_from(client.update_framework(request).await?.into_inner()),

@@ -68,6 +68,7 @@ impl Item for LinkMessage {
                 | ToAgent::Refused { .. }
                 | ToAgent::Ping(_)
                 | ToAgent::ControlTask(..)
+                | ToAgent::ShutdownExecutor(..)
                 | ToAgent::ShutdownFramework(_),
             )
             | Self::OpenData(_)

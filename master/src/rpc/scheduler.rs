@@ -82,6 +82,9 @@ impl SchedulerHandler {
             Call::Reserve { agent, reservation } => {
                 caller.set_audit_object(format_args!("{} on {agent}", reservation.id))
             }
+            Call::ShutdownExecutor { agent, executor } => {
+                caller.set_audit_object(format_args!("{executor} on {agent}"))
+            }
             Call::Unreserve { agent, reservation } => caller.set_audit_object(format_args!("{reservation} on {agent}")),
             Call::UpdateFramework { framework, .. } => {
                 caller.set_audit_object(format_args!("{} in session {session}", framework.name));
@@ -186,6 +189,13 @@ impl SchedulerService for SchedulerHandler {
         &self,
         request: Request<v1::SendMessageRequest>,
     ) -> Result<Response<v1::SendMessageResponse>, Status> {
+        self.call(request).await
+    }
+
+    async fn shutdown_executor(
+        &self,
+        request: Request<v1::ShutdownExecutorRequest>,
+    ) -> Result<Response<v1::ShutdownExecutorResponse>, Status> {
         self.call(request).await
     }
 

@@ -21,6 +21,7 @@ fn number(capability: Capability) -> i32 {
         Capability::SwitchesUsers => v1::Capability::SwitchesUsers,
         Capability::PrivateTmp => v1::Capability::PrivateTmp,
         Capability::UserLookups => v1::Capability::UserLookups,
+        Capability::ExecutorShutdown => v1::Capability::ExecutorShutdown,
     })
 }
 

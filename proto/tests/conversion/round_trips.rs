@@ -39,6 +39,7 @@ fn heard(request: Request) -> (SessionId, Call) {
         Request::Acknowledge(wire) => sent(&wire).try_into(),
         Request::Reconcile(wire) => sent(&wire).try_into(),
         Request::SendMessage(wire) => sent(&wire).try_into(),
+        Request::ShutdownExecutor(wire) => sent(&wire).try_into(),
         Request::Reserve(wire) => sent(&wire).try_into(),
         Request::Unreserve(wire) => sent(&wire).try_into(),
         Request::UpdateFramework(wire) => sent(&wire).try_into(),

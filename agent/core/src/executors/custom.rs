@@ -1,11 +1,72 @@
-//! Ends the tasks that a custom executor never got.
+//! Shuts custom executors down, replaces them, and ends the tasks that they never got.
 
-use crate::{Agent, ConnectionId, frameworks::FrameworkState, tasks::Delivery};
-use proto_types::{ExecutorId, FrameworkId, TaskId, TaskKey, TaskState, status::Reason};
+use crate::{Agent, ConnectionId, executors::Phase, frameworks::FrameworkState, tasks::Delivery};
+use proto_types::{ExecutorId, FrameworkId, KillPolicy, TaskId, TaskKey, TaskState, link::AgentLaunch, status::Reason};
 
 impl Agent {
     fn takes_launches(&self, framework: &FrameworkId) -> bool {
         !self.ending && self.frameworks.all.get(framework).is_none_or(|known| known.state == FrameworkState::Active)
+    }
+
+    pub(crate) fn on_shutdown_executor(&mut self, framework: &FrameworkId, id: &ExecutorId) {
+        let Some(executor) = self.frameworks.executor(framework, id).filter(|one| !one.is_built_in()) else { return };
+        let held = executor.held.iter().flat_map(|order| &order.launch.tasks);
+        let held: Vec<_> = held.map(|task| TaskKey { framework: framework.clone(), task: task.id.clone() }).collect();
+        for key in held.into_iter().chain(self.tasks_of(framework, id)) {
+            self.kill(&key, KillPolicy::UNDRAINED, Reason::TaskKilledDuringLaunch);
+        }
+        self.shut_down_executor(framework, id);
+    }
+
+    /// Keeps a launch until its executor has ended, if that is ending, or is idle and outdated. Returns any other launch.
+    pub(crate) fn hold_for_next_executor(&mut self, order: AgentLaunch) -> Option<AgentLaunch> {
+        let wanted = order.launch.executor.as_ref().filter(|wanted| !wanted.id.is_built_in());
+        let Some(wanted) = wanted.filter(|_| self.takes_launches(&order.framework)) else { return Some(order) };
+        let Some(present) = self.frameworks.executor(&order.framework, &wanted.id) else { return Some(order) };
+        let is_ending = present.exited.is_some() || matches!(present.phase, Phase::ShuttingDown(_) | Phase::Killing);
+        if !is_ending {
+            if !present.tasks.is_empty() || present.info == *wanted {
+                return Some(order);
+            }
+            self.shut_down_executor(&order.framework, &wanted.id);
+        }
+        self.frameworks.change_executor(&order.framework, &wanted.id)?.held.push(order);
+        None
+    }
+
+    /// Reports a task of a held launch as killed, with its group. Returns false if this is none.
+    pub(crate) fn kill_held(&mut self, key: &TaskKey, reason: Reason, message: &str) -> bool {
+        let Some(known) = self.frameworks.all.get_mut(&key.framework) else { return false };
+        let mut killed = Vec::new();
+        for (id, executor) in &mut known.executors {
+            for AgentLaunch { role, launch, .. } in &mut executor.held {
+                let ends_all = launch.group && launch.tasks.iter().any(|task| task.id == key.task);
+                let tasks = launch.tasks.extract_if(.., |task| ends_all || task.id == key.task);
+                killed.extend(tasks.map(|task| (task.id.clone(), id.clone(), role.clone())));
+            }
+            executor.held.retain(|order| !order.launch.tasks.is_empty());
+        }
+        for (task, executor, role) in &killed {
+            let key = TaskKey { framework: key.framework.clone(), task: task.clone() };
+            self.report_not_launched(&key, executor, role, TaskState::Killed, reason, message);
+        }
+        !killed.is_empty()
+    }
+
+    /// The next registration lacks their tasks, so these must not start afterwards.
+    pub(crate) fn forget_held_launches(&mut self) {
+        let executors = self.frameworks.all.values_mut().flat_map(|known| known.executors.values_mut());
+        executors.for_each(|executor| executor.held.clear());
+    }
+
+    /// Takes the launches that can start after this executor's end. The others are refused while their framework is known.
+    pub(super) fn take_held_launches(&mut self, framework: &FrameworkId, id: &ExecutorId) -> Vec<AgentLaunch> {
+        let Some(executor) = self.frameworks.change_executor(framework, id) else { return Vec::new() };
+        let mut held = std::mem::take(&mut executor.held);
+        if !self.takes_launches(framework) {
+            held.drain(..).for_each(|order| self.launch(order));
+        }
+        held
     }
 
     /// An executor that stops when it is idle can miss a launch. After a crash, or if it never served a task, it may
@@ -20,7 +81,7 @@ impl Agent {
         for key in self.tasks_of(framework, id) {
             let Some(task) = self.frameworks.task(&key) else { continue };
             let is_missed = has_stopped && task.delivery == Delivery::Sent && task.latest.state == TaskState::Staging;
-            if is_missed || task.delivery == Delivery::Queued {
+            if is_missed && task.kill.is_none() || task.delivery == Delivery::Queued {
                 self.make_update(&key, TaskState::Dropped, Reason::ExecutorTerminated, &why);
             }
         }

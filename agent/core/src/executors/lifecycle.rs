@@ -298,15 +298,17 @@ impl Agent {
             None => (TaskState::Failed, Reason::ExecutorTerminated, format!("the executor ended: {message}")),
         };
         for key in self.tasks_of(framework, id) {
-            // Why the executor was destroyed: those that it should have ended are ended as they should.
-            let overdue = reason == Reason::ExecutorTerminated && self.is_overdue(&key);
-            self.make_update(&key, if overdue { TaskState::Killed } else { state }, reason, &why);
+            let is_killed = self.frameworks.task(&key).is_some_and(|task| task.kill.is_some());
+            let is_killed = is_killed && reason == Reason::ExecutorTerminated;
+            self.make_update(&key, if is_killed { TaskState::Killed } else { state }, reason, &why);
         }
+        let held = self.take_held_launches(framework, id);
         self.remove_executor(framework, id);
         if !id.is_built_in() && framework_state != FrameworkState::Abandoned {
             let (framework, executor, message) = (framework.clone(), id.clone(), message.to_owned());
             self.send_to_master(None, FromAgent::ExecutorExited { framework, executor, message });
         }
+        held.into_iter().for_each(|order| self.launch(order));
     }
 
     fn remove_executor(&mut self, framework: &FrameworkId, id: &ExecutorId) {

@@ -54,6 +54,8 @@ pub(crate) struct Executor {
     pub(crate) has_ended_task: bool,
     /// Whether its process has exited with 0.
     pub(crate) has_succeeded: bool,
+    /// The launches that wait for its end, and then start it again. The journal does not have them.
+    pub(crate) held: Vec<proto_types::link::AgentLaunch>,
 }
 
 impl Executor {
@@ -75,6 +77,7 @@ impl Executor {
             connected_at: None,
             has_ended_task: false,
             has_succeeded: false,
+            held: Vec::new(),
         }
     }
 

@@ -101,16 +101,12 @@ impl Agent {
         self.kill_executor(&key.framework, &id, Some((Reason::ExecutorTerminated, message)));
     }
 
-    /// Whether the task should have been ended by now.
-    pub(crate) fn is_overdue(&self, key: &TaskKey) -> bool {
-        let limit = self.frameworks.task(key).and_then(|task| task.kill_limit);
-        limit.is_some_and(|limit| limit.due() <= self.now.monotonic)
-    }
-
     /// Notes the kill. Says on which connection the task's executor is to be notified now.
     pub(crate) fn kill(&mut self, key: &TaskKey, policy: KillPolicy, reason: Reason) -> Option<ConnectionId> {
         let Some(task) = self.frameworks.task(key) else {
-            if !self.end_successor(key, TaskState::Killed, reason, KILLED_EARLY) {
+            if !self.end_successor(key, TaskState::Killed, reason, KILLED_EARLY)
+                && !self.kill_held(key, reason, KILLED_EARLY)
+            {
                 self.report_missing(key);
             }
             return None;

@@ -2,7 +2,7 @@
 
 use crate::{
     Agent, ConnectionId,
-    executors::{Executor, Phase, built_in},
+    executors::{Executor, built_in},
     frameworks::FrameworkState,
     journal::fact::{Fact, LaunchRecord},
     message_size,
@@ -29,7 +29,7 @@ struct Refusal {
 
 impl Agent {
     pub(crate) fn launch(&mut self, launch: AgentLaunch) {
-        let AgentLaunch { framework, user, role, launch } = launch;
+        let Some(AgentLaunch { framework, user, role, launch }) = self.hold_for_next_executor(launch) else { return };
         let executor = launch.executor.unwrap_or_else(built_in);
         let total = launch.tasks.len();
         let new = self.filter_new_tasks(&framework, &executor.id, &role, launch.tasks);
@@ -116,11 +116,6 @@ impl Agent {
                 reason: Reason::TaskInvalid,
                 message: format!("executor {} already runs here with a different definition", executor.id),
             }),
-            Some(present)
-                if !present.is_built_in() && matches!(present.phase, Phase::ShuttingDown(_) | Phase::Killing) =>
-            {
-                dropped(Reason::ExecutorTerminated, "the executor is ending")
-            }
             _ => Ok(()),
         }
     }

@@ -1,8 +1,11 @@
 //! Custom executors that end while tasks arrive.
 
-use super::world::{World, custom, id, status, task};
+use super::world::{World, custom, framework, id, status, task};
 use crate::{ConnectionId, Input};
-use proto_types::TaskState::{Dropped, Finished, Running};
+use proto_types::{
+    TaskState::{Dropped, Finished, Running},
+    link::ToAgent,
+};
 
 fn launch(world: &mut World, executor_needs: &str, name: &str) {
     world.launch_on(Some(custom("mine", executor_needs)), &[task(name, "cpus:1")], false);
@@ -35,6 +38,14 @@ fn a_task_that_a_stopping_executor_has_missed_is_dropped() {
         launch(&mut world, "cpus:1", "a");
         assert_eq!(exit(&mut world, connection, code), [expected, "master: executor mine exited"]);
     }
+}
+
+#[test]
+fn a_task_that_was_to_be_killed_is_not_dropped() {
+    let (mut world, connection) = idle();
+    launch(&mut world, "cpus:1", "a");
+    world.kill("a");
+    assert_eq!(exit(&mut world, connection, 0)[0], "master: a#1 KILLED ExecutorTerminated");
 }
 
 #[test]
@@ -74,4 +85,43 @@ fn only_a_machines_fault_with_a_sandbox_keeps_work_away() {
         assert!(world.done().iter().any(|line| line.starts_with("master: a#1 FAILED ContainerLaunchFailed")));
         assert_eq!(world.agent.conditions.list().len(), usize::from(is_machine_fault));
     }
+}
+
+#[test]
+fn an_idle_executor_with_another_description_is_replaced() {
+    let (mut world, connection) = idle();
+    launch(&mut world, "cpus:2", "a");
+    launch(&mut world, "cpus:2", "b");
+    assert_eq!(world.done(), ["executor: shutdown"]);
+    world.kill("b");
+    assert_eq!(world.done(), ["master: b#1 KILLED TaskKilledDuringLaunch"]);
+    assert_eq!(exit(&mut world, connection, 0), ["master: executor mine exited", "machine: start mine"]);
+    world.attach("mine", &[], vec![]);
+    assert_eq!(world.done(), ["executor: subscribed", "executor: launch a"]);
+}
+
+#[test]
+fn a_held_launch_starts_nothing_after_its_link_or_its_framework_has_ended() {
+    let ends: [fn(&mut World); 2] = [World::close_link, |world| world.master(ToAgent::ShutdownFramework(framework()))];
+    for end in ends {
+        let (mut world, connection) = idle();
+        launch(&mut world, "cpus:2", "a");
+        end(&mut world);
+        exit(&mut world, connection, 0);
+        assert!(world.agent.is_idle());
+    }
+}
+
+#[test]
+fn an_executor_that_ignores_its_shutdown_is_killed_with_its_tasks() {
+    let (mut world, connection) = idle();
+    launch(&mut world, "cpus:1", "a");
+    world.report(connection, 1, status("a", Running));
+    world.acknowledge("a", 1);
+    world.master(ToAgent::ShutdownExecutor(framework(), "mine".parse().unwrap()));
+    launch(&mut world, "cpus:1", "next");
+    world.wait(10);
+    assert!(world.done().contains(&"machine: kill mine".to_owned()));
+    let expected = ["master: a#2 KILLED ExecutorTerminated", "master: executor mine exited", "machine: start mine"];
+    assert_eq!(exit(&mut world, connection, 1), expected);
 }

@@ -103,6 +103,7 @@ impl Outgoing {
                 | Self::Suppress(_)
                 | Self::UpdateFramework { .. }
                 | Self::SetDemands { is_barrier: true, .. }
+                | Self::Ask { question: Question::ShutdownExecutor { .. }, .. }
                 | Self::Teardown
         )
     }

@@ -134,6 +134,8 @@ pub enum Question {
     Message { agent: AgentId, executor: ExecutorId, data: Vec<u8> },
     /// Changes a running task of the built-in executor, at most once.
     ControlTask { agent: AgentId, control: TaskControl },
+    /// Shuts a custom executor down, at most once.
+    ShutdownExecutor { agent: AgentId, executor: ExecutorId },
     /// Reserves resources on an agent for one of the framework's roles.
     Reserve {
         agent: AgentId,
@@ -156,6 +158,7 @@ impl Question {
             Self::Explain(subject) => Call::Explain(subject),
             Self::Message { agent, executor, data } => Call::SendMessage { agent, executor, data },
             Self::ControlTask { agent, control } => Call::ControlTask { agent, control },
+            Self::ShutdownExecutor { agent, executor } => Call::ShutdownExecutor { agent, executor },
             Self::Reserve { agent, reservation } => Call::Reserve { agent, reservation },
             Self::Unreserve { agent, reservation } => Call::Unreserve { agent, reservation },
         }

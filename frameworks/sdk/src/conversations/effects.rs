@@ -39,7 +39,7 @@ fn call_line(call: CallId, request: Request) -> Line {
     }
     line_of! {
         Accept, Decline, Revive, Suppress, Kill, Acknowledge, Reconcile, SendMessage, Reserve, Unreserve, UpdateFramework,
-        Teardown, Explain, SetDemands
+        Teardown, Explain, SetDemands, ShutdownExecutor
     }
 }
 

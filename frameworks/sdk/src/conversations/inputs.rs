@@ -111,6 +111,7 @@ fn user_call(line: &Line) -> UserCall {
         Call::Reconcile { queries, .. } => UserCall::Reconcile(queries),
         Call::SendMessage { agent, executor, data } => ask(Question::Message { agent, executor, data }),
         Call::ControlTask { agent, control } => ask(Question::ControlTask { agent, control }),
+        Call::ShutdownExecutor { agent, executor } => ask(Question::ShutdownExecutor { agent, executor }),
         Call::Reserve { agent, reservation } => ask(Question::Reserve { agent, reservation }),
         Call::Unreserve { agent, reservation } => ask(Question::Unreserve { agent, reservation }),
         Call::Explain(subject) => ask(Question::Explain(subject)),

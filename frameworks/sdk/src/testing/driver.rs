@@ -97,7 +97,7 @@ impl<S: Scheduler> Driver<S> {
                     cluster.call(call.0, method, request);
                 }
                 Effect::Deliver(event) => self.handlers.deliver(&mut self.scheduler, event),
-                Effect::Answer { ticket, result } => self.handlers.answer(ticket, result),
+                Effect::Answer { ticket, result } => self.handlers.answer(&mut self.scheduler, ticket, result),
                 Effect::Keep { framework, cluster } => self.identity = Some((framework, cluster)),
                 Effect::Warn(warning) => crate::scheduler::warn(&warning),
                 Effect::Forget => self.identity = None,

@@ -56,6 +56,7 @@ methods! {
     Acknowledge(AcknowledgeRequest) -> AcknowledgeResponse,
     Reconcile(ReconcileRequest) -> ReconcileResponse,
     SendMessage(SendMessageRequest) -> SendMessageResponse,
+    ShutdownExecutor(ShutdownExecutorRequest) -> ShutdownExecutorResponse,
     Reserve(ReserveRequest) -> ReserveResponse,
     Unreserve(UnreserveRequest) -> UnreserveResponse,
     UpdateFramework(UpdateFrameworkRequest) -> UpdateFrameworkResponse,

@@ -213,6 +213,10 @@ impl SchedulerService for Service {
         Ok(Response::new(v1::UnreserveResponse {}))
     }
 
+    async fn shutdown_executor(&self, _: Request<v1::ShutdownExecutorRequest>) -> Answer<v1::ShutdownExecutorResponse> {
+        Ok(Response::new(v1::ShutdownExecutorResponse::default()))
+    }
+
     async fn send_message(&self, _: Request<v1::SendMessageRequest>) -> Answer<v1::SendMessageResponse> {
         Ok(Response::new(v1::SendMessageResponse::default()))
     }

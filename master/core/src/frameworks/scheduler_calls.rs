@@ -64,6 +64,7 @@ impl Master {
             Call::Reconcile { queries, after } => Ok(self.on_reconcile(&id, &queries, after.as_ref())),
             Call::SendMessage { agent, executor, data } => Ok(self.on_send_message(&id, &agent, executor, data)),
             Call::ControlTask { agent, control } => Ok(self.on_control_task(&id, &agent, control)),
+            Call::ShutdownExecutor { agent, executor } => self.on_shutdown_executor(&id, &agent, executor),
             Call::Reserve { agent, reservation } => {
                 let written = self.reserve(Some(&id), principal, &agent, *reservation);
                 if written.is_ok() {

@@ -162,7 +162,7 @@ impl Master {
         let undo = launch.group.then(|| Savepoint::of(plan, step));
         let executor = launch.executor.as_ref();
         let planned = executor.and_then(|executor| plan.executors.get(&(step.agent.clone(), executor.id.clone())));
-        let mut needs_executor = match self.needs_executor(&step.agent, id, at, executor, planned) {
+        let mut executor_needs = match self.needs_executor(&step.agent, id, at, executor, planned) {
             Ok(needed) => needed,
             Err(rejection) => {
                 let refused =
@@ -176,7 +176,7 @@ impl Master {
         let (mut accepted, mut heads) = (Vec::new(), ChainHeads::of(&launch));
         for (index, task) in numbers.into_iter().zip(launch.tasks) {
             let at = format_args!("{at}.tasks[{index}]");
-            let extra = if needs_executor { launch.executor.as_ref() } else { None };
+            let extra = executor.zip(executor_needs.as_ref());
             let readable = self.check_readable(&step.agent, at, &task, launch.executor.is_some());
             let readable = readable.and_then(|()| self.check_unix_id(&step.agent, at, (id, &task), executor));
             let result = readable
@@ -185,7 +185,7 @@ impl Master {
                 .and_then(|()| self.check_backfill(id, at, step, &task))
                 .and_then(|()| {
                     let named = &of_group | &named_by(std::slice::from_ref(&task));
-                    let mut all = extra.map(|executor| &executor.resources).into_iter().chain([&task.resources]);
+                    let mut all = extra.map(|(_, needs)| needs).into_iter().chain([&task.resources]);
                     all.try_for_each(|one| self.check_reservations(plan, at, (id, &step.agent), one, &named))
                 })
                 .and_then(|()| match task.successor_of() {
@@ -195,7 +195,7 @@ impl Master {
             let is_accepted = result.is_ok();
             plan.verdicts.push(TaskVerdict { task: task.id.clone(), result });
             if is_accepted {
-                needs_executor = false;
+                executor_needs = None;
                 heads.add(&task);
                 accepted.push(task);
             }
@@ -212,7 +212,7 @@ impl Master {
         if let Some(executor) = &launch.executor {
             let key = (step.agent.clone(), executor.id.clone());
             if plan.executors.insert(key, executor.clone()).is_none()
-                && !self.has_executor(&step.agent, id, &executor.id)
+                && self.running_executor(&step.agent, id, &executor.id) != Some(executor)
             {
                 step.new_executors.push(executor.clone());
             }
@@ -244,12 +244,10 @@ impl Master {
         at: FieldPath<'_>,
         step: &mut Step,
         (id, task): (&FrameworkId, &TaskInfo),
-        executor: Option<&ExecutorInfo>,
+        new_executor: Option<(&ExecutorInfo, &Resources)>,
     ) -> Result<(), Rejection> {
-        let mut need = task.resources.clone();
-        if let Some(executor) = executor {
-            need.add(&executor.resources);
-        }
+        let (mut need, (executor, executor_needs)) = (task.resources.clone(), new_executor.unzip());
+        executor_needs.into_iter().for_each(|more| need.add(more));
         let field = || format!("{at}.resources");
         if let Some(foreign) = need.iter().find(|resource| !resource.kind.usable_by(&step.role)) {
             let message = format!("{foreign} is reserved for a role other than {}", step.role);

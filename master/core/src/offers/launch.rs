@@ -4,7 +4,7 @@ use super::plan::Step;
 use crate::{Master, state::accounting::Charges, tasks::Task};
 use proto_types::{
     AgentId, ExecutorId, Filters, FrameworkId, Principal, Role, TaskKey, TaskState, TaskStatus,
-    link::{AgentExecutor, AgentLaunch, ToAgent},
+    link::{AgentLaunch, ToAgent},
     offer::REFUSE_DEFAULT,
     status::Source,
     task::Launch,
@@ -25,11 +25,7 @@ impl Master {
         }
         let repeated = self.count_rejection(id, step.rejected && step.launches.is_empty());
         for executor in step.new_executors {
-            self.charge(&step.agent, id, &step.role, &executor.resources);
-            let held = AgentExecutor { framework: id.clone(), info: executor, role: step.role.clone() };
-            if let Some(agent) = self.agents.change(&step.agent) {
-                agent.executors.insert((id.clone(), held.info.id.clone()), held);
-            }
+            self.add_executor(&step.agent, id, &step.role, executor);
         }
         for mut launch in step.launches {
             for info in &mut launch.tasks {

@@ -36,7 +36,7 @@ impl Master {
         self.forward_message(id, agent, ToAgent::ControlTask(id.clone(), control.clone()), Some(control))
     }
 
-    fn forward_message(
+    pub(super) fn forward_message(
         &mut self,
         id: &FrameworkId,
         to: &AgentId,

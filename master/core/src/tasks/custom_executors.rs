@@ -4,12 +4,62 @@ use crate::{
     Master,
     offers::{accept::reject, plan::FieldPath},
 };
-use proto_types::{AgentId, ExecutorId, FrameworkId, Rejection, RejectionKind, TaskKey, task::ExecutorInfo};
+use proto_types::{
+    AgentId, ExecutorId, FrameworkId, Rejection, RejectionKind, Resources, Role, TaskKey,
+    capabilities::Capability,
+    link::{AgentExecutor, ToAgent},
+    scheduling::{Refusal, Reply},
+    task::ExecutorInfo,
+};
 
 impl Master {
-    pub(crate) fn has_executor(&self, agent: &AgentId, framework: &FrameworkId, executor: &ExecutorId) -> bool {
-        let key = (framework.clone(), executor.clone());
-        self.agents.get(agent).is_some_and(|agent| agent.executors.contains_key(&key))
+    pub(crate) fn running_executor(
+        &self,
+        agent: &AgentId,
+        id: &FrameworkId,
+        executor: &ExecutorId,
+    ) -> Option<&ExecutorInfo> {
+        Some(&self.agents.get(agent)?.executors.get(&(id.clone(), executor.clone()))?.info)
+    }
+
+    /// Counts an executor that a launch starts, in the place of one that it replaces.
+    pub(crate) fn add_executor(&mut self, agent: &AgentId, id: &FrameworkId, role: &Role, info: ExecutorInfo) {
+        let (key, resources) = ((id.clone(), info.id.clone()), info.resources.clone());
+        let held = AgentExecutor { framework: id.clone(), info, role: role.clone() };
+        if let Some(old) = self.agents.change(agent).and_then(|agent| agent.executors.insert(key, held)) {
+            self.discharge(agent, id, &old.role, &old.info.resources);
+        }
+        self.charge(agent, id, role, &resources);
+    }
+
+    pub(crate) fn on_shutdown_executor(
+        &mut self,
+        id: &FrameworkId,
+        agent: &AgentId,
+        executor: ExecutorId,
+    ) -> Result<Reply, Refusal> {
+        let invalid = |field: &str, message: String| Err(Refusal::Invalid { field: field.to_owned(), message });
+        if executor.is_built_in() {
+            return invalid("executor_id", "the built-in executor ends by itself; kill its tasks instead".to_owned());
+        }
+        if self.cannot_shut_down_executors(agent) {
+            return invalid(
+                "agent_id",
+                format!("agent {agent} is too old to shut an executor down; upgrade the agent"),
+            );
+        }
+        Ok(self.forward_message(id, agent, ToAgent::ShutdownExecutor(id.clone(), executor), None))
+    }
+
+    fn cannot_shut_down_executors(&self, agent: &AgentId) -> bool {
+        let connected = self.agents.get(agent).filter(|agent| agent.link.is_some());
+        connected.is_some_and(|agent| !agent.capabilities.contains(Capability::ExecutorShutdown))
+    }
+
+    fn has_active_tasks(&self, agent: &AgentId, id: &FrameworkId, executor: &ExecutorId) -> bool {
+        let keys = self.agents.get(agent).into_iter().flat_map(|agent| &agent.tasks);
+        let mut tasks = keys.filter(|key| key.framework == *id).filter_map(|key| self.frameworks.task(key));
+        tasks.any(|task| task.executor == *executor && !task.state().is_terminal())
     }
 
     /// Whether the master sent a task for this executor on which the agent has not reported yet.
@@ -34,15 +84,14 @@ impl Master {
 
     /// Gives an executor the resources with which it runs already. An offer does not say from which reservations they came.
     pub(crate) fn match_running_executor(&self, agent: &AgentId, id: &FrameworkId, executor: &mut ExecutorInfo) {
-        let running = self.agents.get(agent).and_then(|agent| agent.executors.get(&(id.clone(), executor.id.clone())));
-        let Some(held) = running.map(|running| &running.info.resources) else { return };
+        let Some(held) = self.running_executor(agent, id, &executor.id).map(|info| &info.resources) else { return };
         if (held.quantities(), held.ports()) == (executor.resources.quantities(), executor.resources.ports()) {
             executor.resources = held.clone();
         }
     }
 
-    /// Checks a framework's own executor. Says whether it has to be started on the agent, and so paid for. `planned` is the
-    /// one of this id that the same call starts there.
+    /// Checks a custom executor. If it has to be started, returns what it needs beyond an idle one that it replaces.
+    /// `planned` is the one of this id that the same call has on the agent.
     pub(crate) fn needs_executor(
         &self,
         agent: &AgentId,
@@ -50,8 +99,8 @@ impl Master {
         at: FieldPath<'_>,
         executor: Option<&ExecutorInfo>,
         planned: Option<&ExecutorInfo>,
-    ) -> Result<bool, Rejection> {
-        let Some(executor) = executor else { return Ok(false) };
+    ) -> Result<Option<Resources>, Rejection> {
+        let Some(executor) = executor else { return Ok(None) };
         let field = format!("{at}.executor.id");
         if executor.id.is_built_in() {
             let message = "\"built-in\" is the name of Proffer's own executor; to use that one, leave the executor out"
@@ -61,19 +110,20 @@ impl Master {
         if let Some(mistake) = executor.resources.mistaken() {
             return Err(reject(RejectionKind::Invalid, format!("{at}.executor.resources"), mistake));
         }
-        let key = (id.clone(), executor.id.clone());
-        let running = self.agents.get(agent).and_then(|agent| agent.executors.get(&key));
-        match running.map(|held| &held.info).or(planned) {
-            None => Ok(true),
-            Some(other) if other == executor => Ok(false),
-            Some(_) => {
-                let message = format!(
-                    "an executor {} with a different definition runs on agent {agent}; use another id or the same \
-                     definition",
-                    executor.id
-                );
-                Err(reject(RejectionKind::Invalid, field, message))
-            }
-        }
+        let Some(other) = planned.or_else(|| self.running_executor(agent, id, &executor.id)) else {
+            return Ok(Some(executor.resources.clone()));
+        };
+        let (kind, remedy) = if other == executor {
+            return Ok(None);
+        } else if planned.is_some() || self.cannot_shut_down_executors(agent) {
+            (RejectionKind::Invalid, "use another id or the same definition")
+        } else if self.has_active_tasks(agent, id, &executor.id) {
+            (RejectionKind::Conflict, "launch again when its tasks have ended, or use another id")
+        } else {
+            return Ok(Some(executor.resources.minus(&other.resources)));
+        };
+        let message =
+            format!("an executor {} with a different definition runs on agent {agent}; {remedy}", executor.id);
+        Err(reject(kind, field, message))
     }
 }

@@ -221,7 +221,7 @@ fn a_later_launch_need_not_know_the_reservation_of_its_executor() {
     let scheduler = world.scheduler("f", &["a"]);
     world.agent("cpus(a):4");
     for (id, resources, kind) in
-        [("t1", "cpus(a):1", None), ("t2", "cpus:1", None), ("t3", "cpus:0.5", Some(RejectionKind::Invalid))]
+        [("t1", "cpus(a):1", None), ("t2", "cpus:1", None), ("t3", "cpus:0.5", Some(RejectionKind::Conflict))]
     {
         let executor = ExecutorInfo {
             id: ExecutorId::new("e").unwrap(),
@@ -278,6 +278,37 @@ fn an_executor_keeps_its_description_and_is_paid_once() {
     }
     world.say(&agent, exited);
     assert_eq!(free(&mut world), ["cpus:3"]);
+}
+
+#[test]
+fn an_idle_executor_is_replaced_on_its_own_resources() {
+    let mut world = World::new();
+    let scheduler = world.scheduler("f", &["*"]);
+    let agent = world.agent("cpus:2");
+    let id = ExecutorId::new("e").unwrap();
+    let launch_with = |world: &mut World, command: &str, name: &str| {
+        let command = Command { value: command.to_owned(), ..Command::default() };
+        let resources = "cpus:1.5".parse().unwrap();
+        let executor =
+            Some(ExecutorInfo { id: id.clone(), name: "e".to_owned(), command, resources, data: Vec::new() });
+        world.call(&scheduler, Call::Revive(Vec::new())).unwrap();
+        world.allocate();
+        let launch = Launch { executor, ..launch(&[task(name, "cpus:0.25")]) };
+        kinds(&world.accept(&scheduler, &world.offers(&scheduler), vec![launch]))[0]
+    };
+    assert_eq!(launch_with(&mut world, "old", "t1"), None);
+    assert_eq!(launch_with(&mut world, "new", "t2"), Some(RejectionKind::Conflict));
+    let status = world.status("t1", TaskState::Finished, 1);
+    world.say(&agent, FromAgent::Updates(vec![(scheduler.id.clone(), status)]));
+    assert_eq!(launch_with(&mut world, "new", "t3"), None);
+    let (framework, message) = (scheduler.id.clone(), "the old one".to_owned());
+    world.say(&agent, FromAgent::ExecutorExited { framework, executor: id.clone(), message });
+    assert_eq!(world.master.agents.get(&agent.id).unwrap().used.to_string(), "cpus:1.75");
+
+    let shut_down = |executor| Call::ShutdownExecutor { agent: agent.id.clone(), executor };
+    world.call(&scheduler, shut_down(ExecutorId::built_in())).unwrap_err();
+    world.call(&scheduler, shut_down(id.clone())).unwrap();
+    assert_eq!(world.to_agents[&agent.link].last(), Some(&ToAgent::ShutdownExecutor(scheduler.id.clone(), id)));
 }
 
 #[test]

@@ -229,6 +229,10 @@ fn from_master_message(wire: v1::MasterMessage, at: &FieldPath<'_>) -> Result<(E
         WireFromMaster::WipeVolumes(wire) => {
             ToAgent::WipeVolumes(ids(wire.volume_ids, &at.field("wipe_volumes").field("volume_ids"))?)
         }
+        WireFromMaster::ShutdownExecutor(wire) => {
+            let at = at.field("shutdown_executor");
+            ToAgent::ShutdownExecutor(framework_id(&wire.framework_id, &at)?, executor_id(&wire.executor_id, &at)?)
+        }
         WireFromMaster::LookUpUser(name) => ToAgent::LookUpUser(name),
         WireFromMaster::OpenVolume(token) => return Ok((epoch, FromMaster::OpenVolume(token))),
         WireFromMaster::OpenData(wire) => {

@@ -178,6 +178,12 @@ impl From<(Epoch, ToAgent)> for v1::MasterMessage {
                 let acknowledgements = acknowledgements.into_iter().map(acknowledgement).collect();
                 WireFromMaster::Acknowledge(v1::AgentAcknowledge { acknowledgements })
             }
+            ToAgent::ShutdownExecutor(framework, executor) => {
+                WireFromMaster::ShutdownExecutor(v1::AgentShutdownExecutor {
+                    framework_id: framework.to_string(),
+                    executor_id: executor.to_string(),
+                })
+            }
             ToAgent::LookUpUser(name) => WireFromMaster::LookUpUser(name),
             ToAgent::Ping(number) => WireFromMaster::Ping(v1::Ping { number }),
             ToAgent::ShutdownFramework(framework) => {

@@ -40,6 +40,7 @@ pub enum Request {
     Acknowledge(v1::AcknowledgeRequest),
     Reconcile(v1::ReconcileRequest),
     SendMessage(v1::SendMessageRequest),
+    ShutdownExecutor(v1::ShutdownExecutorRequest),
     Reserve(v1::ReserveRequest),
     Unreserve(v1::UnreserveRequest),
     UpdateFramework(v1::UpdateFrameworkRequest),
@@ -103,6 +104,10 @@ calls! {
         after: optional_id(&wire.after_task_id, &at.field("after_task_id"))?,
     };
     v1::SendMessageRequest, |wire, at, _left_out| send_message(wire, at)?;
+    v1::ShutdownExecutorRequest, |wire, at, _left_out| Call::ShutdownExecutor {
+        agent: id(&wire.agent_id, &at.field("agent_id"))?,
+        executor: executor_id(&wire.executor_id, at)?,
+    };
     v1::ReserveRequest, |wire, at, _left_out| Call::Reserve {
         agent: id(&wire.agent_id, &at.field("agent_id"))?,
         reservation: Box::new(reservation_info(wire.reservation, &at.field("reservation"))?),
@@ -200,6 +205,11 @@ impl From<(SessionId, Call)> for Request {
                 control: None,
             }),
             Call::ControlTask { agent, control } => Self::SendMessage(control_to_wire(session_id, &agent, control)),
+            Call::ShutdownExecutor { agent, executor } => Self::ShutdownExecutor(v1::ShutdownExecutorRequest {
+                session_id,
+                agent_id: agent.to_string(),
+                executor_id: executor.to_string(),
+            }),
             Call::Reserve { agent, reservation } => Self::Reserve(v1::ReserveRequest {
                 session_id,
                 agent_id: agent.to_string(),

@@ -139,6 +139,7 @@ impl CallResponse for v1::ReviveResponse {}
 impl CallResponse for v1::SuppressResponse {}
 impl CallResponse for v1::SetDemandsResponse {}
 impl CallResponse for v1::SendMessageResponse {}
+impl CallResponse for v1::ShutdownExecutorResponse {}
 impl CallResponse for v1::ReserveResponse {}
 impl CallResponse for v1::UnreserveResponse {}
 impl CallResponse for v1::UpdateFrameworkResponse {}

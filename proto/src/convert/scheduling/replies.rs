@@ -66,6 +66,8 @@ replies! {
         |wire, at| Self::Answers { answers: list(wire.answers, &at.field("answers"), answer)?, more: wire.more };
     v1::SendMessageResponse: Reply::Sent(sent) => Self { sent },
         |wire, _at| Self::Sent(wire.sent);
+    v1::ShutdownExecutorResponse: Reply::Sent(sent) => Self { sent },
+        |wire, _at| Self::Sent(wire.sent);
     v1::ReserveResponse: Reply::Done => Self {},
         |_wire, _at| Self::Done;
     v1::UnreserveResponse: Reply::Done => Self {},

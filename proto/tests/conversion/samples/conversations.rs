@@ -110,6 +110,7 @@ pub(crate) fn call() -> impl Strategy<Value = (SessionId, Call)> {
         (id(), id(), data()).prop_map(|(agent, executor, data)| Call::SendMessage { agent, executor, data }),
         (id(), control()).prop_map(|(agent, control)| Call::ControlTask { agent, control }),
         (id(), reservation_info()).prop_map(|(agent, info)| Call::Reserve { agent, reservation: Box::new(info) }),
+        (id(), id()).prop_map(|(agent, executor)| Call::ShutdownExecutor { agent, executor }),
         (id(), id()).prop_map(|(agent, reservation)| Call::Unreserve { agent, reservation }),
         update,
         Just(Call::Teardown),
@@ -420,7 +421,11 @@ pub(crate) fn to_agent() -> impl Strategy<Value = ToAgent> {
             }
         ),
         vec((key(), any::<u64>()), 0..3).prop_map(ToAgent::Acknowledge),
-        prop_oneof![any::<u64>().prop_map(ToAgent::Ping), word().prop_map(ToAgent::LookUpUser)],
+        prop_oneof![
+            any::<u64>().prop_map(ToAgent::Ping),
+            word().prop_map(ToAgent::LookUpUser),
+            (id(), id()).prop_map(|(framework, executor)| ToAgent::ShutdownExecutor(framework, executor))
+        ],
         id().prop_map(ToAgent::ShutdownFramework),
         executor_message().prop_map(ToAgent::Message),
         (id(), control()).prop_map(|(framework, control)| ToAgent::ControlTask(framework, control)),

@@ -17,6 +17,8 @@ pub enum Capability {
     PrivateTmp,
     /// An agent answers whether its machine knows a Unix user.
     UserLookups,
+    /// An agent shuts custom executors down on request, and replaces idle ones.
+    ExecutorShutdown,
 }
 
 impl Capability {
@@ -29,6 +31,7 @@ impl Capability {
         Self::SwitchesUsers,
         Self::PrivateTmp,
         Self::UserLookups,
+        Self::ExecutorShutdown,
     ];
 
     const fn bit(self) -> u32 {
@@ -48,7 +51,8 @@ impl Capabilities {
         .with(Capability::TaskControl)
         .with(Capability::VolumeTransfers)
         .with(Capability::UnixIds)
-        .with(Capability::UserLookups);
+        .with(Capability::UserLookups)
+        .with(Capability::ExecutorShutdown);
     /// Those of this release's built-in executor.
     pub const EXECUTOR: Self = Self(0).with(Capability::TaskControl).with(Capability::UnixIds);
 

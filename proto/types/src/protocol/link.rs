@@ -232,6 +232,8 @@ pub enum ToAgent {
     Ping(u64),
     /// A framework is gone: end all that is its.
     ShutdownFramework(FrameworkId),
+    /// End this custom executor with its tasks. Only for agents with that capability.
+    ShutdownExecutor(FrameworkId, ExecutorId),
     /// Bytes for an executor.
     Message(ExecutorMessage),
     /// Change a running task of this framework. Only for agents with that capability.

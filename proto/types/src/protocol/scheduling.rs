@@ -215,6 +215,13 @@ pub enum Call {
         /// Its wanted state.
         control: TaskControl,
     },
+    /// Ends a custom executor with its tasks.
+    ShutdownExecutor {
+        /// Where it is.
+        agent: AgentId,
+        /// Which.
+        executor: ExecutorId,
+    },
     /// Sets resources of an agent aside for a role of the framework.
     Reserve {
         /// Of which agent.
@@ -321,7 +328,7 @@ pub enum Reply {
         /// Whether there are more of them.
         more: bool,
     },
-    /// Of `SendMessage` and `ControlTask`: whether the agent was connected.
+    /// Of `SendMessage`, `ControlTask` and `ShutdownExecutor`: whether the agent was connected.
     Sent(bool),
     /// Of `Explain`.
     Explanation(Explanation),

@@ -164,6 +164,7 @@ pub fn to_agent(message: &ToAgent) -> impl Display {
         ToAgent::Message(message) => write!(f, "message for {}", message.executor),
         ToAgent::ControlTask(_, control) => write!(f, "control {}", control.task),
         ToAgent::WipeVolumes(volumes) => write!(f, "wipe {}", names(volumes)),
+        ToAgent::ShutdownExecutor(_, executor) => write!(f, "shut down {executor}"),
         ToAgent::LookUpUser(name) => write!(f, "look up user {name}"),
     })
 }
@@ -188,6 +189,7 @@ pub fn call(call: &Call) -> impl Display {
         }
         Call::Reconcile { queries, .. } => write!(f, "reconcile {}", list(queries, |query, f| query.task.fmt(f))),
         Call::ControlTask { control, .. } => write!(f, "control {}", control.task),
+        Call::ShutdownExecutor { executor, .. } => write!(f, "shut down {executor}"),
         Call::SendMessage { executor, .. } => write!(f, "message for {executor}"),
         Call::Reserve { agent, reservation } => write!(f, "reserve {} on {agent}", reservation.id),
         Call::Unreserve { agent, reservation } => write!(f, "unreserve {reservation} on {agent}"),

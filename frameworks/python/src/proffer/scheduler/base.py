@@ -160,6 +160,16 @@ class BaseScheduler:
         )
         return _ask(self, "SendMessage", request, lambda response: bool(response.sent))
 
+    def shutdown_executor(self, agent_id: str, executor_id: str) -> Answer[bool]:
+        """Shuts a custom executor down with its tasks. The answer tells whether the agent was connected.
+
+        `on_failure` follows when the executor has ended. The next launch starts it again.
+        """
+        request = scheduler_pb2.ShutdownExecutorRequest(
+            agent_id=valid_id("agent id", agent_id), executor_id=valid_id("executor id", executor_id)
+        )
+        return _ask(self, "ShutdownExecutor", request, lambda response: bool(response.sent))
+
     def reserve(
         self,
         agent_id: str,

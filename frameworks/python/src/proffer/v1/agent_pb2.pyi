@@ -127,6 +127,14 @@ class AgentPast(_message.Message):
     tasks: _containers.RepeatedCompositeFieldContainer[PastTask]
     def __init__(self, tasks: _Optional[_Iterable[_Union[PastTask, _Mapping]]] = ...) -> None: ...
 
+class AgentShutdownExecutor(_message.Message):
+    __slots__ = ["executor_id", "framework_id"]
+    EXECUTOR_ID_FIELD_NUMBER: _ClassVar[int]
+    FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
+    executor_id: str
+    framework_id: str
+    def __init__(self, framework_id: _Optional[str] = ..., executor_id: _Optional[str] = ...) -> None: ...
+
 class AgentTask(_message.Message):
     __slots__ = ["executor_id", "framework_id", "latest", "role", "task", "task_id", "unacknowledged"]
     EXECUTOR_ID_FIELD_NUMBER: _ClassVar[int]
@@ -270,7 +278,7 @@ class MasterData(_message.Message):
     def __init__(self, input: _Optional[_Union[_exec_pb2.ExecInput, _Mapping]] = ..., only_user: _Optional[str] = ..., volume_bytes: _Optional[int] = ...) -> None: ...
 
 class MasterMessage(_message.Message):
-    __slots__ = ["acknowledge", "control", "epoch", "executor_message", "kill", "launch", "look_up_user", "open_data", "open_volume", "ping", "refused", "registered", "shutdown_framework", "wipe_volumes"]
+    __slots__ = ["acknowledge", "control", "epoch", "executor_message", "kill", "launch", "look_up_user", "open_data", "open_volume", "ping", "refused", "registered", "shutdown_executor", "shutdown_framework", "wipe_volumes"]
     ACKNOWLEDGE_FIELD_NUMBER: _ClassVar[int]
     CONTROL_FIELD_NUMBER: _ClassVar[int]
     EPOCH_FIELD_NUMBER: _ClassVar[int]
@@ -283,6 +291,7 @@ class MasterMessage(_message.Message):
     PING_FIELD_NUMBER: _ClassVar[int]
     REFUSED_FIELD_NUMBER: _ClassVar[int]
     REGISTERED_FIELD_NUMBER: _ClassVar[int]
+    SHUTDOWN_EXECUTOR_FIELD_NUMBER: _ClassVar[int]
     SHUTDOWN_FRAMEWORK_FIELD_NUMBER: _ClassVar[int]
     WIPE_VOLUMES_FIELD_NUMBER: _ClassVar[int]
     acknowledge: AgentAcknowledge
@@ -297,9 +306,10 @@ class MasterMessage(_message.Message):
     ping: Ping
     refused: Refused
     registered: Registered
+    shutdown_executor: AgentShutdownExecutor
     shutdown_framework: ShutdownFramework
     wipe_volumes: AgentVolumes
-    def __init__(self, epoch: _Optional[int] = ..., registered: _Optional[_Union[Registered, _Mapping]] = ..., refused: _Optional[_Union[Refused, _Mapping]] = ..., launch: _Optional[_Union[AgentLaunch, _Mapping]] = ..., kill: _Optional[_Union[AgentKill, _Mapping]] = ..., acknowledge: _Optional[_Union[AgentAcknowledge, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., shutdown_framework: _Optional[_Union[ShutdownFramework, _Mapping]] = ..., executor_message: _Optional[_Union[AgentExecutorMessage, _Mapping]] = ..., open_data: _Optional[_Union[OpenData, _Mapping]] = ..., wipe_volumes: _Optional[_Union[AgentVolumes, _Mapping]] = ..., control: _Optional[_Union[AgentTaskControl, _Mapping]] = ..., open_volume: _Optional[str] = ..., look_up_user: _Optional[str] = ...) -> None: ...
+    def __init__(self, epoch: _Optional[int] = ..., registered: _Optional[_Union[Registered, _Mapping]] = ..., refused: _Optional[_Union[Refused, _Mapping]] = ..., launch: _Optional[_Union[AgentLaunch, _Mapping]] = ..., kill: _Optional[_Union[AgentKill, _Mapping]] = ..., acknowledge: _Optional[_Union[AgentAcknowledge, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., shutdown_framework: _Optional[_Union[ShutdownFramework, _Mapping]] = ..., executor_message: _Optional[_Union[AgentExecutorMessage, _Mapping]] = ..., open_data: _Optional[_Union[OpenData, _Mapping]] = ..., wipe_volumes: _Optional[_Union[AgentVolumes, _Mapping]] = ..., control: _Optional[_Union[AgentTaskControl, _Mapping]] = ..., open_volume: _Optional[str] = ..., look_up_user: _Optional[str] = ..., shutdown_executor: _Optional[_Union[AgentShutdownExecutor, _Mapping]] = ...) -> None: ...
 
 class OpenData(_message.Message):
     __slots__ = ["request", "session", "token"]

@@ -383,6 +383,22 @@ class SetDemandsResponse(_message.Message):
     __slots__ = []
     def __init__(self) -> None: ...
 
+class ShutdownExecutorRequest(_message.Message):
+    __slots__ = ["agent_id", "executor_id", "session_id"]
+    AGENT_ID_FIELD_NUMBER: _ClassVar[int]
+    EXECUTOR_ID_FIELD_NUMBER: _ClassVar[int]
+    SESSION_ID_FIELD_NUMBER: _ClassVar[int]
+    agent_id: str
+    executor_id: str
+    session_id: str
+    def __init__(self, session_id: _Optional[str] = ..., agent_id: _Optional[str] = ..., executor_id: _Optional[str] = ...) -> None: ...
+
+class ShutdownExecutorResponse(_message.Message):
+    __slots__ = ["sent"]
+    SENT_FIELD_NUMBER: _ClassVar[int]
+    sent: bool
+    def __init__(self, sent: bool = ...) -> None: ...
+
 class SubscribeRequest(_message.Message):
     __slots__ = ["cluster_id", "credit", "drain_policy", "framework", "incarnation", "offer_constraints", "resume", "scheduler_id", "skips_reservations", "small_offers", "suppressed_roles"]
     class OfferConstraintsEntry(_message.Message):

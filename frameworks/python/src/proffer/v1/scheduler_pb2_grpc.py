@@ -65,6 +65,11 @@ class SchedulerServiceStub(object):
                 request_serializer=proffer_dot_v1_dot_scheduler__pb2.SendMessageRequest.SerializeToString,
                 response_deserializer=proffer_dot_v1_dot_scheduler__pb2.SendMessageResponse.FromString,
                 )
+        self.ShutdownExecutor = channel.unary_unary(
+                '/proffer.v1.SchedulerService/ShutdownExecutor',
+                request_serializer=proffer_dot_v1_dot_scheduler__pb2.ShutdownExecutorRequest.SerializeToString,
+                response_deserializer=proffer_dot_v1_dot_scheduler__pb2.ShutdownExecutorResponse.FromString,
+                )
         self.Reserve = channel.unary_unary(
                 '/proffer.v1.SchedulerService/Reserve',
                 request_serializer=proffer_dot_v1_dot_scheduler__pb2.ReserveRequest.SerializeToString,
@@ -168,6 +173,14 @@ class SchedulerServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def ShutdownExecutor(self, request, context):
+        """Shuts a custom executor down, at most once. The agent kills it 5 seconds after the longest grace period of its tasks.
+        Tasks whose ends it has not reported become KILLED. The next launch starts it again. Masters before 0.5 lack it.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def Reserve(self, request, context):
         """Reserves resources of an agent for one of the framework's roles. They must be free or offered to this framework.
         The reserved resources arrive as new offers. The call replaces a reservation with the same id. If you leave out an
@@ -258,6 +271,11 @@ def add_SchedulerServiceServicer_to_server(servicer, server):
                     servicer.SendMessage,
                     request_deserializer=proffer_dot_v1_dot_scheduler__pb2.SendMessageRequest.FromString,
                     response_serializer=proffer_dot_v1_dot_scheduler__pb2.SendMessageResponse.SerializeToString,
+            ),
+            'ShutdownExecutor': grpc.unary_unary_rpc_method_handler(
+                    servicer.ShutdownExecutor,
+                    request_deserializer=proffer_dot_v1_dot_scheduler__pb2.ShutdownExecutorRequest.FromString,
+                    response_serializer=proffer_dot_v1_dot_scheduler__pb2.ShutdownExecutorResponse.SerializeToString,
             ),
             'Reserve': grpc.unary_unary_rpc_method_handler(
                     servicer.Reserve,

@@ -104,6 +104,14 @@ class SchedulerServiceStub:
     ]
     """Sends bytes to an executor, at most once."""
 
+    ShutdownExecutor: grpc.UnaryUnaryMultiCallable[
+        proffer.v1.scheduler_pb2.ShutdownExecutorRequest,
+        proffer.v1.scheduler_pb2.ShutdownExecutorResponse,
+    ]
+    """Shuts a custom executor down, at most once. The agent kills it 5 seconds after the longest grace period of its tasks.
+    Tasks whose ends it has not reported become KILLED. The next launch starts it again. Masters before 0.5 lack it.
+    """
+
     Reserve: grpc.UnaryUnaryMultiCallable[
         proffer.v1.scheduler_pb2.ReserveRequest,
         proffer.v1.scheduler_pb2.ReserveResponse,
@@ -204,6 +212,14 @@ class SchedulerServiceAsyncStub:
         proffer.v1.scheduler_pb2.SendMessageResponse,
     ]
     """Sends bytes to an executor, at most once."""
+
+    ShutdownExecutor: grpc.aio.UnaryUnaryMultiCallable[
+        proffer.v1.scheduler_pb2.ShutdownExecutorRequest,
+        proffer.v1.scheduler_pb2.ShutdownExecutorResponse,
+    ]
+    """Shuts a custom executor down, at most once. The agent kills it 5 seconds after the longest grace period of its tasks.
+    Tasks whose ends it has not reported become KILLED. The next launch starts it again. Masters before 0.5 lack it.
+    """
 
     Reserve: grpc.aio.UnaryUnaryMultiCallable[
         proffer.v1.scheduler_pb2.ReserveRequest,
@@ -325,6 +341,16 @@ class SchedulerServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[proffer.v1.scheduler_pb2.SendMessageResponse, collections.abc.Awaitable[proffer.v1.scheduler_pb2.SendMessageResponse]]:
         """Sends bytes to an executor, at most once."""
+
+    @abc.abstractmethod
+    def ShutdownExecutor(
+        self,
+        request: proffer.v1.scheduler_pb2.ShutdownExecutorRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[proffer.v1.scheduler_pb2.ShutdownExecutorResponse, collections.abc.Awaitable[proffer.v1.scheduler_pb2.ShutdownExecutorResponse]]:
+        """Shuts a custom executor down, at most once. The agent kills it 5 seconds after the longest grace period of its tasks.
+        Tasks whose ends it has not reported become KILLED. The next launch starts it again. Masters before 0.5 lack it.
+        """
 
     @abc.abstractmethod
     def Reserve(

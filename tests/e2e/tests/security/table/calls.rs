@@ -132,6 +132,9 @@ fn of_scheduler(method: &str, session: &Session, task: &str) -> Vec<u8> {
             message!(AcceptRequest { session_id: id, request_id: "first", accepts: [offer] })
         }
         "Kill" => message!(KillRequest { session_id: id, task_ids: [task.to_owned()] }),
+        "ShutdownExecutor" => {
+            message!(ShutdownExecutorRequest { session_id: id, agent_id: NO_AGENT, executor_id: "any" })
+        }
         "SendMessage" => message!(SendMessageRequest { session_id: id, agent_id: NO_AGENT, executor_id: "any" }),
         "Reserve" => message!(ReserveRequest { session_id: id, agent_id: NO_AGENT, reservation: reservation() }),
         "Unreserve" => message!(UnreserveRequest { session_id: id, agent_id: NO_AGENT, reservation_id: "kept" }),

@@ -18,6 +18,7 @@ _IN_FLIGHT_MAX = 32
 _MERGED_BYTES_MAX = 512 * 1024
 # Searching all waiting calls for one to merge with would make a long queue quadratic.
 _SEARCHED_MAX = 32
+_BARRIERS = ("Revive", "Suppress", "UpdateFramework", "ShutdownExecutor", "Teardown")
 
 
 @dataclass(eq=False)
@@ -38,7 +39,7 @@ class Call:
     @property
     def is_barrier(self) -> bool:
         """Calls overtake each other, but a barrier waits for the earlier ones, and the later ones wait for it."""
-        return self.precedes_kills or self.method in ("Revive", "Suppress", "UpdateFramework", "Teardown")
+        return self.precedes_kills or self.method in _BARRIERS
 
     @property
     def is_ordered(self) -> bool:

@@ -24,7 +24,7 @@ _TEARDOWN_TIMEOUT = 15 * SECOND
 _WAITING_MAX = 10_000
 # Earlier masters don't say that another scheduler has the same incarnation. They only replace the stream.
 _REPLACEMENTS_MAX = 3
-_QUESTIONS = ("Explain", "SendMessage", "Reserve", "Unreserve")
+_QUESTIONS = ("Explain", "SendMessage", "ShutdownExecutor", "Reserve", "Unreserve")
 
 
 class Session:
@@ -335,7 +335,7 @@ class Session:
 
     def _repeat(self, call: Call, error: Exception) -> None:
         """Sends an unanswered call again, unless that could do harm."""
-        if call.method in ("Explain", "SendMessage"):
+        if call.method in ("Explain", "SendMessage", "ShutdownExecutor"):
             self._step.effects.append(Answered(call.tag, error))
         elif call.method == "SetDemands" and not call.is_barrier:
             self._demands.send_again()
