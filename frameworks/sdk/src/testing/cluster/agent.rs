@@ -121,7 +121,7 @@ impl Agent {
                 let Some(executor) = self.executors.get_mut(&connection) else { return };
                 match message {
                     ToExecutor::Message(data) => environment.messages.push((executor.identity.executor.clone(), data)),
-                    message => executor.push(executor_core::Input::FromAgent(message)),
+                    message => executor.receive(message),
                 }
             }
             Body::StartExecutor(start) => self.start_executor(*start, environment.now),

@@ -4,12 +4,15 @@ use super::Environment;
 use crate::testing::{StartedTask, TaskEnd};
 use executor_core::{Adoption, Effect, Identity, Input};
 use proto_types::{
-    Now, TaskId,
-    executor_messages::{FromExecutor, TaskLaunch},
+    Now, TaskId, TaskInfo,
+    executor_messages::{FromExecutor, TaskLaunch, ToExecutor},
     status::ContainerStatus,
     time::Monotonic,
 };
-use std::collections::{BTreeMap, VecDeque};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
 
 const SIGKILL: i32 = 9;
 const SIGTERM: i32 = 15;
@@ -22,6 +25,8 @@ pub(super) struct Executor {
     pub(super) processes: BTreeMap<TaskId, Process>,
     /// The ends that the core has not reported yet.
     ends: BTreeMap<TaskId, TaskEnd>,
+    /// The tasks of a custom executor as they were sent, until they start.
+    received: BTreeMap<TaskId, Arc<TaskInfo>>,
     inputs: VecDeque<Input>,
     pub(super) has_exited: bool,
 }
@@ -43,6 +48,7 @@ impl Executor {
             hostname,
             processes: BTreeMap::new(),
             ends: BTreeMap::new(),
+            received: BTreeMap::new(),
             inputs: VecDeque::from([Input::Connected]),
             has_exited: false,
         }
@@ -54,6 +60,19 @@ impl Executor {
 
     pub(super) fn push(&mut self, input: Input) {
         self.inputs.push_back(input);
+    }
+
+    /// A custom executor would have to enforce health checks and time limits itself, so the core does not get them.
+    pub(super) fn receive(&mut self, mut message: ToExecutor) {
+        if let ToExecutor::Launch { tasks, .. } = &mut message
+            && !self.identity.executor.is_built_in()
+        {
+            for TaskLaunch { task, .. } in tasks {
+                let plain = TaskInfo { health_check: None, max_completion_time: None, ..TaskInfo::clone(task) };
+                self.received.insert(plain.id.clone(), std::mem::replace(task, Arc::new(plain)));
+            }
+        }
+        self.push(Input::FromAgent(message));
     }
 
     pub(super) fn end_process(&mut self, task: TaskId, end: TaskEnd) {
@@ -108,8 +127,9 @@ impl Executor {
     fn start_process(&mut self, launch: &TaskLaunch, environment: &mut Environment) {
         let task = launch.task.id.clone();
         let number = (!environment.is_competitor(&self.identity.framework)).then_some(environment.started.len());
+        let sent = self.received.remove(&task).unwrap_or_else(|| Arc::clone(&launch.task));
         if number.is_some() {
-            let info = crate::TaskInfo::from_typed((*launch.task).clone()).into();
+            let info = crate::TaskInfo::from_typed(Arc::unwrap_or_clone(sent)).into();
             environment.started.push(StartedTask { info, hostname: self.hostname.clone() });
         }
         self.processes.insert(task.clone(), Process { number, is_healthy: true, ignores_sigterm: false });
