@@ -7,9 +7,6 @@ use std::path::PathBuf;
 /// Maximum length of a task's name, which is derived from its input.
 const NAME_CHARS_MAX: usize = 60;
 
-/// The approximate size of a task without its command and environment.
-const TASK_BYTES: usize = 1024;
-
 #[derive(Debug, Clone)]
 pub struct Job {
     pub name: String,
@@ -78,13 +75,6 @@ impl Job {
             }
         }
         built.build()
-    }
-
-    /// The approximate size of an input's task in a message.
-    pub(crate) fn task_bytes(&self, index: usize) -> usize {
-        let command = fill(&self.command, &self.inputs[index].argument);
-        let texts = command.iter().chain(self.environment.keys()).chain(self.environment.values());
-        TASK_BYTES + texts.map(String::len).sum::<usize>()
     }
 }
 

@@ -1,8 +1,7 @@
 //! `map` runs one task per input, in parallel while the cluster has room, and collects the outputs in order.
 //!
-//! It is an ordinary framework that you can read as an example. The module `scheduler` decides which input runs on
-//! which offer. Small outputs come with each task's last update, and the module `outputs` fetches the others. The module
-//! `chains` lets short tasks follow each other without new offers.
+//! It is an ordinary framework that you can read as an example. The SDK's `TaskQueue` launches the tasks, and the module
+//! `scheduler` retries them. Small outputs come with each task's last update, and the module `outputs` fetches the others.
 
 mod attempts;
 mod job;

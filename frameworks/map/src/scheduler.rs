@@ -1,17 +1,18 @@
-//! The scheduler: assigns inputs to offers, retries failures and reports the results in order.
+//! The scheduler: gives the inputs to a queue, retries failures and reports the results in order.
 
 use crate::{
     Error, Job, Observer, Outcome, Progress,
-    attempts::{Attempt, Queue},
+    attempts::Attempt,
     outputs::{FetchError, Message, Outputs, Waker},
 };
 use proffer_framework::{
-    Chains, Context, Demand, ErrorChain, FrameworkId, MasterAddress, Offer, Packing, Rejection, RejectionKind,
-    Resources, Scheduler, Subject, TaskId, TaskInfo, TaskOutput, TaskState, TaskStatus,
+    AgentId, Context, ErrorChain, FrameworkId, MasterAddress, Offer, Rejection, Resources, Scheduler, Subject, TaskId,
+    TaskOutput, TaskQueue, TaskState, TaskStatus,
 };
 use std::{
     collections::{BTreeMap, HashMap},
-    time::{Duration, Instant},
+    ops::Range,
+    time::Duration,
 };
 use tokio::sync::mpsc;
 
@@ -22,14 +23,17 @@ const STALL_TOKEN: u64 = 1;
 /// Maximum number of retries for an input whose tasks the cluster loses. Failures of the command count separately.
 const LOSSES_MAX: u32 = 20;
 
+/// How often the queue may launch one attempt again. Successors need that now and then, so this only ends a loop.
+const REQUEUES_MAX: u32 = 200;
+
 /// The scheduler starts no tasks while this many outputs are waiting to be fetched.
 const FETCHING_MAX: usize = 400;
 
 /// How long offers are declined at that limit. With the default of several seconds, the cluster would stand idle.
 const FETCHING_PAUSE: Duration = Duration::from_millis(50);
 
-/// Successors are added to a launch up to this size in bytes, which is well below the limit of an Accept.
-const LAUNCH_BYTES_MAX: usize = 1 << 20;
+/// So many tasks wait in the queue. The other inputs take much less memory until it is their turn.
+const QUEUED_MAX: usize = 4096;
 
 /// A task that has ended.
 #[derive(Debug)]
@@ -45,16 +49,17 @@ pub(crate) struct MapScheduler<'a> {
     outputs: Outputs<Ended>,
     messages: mpsc::Receiver<Message<Ended>>,
     framework: Option<FrameworkId>,
-    queue: Queue,
-    /// The tasks that run or wait on an agent.
-    launched: HashMap<TaskId, Attempt>,
-    chains: Chains,
-    started: Instant,
+    queue: TaskQueue,
+    /// The inputs that the queue has not got yet.
+    unqueued: Range<usize>,
+    /// Those of the queue's tasks.
+    attempts: HashMap<TaskId, Attempt>,
+    hostnames: HashMap<AgentId, String>,
     /// Outcomes that wait for those of earlier inputs.
     waiting: BTreeMap<usize, Outcome>,
     next_outcome: usize,
     fetching: usize,
-    suppressed: bool,
+    is_ending: bool,
     progress: Progress,
 }
 
@@ -69,7 +74,7 @@ impl<'a> MapScheduler<'a> {
             false => job.task(0, 1)?.resources,
         };
         let (outputs, waker, messages) = Outputs::new(masters.to_vec());
-        let queue = Queue::of(job.inputs.len());
+        let unqueued = 0..job.inputs.len();
         let progress = Progress { total: job.inputs.len(), ..Progress::default() };
         let scheduler = Self {
             job,
@@ -78,14 +83,14 @@ impl<'a> MapScheduler<'a> {
             outputs,
             messages,
             framework: None,
-            queue,
-            launched: HashMap::new(),
-            chains: Chains::default(),
-            started: Instant::now(),
+            queue: TaskQueue::default().without_size_warning(),
+            unqueued,
+            attempts: HashMap::new(),
+            hostnames: HashMap::new(),
             waiting: BTreeMap::new(),
             next_outcome: 0,
             fetching: 0,
-            suppressed: false,
+            is_ending: false,
             progress,
         };
         Ok((scheduler, waker))
@@ -107,75 +112,42 @@ impl<'a> MapScheduler<'a> {
         self.progress
     }
 
-    fn report_progress(&mut self) {
-        self.progress.running = self.chains.running();
-        self.observer.progress(self.progress);
-    }
-
-    /// Makes tasks of waiting inputs until the offer is full.
-    fn fill(&mut self, offer: &Offer) -> Vec<TaskInfo> {
-        let mut packing = Packing::new(offer);
-        let mut tasks = Vec::new();
-        while !self.queue.is_empty() && self.fetching < FETCHING_MAX {
-            let Some(resources) = packing.take(&self.needs) else { break };
-            let Some(attempt) = self.queue.pop() else { break };
-            tasks.extend(self.begin(attempt, offer, resources));
+    fn fill_queue(&mut self) {
+        while self.queue.waiting() < QUEUED_MAX
+            && let Some(index) = self.unqueued.next()
+        {
+            self.push(Attempt { index, ..Attempt::default() });
         }
-        tasks
     }
 
-    /// Gives each task so many successors. It does so in turns, so that inputs start in their order.
-    fn add_successors(&mut self, offer: &Offer, tasks: &mut Vec<TaskInfo>, successors: usize) {
-        let firsts = tasks.len();
-        let attempts = tasks.iter().filter_map(|task| self.launched.get(&task.id));
-        let mut bytes: usize = attempts.map(|attempt| self.job.task_bytes(attempt.index)).sum();
-        for turn in 0..firsts * successors {
-            let Some(mut attempt) = self.queue.pop() else { break };
-            bytes += self.job.task_bytes(attempt.index);
-            if bytes > LAUNCH_BYTES_MAX {
-                return self.queue.push(attempt);
+    /// Queues the task for an attempt. An input fails here if its task is invalid.
+    fn push(&mut self, attempt: Attempt) {
+        match self.job.task(attempt.index, attempt.number()) {
+            Ok(task) => {
+                self.attempts.insert(
+                    task.id.clone(),
+                    Attempt { running_since: None, is_reclaimed: false, requeues: 0, ..attempt },
+                );
+                self.queue.push(task);
             }
-            let first = &tasks[turn % firsts];
-            attempt.successor_of = Some(first.id.clone());
-            let successor = self.begin(attempt, offer, first.resources.clone());
-            tasks.extend(successor);
+            Err(error) => self.fail(attempt, None, error.to_string(), None),
         }
     }
 
-    /// Makes the task for an attempt, and counts it as launched. An input fails here if its task is invalid.
-    fn begin(&mut self, mut attempt: Attempt, offer: &Offer, resources: Resources) -> Option<TaskInfo> {
-        let mut task = match self.job.task(attempt.index, attempt.number()) {
-            Ok(task) => TaskInfo { resources, ..task },
-            Err(error) => {
-                self.fail(attempt, None, error.to_string(), None);
-                return None;
-            }
-        };
-        if let Some(first) = &attempt.successor_of {
-            task.follow(first);
+    /// The task of this launch has not started, and waits in the queue again. A machine's fault has no `why`, and does not count.
+    fn on_requeued(&mut self, context: &mut Context<'_>, launch: &TaskId, why: Option<String>) {
+        let pushed = launch.as_str().split(".launch-").next().unwrap_or_default();
+        let Some(attempt) = self.attempts.get_mut(pushed) else { return };
+        attempt.is_reclaimed = false;
+        let Some(why) = why else { return };
+        attempt.requeues += 1;
+        if attempt.requeues > REQUEUES_MAX
+            && let Some((task, attempt)) = self.attempts.remove_entry(pushed)
+        {
+            self.queue.cancel(context, &task);
+            let message = format!("did not start in {} launches; the last time: {why}", attempt.requeues);
+            self.fail(attempt, None, message, None);
         }
-        self.chains.add(attempt.successor_of.as_ref().unwrap_or(&task.id).clone(), self.started.elapsed());
-        attempt.agent.clone_from(&offer.agent_info.hostname);
-        self.launched.insert(task.id.clone(), attempt);
-        Some(task)
-    }
-
-    fn leave_chain(&mut self, task: &TaskId, attempt: &Attempt, has_run: bool) {
-        self.chains.remove(attempt.successor_of.as_ref().unwrap_or(task), has_run, self.started.elapsed());
-    }
-
-    /// Asks for offers while inputs are waiting, and suppresses offers otherwise.
-    fn want_offers(&mut self, context: &mut Context<'_>) {
-        match (self.queue.is_empty(), self.suppressed) {
-            (true, false) => context.suppress(),
-            (false, true) => context.revive(),
-            _ => return,
-        }
-        self.suppressed = self.queue.is_empty();
-    }
-
-    fn state_demand(&self, context: &mut Context<'_>) {
-        context.set_demands([Demand::new("map", &self.needs, self.queue.len())]);
     }
 
     /// Retries an attempt that the cluster lost.
@@ -185,7 +157,7 @@ impl<'a> MapScheduler<'a> {
             return self.fail(attempt, None, message, None);
         }
         attempt.losses += 1;
-        self.queue.push(attempt);
+        self.push(attempt);
     }
 
     /// Takes the output from the task's last update, or fetches it if the update has none.
@@ -211,7 +183,7 @@ impl<'a> MapScheduler<'a> {
                 if attempt.failures < self.job.retries {
                     attempt.failures += 1;
                     self.progress.retried += 1;
-                    return self.queue.push(attempt);
+                    return self.push(attempt);
                 }
                 let message = match &output {
                     Err(error) if succeeded => error.to_string(),
@@ -265,14 +237,6 @@ impl<'a> MapScheduler<'a> {
             self.observer.outcome(outcome);
         }
     }
-
-    fn settle(&mut self, context: &mut Context<'_>) {
-        self.report_progress();
-        self.want_offers(context);
-        if self.is_done() {
-            context.teardown();
-        }
-    }
 }
 
 impl Scheduler for MapScheduler<'_> {
@@ -283,67 +247,56 @@ impl Scheduler for MapScheduler<'_> {
     }
 
     fn after_events(&mut self, context: &mut Context<'_>) {
-        self.state_demand(context);
+        self.fill_queue();
+        self.queue.after_events(context);
+        self.progress.running = self.queue.running();
+        self.observer.progress(self.progress);
+        if self.is_done() && !std::mem::replace(&mut self.is_ending, true) {
+            context.teardown();
+        }
     }
 
     fn offers(&mut self, context: &mut Context<'_>, offers: Vec<Offer>) {
-        // Free resources come first. Only inputs that find no room become successors.
-        let launches: Vec<_> = offers.iter().map(|offer| self.fill(offer)).collect();
-        let successors = self.chains.successors(self.queue.len());
-        for (offer, mut tasks) in offers.iter().zip(launches) {
-            self.add_successors(offer, &mut tasks, successors);
-            if !tasks.is_empty() {
-                context.launch(offer, tasks);
-            } else if self.fetching >= FETCHING_MAX {
-                context.decline_for([offer.id.clone()], FETCHING_PAUSE);
-            } else {
-                context.decline(offer);
-            }
+        if self.fetching >= FETCHING_MAX {
+            return context.decline_for(offers.into_iter().map(|offer| offer.id), FETCHING_PAUSE);
         }
-        self.settle(context);
+        for offer in &offers {
+            self.hostnames.entry(offer.agent.clone()).or_default().clone_from(&offer.agent_info.hostname);
+        }
+        self.fill_queue();
+        self.queue.offers(context, &offers);
     }
 
     fn update(&mut self, context: &mut Context<'_>, status: TaskStatus) {
-        if let Some(attempt) = self.launched.get_mut(&status.task) {
+        let (launch, why) = (status.task.clone(), status.machine_fault().is_none().then(|| status.message.clone()));
+        let Some(status) = self.queue.update(context, status) else { return self.on_requeued(context, &launch, why) };
+        if let Some(attempt) = self.attempts.get_mut(&status.task) {
             attempt.note(&status);
         }
         if !status.state.is_terminal() && status.state != TaskState::Unknown {
             return;
         }
-        let Some(attempt) = self.launched.remove(&status.task) else { return };
-        let is_unstarted = attempt.ends_unstarted(&status);
-        self.leave_chain(&status.task, &attempt, !is_unstarted);
+        let Some(mut attempt) = self.attempts.remove(&status.task) else { return };
+        attempt.agent = status.agent.as_ref().and_then(|agent| self.hostnames.get(agent)).cloned().unwrap_or_default();
         match status.state {
-            _ if is_unstarted => self.queue.push(Attempt { unstarted: attempt.unstarted + 1, ..attempt }),
-            _ if attempt.is_reclaimed => self.queue.push(Attempt { reclaims: attempt.reclaims + 1, ..attempt }),
+            _ if attempt.is_reclaimed => self.push(Attempt { reclaims: attempt.reclaims + 1, ..attempt }),
             TaskState::Finished | TaskState::Failed | TaskState::Killed => {
-                self.collect_output(Ended { attempt, status });
+                // The sandbox has the id of the launch.
+                self.collect_output(Ended { attempt, status: TaskStatus { task: launch, ..status } });
             }
             TaskState::Error => self.fail(attempt, Some(&status), describe(&status), None),
             _ => self.lost(attempt, &describe(&status)),
         }
-        self.settle(context);
     }
 
     fn rejected(&mut self, context: &mut Context<'_>, task: TaskId, rejection: Rejection) {
-        let Some(attempt) = self.launched.remove(&task) else { return };
-        self.leave_chain(&task, &attempt, false);
-        match rejection.kind {
-            kind if attempt.successor_of.is_some() => {
-                // Old masters and agents refuse successors. If the input itself is wrong, its next task shows that.
-                if matches!(kind, RejectionKind::Invalid | RejectionKind::Conflict) {
-                    self.chains.refuse();
-                }
-                self.queue.push(Attempt { unstarted: attempt.unstarted + 1, ..attempt });
-            }
-            RejectionKind::Invalid | RejectionKind::Unauthorized => {
-                let message = format!("{} {}", rejection.field, rejection.message);
-                self.fail(attempt, None, message.trim().to_owned(), None);
-            }
-            RejectionKind::AgentGone => self.queue.push(Attempt { unstarted: attempt.unstarted + 1, ..attempt }),
-            _ => self.lost(attempt, &rejection.message),
-        }
-        self.settle(context);
+        let Some(invalid) = self.queue.rejected(context, task.clone(), &rejection) else {
+            let why = Some(rejection.message).filter(|_| rejection.kind != proffer_framework::RejectionKind::AgentGone);
+            return self.on_requeued(context, &task, why);
+        };
+        let Some(attempt) = self.attempts.remove(&invalid) else { return };
+        let message = format!("{} {}", rejection.field, rejection.message);
+        self.fail(attempt, None, message.trim().to_owned(), None);
     }
 
     fn timer(&mut self, context: &mut Context<'_>, _token: u64) {
@@ -351,13 +304,13 @@ impl Scheduler for MapScheduler<'_> {
             return;
         }
         context.after(STALL_CHECK, STALL_TOKEN);
-        if self.launched.is_empty() && self.fetching == 0 && !self.queue.is_empty() {
+        if self.queue.running() == 0 && self.fetching == 0 && !self.queue.is_empty() {
             let (handle, resources) = (context.handle(), self.needs.clone());
             self.outputs.stalled(async move { handle.explain(Subject::Shape { resources, role: None }).await.ok() });
         }
     }
 
-    fn woken(&mut self, context: &mut Context<'_>) {
+    fn woken(&mut self, _: &mut Context<'_>) {
         while let Ok(message) = self.messages.try_recv() {
             match message {
                 Message::Output(ended, output) => {
@@ -367,8 +320,6 @@ impl Scheduler for MapScheduler<'_> {
                 Message::Stalled(explanation) => self.observer.stalled(&explanation),
             }
         }
-        self.state_demand(context);
-        self.settle(context);
     }
 }
 
@@ -409,7 +360,8 @@ mod tests {
         };
         let (mut outcomes, mut runs) = (Vec::<Outcome>::new(), [0; 2]);
         let (mut scheduler, _) = MapScheduler::new(job, &[], &mut outcomes).unwrap();
-        while let Some(attempt) = scheduler.queue.pop() {
+        scheduler.fill_queue();
+        while let Some((_, attempt)) = { scheduler.attempts.extract_if(|_, _| true).next() } {
             runs[attempt.index] += 1;
             assert!(runs[attempt.index] < 100, "the retries have no limit");
             let status = report(&TaskId::new("t").unwrap(), TaskState::Finished, "");

@@ -78,6 +78,6 @@ pub use proto_types::{
 #[doc(hidden)]
 pub use ErrorChain as Trouble;
 
-// For `proffer map`, which has a queue of its own.
+// Exported in 0.4.
 #[doc(hidden)]
 pub use framework_core::Chains;

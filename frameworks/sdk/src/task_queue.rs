@@ -44,6 +44,7 @@ pub struct TaskQueue {
     explained: Option<(Resources, Duration)>,
     file: Option<QueueFile>,
     has_warned_of_id: bool,
+    is_quiet: bool,
     /// The launches of earlier schedulers that are over for the queue.
     given_up: HashSet<TaskId>,
     /// Their other launches, until the master is asked about them.
@@ -124,6 +125,12 @@ impl TaskQueue {
         Ok(queue)
     }
 
+    /// Turns off the warning about a task that fits no agent. Use this if you call [`crate::Handle::explain`] yourself.
+    #[must_use]
+    pub fn without_size_warning(self) -> Self {
+        Self { is_quiet: true, ..self }
+    }
+
     /// Adds a task at the end.
     pub fn push(&mut self, task: TaskInfo) {
         if self.file.as_mut().is_none_or(|file| file.push(&task)) {
@@ -148,6 +155,18 @@ impl TaskQueue {
         self.waiting.len() + self.launched.len()
     }
 
+    /// The number of tasks that wait for an offer.
+    #[must_use]
+    pub fn waiting(&self) -> usize {
+        self.waiting.len()
+    }
+
+    /// The number of launched tasks, without the successors that wait on their agents.
+    #[must_use]
+    pub fn running(&self) -> usize {
+        self.chains.running()
+    }
+
     /// Whether all tasks have ended.
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -158,7 +177,7 @@ impl TaskQueue {
     pub fn offers(&mut self, context: &mut Context<'_>, offers: &[Offer]) {
         // Free resources come first. Only tasks that find no room become successors.
         let launches: Vec<Launch> = offers.iter().map(|offer| self.fill(context, offer)).collect();
-        if launches.iter().all(|launch| launch.tasks.is_empty()) {
+        if !self.is_quiet && launches.iter().all(|launch| launch.tasks.is_empty()) {
             self.warn_if_too_large(context);
         }
         let successors = self.chains.successors(self.waiting.len());
