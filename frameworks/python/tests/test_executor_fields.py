@@ -22,7 +22,7 @@ def for_the_executor():
 
 def for_nobody():
     """Tasks by the field for which they are rejected."""
-    absolute = waiting("absolute", directories=[Directory("/data", shared_id="common")])
+    absolute = waiting("absolute", directories=[Directory("/data", source="common")])
     return {"successor_of": waiting("successor", successor_of="checked"), "command.directories[0].path": absolute}
 
 

@@ -54,14 +54,15 @@ pub use task::{TaskBuilder, task};
 pub use task_queue::TaskQueue;
 
 pub use proto_types::{
-    AgentCondition, AgentId, AgentInfo, ClusterId, ConditionKind, DirectoryId, ExecutorId, Filters, FrameworkId,
-    FrameworkInfo, KillPolicy, Offer, OfferId, Rejection, RejectionKind, ReservationId, ReservationInfo, ResourceName,
-    Resources, Role, Scalar, TaskId, TaskState, TaskStatus, VolumeId,
+    AgentCondition, AgentId, AgentInfo, Attribute, Attributes, ClusterId, ConditionKind, DirectoryId, ExecutorId,
+    Filters, FrameworkId, FrameworkInfo, KillPolicy, Labels, Offer, OfferId, Rejection, RejectionKind, ReservationId,
+    ReservationInfo, ResourceName, Resources, Role, Scalar, TaskId, TaskState, TaskStatus, VolumeId,
     agent::{Drain, Unavailability},
     constraints, container,
     demand::{Demand, KeptFor, KeptRoom, OfferDetails, ReleaseRequest},
     drain::{AgentNotice, AgentNotices, DrainPolicy},
     health,
+    ids::{InvalidId, InvalidRole},
     ipc::{InvalidIpc, PrivateIpc},
     limits::{InvalidLimits, Limit, ResourceLimits},
     metering::Usage,
@@ -69,9 +70,10 @@ pub use proto_types::{
     reconcile::Query,
     reported_output::TaskOutput,
     resources,
-    scheduling::{Explanation, ReasonLine, Refusal, Subject, Wants},
-    status::{Reason, Source},
-    task::{Command, Directory, DirectorySource, Discovery, ExecutorInfo, Uri},
+    scheduling::{Credit, Explanation, ReasonLine, Refusal, Subject, Wants},
+    status::{ContainerStatus, Reason, Source},
+    task::{Command, Directory, DirectorySource, Discovery, DiscoveryPort, ExecutorInfo, Rlimit, Uri},
+    time::Wall,
 };
 
 // The name in 0.2.

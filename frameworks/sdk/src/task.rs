@@ -125,9 +125,14 @@ impl TaskBuilder {
     /// Mounts a persistent volume at a path, which is absolute or in the sandbox. The volume must be among the task's
     /// [resources](Self::resources), or those of its group.
     #[must_use]
-    pub fn persistent_volume(mut self, volume: VolumeId, path: impl Into<String>) -> Self {
-        let source = DirectorySource::Volume(volume);
-        self.command.directories.push(Directory { source, path: path.into(), read_only: false });
+    pub fn persistent_volume(self, volume: VolumeId, path: impl Into<String>) -> Self {
+        self.directory(Directory { source: DirectorySource::Volume(volume), path: path.into(), read_only: false })
+    }
+
+    /// Gives the task a volume, a directory of its agent, or one that it shares with the framework's other tasks there.
+    #[must_use]
+    pub fn directory(mut self, directory: Directory) -> Self {
+        self.command.directories.push(directory);
         self
     }
 
@@ -196,6 +201,12 @@ impl TaskBuilder {
         self.probe(Probe::Http { scheme: "http".to_owned(), port, path: path.into() }, interval)
     }
 
+    /// Sets a health check that connects to this port of 127.0.0.1 at this interval.
+    #[must_use]
+    pub fn healthy_over_tcp(self, port: u16, interval: Duration) -> Self {
+        self.probe(Probe::Tcp { port }, interval)
+    }
+
     /// Sets the drain time. After a kill, the agent waits this long before it asks the task to stop, so that load
     /// balancers can take the task out of service. Default: no draining.
     #[must_use]
@@ -215,6 +226,13 @@ impl TaskBuilder {
     #[must_use]
     pub fn pids_max(mut self, most: u32) -> Self {
         self.command.pids_max = Some(most);
+        self
+    }
+
+    /// Sets a resource limit of the task's processes, such as the number of open files.
+    #[must_use]
+    pub fn rlimit(mut self, limit: crate::Rlimit) -> Self {
+        self.command.rlimits.push(limit);
         self
     }
 

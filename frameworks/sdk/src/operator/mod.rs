@@ -7,16 +7,15 @@ mod volumes;
 
 pub use files::{FileWanted, Files};
 pub use lists::TaskFilter;
+pub use proffer_client::credentials::Credential;
 pub use proffer_proto::v1;
+pub use tonic::{Response, Status, Streaming, transport::Channel};
 
 use crate::{
     MasterAddress,
     connect::{describe, discovery},
 };
-use proffer_client::{
-    credentials::Credential,
-    discovery::{Discovery, FAILOVER_TIME, NotFound, RESTART_TIME, Retry},
-};
+use proffer_client::discovery::{Discovery, FAILOVER_TIME, NotFound, RESTART_TIME, Retry};
 use proffer_proto::{
     convert::status::{Problem, read},
     v1::{access_service_client::AccessServiceClient, operator_service_client::OperatorServiceClient},
@@ -27,7 +26,6 @@ use proto_types::{
 };
 use std::{future::Future, time::Duration};
 use tokio::time::timeout;
-use tonic::{Response, Status, Streaming, transport::Channel};
 
 /// The largest message taken: a page of a thousand records with long descriptions.
 const MESSAGE_BYTES_MAX: usize = 64 << 20;
