@@ -47,7 +47,7 @@ crate_of() {
 
 # Builds the selection and the programs that tests run, and links those where other Unix users can reach them.
 build() {
-    local program programs=(--bin proffer --bin download --bin custom-executor --bin work-queue)
+    local program programs=(--bin proffer --bin download --bin custom-executor --bin database --bin work-queue)
     cargo build --locked "${selection[@]}" "${programs[@]}" --message-format json-render-diagnostics >"$scratch/build.json"
     sed -n 's/.*"profile":{[^}]*"test":false.*"executable":"\([^"]*\)".*/\1/p' "$scratch/build.json" |
         while read -r program; do

@@ -59,8 +59,13 @@ impl Site {
 
     /// A cluster with default settings and two agents. `tests/site/setup.sh` names its machines and users.
     pub async fn with_cluster(control_machines: usize) -> Result<Self> {
+        Self::with_agents(control_machines, 2).await
+    }
+
+    /// The same with another number of agents.
+    pub async fn with_agents(control_machines: usize, agents: usize) -> Result<Self> {
         let site = Self::start().await?;
-        site.run("setup.sh", &[&control_machines.to_string(), "2"]).await?;
+        site.run("setup.sh", &[&control_machines.to_string(), &agents.to_string()]).await?;
         Ok(site)
     }
 

@@ -3,6 +3,7 @@
 mod broken_agents;
 mod control_machines;
 mod machines;
+mod stateful;
 mod units;
 
 use anyhow::{Context, Result, ensure};

@@ -1,0 +1,161 @@
+//! Places the servers, launches them on their reservations, and stops them one at a time.
+
+use crate::server::{self, Server};
+use anyhow::Result;
+use proffer_framework::{
+    AgentId, AgentNotices, Context, Demand, FrameworkId, Offer, OfferId, Query, Rejection, Scheduler, TaskId,
+    TaskState, TaskStatus,
+};
+use std::{collections::BTreeSet, fs, path::PathBuf, time::Duration};
+
+const SERVERS: usize = 3;
+
+/// Between two tries to reserve or to launch a server.
+const PAUSE: Duration = Duration::from_secs(2);
+
+#[derive(Default)]
+pub(crate) struct Database {
+    name: String,
+    image: String,
+    version: String,
+    servers: Vec<Server>,
+    draining: BTreeSet<AgentId>,
+    /// The offers from which the master takes new reservations.
+    held: Vec<OfferId>,
+    file: PathBuf,
+    stored: String,
+    has_timer: bool,
+    is_suppressed: bool,
+}
+
+impl Database {
+    pub(crate) fn open(file: impl Into<PathBuf>, name: &str, image: &str, version: &str) -> Result<Self> {
+        anyhow::ensure!(name.parse::<TaskId>().is_ok() && !name.contains(' '), "{name:?} is not a valid name");
+        let file = file.into();
+        let stored = if file.try_exists()? { fs::read_to_string(&file)? } else { String::new() };
+        let servers = stored.lines().map(Server::read).collect::<Result<_>>()?;
+        let (name, image, version) = (name.to_owned(), image.to_owned(), version.to_owned());
+        Ok(Self { name, image, version, servers, file, stored, ..Self::default() })
+    }
+
+    fn store(&mut self) -> Result<()> {
+        let lines: String = self.servers.iter().map(Server::line).collect();
+        if lines != self.stored {
+            let draft = self.file.with_extension("new");
+            fs::write(&draft, &lines)?;
+            fs::File::open(&draft)?.sync_all()?;
+            fs::rename(draft, &self.file)?;
+            self.stored = lines;
+        }
+        Ok(())
+    }
+
+    fn use_offer(&mut self, context: &mut Context<'_>, offer: &Offer) -> Result<()> {
+        let free_port = server::free_port(offer);
+        let is_vacant = self.servers.iter().all(|server| server.agent != offer.agent);
+        let mut names = (0..SERVERS).map(|number| format!("{}-{number}", self.name));
+        let missing = names.find(|name| self.servers.iter().all(|server| server.name != *name));
+        if let Some((name, port)) = missing.zip(free_port).filter(|_| is_vacant) {
+            self.servers.push(Server::new(name, offer.agent.clone(), port));
+        }
+        let waits = |server: &&mut Server| !server.is_launched && server.paused_until <= context.now();
+        let Some(server) = self.servers.iter_mut().filter(waits).find(|server| server.agent == offer.agent) else {
+            context.decline(offer);
+            return Ok(());
+        };
+        let reserved = server.reservation(offer)?.makes();
+        if offer.resources.contains(&reserved) {
+            context.launch(offer, [server.task(&self.image, &reserved)?]);
+            (server.launches, server.is_launched, server.version) = (server.launches + 1, true, self.version.clone());
+            println!("{} starts on {}:{}", server.name, offer.agent_info.hostname, server.port);
+        } else {
+            // Somebody else may have taken the first port. Repeating a reservation changes nothing.
+            server.port = free_port.filter(|_| server.launches == 0).unwrap_or(server.port);
+            context.reserve(offer.agent.clone(), server.reservation(offer)?);
+            self.held.push(offer.id.clone());
+        }
+        Ok(())
+    }
+
+    /// Stops an outdated or draining server, but only while all others are healthy.
+    fn stop_next(&mut self, context: &mut Context<'_>) {
+        let healthy = self.servers.iter().filter(|server| server.is_healthy).count();
+        let is_next = |server: &&mut Server| {
+            let must_stop = server.version != self.version || self.draining.contains(&server.agent);
+            let others = healthy - usize::from(server.is_healthy);
+            server.is_launched && !server.is_stopping && must_stop && others == SERVERS - 1
+        };
+        if let Some(server) = self.servers.iter_mut().find(is_next) {
+            (server.is_stopping, server.is_healthy) = (true, false);
+            context.kill_all(server.task_id(), Default::default());
+        }
+    }
+
+    fn ask_for_offers(&mut self, context: &mut Context<'_>) {
+        let mut demand = Demand::new("servers", &server::needs(), SERVERS - self.servers.len());
+        demand.excluded_agents = self.servers.iter().map(|server| server.agent.clone()).collect();
+        demand.per_agent = Some(1);
+        // Until its first launch, a server may have no reservation.
+        let unreserved = self.servers.iter().filter(|server| server.launches == 0).map(Server::demand);
+        context.set_demands(unreserved.chain([demand]));
+        let is_complete = self.servers.iter().filter(|server| server.is_launched).count() == SERVERS;
+        match (std::mem::replace(&mut self.is_suppressed, is_complete), is_complete) {
+            (false, true) => context.suppress(),
+            (true, false) => context.revive(),
+            _ => {}
+        }
+        if !is_complete && !std::mem::replace(&mut self.has_timer, true) {
+            context.after(PAUSE, 0);
+        }
+    }
+
+    fn server_of(&mut self, task: &TaskId) -> Option<&mut Server> {
+        self.servers.iter_mut().find(|server| server.task_id().as_ref() == Some(task))
+    }
+}
+
+impl Scheduler for Database {
+    fn subscribed(&mut self, context: &mut Context<'_>, _: &FrameworkId, _: bool) {
+        let query = |server: &Server| Some(Query { task: server.task_id()?, agent: Some(server.agent.clone()) });
+        context.reconcile(self.servers.iter().filter_map(query));
+    }
+
+    fn offers(&mut self, context: &mut Context<'_>, offers: Vec<Offer>) {
+        offers.iter().try_for_each(|offer| self.use_offer(context, offer)).expect("the name and the image are valid");
+    }
+
+    fn update(&mut self, context: &mut Context<'_>, status: TaskStatus) {
+        let Some(server) = self.server_of(&status.task) else { return };
+        // An UNREACHABLE server may still run, and its data is nowhere else. So it is waited for.
+        server.is_healthy = status.state == TaskState::Running && status.healthy == Some(true) && !server.is_stopping;
+        println!("{}: {} {}", status.task, status.state, if server.is_healthy { "healthy" } else { &status.message });
+        if status.state.is_terminal() || status.state == TaskState::Unknown {
+            server.paused_until = context.now() + if server.is_stopping { Duration::ZERO } else { PAUSE };
+            (server.is_launched, server.is_stopping) = (false, false);
+        }
+    }
+
+    fn rejected(&mut self, context: &mut Context<'_>, task: TaskId, rejection: Rejection) {
+        println!("{task} was rejected: {}", rejection.message);
+        let Some(server) = self.server_of(&task) else { return };
+        (server.is_launched, server.is_stopping, server.paused_until) = (false, false, context.now() + PAUSE);
+    }
+
+    fn agent_notices(&mut self, _: &mut Context<'_>, notices: AgentNotices) {
+        self.draining.retain(|agent| !notices.snapshot && notices.notices.iter().all(|notice| notice.agent != *agent));
+        self.draining.extend(notices.notices.into_iter().filter_map(|notice| notice.drain.map(|_| notice.agent)));
+    }
+
+    fn timer(&mut self, context: &mut Context<'_>, _: u64) {
+        context.decline_for(self.held.drain(..), Duration::ZERO);
+        context.revive();
+        (self.has_timer, self.is_suppressed) = (false, false);
+    }
+
+    /// The launches and reservations of the batch only leave after this.
+    fn after_events(&mut self, context: &mut Context<'_>) {
+        self.stop_next(context);
+        self.ask_for_offers(context);
+        self.store().expect("cannot store the servers");
+    }
+}

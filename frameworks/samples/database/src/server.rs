@@ -1,0 +1,99 @@
+//! One server: where it is, what it needs, and how it is stored.
+
+use anyhow::{Context, Result};
+use proffer_framework::{AgentId, Demand, Offer, Packing, ReservationInfo, Resources, Scalar, TaskId, TaskInfo, task};
+use std::time::Duration;
+
+const VOLUME_MIB: u64 = 100;
+
+pub(crate) struct Server {
+    /// Also the id of its reservation and of its volume.
+    pub(crate) name: String,
+    pub(crate) agent: AgentId,
+    pub(crate) port: u16,
+    pub(crate) launches: u32,
+    /// Whether its last launch may still run.
+    pub(crate) is_launched: bool,
+    pub(crate) version: String,
+    // A new scheduler learns the rest again.
+    pub(crate) is_healthy: bool,
+    pub(crate) is_stopping: bool,
+    pub(crate) paused_until: Duration,
+}
+
+/// What a server needs on its agent, without its port.
+pub(crate) fn needs() -> Resources {
+    format!("cpus:0.25;mem:128;disk:{VOLUME_MIB}").parse().expect("the text is valid")
+}
+
+/// A free port, if the offer also has room for a server.
+pub(crate) fn free_port(offer: &Offer) -> Option<u16> {
+    let mut packing = Packing::new(&Offer { resources: offer.resources.unreserved(), ..offer.clone() });
+    packing.take(&needs())?;
+    Some(packing.take_port()?.0)
+}
+
+impl Server {
+    pub(crate) fn new(name: String, agent: AgentId, port: u16) -> Self {
+        let (version, paused_until) = (String::new(), Duration::ZERO);
+        Self {
+            name,
+            agent,
+            port,
+            launches: 0,
+            is_launched: false,
+            version,
+            is_healthy: false,
+            is_stopping: false,
+            paused_until,
+        }
+    }
+
+    pub(crate) fn read(line: &str) -> Result<Self> {
+        let fields: Vec<&str> = line.splitn(6, ' ').collect();
+        let [name, agent, port, launches, is_launched, version] =
+            fields.try_into().ok().context("a line is damaged")?;
+        let server = Self::new(name.to_owned(), agent.parse()?, port.parse()?);
+        Ok(Self {
+            launches: launches.parse()?,
+            is_launched: is_launched.parse()?,
+            version: version.to_owned(),
+            ..server
+        })
+    }
+
+    pub(crate) fn line(&self) -> String {
+        let Self { name, agent, port, launches, is_launched, version, .. } = self;
+        format!("{name} {agent} {port} {launches} {is_launched} {version}\n")
+    }
+
+    /// The task of its last launch, unless that has ended.
+    pub(crate) fn task_id(&self) -> Option<TaskId> {
+        format!("{}.{}", self.name, self.launches).parse().ok().filter(|_| self.is_launched)
+    }
+
+    pub(crate) fn demand(&self) -> Demand {
+        let mut demand = Demand::new(&self.name, &needs(), 1);
+        demand.agents.insert(self.agent.clone());
+        demand
+    }
+
+    pub(crate) fn reservation(&self, offer: &Offer) -> Result<ReservationInfo> {
+        Ok(ReservationInfo {
+            id: self.name.parse()?,
+            role: offer.role.clone(),
+            resources: format!("cpus:0.25;mem:128;ports:[{0}-{0}]", self.port).parse()?,
+            volumes: [(self.name.parse()?, Scalar::from_units(VOLUME_MIB))].into(),
+        })
+    }
+
+    /// The task for its next launch.
+    pub(crate) fn task(&self, image: &str, reserved: &Resources) -> Result<TaskInfo> {
+        let port = self.port.to_string();
+        let options = "--dir /data --appendonly yes --appendfsync always --protected-mode no".split(' ');
+        let task = task(format!("{}.{}", self.name, self.launches + 1)).name(&self.name).docker(image);
+        let task = task.command(["redis-server", "--port", &port].into_iter().chain(options));
+        let task = task.healthy_over_tcp(self.port, Duration::from_secs(2));
+        Ok(task.resources(reserved).persistent_volume(self.name.parse()?, "/data").build()?)
+    }
+}
