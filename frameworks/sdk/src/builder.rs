@@ -5,6 +5,7 @@ use crate::{
     driver::Driver,
     handle::Command,
     identity::{IdFile, IdStore, Identity},
+    operator::Credential,
     validate::invalid_tasks,
 };
 use framework_core::{Config, TASKS_MAX};
@@ -27,6 +28,7 @@ use tokio::sync::mpsc;
 pub struct Framework {
     pub(crate) config: Config,
     pub(crate) id_store: Option<IdStore>,
+    pub(crate) credential: Option<Credential>,
     /// The incarnation was chosen, and not by the clock.
     pub(crate) chosen: bool,
     pub(crate) handle: Handle,
@@ -38,6 +40,7 @@ pub struct Framework {
 pub struct Builder {
     name: String,
     masters: Vec<String>,
+    credential: Option<Credential>,
     roles: Vec<String>,
     user: Option<String>,
     failover_timeout: Duration,
@@ -64,6 +67,7 @@ impl Framework {
         Builder {
             name: name.into(),
             masters: Vec::new(),
+            credential: None,
             roles: Vec::new(),
             user: None,
             failover_timeout: FAILOVER_TIMEOUT_DEFAULT,
@@ -105,7 +109,7 @@ impl Framework {
                 self.config.incarnation = self.config.incarnation.max(incarnation + 1);
             }
         }
-        Box::pin(Driver::run(self.config, self.id_store, self.handle, self.commands, scheduler)).await
+        Box::pin(Driver::run(self.config, self.id_store, self.credential, self.handle, self.commands, scheduler)).await
     }
 }
 
@@ -125,6 +129,14 @@ impl Builder {
     #[must_use]
     pub fn master(mut self, addresses: impl Into<String>) -> Self {
         self.masters.push(addresses.into());
+        self
+    }
+
+    /// Sets the framework's credential, such as `Credential::of_token(text.parse()?, "my settings")`. Default:
+    /// `PROFFER_TOKEN` or `PROFFER_TOKEN_FILE`, or else the login.
+    #[must_use]
+    pub fn credential(mut self, credential: Credential) -> Self {
+        self.credential = Some(credential);
         self
     }
 
@@ -308,7 +320,7 @@ impl Builder {
             connect_timeout: self.connect_timeout,
         };
         let (handle, commands) = Handle::new();
-        Ok(Framework { config, id_store, chosen, handle, commands })
+        Ok(Framework { config, id_store, credential: self.credential, chosen, handle, commands })
     }
 
     /// Builds the framework and runs the scheduler.

@@ -63,6 +63,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
     pub(crate) async fn run(
         config: Config,
         id_store: Option<IdStore>,
+        credential: Option<crate::operator::Credential>,
         handle: Handle,
         mut commands: mpsc::Receiver<Command>,
         scheduler: &'a mut S,
@@ -78,7 +79,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         let masters = given.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         let started = Instant::now();
         let mut driver = Self {
-            discovery: connect::discovery(&given),
+            discovery: credential.into_iter().fold(connect::discovery(&given), |all, one| all.with_credential(one)),
             given: config.masters.clone(),
             handlers: Handlers::new(handle, masters, Clock::Since(started)),
             session: Session::new(config),

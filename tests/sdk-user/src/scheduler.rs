@@ -5,7 +5,7 @@ use proffer_framework::{
     Acceptance, AgentId, Attributes, Command, ContainerStatus, Context, Credit, Demand, DrainPolicy, ExecutorInfo,
     Explanation, Filters, Framework, FrameworkInfo, Handle, KillPolicy, Launch, Offer, Query, Rejection,
     ReservationInfo, Role, Scalar, Scheduler, Subject, TaskId, TaskInfo, TaskQueue, TaskStatus, Wall, Wants,
-    constraints::OfferConstraints,
+    constraints::OfferConstraints, operator::Credential,
 };
 use std::time::Duration;
 
@@ -20,6 +20,7 @@ pub async fn run(scheduler: &mut impl Scheduler, time: Duration) -> Result {
     let builder = builder.constraints("shop", OfferConstraints::default()).small_offers().skip_reservations();
     let builder = builder.credit(1, 1).drain_policy(DrainPolicy::MoveTasks).id_file("id").incarnation(1);
     let builder = builder.id_in_zookeeper("zk://127.0.0.1:2181/all");
+    let builder = builder.credential(Credential::of_token("text".parse()?, "the settings"));
     let framework = builder.explicit_acknowledgements().tasks_max(1).build()?;
     let _: Option<u64> = framework.handle().superseded_by();
     Ok(framework.run(scheduler).await?)

@@ -55,7 +55,7 @@ impl<S: Scheduler> World<S> {
     /// The world ignores the masters' addresses, and keeps the framework's id in memory instead of in the id file.
     #[track_caller]
     pub fn start(&mut self, framework: impl TryInto<Framework, Error: Debug>, scheduler: S) {
-        let Framework { config, id_store, chosen, handle, commands } =
+        let Framework { config, id_store, chosen, handle, commands, .. } =
             framework.try_into().expect("the framework's settings are invalid");
         self.settings = Some(Settings { config, stores_id: id_store.is_some(), has_chosen_incarnation: chosen });
         self.start_driver(handle, commands, scheduler);
