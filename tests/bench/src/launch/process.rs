@@ -23,7 +23,7 @@ pub(crate) async fn run(figures: &Figures, zookeeper: bool, runs: usize) -> Resu
     let mut backend = RegistryBackend::prepare(zookeeper).await?;
     let figures = backend.figures(figures);
     let (mut rates, mut floors, mut wide) = (Vec::new(), Vec::new(), Vec::new());
-    let (has_tls, mut secured, mut queued) = (clusters::has_tls()?, Vec::new(), Vec::new());
+    let (has_tls, mut secured, mut queued) = (clusters::has_tls()?, Vec::new(), [Vec::new(), Vec::new()]);
     for _ in 0..runs {
         floors.push(xargs::processes_per_second(TASKS)?);
         rates.push(rate(&mut backend, Open, Scalar::from_milli(100), TASKS).await?);
@@ -31,9 +31,12 @@ pub(crate) async fn run(figures: &Figures, zookeeper: bool, runs: usize) -> Resu
             secured.push(rate(&mut backend, Secured, Scalar::from_milli(100), TASKS).await?);
         }
         wide.push(rate(&mut backend, Open, Scalar::from_units(1), TASKS / 4).await?);
-        let cluster = start(&mut backend, Open).await?;
-        queued.push(super::queue::rate(&cluster.address, TASKS / 2).await?);
-        clusters::end(cluster);
+        let state = tempfile::tempdir()?;
+        for (rates, state) in queued.iter_mut().zip([None, Some(state.path())]) {
+            let cluster = start(&mut backend, Open).await?;
+            rates.push(super::queue::rate(&cluster.address, TASKS / 2, state).await?);
+            clusters::end(cluster);
+        }
     }
     let (rate, floor, wide) = (median(&mut rates), median(&mut floors), median(&mut wide));
     figures.print("tasks_per_second", rate, "1/s");
@@ -41,9 +44,10 @@ pub(crate) async fn run(figures: &Figures, zookeeper: bool, runs: usize) -> Resu
     figures.print("ratio_to_floor", rate / floor, "1");
     figures.print("tasks_per_second_cpus_1", wide, "1/s");
     figures.print("ratio_to_floor_cpus_1", wide / floor, "1");
-    let queued = median(&mut queued);
-    figures.print("tasks_per_second_queue", queued, "1/s");
-    figures.print("ratio_to_floor_queue", queued / floor, "1");
+    for (name, rates) in ["queue", "stored_queue"].into_iter().zip(&mut queued) {
+        figures.print(&format!("tasks_per_second_{name}"), median(rates), "1/s");
+        figures.print(&format!("ratio_to_floor_{name}"), median(rates) / floor, "1");
+    }
     if has_tls {
         let secured = median(&mut secured);
         figures.print("tasks_per_second_tls", secured, "1/s");

@@ -13,13 +13,17 @@ struct Runner {
     error: Option<String>,
 }
 
-/// Tasks with one CPU per second, from the first offer to the last end.
-pub(super) async fn rate(master: &str, tasks: usize) -> Result<f64> {
-    let mut runner = Runner { queue: TaskQueue::default(), start: None, time: None, error: None };
+/// Tasks with one CPU per second, from the first offer to the last end. With `state`, the queue has its file there.
+pub(super) async fn rate(master: &str, tasks: usize, state: Option<&std::path::Path>) -> Result<f64> {
+    let (mut queue, mut framework) = (TaskQueue::default(), Framework::builder("bench").master(master));
+    if let Some(directory) = state {
+        (queue, framework) = (TaskQueue::open(directory.join("queue"))?, framework.id_file(directory.join("id")));
+    }
+    let mut runner = Runner { queue, start: None, time: None, error: None };
     for index in 0..tasks {
         runner.queue.push(task(format!("t{index}")).command(["true"]).cpus(1).build()?);
     }
-    Framework::builder("bench").master(master).run(&mut runner).await.context("run the framework")?;
+    framework.run(&mut runner).await.context("run the framework")?;
     if let Some(error) = runner.error {
         bail!("{error}");
     }
