@@ -145,7 +145,8 @@ class Cluster:
         }
 
     def billed_jobs(self) -> int:
-        return int(self.run("slurm sreport -nP cluster account start=2020-01-01 end=now format=jobs").split()[0])
+        command = ["sreport", "-nP", "cluster", "account", "start=2020-01-01", "end=now", "format=jobs"]
+        return int(subprocess.check_output(command, executable=self.program, env=self.environment).split()[0])
 
 
 def main() -> None:
@@ -156,6 +157,7 @@ def main() -> None:
         cluster = Cluster(program, home, group, processes)
         cluster.run_jobs(jobs // 10)
         early, begun = cluster.measure(runs), time.monotonic()
+        print(f"after {jobs // 10} jobs:", early, file=sys.stderr)
         cluster.run_jobs(jobs - jobs // 10)
         print("jobs_per_second", (jobs - jobs // 10) / (time.monotonic() - begun), "1/s")
         for (name, unit), late in cluster.measure(runs).items():
