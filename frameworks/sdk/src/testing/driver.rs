@@ -28,11 +28,19 @@ pub(super) struct Driver<S> {
 }
 
 impl<S: Scheduler> Driver<S> {
-    pub(super) fn new(config: Config, handle: Handle, commands: mpsc::Receiver<Command>, scheduler: S) -> Self {
+    pub(super) fn new(
+        config: Config,
+        stores_id: bool,
+        handle: Handle,
+        commands: mpsc::Receiver<Command>,
+        scheduler: S,
+    ) -> Self {
+        let mut handlers = Handlers::new(handle, config.masters.join(", "), Clock::Simulated(Monotonic::default()));
+        handlers.stores_id = stores_id;
         Self {
             scheduler,
             identity: config.framework.id.clone().zip(config.cluster.clone()),
-            handlers: Handlers::new(handle, config.masters.join(", "), Clock::Simulated(Monotonic::default())),
+            handlers,
             session: Session::new(config),
             commands,
             inputs: vec![Input::Start],

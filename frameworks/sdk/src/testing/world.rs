@@ -128,7 +128,7 @@ impl<S: Scheduler> World<S> {
         if !settings.has_chosen_incarnation {
             config.incarnation = self.starts;
         }
-        self.driver = Some(Driver::new(config, handle, commands, scheduler));
+        self.driver = Some(Driver::new(config, settings.stores_id, handle, commands, scheduler));
         self.settle();
     }
 

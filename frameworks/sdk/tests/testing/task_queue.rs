@@ -165,3 +165,22 @@ fn a_task_that_a_wake_up_pushes_is_stored_without_an_offer() {
     fs::write(&file, "notes").unwrap();
     assert!(TaskQueue::open(&file).unwrap_err().to_string().contains("is not the file of a queue"));
 }
+
+#[test]
+fn a_task_that_fits_no_agent_and_a_missing_id_file_are_each_reported_once() {
+    let directory = tempfile::tempdir().unwrap();
+    let log = directory.path().join("log");
+    let _logging = tracing::subscriber::set_default(
+        tracing_subscriber::fmt().with_writer(fs::File::create(&log).unwrap()).finish(),
+    );
+    let mut queue = TaskQueue::open(directory.path().join("queue")).unwrap();
+    queue.push(task("huge").shell("work").cpus(64).build().unwrap());
+    let mut world = World::new();
+    world.add_agent("a", "cpus:1;mem:1024");
+    world.start(Framework::builder("queue"), filled(queue));
+    world.advance(Duration::from_secs(30));
+    let log = fs::read_to_string(log).unwrap();
+    for warning in ["task huge holds up the queue, because it needs cpus:64", "the framework has no `id_file`"] {
+        assert_eq!(log.matches(warning).count(), 1, "{log}");
+    }
+}
