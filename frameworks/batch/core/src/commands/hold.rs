@@ -60,6 +60,15 @@ impl Job {
         self.spec.held || !self.held_elements.is_empty()
     }
 
+    /// The number of waiting elements that are not held.
+    pub(crate) fn waiting_without_hold(&self) -> u32 {
+        let is_waiting = |index: &&u32| {
+            self.elements.get(*index).is_none_or(|one| !one.is_active() && one.phase != crate::Phase::Over)
+        };
+        let held = u32::try_from(self.held_elements.iter().filter(is_waiting).count()).unwrap_or(u32::MAX);
+        if self.spec.held { 0 } else { self.tally.waiting().saturating_sub(held) }
+    }
+
     /// Whether an element waits for nothing but its job, a place, or its release.
     pub(crate) fn is_ready(&self, index: u32) -> bool {
         self.ready.contains(&index) || self.ready_when_released.contains(&index)

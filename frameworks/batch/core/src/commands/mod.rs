@@ -260,6 +260,12 @@ impl Batch {
         if let Some(why) = self.view.lost_permission(&job) {
             return Err(Refused::Forbidden(format!("job {id} cannot be requeued: {why}")));
         }
+        if job.spec.has_secrets() && self.view.restore.has_lost(id) {
+            return Err(Refused::Conflict(format!(
+                "job {id} is newer than the restored backup, so the versions of its secrets may have other values now; \
+                 submit it again"
+            )));
+        }
         if job.is_interactive() {
             return Err(Refused::Conflict(format!("job {id} is interactive; only jobs with a script can be requeued")));
         }

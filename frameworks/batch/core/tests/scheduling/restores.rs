@@ -1,10 +1,10 @@
 //! The store is replaced with an older copy while the cluster keeps running.
 
 use crate::world::World;
-use batch_core::{Answer, Command, Evidence, Input, JobId, RestoreCheck, SeenTask};
+use batch_core::{Answer, Command, EndedJobs, Evidence, Input, JobId, RestoreCheck, SeenTask};
 use durable_core::RESTORED_KEY;
 use proto_types::{AgentId, TaskState, TaskStatus, status::Source, time::Wall};
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 const ONE: &str = r#"{"command": ["x"], "mem": 1}"#;
 const ARRAY: &str = r#"{"command": ["x"], "mem": 1, "array": "1-8%2"}"#;
@@ -199,4 +199,36 @@ fn a_restart_is_no_restore() {
         world.finish_all();
     }
     assert_eq!((world.outcome(array), world.submit("ann", ONE)), ("COMPLETED", JobId(2)));
+}
+
+#[test]
+fn the_report_does_not_count_held_elements() {
+    let mut world = world();
+    let array = world.submit("ann", ARRAY);
+    let backup = world.store.clone();
+    world.submit("ann", ONE);
+    start(&mut world, Some(backup));
+    tell_all(&mut world);
+    assert!(report(&world).contains("starts 6 waiting elements"), "{}", report(&world));
+    world.ask(Command::Hold(array)).unwrap();
+    assert!(!report(&world).contains("The release starts"), "{}", report(&world));
+}
+
+#[test]
+fn an_archived_job_that_the_backup_lacks_is_not_requeued_with_secrets() {
+    let mut world = world();
+    world.submit("ann", ONE);
+    let backup = world.store.clone();
+    let job = world.submit("ann", r#"{"command": ["x"], "mem": 1, "secret_environment": {"PW": "secret:/pw@4"}}"#);
+    let values = batch_core::SecretValues([("secret:/pw@4".parse().unwrap(), Arc::from(&b"old"[..]))].into());
+    world.input(Input::Secrets { job, values: Ok(values) });
+    world.pass(10);
+    finish(&mut world);
+    let ended = EndedJobs { jobs: vec![world.job(job)], ..EndedJobs::default() };
+    start(&mut world, Some(backup));
+    tell_all(&mut world);
+    release(&mut world);
+    let requeue = Box::new(Command::Requeue { job, elements: None });
+    let refusal = world.ask(Command::With { ended: Box::new(ended), command: requeue }).unwrap_err();
+    assert!(refusal.to_string().contains("newer than the restored backup"), "{refusal}");
 }

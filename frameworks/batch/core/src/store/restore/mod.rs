@@ -129,6 +129,11 @@ impl Restore {
         job.0 <= self.record.last_kept
     }
 
+    /// Whether this job was submitted between the backup and its restore. The archive may still have it.
+    pub(crate) fn has_lost(&self, job: JobId) -> bool {
+        self.record.last_kept < job.0 && job.0 <= self.record.last_skipped
+    }
+
     /// Whether the last restore came after the start of this attempt.
     pub(crate) fn came_after(&self, job: JobId, attempt: u32) -> bool {
         self.has_restored(job) && attempt <= self.record.attempts_skipped
@@ -235,10 +240,10 @@ impl Batch {
 
     /// Whether this task was launched, but is not in the store.
     fn is_missing(&self, id: RankId) -> bool {
-        let (job, record) = (id.element.job, &self.view.restore.record);
+        let job = id.element.job;
         match self.job(job) {
             Some(_) => self.element(id.element).map_or(0, |element| element.attempt) < id.attempt,
-            None => job > self.last || (record.last_kept < job.0 && job.0 <= record.last_skipped),
+            None => job > self.last || self.view.restore.has_lost(job),
         }
     }
 

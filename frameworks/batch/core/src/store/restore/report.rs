@@ -29,7 +29,7 @@ impl View {
         let record = &self.restore.record;
         let hold = record.hold.as_ref()?;
         let old = self.unended().filter(|job| job.id.0 <= record.last_kept && job.spec.schedule.is_none());
-        let waiting: u64 = old.map(|job| u64::from(job.tally.waiting())).sum();
+        let waiting: u64 = old.map(|job| u64::from(job.waiting_without_hold())).sum();
         let sentences = [
             Some(format!("Jobs after number {} that were submitted before the restore are lost.", record.last_kept)),
             list("Lost jobs that have run", &hold.lost_jobs),
