@@ -76,7 +76,7 @@ fn open(path: &std::path::Path) -> std::io::Result<File> {
 }
 
 pub(super) async fn run(mut options: Options) -> Result<ExitCode> {
-    let machine = options.places.control.as_deref().map(control::State::read).transpose()?;
+    let machine = options.places.control_directory().as_deref().map(control::State::read).transpose()?;
     machine.iter().for_each(|machine| options.places.use_control_machine(machine));
     options.places.check()?;
     let refused = |error: anyhow::Error| usage(format!("cannot restore {}: {error:#}", options.file.display()));

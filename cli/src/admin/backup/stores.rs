@@ -12,10 +12,10 @@ use std::path::PathBuf;
 #[derive(Debug, Args)]
 pub(super) struct StoreOptions {
     /// Restore all parts on this control machine, whose --dir may follow. All control machines pause meanwhile.
-    #[arg(long, value_name = "DIR", num_args = 0..=1, default_missing_value = control::DIRECTORY, conflicts_with_all = [
+    #[arg(long, value_name = "DIR", num_args = 0..=1, conflicts_with_all = [
         "dir", "master_dir", "marathon_dir", "marathon_zk", "batch_dir", "batch_zk", "docker_dir", "docker_zk"
     ])]
-    pub(super) control: Option<PathBuf>,
+    control: Option<Option<PathBuf>>,
     /// The --dir of `proffer up`. This restores all parts.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["master_dir", "marathon_dir", "batch_dir", "docker_dir"])]
     dir: Option<PathBuf>,
@@ -46,6 +46,12 @@ pub(super) struct StoreOptions {
 }
 
 impl StoreOptions {
+    /// The directory of the control machine, with the same default as in `proffer control`.
+    pub(super) fn control_directory(&self) -> Option<PathBuf> {
+        let default = || std::env::var_os("PROFFER_CONTROL_DIR").unwrap_or_else(|| control::DIRECTORY.into()).into();
+        self.control.clone().map(|given| given.unwrap_or_else(default))
+    }
+
     /// Fills in the places of a control machine. They are those of `proffer up` with a ZooKeeper.
     pub(super) fn use_control_machine(&mut self, state: &control::State) {
         (self.dir, self.zk) = (Some(state.directory.clone()), Some(state.zookeeper()));

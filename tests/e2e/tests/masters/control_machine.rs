@@ -40,6 +40,8 @@ async fn a_control_machine_in_the_foreground_uses_the_operators_zookeeper_and_pa
     .await?;
     assert!(run("whoami").await?.1.contains("administrator"));
     assert!(run("control list").await?.1.contains("external"));
+    let (_, said) = run("backup restore missing.backup --control").await?;
+    assert!(said.contains("cannot restore missing.backup"), "{said}");
     let (code, said) = run(&line).await?;
     assert!(code == Some(2) && said.contains("another `proffer control` runs"), "{said}");
 
