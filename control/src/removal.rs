@@ -94,8 +94,8 @@ async fn check_stopped(state: &State, machine: &Machine, has_master: bool) -> Re
             format!("the cluster cannot work without {address}; first add control machines until three of them vote")
         }
         false => format!(
-            "{address} still runs; stop it with `systemctl disable --now proffer-control`, and wait until `proffer status` \
-             shows its master as down"
+            "{address} still runs, or has only just stopped; stop it with `systemctl disable --now proffer-control`, and \
+             wait until `proffer status` shows its master as down"
         ),
     }))
 }

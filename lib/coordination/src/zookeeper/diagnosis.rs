@@ -54,7 +54,8 @@ pub async fn server_version(ensemble: &Address, server: &str) -> Option<String> 
 
 async fn examine(server: String, tls: Option<Settings>) -> Result<String, String> {
     // A port for the other protocol stays silent or closes the connection.
-    let port = if tls.is_some() { "is this its secureClientPort?" } else { "if it expects TLS, add ?ca=FILE" };
+    let port =
+        if tls.is_some() { "is this its secureClientPort?" } else { "if it is your own and expects TLS, add ?ca=FILE" };
     Err(match timeout(ANSWER_TIMEOUT, Box::pin(ask(&server, tls.as_ref()))).await {
         Err(_) => format!("no answer in time ({port})"),
         Ok(Err(error)) => external_tls::explain(&error),

@@ -128,7 +128,7 @@ impl ProblemDetector {
         self.servers.check_silence(now);
         let clocks: Vec<Clock> = observations.clocks.iter().cloned().chain(self.servers.clocks()).collect();
         let mut problems = self.agents.problems(now.wall);
-        problems.extend(self.outages.problems(&self.servers, &self.schedulers, now));
+        problems.extend(self.outages.problems(&self.servers, &self.schedulers, observations.control.as_ref(), now));
         problems.extend(self.dead_machines(observations, now.wall));
         problems.extend(self.schedulers.problems(now));
         problems.extend(demands::problems(&self.schedulers, now.wall));

@@ -5,6 +5,7 @@ use super::{
     schedulers::{Scheduler, Schedulers},
     servers::{BALANCER, Server, Servers, subject},
 };
+use control_core::Health;
 use proto_types::{
     FrameworkId, Now,
     problem::{Problem, ProblemKind, Severity},
@@ -25,8 +26,14 @@ pub(super) struct Outages {
 }
 
 impl Outages {
-    pub(super) fn problems(&mut self, servers: &Servers, schedulers: &Schedulers, now: Now) -> Vec<Problem> {
-        let down = servers.iter().filter_map(|(key, server)| server_down(key, server, servers, schedulers));
+    pub(super) fn problems(
+        &mut self,
+        servers: &Servers,
+        schedulers: &Schedulers,
+        control: Option<&Health>,
+        now: Now,
+    ) -> Vec<Problem> {
+        let down = servers.iter().filter_map(|(key, server)| server_down(key, server, servers, schedulers, control));
         let mut problems: Vec<Problem> = down.collect();
         problems.extend(servers.iter().filter_map(|(key, server)| traffic_unknown(key, server)));
         problems.extend(FRAMEWORK_ROLES.into_iter().filter_map(|role| self.no_leader(role, servers, schedulers, now)));
@@ -68,7 +75,13 @@ impl Outages {
     }
 }
 
-fn server_down(key: &ServerKey, server: &Server, servers: &Servers, schedulers: &Schedulers) -> Option<Problem> {
+fn server_down(
+    key: &ServerKey,
+    server: &Server,
+    servers: &Servers,
+    schedulers: &Schedulers,
+    control: Option<&Health>,
+) -> Option<Problem> {
     let (why, since) = server.down()?;
     let led = server.state.framework.as_ref().filter(|id| server.leads(id));
     let led = led.and_then(|id| Some((id, schedulers.get(id)?)));
@@ -82,8 +95,7 @@ fn server_down(key: &ServerKey, server: &Server, servers: &Servers, schedulers: 
         None if key.role == DNS && is_last() => (Severity::Critical, "No other DNS server is running. ".to_owned()),
         None => (Severity::Warning, String::new()),
     };
-    let machine =
-        if servers.is_ambiguous(key) { format!(" --machine {}", shell_word(&key.machine)) } else { String::new() };
+    let (advice, remedy) = how_to_repair(key, servers, control);
     Some(Problem {
         kind: ProblemKind::ServerDown,
         severity,
@@ -93,12 +105,26 @@ fn server_down(key: &ServerKey, server: &Server, servers: &Servers, schedulers: 
             .chain(led.map(|(id, scheduler)| scheduler.subject(id)))
             .collect(),
         title: format!("The {} server at {} is down", key.role, key.address),
-        reason: format!(
-            "{why} {consequence}Start `proffer {}` on {} again, or remove the server if it will not return.",
-            key.role, key.machine
-        ),
-        remedy: format!("proffer server remove {}{machine}", shell_word(&key.address)),
+        reason: format!("{why} {consequence}{advice}"),
+        remedy,
     })
+}
+
+/// The advice and the command for a server that is down. The roles of a control machine are not started one by one.
+fn how_to_repair(key: &ServerKey, servers: &Servers, control: Option<&Health>) -> (String, String) {
+    let ServerKey { role, address, machine, .. } = key;
+    let mut members = control.into_iter().flat_map(|health| &health.machines.members);
+    if (role == "master" || FRAMEWORK_ROLES.contains(&role.as_str()))
+        && members.any(|member| member.address.to_string() == *machine)
+    {
+        let advice = format!("It runs as a part of `proffer control` on {machine}.");
+        return (advice, on_machine(machine, "journalctl -u proffer-control"));
+    }
+    let which = if servers.is_ambiguous(key) { format!(" --machine {}", shell_word(machine)) } else { String::new() };
+    (
+        format!("Start `proffer {role}` on {machine} again, or remove the server if it will not return."),
+        format!("proffer server remove {}{which}", shell_word(address)),
+    )
 }
 
 /// A load balancer or DNS server may have died while no master led. Until it reports, nothing shows that requests work.

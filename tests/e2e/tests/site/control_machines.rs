@@ -21,6 +21,8 @@ async fn follow_remedy(site: &Site, address: &str, replacement: &Shell) -> Resul
     let remedy = status_shows(site, &format!("ssh -- .* control remove {address}")).await?;
     let (host, command) = remedy.trim_start_matches("ssh -- ").split_once(' ').context("no command")?;
     assert_eq!(host, "10.0.0.5");
+    let status = site.shell("ann", "laptop").run("proffer status 2>&1 || true").await?;
+    assert!(!status.contains("Start `proffer master`"), "{status}");
     let printed = site.shell("root", "control1").run(command).await?;
     join(replacement, &printed).await?;
     status_shows(site, "3 machines; the cluster survives the loss of 1").await?;
