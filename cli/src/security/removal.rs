@@ -74,7 +74,7 @@ pub(super) async fn run(Options { name, purge, hand_over, master }: Options) -> 
              `proffer token create user {user}`"
         ),
         None if left.count > 0 && !purge => eprintln!(
-            "What runs goes on, and nothing new starts. Run `proffer user remove {user}` with --purge, or with \
+            "Their running work continues, but nothing new starts. Run `proffer user remove {user}` with --purge, or with \
              --hand-over USER"
         ),
         _ => {}
