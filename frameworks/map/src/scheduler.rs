@@ -273,7 +273,10 @@ impl Scheduler for MapScheduler<'_> {
         if let Some(attempt) = self.attempts.get_mut(&status.task) {
             attempt.note(&status);
         }
-        if !status.state.is_terminal() && status.state != TaskState::Unknown {
+        if status.state == TaskState::Unreachable {
+            // The agent may stay away for days, and an input may run twice.
+            self.queue.cancel(context, &status.task);
+        } else if !status.state.is_terminal() && status.state != TaskState::Unknown {
             return;
         }
         let Some(mut attempt) = self.attempts.remove(&status.task) else { return };
@@ -337,7 +340,7 @@ fn describe(status: &TaskStatus) -> String {
 mod tests {
     use super::*;
     use crate::{Environment, Input};
-    use proffer_framework::{executor::report, operator::OperatorError};
+    use proffer_framework::{Framework, executor::report, operator::OperatorError, testing::World};
 
     impl Observer for Vec<Outcome> {
         fn outcome(&mut self, outcome: Outcome) {
@@ -345,9 +348,8 @@ mod tests {
         }
     }
 
-    /// The number of attempts and the message of two inputs whose tasks succeed, but whose output is never fetched.
-    fn failures(error: fn() -> FetchError) -> Vec<(u32, String)> {
-        let job = Job {
+    fn two_inputs() -> Job {
+        Job {
             name: "map".to_owned(),
             role: None,
             command: vec!["echo".to_owned()],
@@ -357,9 +359,13 @@ mod tests {
             mem: 64.0,
             retries: 1,
             environment: Environment::new(),
-        };
+        }
+    }
+
+    /// The number of attempts and the message of two inputs whose tasks succeed, but whose output is never fetched.
+    fn failures(error: fn() -> FetchError) -> Vec<(u32, String)> {
         let (mut outcomes, mut runs) = (Vec::<Outcome>::new(), [0; 2]);
-        let (mut scheduler, _) = MapScheduler::new(job, &[], &mut outcomes).unwrap();
+        let (mut scheduler, _) = MapScheduler::new(two_inputs(), &[], &mut outcomes).unwrap();
         scheduler.fill_queue();
         while let Some((_, attempt)) = { scheduler.attempts.extract_if(|_, _| true).next() } {
             runs[attempt.index] += 1;
@@ -377,6 +383,20 @@ mod tests {
     async fn each_input_has_its_own_losses_and_fails_with_the_last_cause() {
         let away = || FetchError::Read("stdout".to_owned(), OperatorError::Failed { message: "away".to_owned() });
         assert_eq!(failures(away), vec![(21, "lost 21 times; the last time: stdout: away".to_owned()); 2]);
+    }
+
+    #[tokio::test]
+    async fn the_inputs_of_an_unreachable_agent_run_elsewhere() {
+        let (mut outcomes, mut world) = (Vec::<Outcome>::new(), World::new());
+        world.add_agent("a", "cpus:2;mem:1024");
+        world.start(Framework::builder("map"), MapScheduler::new(two_inputs(), &[], &mut outcomes).unwrap().0);
+        let first = world.running();
+        world.add_agent("b", "cpus:2;mem:1024");
+        world.lose_agent("a");
+        world.reconnect_agent("a");
+        world.advance(Duration::from_secs(1));
+        let hosts: Vec<_> = world.running().iter().map(|task| world.task(task).hostname.clone()).collect();
+        assert_eq!((first.len(), hosts), (2, vec!["b".to_owned(); 2]));
     }
 
     #[tokio::test]
