@@ -12,11 +12,15 @@ struct Need<'a> {
     resources: &'a Resources,
     amounts: Quantities,
     ports: Ranges,
+    /// The part that names reservations or volumes.
+    reserved: Resources,
 }
 
 impl Need<'_> {
     fn fits(&self, have: &Resources) -> bool {
-        self.amounts.iter().all(|(name, amount)| have.scalar(name) >= *amount) && have.ports().contains(&self.ports)
+        self.amounts.iter().all(|(name, amount)| have.scalar(name) >= *amount)
+            && have.ports().contains(&self.ports)
+            && have.contains(&self.reserved)
     }
 
     /// The amounts of the largest agent, for people.
@@ -46,7 +50,8 @@ impl Master {
             let message = "must not be empty; request at least some cpus or mem".to_owned();
             return Err(Refusal::Invalid { field: "shape.resources".to_owned(), message });
         }
-        let need = Need { resources, amounts: resources.quantities(), ports: resources.ports() };
+        let reserved = resources.iter().filter(|one| one.kind.reservation.is_some()).cloned().collect();
+        let need = Need { resources, amounts: resources.quantities(), ports: resources.ports(), reserved };
         let mut reasons = vec![self.explain_fit(id, role, &need)];
         if !self.roles.headroom(role).admit(&need.amounts) {
             let headroom = self.roles.headroom(role);
@@ -108,6 +113,14 @@ impl Master {
             );
             return line("insufficient", message, all);
         }
+        let reserved = count(here().filter(|agent| need.fits(&agent.total)));
+        let of_others = match reserved {
+            0 => String::new(),
+            _ => format!(
+                "; {} would have room, but the resources are reserved for other roles or schedulers",
+                count_of(reserved)
+            ),
+        };
         let absent = self.agents.iter().map(|(_, agent)| agent);
         let absent = absent.filter(|agent| agent.state != AgentState::Gone && !agent.may_be_offered());
         let absent: Vec<&Agent> = absent.filter(large_enough).collect();
@@ -115,24 +128,21 @@ impl Master {
         if away > 0 {
             let causes = list_faults(absent.into_iter()).map(|faults| format!(" ({faults})")).unwrap_or_default();
             let message = format!(
-                "needs {wanted} on one agent; {} would have room if not disconnected, broken, drained or deactivated{causes}",
+                "needs {wanted} on one agent; {} would have room if not disconnected, broken, drained or deactivated{causes}{of_others}",
                 count_of(away)
             );
             return line("away", message, away);
         }
-        let reserved = count(here().filter(|agent| need.fits(&agent.total)));
         if reserved > 0 {
-            let message = format!(
-                "needs {wanted} on one agent; {} would have room, but the resources are reserved for other roles or schedulers",
-                count_of(reserved)
-            );
-            return line("reserved", message, all);
+            return line("reserved", format!("needs {wanted} on one agent{of_others}"), all);
         }
         if all == 0 {
             return line("no_agents", format!("needs {wanted} on one agent, and no agent is connected"), 0);
         }
         let largest = self.largest(&need.amounts, |agent| self.usable_on(agent, &agent.total, id, role));
-        let message = if need.amounts.is_empty() {
+        let message = if !here().any(|agent| agent.total.contains(&need.reserved)) {
+            format!("needs {wanted} on one agent, but no agent has {}; reserve it first", need.reserved)
+        } else if need.amounts.is_empty() {
             format!("needs {wanted} on one agent, but no agent has all of these ports; it will never run here")
         } else {
             let largest = each(&need.amounts, &largest);
