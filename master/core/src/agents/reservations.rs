@@ -42,6 +42,10 @@ impl Master {
         if let Some(old) = old {
             self.check_change(framework, old, "reservation.id")?;
         }
+        // Any scheduler of the role may repeat an operator's reservation. Another user's would seem to be its own.
+        if let Some(old) = old.filter(|old| old.is_schedulers() || *old.info != info) {
+            self.check_owner(framework, old, "reservation.id")?;
+        }
         if let Some(old) = old.filter(|old| *old.info == info) {
             let gets_owner = old.is_schedulers() && !old.by.is_verified() && principal.is_verified();
             let is_unclaimed = gets_owner || old.by_scheduler.is_none() && old.belongs_to(principal);
@@ -51,7 +55,6 @@ impl Master {
             let claimed = Reserved { by: principal.clone(), by_scheduler: Some(true), ..old.clone() };
             return Ok(Some(self.store_reservation(agent_id, claimed, BTreeSet::new())));
         }
-        old.map_or(Ok(()), |old| self.check_owner(framework, old, "reservation.id"))?;
         let old = old.map(|reserved| &reserved.info);
         check_count(agent_id, agent, &info)?;
         self.check_reserved_budget(framework, (agent_id, &info))?;

@@ -169,3 +169,21 @@ fn a_reservation_from_before_the_cluster_was_secured_goes_to_the_scheduler_that_
     reserve_own(&mut world, &ann, &agent, database()).unwrap();
     assert!(why(reserve_own(&mut world, &amy, &agent, reservation("r", "a", "cpus:1", &[]))).contains("user:ann"));
 }
+
+#[test]
+fn another_user_cannot_repeat_a_schedulers_reservation() {
+    let (mut world, agent, ann) = reserved();
+    let bob = scheduler(&mut world, "user:bob");
+    assert!(why(reserve_own(&mut world, &bob, &agent, database())).contains("belongs to user:ann"));
+    reserve_own(&mut world, &ann, &agent, database()).unwrap();
+}
+
+#[test]
+fn an_explanation_only_counts_the_agents_with_the_named_reservation() {
+    let (mut world, _, ann) = reserved();
+    world.agent("cpus:4;disk:400");
+    let mut explain =
+        |info: ReservationInfo| world.explain(&ann, Subject::Shape { resources: info.makes(), role: None });
+    assert!(explain(database()).contains("fit on 1 agent now"));
+    assert!(explain(reservation("other", "a", "cpus:1", &[])).contains("no agent has cpus(a, other):1"));
+}
