@@ -126,7 +126,7 @@ async fn what_was_never_started_is_not_started_later() {
     let mut world = World::new().await;
     world.launch_all(vec![shell("t", "echo started")], false, true).await;
     let status = world.end_of("t").await;
-    assert_eq!((status.state, status.reason), (TaskState::Failed, Some(Reason::ExecutorTerminated)));
+    assert_eq!((status.state, status.reason), (TaskState::Dropped, Some(Reason::ExecutorTerminated)));
     assert_eq!(world.file("t", "stdout"), "");
     world.end().await;
 }
