@@ -62,6 +62,9 @@ pub struct Options {
     /// Time after which an unreachable agent is removed permanently, with its tasks.
     #[arg(long, env = "PROFFER_MASTER_GONE_AFTER", default_value = "14days", value_name = "TIME", value_parser = positive)]
     pub gone_after: Duration,
+    /// Longest time for which room stays idle for a large task or a gang, behind tasks without a time limit.
+    #[arg(long, env = "PROFFER_MASTER_KEEP_ROOM_FOR", default_value = "6h", value_name = "TIME", value_parser = positive)]
+    pub keep_room_for: Duration,
     /// Minimum time between allocation rounds. With 0, rounds take at most a tenth of the time.
     #[arg(long, env = "PROFFER_MASTER_ALLOCATION_INTERVAL", default_value = "0s", value_name = "TIME", value_parser = humantime::parse_duration)]
     pub allocation_interval: Duration,
@@ -81,6 +84,7 @@ impl Options {
             ping_misses: self.ping_misses,
             reregistration_timeout: self.reregistration_timeout,
             gone_after: self.gone_after,
+            keep_room_for: self.keep_room_for,
             heartbeat_interval: self.heartbeat_interval,
             ..master_core::Config::default()
         }
@@ -98,7 +102,7 @@ fn lifetime(text: &str) -> Result<Duration, String> {
 }
 
 fn positive(text: &str) -> Result<Duration, String> {
-    let time = humantime::parse_duration(text).map_err(|error| error.to_string())?;
+    let time = humantime::parse_duration(text).map_err(|error| format!("{error}; write a time such as 30s or 6h"))?;
     if time < TIME_MIN {
         return Err(format!("must be at least {}", humantime::format_duration(TIME_MIN)));
     }

@@ -18,6 +18,8 @@ pub struct Config {
     pub reregistration_timeout: Duration,
     /// How long an agent may be unreachable. After that it is gone, with all that it holds: nobody waits for it for ever.
     pub gone_after: Duration,
+    /// How long room is kept for a demand behind tasks without a time limit.
+    pub keep_room_for: Duration,
     /// Between heartbeats of an event stream.
     pub heartbeat_interval: Duration,
     /// Tasks that are over and acknowledged, kept for people to see, for each framework.
@@ -43,6 +45,7 @@ impl Default for Config {
             ping_misses: 6,
             reregistration_timeout: Duration::from_secs(600),
             gone_after: Duration::from_secs(14 * 24 * 3600),
+            keep_room_for: Duration::from_secs(6 * 3600),
             heartbeat_interval: Duration::from_secs(15),
             completed_tasks_max: 1000,
             completed_frameworks_max: 50,

@@ -137,6 +137,7 @@ pub(super) mod tests {
             silent_since: None,
             unavailability: None,
             used: Resources::default(),
+            services: Default::default(),
             offered: Resources::default(),
             tasks: 0,
             principal: Principal::new("agent:one").unwrap(),

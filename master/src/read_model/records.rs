@@ -22,6 +22,8 @@ pub(crate) fn agent_record(id: &AgentId, view: &AgentView) -> v1::AgentRecord {
         reservations: view.reservations.iter().map(|info| (&**info).into()).collect(),
         disk_full: condition::has(&view.conditions, ConditionKind::DiskFull),
         conditions: conditions_to_wire(&view.conditions),
+        used_by_services: quantities_to_wire(&view.services.all.plus(&view.services.old)),
+        used_on_every_agent: quantities_to_wire(&view.services.on_every_agent),
         conditions_since_ms: view.conditions_since.0,
         silent_since_ms: view.silent_since.filter(|_| view.is_silent()).map(|since| since.0),
     }

@@ -28,8 +28,10 @@ pub(super) async fn explain(
         None => return Err(invalid("demand_id", "name a demand, or describe one in the field planned")),
     };
     let audience = if request.name_others { Audience::Viewer } else { Audience::UserOf(id.clone()) };
-    let DemandExplanation { needs, room, is_held_by_others, is_withheld } = ask(handle, id, query, audience).await?;
-    Ok(v1::DemandExplanation { needs, room, held_by_others: is_held_by_others, withheld: is_withheld })
+    let DemandExplanation { needs, room, is_held_by_others, is_withheld, latest_start } =
+        ask(handle, id, query, audience).await?;
+    let latest_start_ms = latest_start.map(|start| start.0);
+    Ok(v1::DemandExplanation { needs, room, held_by_others: is_held_by_others, withheld: is_withheld, latest_start_ms })
 }
 
 /// For the tasks without a place, adds who holds the room on the remaining agents.

@@ -126,7 +126,7 @@ fn free_resources(
     let headroom =
         |role: &Role| v1::Headroom { role: role.to_string(), most: limits_to_wire(&imagined.headroom(role)) };
     let demands = snapshot.frameworks.iter().filter(|(_, view)| !view.removed).flat_map(|(id, view)| {
-        view.progress.iter().map(move |demand| v1::DemandProgress {
+        view.waits.progress.iter().map(move |demand| v1::DemandProgress {
             framework_id: id.to_string(),
             demand_id: demand.id.clone(),
             stalled: demand.is_stalled,

@@ -43,6 +43,7 @@ impl World {
                 silent_since: None,
                 unavailability: None,
                 used: Default::default(),
+                services: Default::default(),
                 offered: Default::default(),
                 tasks: 0,
                 principal: Principal::new(format!("agent:{id}")).unwrap(),

@@ -74,6 +74,7 @@ pub(crate) struct Agent {
     /// The result of [`Agent::unused`] at the last [`super::Agents::account`]. Offers come and go without changing it.
     pub(crate) unused: Resources,
     pub(crate) used: Resources,
+    pub(crate) services: crate::effect::ServiceUse,
     pub(crate) borrowed: Borrowed,
     pub(crate) offered: Resources,
     /// What its earmarks keep. It is not free.
@@ -156,6 +157,7 @@ impl Agent {
             under_way: BTreeMap::new(),
             unused: Resources::default(),
             used: Resources::default(),
+            services: crate::effect::ServiceUse::default(),
             borrowed: Borrowed::default(),
             offered: Resources::default(),
             kept: Resources::default(),
@@ -277,6 +279,7 @@ impl Agent {
             silent_since: self.liveness.silent_since,
             unavailability: self.unavailability,
             used: self.used.clone(),
+            services: self.services.clone(),
             offered: self.offered.clone(),
             tasks: self.active_tasks + self.lost_tasks,
             principal: self.principal.clone(),

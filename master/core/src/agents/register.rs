@@ -304,6 +304,7 @@ impl Master {
                 executor,
                 role,
                 principal: framework.principal.clone(),
+                started: latest.timestamp,
                 latest: latest.clone(),
                 tail: VecDeque::new(),
                 sent: 0,

@@ -5,9 +5,9 @@ use crate::{
     Master,
     agents::Agent,
     demands::{
-        backfill::START_TIME,
-        earmarks::{Earmark, EarmarkId, KeptOffer},
+        earmarks::{Earmark, EarmarkId, KeptOffer, State},
         placement::need_on,
+        timing::{ANSWER_TIME, REPEAT_EVERY},
     },
 };
 use proto_types::{
@@ -15,10 +15,6 @@ use proto_types::{
     demand::{KeptRoom, OfferDetails},
     time::Wall,
 };
-use std::time::Duration;
-
-/// A framework has one filter for each agent, so offers of its own room and of lent room could alternate without pause.
-const LEND_AGAIN: Duration = Duration::from_secs(1);
 
 /// The earmarks whose room goes into an offer.
 pub(super) struct KeptParts {
@@ -52,8 +48,8 @@ impl Master {
     /// A gang's room only leaves together. Until it is enough, a scheduler can ask for its parts.
     fn goes_to_owner(&self, earmark: &Earmark) -> bool {
         let Some(waiting) = self.demands.demand_of(earmark) else { return true };
-        match self.demands.is_ready(earmark) {
-            true => earmark.ignores_filters || !waiting.demand.all_at_once,
+        match earmark.is_ready() {
+            true => earmark.state == State::Ready || !waiting.demand.all_at_once,
             false => {
                 waiting.demand.offer_parts && !waiting.withholds_parts && waiting.collected < waiting.earmarks.len()
             }
@@ -68,7 +64,7 @@ impl Master {
             .beside_guarantees(agent, role, self.usable_on(agent, &agent.free, framework, role))
             .shrunk_to(&room.limit);
         earmarks.iter().for_each(|(_, earmark)| resources.add(&earmark.kept));
-        let is_due = earmarks.iter().any(|(_, earmark)| earmark.ignores_filters && self.demands.is_ready(earmark));
+        let is_due = earmarks.iter().any(|(_, earmark)| earmark.state == State::Ready);
         let candidate = self
             .kept_candidate(agent, framework, role, resources, is_due)
             .filter(|_| self.roles.is_within_limits(role))?;
@@ -83,16 +79,21 @@ impl Master {
         demand: &str,
     ) -> Option<(Candidate, KeptParts)> {
         let waiting = self.demands.get(framework, demand).filter(|waiting| waiting.demand.admits(id, &agent.info))?;
-        let (role, time) = (&waiting.role, waiting.demand.time_limit?.saturating_add(START_TIME));
+        let (role, time) = (&waiting.role, waiting.demand.time_limit?.saturating_add(ANSWER_TIME));
         let can_wait = |(id, earmark): &&(EarmarkId, &Earmark)| {
             !waiting.earmarks.contains(id)
-                && (earmark.framework != *framework || self.now.monotonic.since(earmark.offered_at) >= LEND_AGAIN)
+                // A framework has one filter for each agent, so its own room and lent room could alternate without pause.
+                && (earmark.framework != *framework || self.now.monotonic.since(earmark.offered_at) >= REPEAT_EVERY)
+                && self.demands.demand_of(earmark).is_none_or(|lender| !lender.delayed_by.contains(framework))
                 && (self.roles.reclaimable(role).is_some() || self.roles.reclaimable(&earmark.role).is_none())
-                && !self.demands.is_ready(earmark)
+                && !earmark.is_ready()
                 && earmark.start.is_some_and(|start| self.time_until(start) >= time)
         };
         let lenders: Vec<_> = idle.iter().filter(can_wait).collect();
         let period = self.reserved_from(id, framework);
+        if period.is_some() && self.demands.delaying_periods.contains(framework) {
+            return None;
+        }
         let until = lenders
             .iter()
             .filter_map(|(_, earmark)| earmark.start)
@@ -136,20 +137,18 @@ impl Master {
 
     /// Moves kept room into an offer of these resources.
     pub(super) fn hand_out(&mut self, parts: KeptParts, resources: &Resources, details: &mut OfferDetails) {
-        details.time_limit = parts.until.map(|until| self.time_until(until).saturating_sub(START_TIME));
+        details.time_limit = parts.until.map(|until| self.time_until(until).saturating_sub(ANSWER_TIME));
         let mut left = resources.clone();
         for id in parts.earmarks {
-            let is_ready = parts.until.is_none() && self.demands.is_ready(&self.demands.earmarks[&id]);
             let earmark = &mut self.demands.earmarks[&id];
+            let is_ready = parts.until.is_none() && earmark.is_ready();
             let (offered, rest) = (earmark.kept.common(&left), earmark.kept.minus(&left));
             left.saturating_subtract(&offered);
             let amounts = offered.quantities();
             details.kept.extend(parts.until.is_none().then(|| KeptRoom::new(earmark.purpose.clone(), amounts.clone())));
             earmark.offer = Some(KeptOffer { id: details.offer.clone(), amounts, is_ready, until: parts.until });
-            if earmark.ignores_filters && earmark.ready_since.is_some_and(|since| since > earmark.offered_at) {
-                earmark.ready_since = Some(self.now.monotonic);
-            }
-            (earmark.ignores_filters, earmark.offered_at) = (false, self.now.monotonic);
+            (earmark.state, earmark.offered_at) =
+                (if is_ready { State::Offered } else { earmark.state }, self.now.monotonic);
             self.set_kept(id, rest);
         }
     }

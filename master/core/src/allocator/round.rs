@@ -174,6 +174,7 @@ impl<'a> Round<'a> {
         let own = agent.executors.keys().filter(|(framework, _)| *framework == offer.framework);
         details.executors.extend(own.map(|(_, executor)| executor.clone()));
         details.conditions.extend(agent.conditions.failing().cloned());
+        details.used_on_every_agent.clone_from(&agent.services.on_every_agent);
         if let Some(kept) = kept {
             self.master.hand_out(kept, &offer.resources, &mut details);
         }

@@ -2,7 +2,7 @@
 
 use super::{
     Obstacle,
-    earmarks::{EarmarkId, Priority, need_of},
+    earmarks::{EarmarkId, Priority, State, need_of},
 };
 use crate::{
     Master,
@@ -12,27 +12,25 @@ use crate::{
     },
     tasks::Task,
 };
-use proto_types::{AgentId, FrameworkId, Rejection, RejectionKind, TaskInfo, TaskKey, time::Wall, wording::span};
+use proto_types::{
+    AgentId, FrameworkId, Rejection, RejectionKind, TaskInfo, TaskKey, resources::Quantities, time::Wall, wording::span,
+};
 use std::time::Duration;
 
-/// A time limit counts from the task's start, which follows the offer by up to this time.
-pub(crate) const START_TIME: Duration = Duration::from_secs(2);
 /// Each agent's kept room is tried for this many demands, the shortest first.
 const TIMED_MAX: usize = 32;
-/// How long a framework gets no lent room after it has raised a time limit that others were waiting for.
-const BACKFILL_PAUSE: Duration = Duration::from_secs(600);
 
 impl Master {
     pub(super) fn plan_backfill(&mut self) {
         let now = self.now;
         self.demands.period_starts.retain(|_, start| *start > now.wall);
         let has_periods = !self.demands.period_starts.is_empty();
-        let waiting = self.demands.iter().filter(|(id, one)| {
+        self.demands.delaying_periods.retain(|_| has_periods);
+        let waiting = self.demands.iter().filter(|(_, one)| {
             one.demand.time_limit.is_some()
                 && one.is_overdue(now.monotonic)
                 && (one.can_use_room() || (has_periods && one.obstacle == Some(Obstacle::NoAgents)))
                 && !one.demand.all_at_once
-                && self.demands.lists[*id].no_backfill_until <= now.monotonic
         });
         let mut timed: Vec<_> =
             waiting.filter_map(|(id, one)| Some((one.demand.time_limit?, id, &one.demand.id))).collect();
@@ -50,7 +48,7 @@ impl Master {
         for group in self.demands.iter().flat_map(|(_, waiting)| waiting.groups()).collect::<Vec<_>>() {
             let may_lend = !self.demands.timed.is_empty()
                 && group.iter().any(|id| !self.demands.earmarks[id].collected().is_empty())
-                && group[0].priority == Priority::FairShare;
+                && group[0].priority > Priority::Guarantee;
             let start = may_lend.then(|| self.latest_start(&group)).flatten();
             group.iter().for_each(|id| self.demands.earmarks[id].start = start);
         }
@@ -61,13 +59,20 @@ impl Master {
         group.iter().try_fold(self.now.wall, |latest, id| Some(latest.max(self.full_at(*id)?)))
     }
 
-    fn full_at(&self, id: EarmarkId) -> Option<Wall> {
+    /// What the earmark lacks if the earlier ones on its agent fill first.
+    pub(super) fn lack_of(&self, id: EarmarkId) -> Option<Quantities> {
         let earmark = &self.demands.earmarks[&id];
         let agent = self.agents.get(&earmark.agent)?;
         let earlier = self.earmarks_on(&earmark.agent).take_while(|(other, _)| *other <= id);
         let mut lack = earmark.relevant(&need_of(earlier.map(|(_, one)| one)));
         lack.subtract(&agent.keepable(&agent.unused, &earmark.role));
-        if lack.is_empty() || earmark.is_full {
+        Some(lack)
+    }
+
+    fn full_at(&self, id: EarmarkId) -> Option<Wall> {
+        let earmark = &self.demands.earmarks[&id];
+        let (agent, mut lack) = (self.agents.get(&earmark.agent)?, self.lack_of(id)?);
+        if lack.is_empty() || earmark.state >= State::Full {
             return Some(self.now.wall);
         }
         let mut ends: Vec<_> =
@@ -103,12 +108,11 @@ impl Master {
 
     /// A framework could otherwise take lent room with a short limit and keep it, again and again.
     pub(crate) fn note_longer_time_limit(&mut self, framework: &FrameworkId, agent: &AgentId) {
-        let delays_others = self.reserved_from(agent, framework).is_some()
-            || self
-                .earmarks_on(agent)
-                .any(|(id, one)| id.priority == Priority::FairShare && one.framework != *framework);
-        if let Some(list) = self.demands.lists.get_mut(framework).filter(|_| delays_others) {
-            list.no_backfill_until = self.now.monotonic + BACKFILL_PAUSE;
+        self.demands.delaying_periods.extend(self.reserved_from(agent, framework).map(|_| framework.clone()));
+        let others = self.earmarks_on(agent).map(|(_, one)| one).filter(|one| one.framework != *framework);
+        let delayed = others.filter_map(|one| Some((one.framework.clone(), one.purpose.demand()?.to_owned())));
+        for (owner, id) in delayed.collect::<Vec<_>>() {
+            self.demands.get_mut(&owner, &id).into_iter().for_each(|one| _ = one.delayed_by.insert(framework.clone()));
         }
     }
 

@@ -2,7 +2,8 @@
 
 use super::{
     PendingDemand,
-    earmarks::{EarmarkId, Priority},
+    earmarks::{EarmarkId, Priority, State},
+    timing::USE_WITHIN,
 };
 use crate::Master;
 use proto_types::{
@@ -10,10 +11,7 @@ use proto_types::{
     demand::{Demand, SetDemands},
     scheduling::{Refusal, Reply},
 };
-use std::{collections::BTreeMap, time::Duration};
-
-/// The demands and places of the session before last this long, so that a failover frees no room.
-pub(super) const DECLARE_WITHIN: Duration = Duration::from_secs(10);
+use std::collections::BTreeMap;
 
 impl Master {
     pub(crate) fn on_set_demands(&mut self, id: &FrameworkId, call: SetDemands) -> Result<Reply, Refusal> {
@@ -58,15 +56,18 @@ impl Master {
         for earmark in self.withdrawn_earmarks(id, &new) {
             self.waste_earmark(earmark);
         }
-        let now = self.now.monotonic;
+        let (now, launched) = (self.now.monotonic, self.demands.launched);
         let Some(list) = self.demands.lists.get_mut(id) else { return };
         let mut old = std::mem::take(&mut list.waiting);
         for (demand, role) in new {
             let waiting = match old.swap_remove(&demand.id).filter(|old| old.continues_as(&demand, &role)) {
-                Some(old) if demand.count < old.demand.count => PendingDemand { demand, progressed: now, ..old },
-                Some(old) if old.demand.delayed => PendingDemand { demand, since: now, ..old },
+                Some(mut old) if demand.count < old.demand.count => {
+                    old.note_start(now, launched);
+                    PendingDemand { demand, ..old }
+                }
+                Some(old) if old.demand.delayed => PendingDemand { demand, since: now, right: None, ..old },
                 Some(old) => PendingDemand { demand, ..old },
-                None => PendingDemand::new(demand, role, now),
+                None => PendingDemand::new(demand, role, now, launched),
             };
             list.waiting.insert(waiting.demand.id.clone(), waiting);
         }
@@ -94,32 +95,31 @@ impl Master {
             let agent = &self.demands.earmarks[*id].agent;
             self.agents.get(agent).is_some_and(|found| demand.admits(agent, &found.info))
         });
-        admitted.sort_by_key(|id| !self.demands.earmarks[id].is_full);
+        admitted.sort_by_key(|id| self.demands.earmarks[id].state < State::Full);
         surplus.extend(admitted.into_iter().skip(demand.count as usize));
         surplus
     }
 
     /// A session begins. Its scheduler may be of an earlier release, so it gets no new events until it asks for them.
+    /// The demands and places of the session before last a while, so that a failover frees no room.
     pub(crate) fn expect_demands(&mut self, id: &FrameworkId) {
         let list = self.demands.lists.entry(id.clone()).or_default();
-        (list.version, list.releases_tasks, list.declare_by) = (None, false, self.now.monotonic + DECLARE_WITHIN);
+        (list.version, list.releases_tasks, list.declare_by) = (None, false, self.now.monotonic + USE_WITHIN);
         for place in &list.places {
-            self.demands.earmarks[place].free_at = list.declare_by;
+            self.demands.earmarks[place].deadline = list.declare_by;
         }
     }
 
     /// Forgets the demands that a new session has not repeated in time.
     pub(super) fn forget_unrepeated_demands(&mut self) {
-        let overdue = self.demands.lists.iter().filter(|(id, list)| {
-            list.version.is_none()
-                && list.declare_by <= self.now.monotonic
-                && self.frameworks.get(id).is_some_and(|framework| framework.is_connected())
-        });
+        let now = self.now.monotonic;
+        let is_connected = |id| self.frameworks.get(id).is_some_and(|framework| framework.is_connected());
+        self.demands.lists.iter_mut().filter(|(id, _)| is_connected(*id)).for_each(|(_, list)| list.seen = now);
+        let lists = self.demands.lists.iter();
+        let overdue = lists.filter(|(_, list)| list.version.is_none() && list.declare_by <= now && list.seen == now);
         for id in overdue.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
             self.replace_demands(&id, Vec::new());
-            if self.demands.lists[&id].places.is_empty()
-                && self.frameworks.get(&id).is_some_and(|one| one.progress.is_empty())
-            {
+            if self.demands.lists[&id].places.is_empty() {
                 self.demands.lists.remove(&id);
             }
         }

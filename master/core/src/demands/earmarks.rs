@@ -1,5 +1,6 @@
 //! Earmarks: how they are added, used by launches and removed.
 
+use super::timing::USE_WITHIN;
 use crate::{Master, offers::plan::Step};
 use proto_types::{
     AgentId, FrameworkId, OfferId, Resources, Role,
@@ -14,7 +15,25 @@ pub(crate) enum Priority {
     Place,
     Replacement,
     Guarantee,
+    /// A service within its fair share.
+    Service,
     FairShare,
+}
+
+/// How far an earmark is. Each state includes what the earlier ones have reached.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum State {
+    /// It lacks room, and a limit or a guarantee keeps it from taking what is free.
+    Bounded,
+    /// It lacks room until tasks end.
+    Collecting,
+    /// It has enough, but a part is on offer for other tasks.
+    Returning,
+    /// It waits for the other earmarks of its gang.
+    Full,
+    /// A task can start in it. Its next offer ignores the framework's filters.
+    Ready,
+    Offered,
 }
 
 /// All agents fill their earmarks in the order of these ids, so two gangs never wait for each other.
@@ -37,30 +56,20 @@ pub(crate) struct Earmark {
     pub(crate) offer: Option<KeptOffer>,
     /// What it may keep although guarantees are unmet, because replaced tasks have freed it.
     pub(super) inherited: Quantities,
-    pub(super) is_full: bool,
-    /// Whether it would be full with the part that is on offer for other tasks.
-    pub(super) is_collected: bool,
-    /// Whether a limit or a guarantee keeps it from taking free room.
-    pub(super) is_bounded: bool,
+    pub(crate) state: State,
     /// Whether it may take the room in which unused guarantees are kept. They move to another agent then.
     pub(super) moves_guarantees: bool,
-    /// Whether its next offer ignores the framework's filters.
-    pub(crate) ignores_filters: bool,
     /// Whether the master has killed a task for the guarantees on its agent.
     pub(super) has_killed: bool,
     pub(super) made: Monotonic,
-    /// The least that it has ever lacked, and since when.
-    pub(super) least_lack: Quantities,
-    pub(super) gained: Monotonic,
-    /// Since when a task can start in it, or since when that is offered.
-    pub(crate) ready_since: Option<Monotonic>,
+    /// Until then, its scheduler has to use ready room, stop the tasks that it replaces, or want its place.
+    pub(super) deadline: Monotonic,
     /// When it was last offered.
     pub(crate) offered_at: Monotonic,
     /// When its demand can start at the latest. Only known while other demands could use the time.
     pub(crate) start: Option<Wall>,
-    /// For a place: its end, and when it is freed unless its framework wants it.
+    /// The end of a place.
     pub(super) expires: Monotonic,
-    pub(super) free_at: Monotonic,
 }
 
 /// Kept room that is on offer. It returns to its earmark unless a task takes it.
@@ -88,25 +97,23 @@ impl Earmark {
             role: role.clone(),
             agent,
             purpose,
-            least_lack: need.clone(),
             need,
             kept: Resources::default(),
             offer: None,
             inherited: Quantities::default(),
-            is_full: false,
-            is_collected: false,
-            is_bounded: false,
+            state: State::Collecting,
             moves_guarantees: false,
-            ignores_filters: true,
             has_killed: false,
             made: now,
-            gained: now,
-            ready_since: None,
+            deadline: now + USE_WITHIN,
             offered_at: now,
             start: None,
             expires: now,
-            free_at: now,
         }
+    }
+
+    pub(crate) fn is_ready(&self) -> bool {
+        self.state >= State::Ready
     }
 
     /// Those of the amounts whose names it needs.
@@ -156,8 +163,8 @@ impl Master {
             list.places.remove(&id);
             if let Some(waiting) = earmark.purpose.demand().and_then(|demand| list.waiting.get_mut(demand)) {
                 waiting.earmarks.remove(&id);
-                waiting.full -= usize::from(earmark.is_full);
-                waiting.collected -= usize::from(earmark.is_collected);
+                waiting.full -= usize::from(earmark.state >= State::Full);
+                waiting.collected -= usize::from(earmark.state >= State::Returning);
             }
         }
     }
@@ -198,27 +205,27 @@ impl Master {
             return;
         }
         self.note_use_of_room(framework);
+        self.demands.launched += step.launches.iter().map(|launch| launch.tasks.len() as u64).sum::<u64>();
+        let (now, launched, first) = (self.now.monotonic, self.demands.launched, &step.launches[0].tasks);
         // A queue that refills has the same count after a launch.
-        if let Some((_, first)) = self.demands.lists.get_mut(framework).and_then(|list| list.waiting.first_mut())
-            && !first.demand.all_at_once
-            && !first.demand.whole_agents
-            && step.launches[0]
-                .tasks
-                .first()
-                .is_some_and(|task| first.demand.resources.fits_in(&task.resources.quantities()))
-        {
-            first.progressed = self.now.monotonic;
-        }
+        let waiting = self.demands.lists.get_mut(framework).map(|list| &mut list.waiting).zip(first.first());
+        let served = waiting.and_then(|(all, task)| match &task.options.demand_id {
+            Some(id) => all.get_mut(id),
+            None => all.values_mut().next().filter(|one| one.can_start_in(&task.resources.quantities())),
+        });
+        served.into_iter().for_each(|waiting| waiting.note_start(now, launched));
         for id in self.used_earmarks(step) {
             let Some(purpose) = self.demands.earmarks.get(&id).map(|earmark| earmark.purpose.clone()) else { continue };
             self.remove_earmark(id);
             if let Some(waiting) = purpose.demand().and_then(|demand| self.demands.get_mut(framework, demand)) {
-                waiting.restart(self.now.monotonic);
+                waiting.note_start(now, launched);
+                // The new wait gives the scheduler time to lower the count.
+                (waiting.since, waiting.refusals, waiting.avoided, waiting.delayed_by) = (now, 0, [].into(), [].into());
             }
         }
     }
 
-    /// Tasks don't name their earmarks, so one counts as used if a task has its size, or if its room is gone.
+    /// A task uses an earmark of the demand that it names. Otherwise, one is used if a task has its size, or its room is gone.
     fn used_earmarks(&self, step: &Step) -> Vec<EarmarkId> {
         let is_offered = |offer: &KeptOffer| offer.is_ready && step.offers.contains(&offer.id);
         let mut offered: Vec<_> =
@@ -226,19 +233,24 @@ impl Master {
         if offered.is_empty() {
             return Vec::new();
         }
-        let (mut used, mut left) = (Vec::new(), step.left.quantities());
+        let (mut used, mut left, mut are_named) = (Vec::new(), step.left.quantities(), true);
         if need_of(offered.iter().map(|(_, one)| *one)).fits_in(&left) {
             // The tasks may have used the free rest. A place that they have replaced is soon freed anyway.
             offered.retain(|(id, _)| id.priority != Priority::Place);
         }
-        for task in step.launches.iter().flat_map(|launch| &launch.tasks).filter(|task| task.successor_of().is_none()) {
-            let amounts = task.resources.quantities();
-            used.extend(offered.iter().position(|(_, one)| one.need == amounts).map(|index| offered.remove(index).0));
+        let tasks = step.launches.iter().flat_map(|one| one.tasks.iter().take(if one.group { 1 } else { usize::MAX }));
+        for task in tasks.filter(|task| task.successor_of().is_none()) {
+            let (amounts, named) = (task.resources.quantities(), task.options.demand_id.as_deref());
+            let serves = |one: &Earmark| named.zip(one.purpose.demand()).map_or(one.need == amounts, |(a, b)| a == b);
+            let served = offered.iter().position(|(_, one)| serves(one)).map(|index| offered.remove(index).0);
+            // A name without an earmark must not keep the room that it has taken collecting for ever.
+            are_named &= named.and(served).is_some();
+            used.extend(served);
         }
         for (id, earmark) in offered {
             match earmark.need.fits_in(&left) {
                 true => left = left.minus(&earmark.need),
-                false => used.push(id),
+                false => used.extend((!are_named || id.priority == Priority::Place).then_some(id)),
             }
         }
         used

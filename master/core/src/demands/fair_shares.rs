@@ -103,7 +103,7 @@ impl FairShares {
             }
             shares.weights.extend((!member.parts.is_empty()).then_some((member.slot, [WEIGHT_DEFAULT_MILLI; 2])));
         }
-        for (_, earmark) in master.demands.earmarks.iter().filter(|(id, _)| id.priority < Priority::FairShare) {
+        for (_, earmark) in master.demands.earmarks.iter().filter(|(id, _)| id.priority <= Priority::Guarantee) {
             ancestors(&earmark.role).for_each(|role| shares.guaranteed.entry(role).or_default().join(&earmark.need));
         }
         (0..=scope(shares.totals[1].get(&ResourceName::Gpus))).for_each(|table| shares.divide(master, table));
@@ -265,7 +265,7 @@ impl FairShares {
         priority: Priority,
     ) {
         let role = &waiting.role;
-        if priority < Priority::FairShare {
+        if priority <= Priority::Guarantee {
             ancestors(role).for_each(|above| self.guaranteed.entry(above).or_default().join(need));
         }
         let Some(member) = self.members.get_mut(&(framework.clone(), role.clone())) else { return };

@@ -1,6 +1,9 @@
 //! Fills the earmarks of changed agents. This follows every input, so no offer or launch can take the room first.
 
-use super::earmarks::{Earmark, EarmarkId, Priority};
+use super::{
+    earmarks::{Earmark, EarmarkId, Priority, State},
+    timing::USE_WITHIN,
+};
 use crate::{Master, agents::Agent};
 use proto_types::{
     AgentId, Resource, ResourceName, Resources, Role,
@@ -58,8 +61,13 @@ impl Master {
         }
         pool.saturating_subtract(&kept);
         self.set_kept(id, kept);
-        self.demands.earmarks[&id].is_bounded = !lack.is_empty() && allowed != usable;
-        self.note_lack(id, lack);
+        let state = match &self.demands.earmarks[&id].offer {
+            _ if !lack.is_empty() && allowed != usable => State::Bounded,
+            _ if !lack.is_empty() => State::Collecting,
+            Some(offer) if !offer.is_ready => State::Returning,
+            _ => State::Full,
+        };
+        self.set_state(id, state);
     }
 
     /// The part of the resources that limits and guarantees let the earmark have.
@@ -69,7 +77,7 @@ impl Master {
             return usable.clone();
         }
         let (room, has) = (self.room(&earmark.role), earmark.kept.unreserved());
-        let yields = id.priority == Priority::FairShare;
+        let yields = id.priority > Priority::Guarantee;
         // Only a guarantee of the same resource comes before the guarantees of other roles.
         let is_guaranteed = |name: &ResourceName| {
             let mut nodes = crate::roles::ancestors(&earmark.role).filter_map(|role| self.roles.get(&role));
@@ -90,41 +98,29 @@ impl Master {
         usable.shrunk_to(&limits.chain(spare).collect())
     }
 
-    fn note_lack(&mut self, id: EarmarkId, lack: Quantities) {
+    /// Notes how full an earmark is. It is ready when its whole gang is full.
+    fn set_state(&mut self, id: EarmarkId, state: State) {
         let earmark = &mut self.demands.earmarks[&id];
-        // A part that is on offer for other tasks has to come back first.
-        let is_full = lack.is_empty() && earmark.offer.as_ref().is_none_or(|offer| offer.is_ready);
-        if !earmark.least_lack.fits_in(&lack) {
-            let least = lack.iter().map(|(name, amount)| (name.clone(), earmark.least_lack.get(name).min(*amount)));
-            (earmark.least_lack, earmark.gained) = (least.collect(), self.now.monotonic);
+        if earmark.state.min(State::Full) == state {
+            return;
         }
-        let (was_full, was_collected) = (earmark.is_full, earmark.is_collected);
-        (earmark.is_full, earmark.is_collected) = (is_full, lack.is_empty());
+        let before = std::mem::replace(&mut earmark.state, state);
         let list = self.demands.lists.get_mut(&earmark.framework);
-        let Some(waiting) = list.and_then(|list| list.waiting.get_mut(earmark.purpose.demand()?)) else { return };
-        waiting.collected = waiting.collected + usize::from(lack.is_empty()) - usize::from(was_collected);
-        if was_full == is_full {
+        let Some(waiting) = list.and_then(|list| list.waiting.get_mut(earmark.purpose.demand()?)) else {
+            earmark.state = if state == State::Full { State::Ready } else { state };
             return;
+        };
+        for (count, least) in [(&mut waiting.collected, State::Returning), (&mut waiting.full, State::Full)] {
+            *count = *count + usize::from(state >= least) - usize::from(before >= least);
         }
-        waiting.full = if is_full { waiting.full + 1 } else { waiting.full - 1 };
-        // A gang changes only with its last earmark.
-        if waiting.demand.all_at_once && waiting.full + usize::from(!is_full) < waiting.earmarks.len() {
-            return;
-        }
-        let group = self.demands.group_of(id);
-        match is_full {
-            true => self.make_due(&group),
-            false => group.iter().for_each(|id| self.demands.earmarks[id].ready_since = None),
-        }
-    }
-
-    /// Has the next round offer these earmarks together.
-    pub(super) fn make_due(&mut self, group: &[EarmarkId]) {
-        for id in group {
-            let earmark = &mut self.demands.earmarks[id];
-            earmark.ignores_filters = true;
-            earmark.ready_since.get_or_insert(self.now.monotonic);
-            self.demands.to_offer.insert(earmark.agent.clone());
+        let is_ready = state == State::Full && (!waiting.demand.all_at_once || waiting.is_full());
+        if is_ready || before >= State::Ready {
+            for id in self.demands.group_of(id) {
+                let earmark = &mut self.demands.earmarks[&id];
+                earmark.state = if is_ready { State::Ready } else { earmark.state.min(State::Full) };
+                earmark.deadline = self.now.monotonic + USE_WITHIN;
+                self.demands.to_offer.insert(earmark.agent.clone());
+            }
         }
     }
 }

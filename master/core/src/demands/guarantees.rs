@@ -1,17 +1,14 @@
 //! Keeps each unused guarantee on as few agents as possible. The allocator only leaves its sum free, which could
 //! otherwise end up as leftovers that no task can use.
 
-use super::placement::wastes_gpus;
+use super::{placement::wastes_gpus, timing::USE_WITHIN};
 use crate::{Master, agents::Agent, roles::ancestors};
 use proto_types::{AgentId, Offer, Resource, Resources, Role, resources::Quantities, time::Monotonic};
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
-    time::Duration,
 };
 
-/// The guarantees move on to equally good agents at this interval, because a task may be bound to one of theirs.
-const MOVE_EVERY: Duration = Duration::from_secs(10);
 /// Each guarantee compares all agents, so further roles only get their sum.
 const STEPS_MAX: usize = 50_000;
 
@@ -95,7 +92,8 @@ impl Master {
         let state = &mut self.demands.guarantees;
         state.tried = (unused.clone(), self.agents.free.clone());
         if moves {
-            (state.first, state.next_move) = (state.first.wrapping_add(state.agents.len()), now + MOVE_EVERY);
+            // They move on to equally good agents, because a task may be bound to one of theirs.
+            (state.first, state.next_move) = (state.first.wrapping_add(state.agents.len()), now + USE_WITHIN);
         }
         let mut parts = BTreeMap::new();
         let placed =

@@ -2,10 +2,10 @@
 //!
 //! A paced [`pass`] gives waiting demands *earmarks* on agents. An earmark takes what becomes free there before the
 //! allocator sees it. Kept room is charged to its role like a task, so shares, limits and guarantees count it. The
-//! allocator offers it to its framework once it is enough.
+//! allocator offers it to its framework once it is enough. Until then, the demand keeps its right to room. Its
+//! earmarks only [move](moves) to better agents, and [lapse] if they are not used.
 
 pub(crate) mod backfill;
-mod blocked;
 mod declare;
 mod division;
 pub(crate) mod earmarks;
@@ -13,18 +13,20 @@ mod fair_shares;
 mod fill;
 pub(crate) mod guarantees;
 mod lapse;
+mod moves;
 mod pass;
 mod periods;
 pub(crate) mod placement;
 mod places;
-mod progress;
 mod release;
 mod replacements;
 pub(crate) mod role_shares;
+pub(crate) mod timing;
 mod trials;
 pub(crate) mod unanswered;
 mod undeclared;
 mod victims;
+mod waits;
 
 use crate::state::collections::Map;
 use earmarks::{Earmark, EarmarkId};
@@ -37,14 +39,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
-
-/// Ordinary offers get this time to serve a demand.
-const WAIT_MIN: Duration = Duration::from_millis(400);
-/// A demand is passed over if its framework launches other tasks after it has waited this long.
-const PASSED_OVER_AFTER: Duration = Duration::from_secs(3);
-/// A demand that has left ready room unused this often in a row gets no victims for the time below.
-const REFUSALS_MAX: u32 = 2;
-const NO_VICTIMS_FOR: Duration = Duration::from_secs(600);
+use timing::{ANSWER_TIME, UPDATE_TIME};
 
 #[derive(Debug, Default)]
 pub(crate) struct Demands {
@@ -63,14 +58,19 @@ pub(crate) struct Demands {
     undeclared: BTreeMap<(FrameworkId, Role), undeclared::Undeclared>,
     /// The reserved agents whose period has not begun, each with its start.
     pub(crate) period_starts: BTreeMap<AgentId, Wall>,
+    /// The frameworks that have raised a time limit on these agents. They get no more room there.
+    pub(crate) delaying_periods: BTreeSet<FrameworkId>,
     /// When the next period begins or ends.
     next_period_change: Option<Wall>,
     /// Whether the next pass tries all demands again.
     have_roles_changed: bool,
     next_pass: Monotonic,
-    next_blocked_check: Monotonic,
+    next_wait_check: Monotonic,
     /// The frameworks for which the last check found something.
-    with_blocked: BTreeSet<FrameworkId>,
+    with_waits: BTreeSet<FrameworkId>,
+    /// How many tasks this master has launched, and how long those took that have ended lately.
+    launched: u64,
+    mean_task_length: Duration,
     /// Where the next search for agents begins.
     cursor: usize,
 }
@@ -88,14 +88,10 @@ pub(crate) struct DemandList {
     /// A new session has until then to say what it waits for.
     declare_by: Monotonic,
     last_launch: Option<Monotonic>,
-    /// It gets no earmarks for its fair share before this time, because it has wasted kept room.
+    /// When a pass last found its scheduler connected.
+    seen: Monotonic,
+    /// It has wasted kept room. Until then, it gets no room for its fair share, no victims and no larger replacements.
     pub(crate) paused_until: Monotonic,
-    /// The same for victims, after it has wasted the room of one.
-    no_kills_until: Monotonic,
-    /// The same for replacements that are larger than the replaced tasks, after it has named tasks without stopping them.
-    no_growth_until: Monotonic,
-    /// The same for backfill, after it has raised a time limit that others were waiting for.
-    no_backfill_until: Monotonic,
 }
 
 /// A demand and its progress.
@@ -106,6 +102,10 @@ pub(crate) struct PendingDemand {
     since: Monotonic,
     /// When it was set, or its count last fell.
     progressed: Monotonic,
+    /// How many tasks the master had launched by then.
+    launched_before: u64,
+    /// None: the master has not decided that it gets room.
+    right: Option<Right>,
     pub(crate) earmarks: BTreeSet<EarmarkId>,
     /// How many of its earmarks have all that they need.
     full: usize,
@@ -118,12 +118,29 @@ pub(crate) struct PendingDemand {
     /// Why it has no more earmarks.
     pub(crate) obstacle: Option<Obstacle>,
     pub(crate) retry_at: Monotonic,
-    /// The agents on which its earmarks have lapsed. Others are tried first.
+    /// The agents on which it has left room unused, and how badly that counts. Other agents are tried first.
     avoided: BTreeSet<AgentId>,
-    /// How often in a row its earmarks have lapsed because they gained nothing, and because they were not used.
-    stalls: u32,
     refusals: u32,
-    refused_at: Monotonic,
+    /// The frameworks that have delayed it by raising a time limit. It lends them no more room.
+    pub(crate) delayed_by: BTreeSet<FrameworkId>,
+}
+
+/// A demand's right to room. It lasts until a task of the demand starts.
+#[derive(Debug, Clone, Copy)]
+struct Right {
+    since: Monotonic,
+    /// Since when room is idle for it because of running tasks.
+    idle_since: Monotonic,
+    /// When its earmarks last moved.
+    moved: Monotonic,
+    /// When their agents are compared with others again. None: they have not been yet.
+    compare_at: Option<Monotonic>,
+}
+
+impl Right {
+    const fn new(now: Monotonic) -> Self {
+        Self { since: now, idle_since: now, moved: now, compare_at: None }
+    }
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -134,8 +151,10 @@ pub(crate) enum Obstacle {
     /// Its owner has reached their budget.
     Budget,
     FairShare,
-    /// Its earmarks gained nothing for long.
-    Stalled,
+    /// The guarantees of other roles leave too little.
+    Guarantees,
+    /// The tasks in its way have no time limit, and have outlasted [`crate::Config::keep_room_for`].
+    LongTasks,
     /// Its scheduler did not use the kept room.
     Unused,
 }
@@ -158,23 +177,10 @@ impl Demands {
         self.get(&earmark.framework, earmark.purpose.demand()?)
     }
 
-    /// Whether a task can start in the earmark. A gang needs all its earmarks.
-    pub(crate) fn is_ready(&self, earmark: &Earmark) -> bool {
-        earmark.is_full && self.demand_of(earmark).is_none_or(|one| !one.demand.all_at_once || one.is_full())
-    }
-
     /// The earmarks that are only of use together with this one, and the earmark itself.
     fn group_of(&self, id: EarmarkId) -> Vec<EarmarkId> {
         let gang = self.demand_of(&self.earmarks[&id]).filter(|waiting| waiting.demand.all_at_once);
         gang.map_or_else(|| vec![id], |waiting| waiting.earmarks.iter().copied().collect())
-    }
-
-    /// Nobody is killed for a scheduler that keeps leaving its room unused.
-    fn may_kill_for(&self, earmark: &Earmark, now: Monotonic) -> bool {
-        self.lists[&earmark.framework].no_kills_until <= now
-            && self
-                .demand_of(earmark)
-                .is_some_and(|one| one.refusals < REFUSALS_MAX || now.since(one.refused_at) >= NO_VICTIMS_FOR)
     }
 
     fn releases_tasks(&self, framework: &FrameworkId) -> bool {
@@ -199,19 +205,20 @@ impl DemandList {
     /// Whether this is the first demand, and the framework keeps filling its share with other tasks. The demand then gets an
     /// earmark at any share. Kept room counts in the ranking, so these other tasks pay for it.
     fn has_passed_over(&self, waiting: &PendingDemand) -> bool {
-        waiting.earmarks.is_empty()
-            && self.waiting.get_index_of(&waiting.demand.id) == Some(0)
-            && self.last_launch.is_some_and(|launch| launch.since(waiting.progressed) >= PASSED_OVER_AFTER)
+        self.waiting.get_index_of(&waiting.demand.id) == Some(0)
+            && self.last_launch.is_some_and(|launch| launch.since(waiting.progressed) >= ANSWER_TIME)
     }
 }
 
 impl PendingDemand {
-    fn new(demand: Demand, role: Role, now: Monotonic) -> Self {
+    fn new(demand: Demand, role: Role, now: Monotonic, launched_before: u64) -> Self {
         Self {
             demand,
             role,
             since: now,
             progressed: now,
+            launched_before,
+            right: None,
             earmarks: BTreeSet::new(),
             full: 0,
             collected: 0,
@@ -220,16 +227,17 @@ impl PendingDemand {
             obstacle: None,
             retry_at: now,
             avoided: BTreeSet::new(),
-            stalls: 0,
             refusals: 0,
-            refused_at: now,
+            delayed_by: BTreeSet::new(),
         }
     }
 
-    /// A task has started in kept room. The new wait gives the scheduler time to lower the count.
-    fn restart(&mut self, now: Monotonic) {
-        (self.since, self.progressed, self.stalls, self.refusals) = (now, now, 0, 0);
-        self.avoided.clear();
+    /// One of its tasks has started.
+    fn note_start(&mut self, now: Monotonic, launched: u64) {
+        if self.obstacle == Some(Obstacle::LongTasks) {
+            (self.obstacle, self.retry_at) = (None, now);
+        }
+        (self.progressed, self.launched_before, self.right) = (now, launched, None);
     }
 
     fn is_full(&self) -> bool {
@@ -238,12 +246,12 @@ impl PendingDemand {
 
     /// Whether its tasks could be launched now, and ordinary offers have not served them.
     fn is_overdue(&self, now: Monotonic) -> bool {
-        self.demand.count > 0 && !self.demand.delayed && now.since(self.since) >= WAIT_MIN
+        self.demand.count > 0 && !self.demand.delayed && now.since(self.since) >= UPDATE_TIME
     }
 
     /// Whether more room would let it start.
     fn can_use_room(&self) -> bool {
-        !matches!(self.obstacle, Some(Obstacle::NoAgents | Obstacle::Limit | Obstacle::Budget | Obstacle::Unused))
+        matches!(self.obstacle, None | Some(Obstacle::FairShare | Obstacle::LongTasks))
     }
 
     /// How many of its tasks have neither an earmark nor a place.

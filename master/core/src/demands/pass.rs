@@ -1,10 +1,11 @@
 //! The pass over all demands, once per tick: it ends earmarks that are of no use, and makes new ones in fair order.
 
 use super::{
-    Obstacle, PendingDemand, WAIT_MIN,
-    earmarks::{EarmarkId, Priority, need_of},
+    Obstacle, PendingDemand, Right,
+    earmarks::{EarmarkId, Priority, State, need_of},
     fair_shares::FairShares,
-    placement::{Choice, EARMARKS_MAX, Occupancy},
+    placement::{Choice, EARMARKS_MAX, Occupancy, Search},
+    timing::UPDATE_TIME,
 };
 use crate::{Master, config::TICK, roles::ancestors, state::collections::Map};
 use proto_types::{AgentId, FrameworkId, Role, Scalar, resources::Quantities};
@@ -51,16 +52,17 @@ impl Master {
         let mut pass = Pass { shares, occupancy: Map::default(), cursor: self.demands.cursor, steps: 0 };
         self.remove_earmarks(self.newly_guaranteed(&pass.shares));
         self.earmark_in_fair_order(&mut pass);
+        self.move_earmarks(&mut pass);
         self.demands.cursor = pass.cursor;
+        self.show_old_tasks(&pass);
         self.withhold_parts(&pass.shares);
         self.rescind_unanswered(&pass.shares);
         self.keep_room();
         self.review_trials(&pass.shares);
         self.ask_for_room(&pass.shares);
-        self.lapse_earmarks(&pass.shares);
+        self.lapse_earmarks();
         self.plan_backfill();
-        self.show_blocked_demands(&pass.shares);
-        self.show_progress();
+        self.show_waits(&pass.shares);
         self.retry_earmarks();
     }
 
@@ -69,7 +71,7 @@ impl Master {
         let is_guaranteed = |group: &Vec<EarmarkId>| {
             let (first, need) =
                 (&self.demands.earmarks[&group[0]], need_of(group.iter().map(|id| &self.demands.earmarks[id])));
-            first.ready_since.is_none()
+            !first.is_ready()
                 && self
                     .guaranteeing_role(&first.role, &need, |role| shares.guarantee_used_by(role).plus(&need))
                     .is_some()
@@ -77,7 +79,7 @@ impl Master {
         let groups =
             self.demands.iter().take_while(|_| self.roles.has_guarantees()).flat_map(|(_, waiting)| waiting.groups());
         groups
-            .filter(|group| group[0].priority == Priority::FairShare)
+            .filter(|group| group[0].priority > Priority::Guarantee)
             .filter(is_guaranteed)
             .map(|group| group[0])
             .collect()
@@ -89,7 +91,7 @@ impl Master {
             for waiting in list.waiting.values_mut().filter(|one| one.demand.offer_parts) {
                 let earmarks = || waiting.earmarks.iter().map(|id| &self.demands.earmarks[id]);
                 let collected = || earmarks().fold(Quantities::default(), |sum, one| sum.plus(&one.collected()));
-                waiting.withholds_parts = waiting.earmarks.first().is_some_and(|id| id.priority == Priority::FairShare)
+                waiting.withholds_parts = waiting.earmarks.first().is_some_and(|id| id.priority > Priority::Guarantee)
                     && shares.has_competition()
                     && earmarks().any(|earmark| list.last_launch > Some(earmark.made))
                     && !shares.has_room_for(framework, &waiting.role, &collected());
@@ -107,7 +109,7 @@ impl Master {
                     && one.earmarks.len() < EARMARKS_MAX as usize
                     && one.is_overdue(now)
                     && one.retry_at <= now
-                    && (has_competition || now.since(one.progressed) >= WAIT_MIN)
+                    && (has_competition || now.since(one.progressed) >= UPDATE_TIME)
                     && self.roles.active_slot(&one.role, framework).is_some()
             };
             for (turn, (index, waiting)) in list.waiting.values().enumerate().filter(is_due).enumerate() {
@@ -130,10 +132,16 @@ impl Master {
         waiting.obstacle = plan.as_ref().err().copied().filter(|_| waiting.earmarks.is_empty());
         match plan {
             Ok((priority, choices)) => {
+                waiting.right.get_or_insert(Right::new(self.now.monotonic));
                 pass.shares.claim(framework, waiting, &total(&choices), priority);
                 self.earmark(framework, &id, priority, choices);
             }
-            Err(_) => waiting.retry_at = self.now.monotonic + RETRY_PER_STEP * (pass.steps - steps) as u32,
+            Err(_) => {
+                if let Some(right) = waiting.right.as_mut().filter(|_| waiting.earmarks.is_empty()) {
+                    *right = Right::new(self.now.monotonic);
+                }
+                waiting.retry_at = self.now.monotonic + RETRY_PER_STEP * (pass.steps - steps) as u32;
+            }
         }
     }
 
@@ -156,7 +164,7 @@ impl Master {
             Err(Obstacle::FairShare) if waiting.obstacle == Some(Obstacle::NoAgents) => (Priority::FairShare, 1),
             _ => (first?, (1..most).find(|earlier| after(*earlier) != first).unwrap_or(most)),
         };
-        let choices = self.choose_agents(pass, framework, waiting, priority, tasks);
+        let choices = self.choose_agents(pass, &Search { framework, waiting, priority, comparison: None }, tasks)?;
         if choices.is_empty() { Err(Obstacle::NoAgents) } else { Ok((first?, choices)) }
     }
 
@@ -173,7 +181,8 @@ impl Master {
             Err(Obstacle::FairShare) => Priority::FairShare,
             expected => expected?,
         };
-        let choices = self.choose_agents(pass, framework, waiting, expected, tasks);
+        let search = Search { framework, waiting, priority: expected, comparison: None };
+        let choices = self.choose_agents(pass, &search, tasks)?;
         match self.priority(&pass.shares, framework, waiting, &none, &total(&choices)) {
             _ if choices.is_empty() => Err(Obstacle::NoAgents),
             // Ordinary offers may never come together, so a gang gets free room beyond its share too.
@@ -194,6 +203,7 @@ impl Master {
         need: &Quantities,
     ) -> Result<Priority, Obstacle> {
         let (role, list) = (&waiting.role, &self.demands.lists[framework]);
+        let is_first = earlier.is_empty() && waiting.earmarks.is_empty();
         let after = |role: &Role| shares.used_and_claimed_by(role).plus(earlier).plus(need);
         if ancestors(role).any(|above| {
             self.roles.get(&above).is_some_and(|node| !node.limit.is_empty() && !node.limit.admit(&after(&above)))
@@ -210,11 +220,16 @@ impl Master {
             .is_some()
         {
             Ok(Priority::Guarantee)
+        } else if self.roles.has_guarantees()
+            && !need.fits_in(&self.roles.capacity().minus(&self.roles.withheld_from(role)))
+            && need.fits_in(&self.roles.capacity())
+        {
+            Err(Obstacle::Guarantees)
         } else if self.now.monotonic < list.paused_until {
             Err(Obstacle::Unused)
-        } else if shares.may_earmark(framework, waiting, earlier, need)
-            || (earlier.is_empty() && list.has_passed_over(waiting))
-        {
+        } else if shares.may_earmark(framework, waiting, earlier, need) {
+            Ok(if waiting.demand.service { Priority::Service } else { Priority::FairShare })
+        } else if is_first && (waiting.right.is_some() || list.has_passed_over(waiting)) {
             Ok(Priority::FairShare)
         } else {
             Err(Obstacle::FairShare)
@@ -238,12 +253,14 @@ impl Master {
     /// Filters, credit, limits and guarantees change without a change of the earmark's agent.
     fn retry_earmarks(&mut self) {
         for earmark in self.demands.earmarks.values() {
-            self.agents.to_keep.extend(earmark.is_bounded.then(|| earmark.agent.clone()));
-            let offers_parts = || self.demands.demand_of(earmark).is_some_and(|waiting| waiting.demand.offer_parts);
-            if !earmark.kept.is_empty() && (earmark.is_full || earmark.start.is_some() || offers_parts()) {
-                self.demands.to_offer.insert(earmark.agent.clone());
-            }
+            self.agents.to_keep.extend((earmark.state == State::Bounded).then(|| earmark.agent.clone()));
+            let may_go = !earmark.kept.is_empty() && (earmark.state >= State::Full || earmark.start.is_some());
+            self.demands.to_offer.extend(may_go.then(|| earmark.agent.clone()));
         }
+        let all = self.demands.lists.values().flat_map(|list| list.waiting.values());
+        let parts = all.filter(|one| one.demand.offer_parts).flat_map(|one| &one.earmarks);
+        let parts = parts.map(|id| &self.demands.earmarks[id]).filter(|earmark| !earmark.kept.is_empty());
+        self.demands.to_offer.extend(parts.map(|earmark| earmark.agent.clone()));
     }
 }
 

@@ -1,8 +1,9 @@
 //! Chooses the agents for a demand's earmarks: those that lack least.
 
 use super::{
-    PendingDemand,
-    earmarks::{Earmark, Priority, need_of},
+    Obstacle, PendingDemand,
+    earmarks::{Earmark, EarmarkId, Priority, need_of},
+    moves::Comparison,
     pass::Pass,
 };
 use crate::{Master, agents::Agent};
@@ -11,12 +12,29 @@ use proto_types::{
     demand::{Demand, KeptFor},
     resources::Quantities,
 };
-use std::{cmp::Reverse, collections::BinaryHeap};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeSet, BinaryHeap},
+};
 
 /// The most earmarks of a demand that is no gang, and on one agent. Every change of an agent walks its earmarks.
 pub(super) const EARMARKS_MAX: u32 = 256;
 /// A search compares this many agents beyond one for each task, so that its cost does not grow with the cluster.
 const CANDIDATES_MIN: usize = 48;
+
+pub(super) struct Search<'a> {
+    pub(super) framework: &'a FrameworkId,
+    pub(super) waiting: &'a PendingDemand,
+    pub(super) priority: Priority,
+    /// Set if earmarks are to move. Only tasks that end soon enough count then.
+    pub(super) comparison: Option<&'a Comparison<'a>>,
+}
+
+impl Search<'_> {
+    fn moving(&self) -> &[EarmarkId] {
+        self.comparison.map_or(&[], |comparison| comparison.group)
+    }
+}
 
 /// Tasks of a demand on one agent.
 #[derive(Debug)]
@@ -35,6 +53,8 @@ pub(super) struct Choice {
 pub(super) struct Occupancy {
     /// Tasks that keep their places.
     services: Quantities,
+    /// Other tasks that may never end, as far as their age tells.
+    pub(super) old: Quantities,
     /// Tasks whose frameworks are above their share and release them on request.
     releasable: Quantities,
     /// The same within their share. Nobody asks for them, and they may run for as long as their pool.
@@ -48,8 +68,9 @@ pub(super) struct Occupancy {
 
 struct Candidate {
     choice: Choice,
-    /// How many tasks could ever fit, and how many beside the workers of pools or the unused guarantees.
+    /// How many tasks could ever fit, and how many soon enough, and how many beside the workers of pools or the unused guarantees.
     most: u32,
+    in_time: u32,
     beside_workers: u32,
     beside_guarantees: u32,
     /// What earlier earmarks need.
@@ -89,7 +110,7 @@ impl Candidate {
         let later = lack.minus(&self.stopping);
         let (needs_victims, waits_for_ends) = (part(&later) > 0, part(&later.minus(&self.victims)) > 0);
         let has_victims = !self.claimed.plus(&need.times(tasks - 1)).fits_in(&self.unused);
-        (tasks <= self.most).then(|| Cost {
+        (tasks <= self.most.min(self.in_time)).then(|| Cost {
             moves_guarantees: tasks > self.beside_guarantees,
             is_avoided: self.is_avoided,
             waits_for_workers: waits_for_ends && tasks > self.beside_workers,
@@ -107,12 +128,11 @@ impl Master {
     pub(super) fn choose_agents(
         &self,
         pass: &mut Pass,
-        framework: &FrameworkId,
-        waiting: &PendingDemand,
-        priority: Priority,
+        search: &Search<'_>,
         tasks: u32,
-    ) -> Vec<Choice> {
-        let mut candidates = self.candidates(pass, framework, waiting, priority, tasks as usize + CANDIDATES_MIN);
+    ) -> Result<Vec<Choice>, Obstacle> {
+        let waiting = search.waiting;
+        let mut candidates = self.candidates(pass, search, tasks as usize + CANDIDATES_MIN);
         let costs = candidates.iter().enumerate().filter_map(|(index, one)| Some(Reverse((one.next_cost()?, index))));
         let mut costs: BinaryHeap<_> = costs.collect();
         let mut missing = tasks;
@@ -129,22 +149,18 @@ impl Master {
                 break;
             }
         }
-        if waiting.demand.all_at_once && missing > 0 {
-            return Vec::new();
+        let least = if waiting.demand.all_at_once { tasks } else { 1 };
+        if tasks - missing < least {
+            let could_fit = candidates.iter().map(|one| u64::from(one.most)).sum::<u64>() >= u64::from(least);
+            return Err(if could_fit { Obstacle::LongTasks } else { Obstacle::NoAgents });
         }
         let is_wanted = |choice: &Choice| choice.tasks > 0 && (!choice.moves_guarantees || waiting.earmarks.is_empty());
-        candidates.into_iter().map(|candidate| candidate.choice).filter(is_wanted).collect()
+        Ok(candidates.into_iter().map(|candidate| candidate.choice).filter(is_wanted).collect())
     }
 
-    fn candidates(
-        &self,
-        pass: &mut Pass,
-        framework: &FrameworkId,
-        waiting: &PendingDemand,
-        priority: Priority,
-        most: usize,
-    ) -> Vec<Candidate> {
-        let demand = &waiting.demand;
+    fn candidates(&self, pass: &mut Pass, search: &Search<'_>, most: usize) -> Vec<Candidate> {
+        let demand = &search.waiting.demand;
+        let present: BTreeSet<_> = search.moving().iter().map(|id| &self.demands.earmarks[id].agent).collect();
         // A search only sees a part of a long list, so the next one begins elsewhere.
         let first = if demand.agents.len() > most { pass.cursor % demand.agents.len() } else { 0 };
         let listed = demand.agents.iter().skip(first).chain(demand.agents.iter().take(first));
@@ -152,19 +168,16 @@ impl Master {
         let all = self.agents.starting_at(pass.cursor).take_while(|_| demand.agents.is_empty());
         let candidate = |(id, agent): (&AgentId, &Agent)| {
             (pass.cursor, pass.steps) = (pass.cursor.wrapping_add(1), pass.steps + 1 + demand.constraints.len() / 16);
-            let is_open = agent.is_open_to(framework) && agent.earmarks.len() < EARMARKS_MAX as usize;
-            (is_open && demand.admits(id, &agent.info)).then(|| self.candidate(pass, (id, agent), waiting, priority))?
+            let is_open = agent.is_open_to(search.framework) && agent.earmarks.len() < EARMARKS_MAX as usize;
+            (is_open && demand.admits(id, &agent.info)).then(|| self.candidate(pass, (id, agent), search))?
         };
-        listed.chain(all).filter_map(candidate).take(most).collect()
+        let others = listed.chain(all).filter(|(id, _)| !present.contains(id));
+        let present = present.iter().filter_map(|id| Some((*id, self.agents.get(id)?)));
+        present.chain(others).filter_map(candidate).take(most).collect()
     }
 
-    fn candidate(
-        &self,
-        pass: &mut Pass,
-        (id, agent): (&AgentId, &Agent),
-        waiting: &PendingDemand,
-        priority: Priority,
-    ) -> Option<Candidate> {
+    fn candidate(&self, pass: &mut Pass, (id, agent): (&AgentId, &Agent), search: &Search<'_>) -> Option<Candidate> {
+        let Search { waiting, priority, .. } = *search;
         let PendingDemand { demand, role, .. } = waiting;
         let (need, total) = (need_on(demand, id, agent), agent.keepable(&agent.total, role).quantities());
         if need.is_empty() || !need.fits_in(&total) {
@@ -173,6 +186,8 @@ impl Master {
         if !pass.occupancy.contains_key(id) {
             pass.steps += agent.tasks.len();
             pass.occupancy.insert(id.clone(), self.occupancy(pass, agent));
+        } else if search.comparison.is_some() {
+            pass.steps += agent.tasks.len();
         }
         let tasks = &pass.occupancy[id];
         let (capacity, victims) = match priority {
@@ -183,17 +198,40 @@ impl Master {
             _ => (total.minus(&tasks.services), tasks.releasable.clone()),
         };
         let yields =
-            priority == Priority::FairShare && !agent.guarantees.is_empty() && self.roles.reclaimable(role).is_none();
+            priority > Priority::Guarantee && !agent.guarantees.is_empty() && self.roles.reclaimable(role).is_none();
         let guarantees = if yields { agent.guaranteed_to_others(role) } else { Quantities::default() };
-        let own = agent.earmarks.intersection(&waiting.earmarks).count() as u32;
+        let staying = || self.earmarks_on(id).filter(|(id, _)| search.moving().binary_search(id).is_err());
+        let own = staying().filter(|(id, _)| waiting.earmarks.contains(id)).count() as u32;
         let most = tasks_in(&need, &capacity).min(per_agent(demand)).saturating_sub(own);
-        let claimed = self.claimed(id, priority).plus(&guarantees);
+        let earlier = || staying().filter(|(id, _)| id.priority <= priority).map(|(_, one)| one);
+        let claimed = need_of(earlier()).plus(&guarantees);
+        let unused = agent.keepable(&agent.unused, role).quantities().minus(&self.unlent_on(agent, role));
+        let in_time = match search.comparison {
+            Some(_)
+                if waiting.avoided.contains(id)
+                    && !agent.earmarks.iter().any(|own| search.moving().binary_search(own).is_ok()) =>
+            {
+                0
+            }
+            Some(comparison) => {
+                let soon =
+                    self.charged_tasks(agent).filter(|one| comparison.accepts(self.time_left(pass, *one, priority)));
+                let room = soon.fold(unused.clone(), |sum, (_, one)| {
+                    sum.plus(&agent.keepable(&one.resources(), role).quantities())
+                });
+                let lasting = need_of(earlier().filter(|one| !comparison.accepts(self.time_claimed(one))));
+                tasks_in(&need, &room.minus(&lasting).minus(&guarantees))
+            }
+            None if priority == Priority::Guarantee => most,
+            None => tasks_in(&need, &capacity.minus(&tasks.old)).saturating_sub(own),
+        };
         (most > 0).then(|| Candidate {
             most,
+            in_time,
             beside_workers: tasks_in(&need, &capacity.minus(&tasks.workers).minus(&claimed)),
             beside_guarantees: tasks_in(&need, &capacity.minus(&guarantees)).saturating_sub(own),
             claimed,
-            unused: agent.keepable(&agent.unused, role).quantities().minus(&self.unlent_on(agent, role)),
+            unused,
             stopping: tasks.stopping.clone(),
             victims,
             is_avoided: waiting.avoided.contains(id),
@@ -212,10 +250,11 @@ impl Master {
             let (is_service, is_reclaimable) =
                 (task.keep_place().is_some(), self.roles.reclaimable(&task.role).is_some());
             let is_worker = self.demands.releases_tasks(&key.framework);
-            let is_releasable =
-                is_worker && pass.shares.is_above(&key.framework, &task.role, &task.resources().quantities());
+            let is_releasable = is_worker && self.is_releasable(&pass.shares, key);
+            let is_old = self.age_of(task) >= self.config.keep_room_for && self.latest_end(key, task).is_none();
             let sums = [
                 (is_service, &mut all.services),
+                (is_old && !is_releasable && !is_service, &mut all.old),
                 (is_worker && !is_releasable && !is_service, &mut all.workers),
                 (is_releasable && !is_service, &mut all.releasable),
                 (is_reclaimable && (is_service || !is_releasable), &mut all.reclaimable),
@@ -224,12 +263,6 @@ impl Master {
             sums.into_iter().filter(|(counts, _)| *counts).for_each(|(_, sum)| sum.add(&task.resources()));
         }
         all
-    }
-
-    /// What the agent's earmarks need that would fill before a new one of this priority.
-    pub(super) fn claimed(&self, agent: &AgentId, priority: Priority) -> Quantities {
-        let earlier = self.earmarks_on(agent).take_while(|(id, _)| id.priority <= priority);
-        need_of(earlier.map(|(_, earmark)| earmark))
     }
 
     pub(super) fn earmark(&mut self, framework: &FrameworkId, id: &str, priority: Priority, choices: Vec<Choice>) {
@@ -250,12 +283,13 @@ impl Master {
 pub(crate) fn need_on(demand: &Demand, id: &AgentId, agent: &Agent) -> Quantities {
     let mut need = demand.resources_on(id).clone();
     if demand.whole_agents {
+        let taken = &agent.services.on_every_agent;
         for name in [ResourceName::Cpus, ResourceName::Mem] {
-            need.set(&name, need.get(&name).max(agent.total.scalar(&name)));
+            need.set(&name, need.get(&name).max(agent.total.scalar(&name).saturating_sub(taken.get(&name))));
         }
         // Reserved GPUs may never be offered to this role.
         let gpus = ResourceName::Gpus;
-        need.set(&gpus, need.get(&gpus).max(agent.total.unreserved().scalar(&gpus)));
+        need.set(&gpus, need.get(&gpus).max(agent.total.unreserved().scalar(&gpus).saturating_sub(taken.get(&gpus))));
     }
     need
 }

@@ -5,23 +5,22 @@
 
 use super::{
     PendingDemand,
-    declare::DECLARE_WITHIN,
     earmarks::{Earmark, EarmarkId, Priority},
+    timing::{ANSWER_TIME, USE_WITHIN},
 };
 use crate::Master;
-use proto_types::{AgentId, FrameworkId, TaskKey, demand::KeptFor, link::KeptPlace, status::Reason};
+use proto_types::{
+    AgentId, FrameworkId, TaskKey, demand::KeptFor, link::KeptPlace, resources::Quantities, status::Reason,
+};
 use std::{cmp::Reverse, time::Duration};
-
-/// How long a place stays after its scheduler has acknowledged the task's end, or has withdrawn its demand.
-const REACTION_TIME: Duration = Duration::from_secs(2);
 
 impl PendingDemand {
     pub(super) fn names(&self, place: &Earmark) -> bool {
         self.role == place.role && place.purpose.task().is_some_and(|task| self.demand.replaces.contains(task))
     }
 
-    pub(super) fn can_start_in(&self, place: &Earmark) -> bool {
-        !self.demand.all_at_once && !self.demand.whole_agents && self.demand.resources.fits_in(&place.need)
+    pub(super) fn can_start_in(&self, room: &Quantities) -> bool {
+        !self.demand.all_at_once && !self.demand.whole_agents && self.demand.resources.fits_in(room)
     }
 }
 
@@ -33,12 +32,12 @@ impl Master {
             self.demands.reclaimed.contains_key(key) || task.latest.reason == Some(Reason::ContainerPreempted);
         let Some(remaining) = task.keep_place().filter(|_| !is_reclaimed) else { return };
         let place = KeptPlace { key: key.clone(), role: task.role.clone(), resources: task.resources(), remaining };
-        self.keep_place(&task.agent.clone(), place, REACTION_TIME);
+        self.keep_place(&task.agent.clone(), place, ANSWER_TIME);
     }
 
     /// The replacement may have been lost on its way to the agent. Its scheduler needs time to find that out.
     pub(crate) fn keep_reported_place(&mut self, agent: &AgentId, place: KeptPlace) {
-        self.keep_place(agent, place, DECLARE_WITHIN);
+        self.keep_place(agent, place, USE_WITHIN);
     }
 
     fn keep_place(&mut self, agent: &AgentId, place: KeptPlace, at_least: Duration) {
@@ -57,7 +56,7 @@ impl Master {
         if has_role && !need.is_empty() && !remaining.is_zero() && !self.earmarks_on(agent).any(is_kept) {
             let now = self.now.monotonic;
             let place = Earmark::new(&key.framework, &role, agent.clone(), KeptFor::PlaceOf(key.task), need, now);
-            self.add_earmark(Priority::Place, Earmark { expires: now + remaining, free_at: now + at_least, ..place });
+            self.add_earmark(Priority::Place, Earmark { expires: now + remaining, deadline: now + at_least, ..place });
         }
     }
 
@@ -73,10 +72,10 @@ impl Master {
         for id in places {
             if self.assign_place(id) || self.is_unnoticed(&self.demands.earmarks[&id], is_starting) {
                 let place = &mut self.demands.earmarks[&id];
-                place.free_at = place.free_at.max(now + REACTION_TIME);
+                place.deadline = place.deadline.max(now + ANSWER_TIME);
             }
             let place = &self.demands.earmarks[&id];
-            if now >= place.expires.min(place.free_at) || !self.roles.excess(&place.role).is_empty() {
+            if now >= place.expires.min(place.deadline) || !self.roles.excess(&place.role).is_empty() {
                 self.remove_earmark(id);
             }
         }
@@ -108,7 +107,7 @@ impl Master {
         else {
             return false;
         };
-        waiting.places += u32::from(waiting.can_start_in(place));
+        waiting.places += u32::from(waiting.can_start_in(&place.need));
         true
     }
 }

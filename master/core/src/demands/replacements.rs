@@ -2,7 +2,7 @@
 
 use super::{
     PendingDemand,
-    earmarks::{Earmark, EarmarkId, Priority, need_of},
+    earmarks::{EarmarkId, Priority, need_of},
     placement::{Choice, EARMARKS_MAX, need_on, per_agent, tasks_in},
 };
 use crate::Master;
@@ -64,6 +64,9 @@ impl Master {
             let of_gang =
                 waiting.earmarks.iter().copied().filter(|_| waiting.demand.all_at_once && !choices.is_empty());
             self.remove_earmarks(self.small_places(framework, waiting).filter(is_chosen).chain(of_gang).collect());
+            if let Some(waiting) = self.demands.get_mut(framework, &id).filter(|_| !choices.is_empty()) {
+                waiting.obstacle = None;
+            }
             self.earmark(framework, &id, Priority::Replacement, choices);
             let waiting = &self.demands.lists[framework].waiting[&id];
             self.remove_earmarks(self.surplus_earmarks(waiting, &waiting.demand));
@@ -74,17 +77,17 @@ impl Master {
     fn small_places(&self, framework: &FrameworkId, waiting: &PendingDemand) -> impl Iterator<Item = EarmarkId> {
         self.demands.lists[framework].places.iter().copied().filter(move |id| {
             let place = &self.demands.earmarks[id];
-            waiting.names(place) && !waiting.can_start_in(place)
+            waiting.names(place) && !waiting.can_start_in(&place.need)
         })
     }
 
     /// What earlier earmarks need of the agent, and what the guarantees of other frameworks have collected there.
     fn not_for_replacement(&self, agent: &AgentId, framework: &FrameworkId) -> Quantities {
-        let is_protected =
-            |(id, one): &(EarmarkId, &Earmark)| id.priority == Priority::Guarantee && one.framework != *framework;
-        self.earmarks_on(agent)
-            .filter(is_protected)
-            .fold(self.claimed(agent, Priority::Replacement), |sum, (_, one)| sum.plus(&one.collected()))
+        self.earmarks_on(agent).fold(Quantities::default(), |sum, (id, one)| match id.priority {
+            Priority::Place | Priority::Replacement => sum.plus(&one.need),
+            Priority::Guarantee if one.framework != *framework => sum.plus(&one.collected()),
+            _ => sum,
+        })
     }
 
     fn replaced(&self, framework: &FrameworkId, ids: BTreeSet<&TaskId>) -> Replaced {
@@ -108,7 +111,7 @@ impl Master {
         if own.is_empty() || missing == 0 {
             return choices;
         }
-        let may_grow = self.demands.lists[framework].no_growth_until <= self.now.monotonic;
+        let may_grow = self.demands.lists[framework].paused_until <= self.now.monotonic;
         for id in own.iter().copied().chain(demand.agents.iter().filter(|id| demand.all_at_once && !own.contains(id))) {
             let Some(agent) =
                 self.agents.get(id).filter(|one| one.is_open_to(framework) && demand.admits(id, &one.info))

@@ -1,15 +1,15 @@
 //! Asks pools to release workers for a scheduler that sets no demands: first one, and twice as many whenever the
 //! scheduler has used the last ones.
 
-use super::{fair_shares::FairShares, victims::Losses};
+use super::{
+    fair_shares::FairShares,
+    timing::{ANSWER_TIME, PAUSE},
+    victims::Losses,
+};
 use crate::{Master, tasks::Task};
-use proto_types::{FrameworkId, Role, TaskKey, resources::Quantities, retry::Backoff, time::Monotonic};
-use std::{collections::BTreeSet, time::Duration};
+use proto_types::{FrameworkId, Role, TaskKey, resources::Quantities, time::Monotonic};
+use std::collections::BTreeSet;
 
-/// How long a scheduler has to use the room of released workers.
-const USE_WITHIN: Duration = Duration::from_secs(2);
-/// The pause after a scheduler has left that room unused. An idle one then costs a pool few restarts.
-const PAUSE: Backoff = Backoff::new(Duration::from_secs(10), Duration::from_secs(600));
 /// Each search may look at all workers, so further schedulers wait for the next pass.
 const SEARCHES_MAX: usize = 4;
 const DOUBLINGS_MAX: u32 = 8;
@@ -32,7 +32,7 @@ impl Trial {
         if workers.is_empty() {
             self.successes = 0;
         }
-        (self.used_before, self.due) = ((!workers.is_empty()).then_some(used), now + USE_WITHIN);
+        (self.used_before, self.due) = ((!workers.is_empty()).then_some(used), now + ANSWER_TIME);
         self.workers = workers;
     }
 
@@ -56,7 +56,7 @@ impl Master {
             let trial = &mut one.trial;
             if !trial.workers.is_empty() {
                 trial.workers.retain(|key| one.may_wait && self.is_releasable(shares, key));
-                trial.due = now + USE_WITHIN;
+                trial.due = now + ANSWER_TIME;
             } else if trial.due <= now && one.may_wait && searches < SEARCHES_MAX {
                 let used = shares.used_in(id, role);
                 trial.judge(&used, now);
@@ -70,8 +70,9 @@ impl Master {
         self.demands.undeclared = all;
     }
 
-    fn is_releasable(&self, shares: &FairShares, key: &TaskKey) -> bool {
-        self.frameworks.task(key).is_some_and(|task| {
+    /// Whether the task's pool is above its share, and would release it on request.
+    pub(super) fn is_releasable(&self, shares: &FairShares, key: &TaskKey) -> bool {
+        self.frameworks.task(key).filter(|_| self.demands.releases_tasks(&key.framework)).is_some_and(|task| {
             task.charged && shares.is_above(&key.framework, &task.role, &task.resources().quantities())
         })
     }

@@ -1,14 +1,16 @@
 //! Rescinds unanswered offers that a demand waits for.
 
-use super::{PendingDemand, fair_shares::FairShares, placement::need_on};
+use super::{
+    PendingDemand,
+    earmarks::State,
+    fair_shares::FairShares,
+    placement::need_on,
+    timing::{HOLD_TIME, PAUSE_MAX},
+};
 use crate::Master;
-use proto_types::{Filters, FrameworkId, Offer, resources::Quantities, retry::Backoff, time::Monotonic};
+use proto_types::{Filters, FrameworkId, Offer, resources::Quantities, time::Monotonic};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-/// How long a scheduler may hold an offer that others wait for. It doubles for a slow one, so that it can still launch.
-const ANSWER_TIME: Backoff = Backoff::new(Duration::from_millis(1500), Duration::from_secs(3600));
-/// A scheduler that has lost no offers for this long no longer counts as slow.
-const FORGET_AFTER: Duration = Duration::from_secs(600);
 /// Each offer is compared with this many demands, first the newest ones without earmarks.
 const COMPARED_MAX: usize = 32;
 
@@ -27,7 +29,7 @@ impl Slowness {
     }
 
     fn answer_time(&self, now: Monotonic) -> Duration {
-        ANSWER_TIME.pause_after(if now.since(self.rescinded_at) < FORGET_AFTER { self.doublings } else { 0 })
+        HOLD_TIME.pause_after(if now.since(self.rescinded_at) < PAUSE_MAX { self.doublings } else { 0 })
     }
 }
 
@@ -39,7 +41,7 @@ impl Master {
             self.refuse(&offer.agent, &offer.framework, &offer.role, &offer.resources, Filters::default());
             let Some(framework) = self.frameworks.change_unseen(&offer.framework) else { continue };
             let slowness = &mut framework.slowness;
-            if now.since(slowness.rescinded_at) >= FORGET_AFTER {
+            if now.since(slowness.rescinded_at) >= PAUSE_MAX {
                 slowness.doublings = 0;
             }
             let is_first_now = std::mem::replace(&mut slowness.rescinded_at, now) != now;
@@ -56,21 +58,15 @@ impl Master {
         let is_waiting = |(id, one): &(&FrameworkId, &PendingDemand)| {
             one.is_overdue(now) && one.can_use_room() && self.roles.active_slot(&one.role, id).is_some()
         };
-        let mut waiting: Vec<_> = self.demands.iter().filter(is_waiting).collect();
+        let age = |expires: Monotonic| self.config.offer_timeout.saturating_sub(expires.since(now));
+        let ages = self.offers.with_expiries().map(|(expires, offer)| (age(expires), offer));
+        let mut old = ages.take_while(|(age, _)| *age >= HOLD_TIME.pause_after(0)).peekable();
+        let has_old = old.peek().is_some();
+        let mut waiting: Vec<_> = self.demands.iter().take_while(|_| has_old).filter(is_waiting).collect();
         waiting.sort_by_key(|(_, one)| (!one.earmarks.is_empty(), std::cmp::Reverse(one.since)));
         waiting.truncate(COMPARED_MAX);
-        if waiting.is_empty() {
-            return Vec::new();
-        }
         let (mut blocking, mut spared) = (Vec::new(), BTreeMap::<&FrameworkId, Quantities>::new());
-        let ages = self
-            .offers
-            .with_expiries()
-            .map(|(expires, offer)| (self.config.offer_timeout.saturating_sub(expires.since(now)), offer));
-        for (age, offer) in ages
-            .take_while(|(age, _)| *age >= ANSWER_TIME.pause_after(0))
-            .filter(|(_, offer)| self.blocks(offer, &waiting))
-        {
+        for (age, offer) in old.take_while(|_| !waiting.is_empty()).filter(|(_, offer)| self.blocks(offer, &waiting)) {
             let has_time = self.frameworks.get(&offer.framework).is_some_and(|one| age < one.slowness.answer_time(now));
             let spared = spared.entry(&offer.framework).or_default();
             if has_time
@@ -88,7 +84,7 @@ impl Master {
     /// Whether the offer has the ports of an agent on which another framework has declined its ready room.
     fn holds_needed_ports(&self, offer: &Offer) -> bool {
         let mut others = self.earmarks_on(&offer.agent).filter(|(_, earmark)| earmark.framework != offer.framework);
-        others.any(|(_, earmark)| earmark.is_full && !earmark.ignores_filters) && !offer.resources.ports().is_empty()
+        others.any(|(_, earmark)| earmark.state == State::Offered) && !offer.resources.ports().is_empty()
     }
 
     /// Rescinding such an offer would help nobody, because its room returns to the earmark.

@@ -1,18 +1,13 @@
 //! Chooses the tasks that have to end for earmarks: the fewest and youngest, and none unless the whole demand then fits.
 
 use super::{
-    earmarks::{Earmark, EarmarkId, Priority, need_of},
+    earmarks::{Earmark, EarmarkId, Priority, State, need_of},
     fair_shares::FairShares,
+    timing::{UPDATE_TIME, USE_WITHIN},
 };
 use crate::{Master, agents::Agent, roles::ancestors, tasks::Task};
 use proto_types::{AgentId, FrameworkId, ResourceName, Resources, Role, Scalar, TaskKey, resources::Quantities};
 use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
-
-/// A scheduler has this time to withdraw a demand that was served elsewhere, before anybody is killed for it.
-const EARMARK_AGE_MIN: Duration = Duration::from_millis(500);
-
-/// With more pools than room, each keeps its last worker for this time before the next one has its turn.
-const TURN: Duration = Duration::from_secs(10);
 
 struct Victim<'a> {
     key: &'a TaskKey,
@@ -111,17 +106,20 @@ impl<'a> VictimSearch<'a> {
         }
         let need = need_of(earmarks());
         let guarantee = master.guaranteeing_role(&first.role, &need, |role| self.shares.used_by(role).plus(&need));
-        let guarantee = guarantee
-            .filter(|_| priority == Priority::Guarantee && master.demands.may_kill_for(first, master.now.monotonic));
+        let is_paused = master.now.monotonic < master.demands.lists[&first.framework].paused_until;
+        let guarantee = guarantee.filter(|_| priority == Priority::Guarantee && !is_paused);
         let is_due = match guarantee {
-            Some(_) => master.now.monotonic.since(first.made) >= EARMARK_AGE_MIN,
+            // The demand may have been served elsewhere.
+            Some(_) => master.now.monotonic.since(first.made) >= UPDATE_TIME,
             None => self.may_ask,
         };
         if !is_due {
             return;
         }
         let mut added = Vec::new();
-        if !earmarks().all(|earmark| earmark.is_full || self.make_room(earmark, guarantee.as_ref(), &mut added)) {
+        if !earmarks()
+            .all(|earmark| earmark.state >= State::Full || self.make_room(earmark, guarantee.as_ref(), &mut added))
+        {
             added.into_iter().for_each(|key| self.spare(key));
         }
     }
@@ -207,14 +205,15 @@ impl<'a> VictimSearch<'a> {
     }
 
     /// Whether the earmark may take the victim's framework below its share. That framework could ask a pool for the room
-    /// back, so pools take turns.
+    /// back, so pools take turns, each with the time to use its worker.
     fn has_turn(&self, earmark: &Earmark, victim: &Victim<'_>, lost: &Quantities) -> bool {
         let master = self.master;
         let has_nothing = master.frameworks.get(&earmark.framework).is_some_and(|one| one.active_tasks == 0);
         let keeps_a_task = master.frameworks.get(&victim.key.framework).is_some_and(|one| !one.used.fits_in(lost));
-        let age = Duration::from_millis(master.now.wall.0.abs_diff(victim.task.latest.timestamp.0));
         (has_nothing || self.shares.covers_claims(earmark))
-            && (keeps_a_task || !master.demands.releases_tasks(&earmark.framework) || age >= TURN)
+            && (keeps_a_task
+                || !master.demands.releases_tasks(&earmark.framework)
+                || master.age_of(victim.task) >= USE_WITHIN)
     }
 
     fn spare(&mut self, key: &TaskKey) {

@@ -51,6 +51,7 @@ impl World {
             silent_since: None,
             unavailability: None,
             used: Resources::default(),
+            services: Default::default(),
             offered: resources(all),
             tasks: 0,
             principal: Principal::anonymous(),

@@ -141,6 +141,7 @@ pub struct AgentView {
     pub unavailability: Option<Unavailability>,
     /// Used by tasks and executors.
     pub used: Resources,
+    pub services: ServiceUse,
     pub offered: Resources,
     /// Tasks that are not over.
     pub tasks: u32,
@@ -148,6 +149,17 @@ pub struct AgentView {
     pub principal: Principal,
     /// Empty until it has registered in this term.
     pub capabilities: proto_types::capabilities::Capabilities,
+}
+
+/// What services use of an agent. Waiting does not free it.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ServiceUse {
+    /// The tasks that keep their places.
+    pub all: Quantities,
+    /// The tasks of apps that run on every agent.
+    pub on_every_agent: Quantities,
+    /// Other tasks that a demand has found to outlast [`crate::Config::keep_room_for`].
+    pub old: Quantities,
 }
 
 impl AgentView {
@@ -191,15 +203,37 @@ pub struct FrameworkView {
     pub principal: Principal,
     pub registered: Wall,
     pub removed: bool,
-    pub blocked: Arc<[BlockedDemand]>,
-    pub progress: Arc<[DemandProgress]>,
+    pub waits: Arc<Waits>,
+}
+
+/// What the master shows of the demands of one framework.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Waits {
+    pub progress: Vec<DemandProgress>,
+    pub blocked: Vec<BlockedDemand>,
+    pub long: Vec<LongWait>,
+}
+
+/// A demand that later work keeps passing, or for which room has long been idle.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LongWait {
+    pub id: String,
+    pub waited: std::time::Duration,
+    /// How many tasks have started meanwhile.
+    pub passed_by: u64,
+    /// What is kept for it.
+    pub idle: Quantities,
+    /// The name of the framework with the oldest task in its way.
+    pub holder: Option<String>,
+    /// [`crate::Config::keep_room_for`], if the tasks in its way have outlasted that.
+    pub given_up_after: Option<std::time::Duration>,
 }
 
 /// A demand of a service for which the master is collecting room.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DemandProgress {
     pub id: String,
-    /// Whether the tasks in its way have not ended for a while, and the master stops none of them.
+    /// Whether it has waited for a while, and the master stops none of them.
     pub is_stalled: bool,
 }
 

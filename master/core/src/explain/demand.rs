@@ -50,6 +50,8 @@ pub struct DemandExplanation {
     pub is_held_by_others: bool,
     /// Whether the tasks may not use free room.
     pub is_withheld: bool,
+    /// When the kept room is enough at the latest. None unless the master keeps to that.
+    pub latest_start: Option<Wall>,
 }
 
 /// What an explanation says, in this order.
@@ -105,17 +107,30 @@ impl Master {
         let wanted = Wanted { master: self, framework: id, role, demand };
         let tasks = if demand.all_at_once { demand.count } else { 1 };
         let lacks_room = waiting.collected < waiting.earmarks.len().max(1) && *places < demand.count;
-        let shortage = lacks_room.then(|| wanted.shortage(tasks, AGENTS_MAX)).flatten();
+        let shortage =
+            lacks_room.then(|| wanted.shortage(tasks, if tasks > 1 { usize::MAX } else { AGENTS_MAX })).flatten();
+        let fitting = shortage.as_ref().filter(|_| tasks > 1).map(|shortage| tasks - shortage.missing);
+        let fitting = fitting.map(|fitting| format!("there is room for {fitting} of its {tasks} tasks"));
         let places = (*places > 0).then(|| format!("it has the room of {}", count((*places).into(), "ended task")));
         let earmarks = self.explain_earmarks(waiting).or_else(|| self.explain_obstacle(id, waiting));
         let start = waiting.groups().iter().take(AGENTS_MAX).filter_map(|group| self.latest_start(group)).min();
         let findings = Findings {
-            kept: lacks_room.then(|| wanted.faults()).flatten().into_iter().chain(places).chain(earmarks).collect(),
+            kept: lacks_room
+                .then(|| wanted.faults())
+                .flatten()
+                .into_iter()
+                .chain(fitting)
+                .chain(places)
+                .chain(earmarks)
+                .collect(),
             rules: shortage.as_ref().map(|shortage| shortage.rules(audience)).unwrap_or_default(),
             holders: self.holders_of(id, waiting),
             start: if waiting.earmarks.is_empty() { shortage.as_ref().and_then(Shortage::end) } else { start },
         };
-        self.describe_findings(wanted, findings, audience)
+        DemandExplanation {
+            latest_start: self.promised_start(waiting),
+            ..self.describe_findings(wanted, findings, audience)
+        }
     }
 
     fn explain_planned(&self, wanted: Wanted<'_>, audience: &Audience) -> DemandExplanation {
@@ -150,6 +165,7 @@ impl Master {
             needs: needs(wanted.demand),
             is_held_by_others: holders.iter().any(|(holder, _)| *holder != wanted.framework),
             is_withheld: !rules.is_empty(),
+            latest_start: None,
             room: kept.into_iter().chain(rules).chain(held).chain(start).collect::<Vec<_>>().join("; "),
         }
     }
@@ -186,9 +202,13 @@ impl Master {
             Obstacle::Budget => "nothing is kept, because it would exceed its owner's budget".to_owned(),
             Obstacle::Limit => format!("nothing is kept, because it would exceed the limits of role {role}"),
             Obstacle::FairShare => "nothing is kept, because its framework has its fair share".to_owned(),
-            Obstacle::Stalled => {
-                format!("nothing is kept for the next {pause}, because no task in its way has ended for a while")
+            Obstacle::Guarantees => {
+                "nothing is kept, because the guarantees of other roles leave too little".to_owned()
             }
+            Obstacle::LongTasks => format!(
+                "nothing is kept, because tasks without a time limit have been in the way for over {}",
+                span(self.config.keep_room_for)
+            ),
             Obstacle::Unused => {
                 format!("nothing is kept for the next {pause}, because its scheduler did not use the kept room")
             }

@@ -26,7 +26,7 @@ pub(super) struct Wanted<'a> {
 pub(super) struct Shortage<'a> {
     wanted: Wanted<'a>,
     /// How many tasks have no room.
-    missing: u32,
+    pub(super) missing: u32,
     /// The agents that would take more of them if other tasks ended.
     pub(super) busy: Vec<(&'a AgentId, &'a Agent)>,
     /// The agents with free room that they may not use, by the reason.

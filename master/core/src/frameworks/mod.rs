@@ -9,7 +9,7 @@ pub(crate) mod teardown;
 use crate::{
     allocator::Batch,
     demands::unanswered::Slowness,
-    effect::{BlockedDemand, DemandProgress, FrameworkView, LogIndex, TaskView},
+    effect::{FrameworkView, LogIndex, TaskView, Waits},
     input::ConnectionId,
     offers::{expiry_backoff::ExpiryBackoff, verdicts::VerdictCache},
     state::{
@@ -71,8 +71,7 @@ pub(crate) struct Framework {
     pub(crate) slowness: Slowness,
     /// Its demands with a period.
     pub(crate) periods: Vec<Demand>,
-    pub(crate) blocked: Arc<[BlockedDemand]>,
-    pub(crate) progress: Arc<[DemandProgress]>,
+    pub(crate) waits: Arc<Waits>,
     /// Acceptances in a row of which every task was refused.
     pub(crate) rejections: u32,
     pub(crate) wants: Wants,
@@ -160,8 +159,7 @@ impl Framework {
             expiry: ExpiryBackoff::default(),
             slowness: Slowness::default(),
             periods: Vec::new(),
-            blocked: Arc::default(),
-            progress: Arc::default(),
+            waits: Arc::default(),
             rejections: 0,
             wants: Wants::default(),
             drain_policy: DrainPolicy::default(),
@@ -231,8 +229,7 @@ impl Framework {
             principal: self.principal.clone(),
             registered: self.registered,
             removed: self.removed,
-            blocked: Arc::clone(&self.blocked),
-            progress: Arc::clone(&self.progress),
+            waits: Arc::clone(&self.waits),
             drain_policy: self.drain_policy,
         }
     }

@@ -62,6 +62,7 @@ impl Master {
                 executor: executor.clone(),
                 role: role.clone(),
                 principal: principal.clone(),
+                started: self.now.wall,
                 latest,
                 tail: VecDeque::new(),
                 sent: 0,

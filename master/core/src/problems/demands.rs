@@ -1,29 +1,48 @@
-//! Services and guarantees that wait for room which other frameworks hold.
+//! Services and guarantees that wait for room which other frameworks hold, and other work that waits long.
 
 use super::schedulers::Schedulers;
-use crate::effect::BlockedDemand;
+use crate::effect::{BlockedDemand, LongWait};
 use proto_types::{
     FrameworkId,
     problem::{Problem, ProblemKind, Severity},
     time::Wall,
-    wording::shell_word,
+    wording::{count, shell_word, span},
 };
 
 pub(super) fn problems(schedulers: &Schedulers, now: Wall) -> Vec<Problem> {
-    let connected = schedulers.iter().filter(|(_, scheduler)| scheduler.view.connected);
-    let blocked =
-        connected.flat_map(|(id, scheduler)| scheduler.view.blocked.iter().map(move |one| (id, scheduler, one)));
-    blocked
-        .map(|(id, scheduler, demand)| Problem {
-            kind: ProblemKind::RoomHeld,
-            severity: Severity::Warning,
-            since: now,
-            subjects: vec![scheduler.subject(id)],
-            title: title(&scheduler.view.info.name, demand),
-            reason: reason(demand),
-            remedy: remedy(id, demand),
-        })
-        .collect()
+    let mut problems = Vec::new();
+    for (id, scheduler) in schedulers.iter().filter(|(_, scheduler)| scheduler.view.connected) {
+        let (name, waits) = (&scheduler.view.info.name, &scheduler.view.waits);
+        let problem = |kind, title, reason, remedy| {
+            let subjects = vec![scheduler.subject(id)];
+            Problem { kind, severity: Severity::Warning, since: now, subjects, title, reason, remedy }
+        };
+        for demand in &waits.blocked {
+            problems.push(problem(ProblemKind::RoomHeld, title(name, demand), reason(demand), remedy(id, demand)));
+        }
+        for wait in &waits.long {
+            let title = format!("{} of {name} waits long for room", wait.id);
+            let remedy = format!("proffer why {}", shell_word(id.as_str()));
+            problems.push(problem(ProblemKind::LongWait, title, reason_of_long_wait(wait), remedy));
+        }
+    }
+    problems
+}
+
+fn reason_of_long_wait(wait: &LongWait) -> String {
+    let (waited, later) = (span(wait.waited), count(wait.passed_by, "later task"));
+    let holder =
+        wait.holder.as_ref().map(|name| format!(" The oldest task in its way belongs to {name}.")).unwrap_or_default();
+    let room = match wait.given_up_after {
+        Some(limit) => format!(
+            " No room is kept for it, because tasks without a time limit have been in the way for over {}. \
+             End them, or raise the masters' --keep-room-for.",
+            span(limit)
+        ),
+        None if wait.idle.is_empty() => String::new(),
+        None => format!(" Meanwhile, {} are idle for it.", wait.idle),
+    };
+    format!("It has waited for {waited}, in which {later} started.{holder}{room}")
 }
 
 fn title(framework: &str, demand: &BlockedDemand) -> String {

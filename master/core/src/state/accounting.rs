@@ -5,6 +5,7 @@ use crate::{
     agents::{Agent, volumes::borrowed_by},
     budgets::Booking,
     demands::{earmarks::EarmarkId, guarantees::count_offer},
+    effect::ServiceUse,
     roles::slots::Slot,
     tasks::Task,
 };
@@ -12,7 +13,7 @@ use proto_types::{
     AgentId, FrameworkId, Offer, OfferId, Resources, Role, TaskInfo, TaskKey, VolumeId, resources::Quantities,
     scheduling::Event,
 };
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// What tasks of one agent use that are not in the accounts yet. An agent comes with many tasks and a launch has many: the
 /// accounts are written once for all of a framework and role.
@@ -25,6 +26,7 @@ struct Charge {
     borrowed: Vec<VolumeId>,
     tasks: u32,
     owned: Vec<Arc<TaskInfo>>,
+    services: Vec<Arc<TaskInfo>>,
 }
 
 impl Charges {
@@ -39,6 +41,17 @@ impl Charges {
         }
         charge.tasks += 1;
         charge.owned.extend(task.owned_info());
+        charge.services.extend(task.service_info());
+    }
+}
+
+impl ServiceUse {
+    pub(super) fn count(&mut self, task: &TaskInfo, change: fn(&mut Quantities, &Resources)) {
+        change(&mut self.all, &task.resources);
+        // Users cannot name an app, so they cannot put their tasks beside exclusive jobs.
+        if task.options.on_every_agent && task.options.app_id.is_some() {
+            change(&mut self.on_every_agent, &task.resources);
+        }
     }
 }
 
@@ -74,13 +87,14 @@ impl Master {
     }
 
     pub(crate) fn charge_tasks(&mut self, agent: &AgentId, charges: Charges) {
-        for ((framework, role), Charge { resources, borrowed, tasks, owned }) in charges.0 {
+        for ((framework, role), Charge { resources, borrowed, tasks, owned, services }) in charges.0 {
             if let Some(framework) = self.frameworks.change(&framework) {
                 framework.active_tasks += tasks;
             }
             if let Some(agent) = self.agents.change(agent) {
                 agent.active_tasks += tasks;
                 agent.borrowed.add(&borrowed);
+                services.iter().for_each(|task| agent.services.count(task, Quantities::add));
             }
             self.charge(agent, &framework, &role, &resources);
             self.count_for_owners(&framework, &role, &owned, Booking::Add);
@@ -112,8 +126,11 @@ impl Master {
         }
         let (agent, role, resources) = (task.agent.clone(), task.role.clone(), task.resources());
         let (borrowed, owned) = (borrowed_by(task.info.as_deref()), task.owned_info());
-        if task.keep_place().is_some() {
+        let (service, length) = (task.service_info(), self.now.wall.0.saturating_sub(task.started.0));
+        if service.is_some() {
             self.keep_place_of(key);
+        } else {
+            self.note_task_length(Duration::from_millis(length));
         }
         self.leave_to_replacements(&agent, key, &resources);
         if let Some(framework) = self.frameworks.change(&key.framework) {
@@ -122,6 +139,10 @@ impl Master {
         if let Some(agent) = self.agents.change(&agent) {
             agent.active_tasks -= 1;
             agent.borrowed.remove(&borrowed);
+            service.iter().for_each(|task| agent.services.count(task, Quantities::subtract));
+            if Duration::from_millis(length) >= self.config.keep_room_for {
+                agent.services.old = agent.services.old.minus(&resources.quantities());
+            }
         }
         self.count_for_owners(&key.framework, &role, owned.as_slice(), Booking::Subtract);
         self.discharge(&agent, &key.framework, &role, &resources);

@@ -60,6 +60,12 @@ impl Master {
 fn agents_use_what_their_tasks_and_executors_use(master: &Master, details: &mut Vec<String>) {
     for (id, agent) in master.agents.iter() {
         let used = used_on(master, agent);
+        let mut services = crate::effect::ServiceUse { old: agent.services.old.clone(), ..Default::default() };
+        let of_services = master.charged_tasks(agent).filter_map(|(_, task)| task.service_info());
+        of_services.for_each(|task| services.count(&task, Quantities::add));
+        if services != agent.services {
+            details.push(format!("agent {id}: the book says {:?}, services use {services:?}", agent.services));
+        }
         if used != agent.used {
             details.push(format!("agent {id}: the book says {}, tasks and executors use {used}", agent.used));
         }

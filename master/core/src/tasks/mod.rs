@@ -34,6 +34,8 @@ pub(crate) struct Task {
     pub(crate) executor: ExecutorId,
     pub(crate) role: Role,
     pub(crate) principal: Principal,
+    /// When it was launched. A later leader only knows the time of its latest update.
+    pub(crate) started: proto_types::time::Wall,
     pub(crate) latest: TaskStatus,
     /// Updates that the scheduler has not acknowledged, in order. The first `sent` went out in this session.
     pub(crate) tail: VecDeque<TaskStatus>,
@@ -68,6 +70,11 @@ impl Task {
     pub(crate) fn owned_info(&self) -> Option<Arc<TaskInfo>> {
         let has_owner = |info: &&Arc<TaskInfo>| Owner::of_task(self.principal.as_str(), &info.options).is_some();
         self.info.as_ref().filter(|_| self.principal.is_service()).filter(has_owner).cloned()
+    }
+
+    /// Its description, if it keeps its place.
+    pub(crate) fn service_info(&self) -> Option<Arc<TaskInfo>> {
+        self.info.as_ref().filter(|info| info.options.keep_place.is_some()).cloned()
     }
 
     /// For how long it keeps its place after its end.

@@ -40,6 +40,8 @@ pub(super) struct World {
     /// Who subscribes the next schedulers.
     pub(super) subscriber: Principal,
     shown: Shown,
+    /// The checks take most of the time of a long scenario.
+    pub(super) checks_each_input: bool,
     next: u64,
     epoch: u64,
 }
@@ -129,6 +131,7 @@ impl World {
             boot: Default::default(),
             subscriber: principal("scheduler"),
             shown: Shown::default(),
+            checks_each_input: true,
             next: 0,
             epoch: 1,
         }
@@ -157,8 +160,10 @@ impl World {
     pub(super) fn give(&mut self, input: Input) {
         let mut effects = Vec::new();
         self.master.handle(self.now, input, &mut effects);
-        assert_eq!(self.master.check(), []);
-        self.shown.check(&self.master, &effects);
+        if self.checks_each_input {
+            assert_eq!(self.master.check(), []);
+            self.shown.check(&self.master, &effects);
+        }
         for effect in &effects {
             match &effect.body {
                 Body::Append(index, change) => {

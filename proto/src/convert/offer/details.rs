@@ -23,12 +23,14 @@ pub(crate) fn offers(wire: Vec<v1::Offer>, at: &FieldPath<'_>) -> Result<Event, 
         let at = at.index(index);
         let (executors, kept, time_limit) = (take(&mut wire.executor_ids), take(&mut wire.kept), wire.time_limit_ms);
         let conditions = conditions_from_wire(&wire.conditions);
+        let used_on_every_agent = quantities(take(&mut wire.used_on_every_agent), &at.field("used_on_every_agent"))?;
         let offer = offer(wire, &at)?;
         let mut details = OfferDetails::new(offer.id.clone());
         details.executors = ids(executors, &at.field("executor_ids"))?;
         details.kept = list(kept, &at.field("kept"), kept_room)?;
         details.time_limit = time_limit.map(millis);
         details.conditions = conditions;
+        details.used_on_every_agent = used_on_every_agent;
         all_details.extend((!details.is_empty()).then_some(details));
         offers.push(offer);
     }
@@ -50,6 +52,7 @@ pub(crate) fn offers_to_wire(offers: &[Offer], details: &[OfferDetails]) -> v1::
             kept: details.kept.iter().map(Into::into).collect(),
             time_limit_ms: details.time_limit.map(to_millis),
             conditions: conditions_to_wire(&details.conditions),
+            used_on_every_agent: quantities_to_wire(&details.used_on_every_agent),
             ..offer.into()
         },
     };

@@ -74,6 +74,8 @@ fn take_fields(wire: &mut v1::TaskInfo, at: &FieldPath<'_>) -> Result<TaskOption
         kept_image_digests: digests(mem::take(&mut wire.kept_image_digests), &at.field("kept_image_digests"))?,
         volume_paths: by_volume(mem::take(&mut wire.volume_paths), &at.field("volume_paths"))?,
         volume_owners: by_volume(mem::take(&mut wire.volume_owners), &at.field("volume_owners"))?,
+        demand_id: optional(filled(&mut wire.demand_id), &at.field("demand_id"), demand_id)?,
+        on_every_agent: mem::take(&mut wire.on_every_agent),
     })
 }
 
@@ -118,8 +120,15 @@ pub(super) fn fields(options: &TaskOptions) -> v1::TaskInfo {
         kept_image_digests: options.kept_image_digests.clone(),
         volume_paths: options.volume_paths.iter().map(|(id, path)| (id.to_string(), path.clone())).collect(),
         volume_owners: options.volume_owners.iter().map(|(id, owner)| (id.to_string(), owner.to_string())).collect(),
+        demand_id: options.demand_id.clone().unwrap_or_default(),
+        on_every_agent: options.on_every_agent,
         ..v1::TaskInfo::default()
     }
+}
+
+fn demand_id(id: String, at: &FieldPath<'_>) -> Result<String, Invalid> {
+    const MOST: usize = proto_types::demand::DEMAND_ID_BYTES_MAX;
+    if id.len() > MOST { Err(at.invalid(format!("must have at most {MOST} bytes"))) } else { Ok(id) }
 }
 
 fn by_volume<T: std::str::FromStr<Err: std::fmt::Display>>(

@@ -52,6 +52,8 @@ pub enum ProblemKind {
     ContainerWaiting,
     /// A service or a role with a guarantee waits for room that other frameworks hold.
     RoomHeld,
+    /// Later work keeps passing waiting work, or room has long been idle for it.
+    LongWait,
     /// Nothing answers on a machine that had several parts of the cluster.
     MachineDown,
     /// Most requests for an app fail.
@@ -98,7 +100,7 @@ pub struct Problem {
 
 impl ProblemKind {
     /// Every kind that has a name of its own.
-    pub const ALL: [Self; 29] = [
+    pub const ALL: [Self; 30] = [
         Self::AgentUnreachable,
         Self::DiskFull,
         Self::AgentSetup,
@@ -122,6 +124,7 @@ impl ProblemKind {
         Self::DockerEngine,
         Self::ContainerWaiting,
         Self::RoomHeld,
+        Self::LongWait,
         Self::MachineDown,
         Self::RequestsFailing,
         Self::RunFailed,
@@ -157,6 +160,7 @@ impl ProblemKind {
             Self::DockerEngine => "docker_engine",
             Self::ContainerWaiting => "container_waiting",
             Self::RoomHeld => "room_held",
+            Self::LongWait => "long_wait",
             Self::MachineDown => "machine_down",
             Self::RequestsFailing => "requests_failing",
             Self::RunFailed => "run_failed",

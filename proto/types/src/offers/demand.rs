@@ -40,7 +40,7 @@ pub struct Demand {
     pub per_agent: Option<u32>,
     /// Whether the tasks are a gang. The master then offers their room together.
     pub all_at_once: bool,
-    /// Whether each task needs all CPUs, memory and GPUs of its agent.
+    /// Whether each task needs all CPUs, memory and GPUs that the apps on every agent leave of its agent.
     pub whole_agents: bool,
     /// The framework's own tasks whose room goes to this demand when they end. Set the demand before you kill them.
     pub replaces: Vec<TaskId>,
@@ -154,19 +154,32 @@ pub struct OfferDetails {
     pub time_limit: Option<Duration>,
     /// Conditions that keep some tasks away from the agent. The master rejects the tasks that they affect.
     pub conditions: Vec<crate::AgentCondition>,
+    /// What apps that run on every agent use there. The rest counts as the whole agent.
+    pub used_on_every_agent: Quantities,
 }
 
 impl OfferDetails {
     /// Details that say nothing.
     #[must_use]
     pub const fn new(offer: OfferId) -> Self {
-        Self { offer, executors: Vec::new(), kept: Vec::new(), time_limit: None, conditions: Vec::new() }
+        Self {
+            offer,
+            executors: Vec::new(),
+            kept: Vec::new(),
+            time_limit: None,
+            conditions: Vec::new(),
+            used_on_every_agent: Quantities::NONE,
+        }
     }
 
     /// Whether they say nothing.
     #[must_use]
     pub const fn is_empty(&self) -> bool {
-        self.executors.is_empty() && self.kept.is_empty() && self.time_limit.is_none() && self.conditions.is_empty()
+        self.executors.is_empty()
+            && self.kept.is_empty()
+            && self.time_limit.is_none()
+            && self.conditions.is_empty()
+            && self.used_on_every_agent.is_empty()
     }
 }
 

@@ -75,7 +75,8 @@ impl Weigh for NumberedEvent {
 impl Weigh for crate::demand::OfferDetails {
     fn weight(&self) -> usize {
         let conditions = self.conditions.iter().map(|one| BASE + texts([&one.subject, &one.message]));
-        (self.executors.len() + self.kept.len()) * 2 * BASE + conditions.sum::<usize>()
+        (self.executors.len() + self.kept.len() + self.used_on_every_agent.iter().count()) * 2 * BASE
+            + conditions.sum::<usize>()
     }
 }
 

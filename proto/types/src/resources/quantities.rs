@@ -13,8 +13,11 @@ pub struct Quantities {
 }
 
 impl Quantities {
+    /// No amounts.
+    pub const NONE: Self = Self::new([Scalar::ZERO; 4], None);
+
     #[inline]
-    fn new([cpus, mem, disk, gpus]: [Scalar; 4], others: Option<Arc<Vec<(ResourceName, Scalar)>>>) -> Self {
+    const fn new([cpus, mem, disk, gpus]: [Scalar; 4], others: Option<Arc<Vec<(ResourceName, Scalar)>>>) -> Self {
         use ResourceName::{Cpus, Disk, Gpus, Mem};
         Self { usual: [(Cpus, cpus), (Mem, mem), (Disk, disk), (Gpus, gpus)], others }
     }
@@ -28,8 +31,9 @@ impl Quantities {
     /// Whether there are none.
     #[must_use]
     #[inline]
-    pub fn is_empty(&self) -> bool {
-        self.usual.iter().all(|(_, amount)| *amount == Scalar::ZERO) && self.others.is_none()
+    pub const fn is_empty(&self) -> bool {
+        let [cpus, mem, disk, gpus] = &self.usual;
+        cpus.1.milli() | mem.1.milli() | disk.1.milli() | gpus.1.milli() == 0 && self.others.is_none()
     }
 
     /// How much there is of this.

@@ -46,6 +46,10 @@ pub struct TaskOptions {
     pub volume_paths: BTreeMap<VolumeId, String>,
     /// The owners that it stores there. The master sets them.
     pub volume_owners: BTreeMap<VolumeId, Principal>,
+    /// The id of the demand that the task serves.
+    pub demand_id: Option<String>,
+    /// Whether the task's app runs on every agent.
+    pub on_every_agent: bool,
 }
 
 /// What prologs and epilogs learn about a job. They never see a task's variables, which the job's owner chooses.

@@ -89,7 +89,8 @@ impl World {
             (id.clone(), FreeResources { info, free: free.clone(), unavailability: agent.unavailability })
         };
         let demands = model.frameworks.iter().flat_map(|(id, view)| {
-            view.progress
+            view.waits
+                .progress
                 .iter()
                 .map(move |one| ((id.clone(), one.id.clone()), DemandProgress { is_stalled: one.is_stalled }))
         });

@@ -8,16 +8,18 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class DemandExplanation(_message.Message):
-    __slots__ = ["held_by_others", "needs", "room", "withheld"]
+    __slots__ = ["held_by_others", "latest_start_ms", "needs", "room", "withheld"]
     HELD_BY_OTHERS_FIELD_NUMBER: _ClassVar[int]
+    LATEST_START_MS_FIELD_NUMBER: _ClassVar[int]
     NEEDS_FIELD_NUMBER: _ClassVar[int]
     ROOM_FIELD_NUMBER: _ClassVar[int]
     WITHHELD_FIELD_NUMBER: _ClassVar[int]
     held_by_others: bool
+    latest_start_ms: int
     needs: str
     room: str
     withheld: bool
-    def __init__(self, needs: _Optional[str] = ..., room: _Optional[str] = ..., held_by_others: bool = ..., withheld: bool = ...) -> None: ...
+    def __init__(self, needs: _Optional[str] = ..., room: _Optional[str] = ..., held_by_others: bool = ..., withheld: bool = ..., latest_start_ms: _Optional[int] = ...) -> None: ...
 
 class DemandProgress(_message.Message):
     __slots__ = ["demand_id", "framework_id", "stalled"]

@@ -32,7 +32,7 @@ WATCH_KIND_TASKS: WatchKind
 WATCH_KIND_UNSPECIFIED: WatchKind
 
 class AgentRecord(_message.Message):
-    __slots__ = ["conditions", "conditions_since_ms", "disk_full", "drain", "duty", "id", "info", "offered", "reservations", "silent_since_ms", "since_ms", "state", "tasks", "unavailability", "used"]
+    __slots__ = ["conditions", "conditions_since_ms", "disk_full", "drain", "duty", "id", "info", "offered", "reservations", "silent_since_ms", "since_ms", "state", "tasks", "unavailability", "used", "used_by_services", "used_on_every_agent"]
     CONDITIONS_FIELD_NUMBER: _ClassVar[int]
     CONDITIONS_SINCE_MS_FIELD_NUMBER: _ClassVar[int]
     DISK_FULL_FIELD_NUMBER: _ClassVar[int]
@@ -47,7 +47,9 @@ class AgentRecord(_message.Message):
     STATE_FIELD_NUMBER: _ClassVar[int]
     TASKS_FIELD_NUMBER: _ClassVar[int]
     UNAVAILABILITY_FIELD_NUMBER: _ClassVar[int]
+    USED_BY_SERVICES_FIELD_NUMBER: _ClassVar[int]
     USED_FIELD_NUMBER: _ClassVar[int]
+    USED_ON_EVERY_AGENT_FIELD_NUMBER: _ClassVar[int]
     conditions: _containers.RepeatedCompositeFieldContainer[_types_pb2.AgentCondition]
     conditions_since_ms: int
     disk_full: bool
@@ -63,7 +65,9 @@ class AgentRecord(_message.Message):
     tasks: int
     unavailability: _types_pb2.Unavailability
     used: _containers.RepeatedCompositeFieldContainer[_types_pb2.Resource]
-    def __init__(self, id: _Optional[str] = ..., info: _Optional[_Union[_types_pb2.AgentInfo, _Mapping]] = ..., state: _Optional[_Union[AgentState, str]] = ..., used: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., offered: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., tasks: _Optional[int] = ..., since_ms: _Optional[int] = ..., duty: _Optional[_Union[AgentDuty, str]] = ..., drain: _Optional[_Union[_types_pb2.AgentDrain, _Mapping]] = ..., unavailability: _Optional[_Union[_types_pb2.Unavailability, _Mapping]] = ..., reservations: _Optional[_Iterable[_Union[_types_pb2.ReservationInfo, _Mapping]]] = ..., disk_full: bool = ..., conditions: _Optional[_Iterable[_Union[_types_pb2.AgentCondition, _Mapping]]] = ..., conditions_since_ms: _Optional[int] = ..., silent_since_ms: _Optional[int] = ...) -> None: ...
+    used_by_services: _containers.RepeatedCompositeFieldContainer[_types_pb2.Resource]
+    used_on_every_agent: _containers.RepeatedCompositeFieldContainer[_types_pb2.Resource]
+    def __init__(self, id: _Optional[str] = ..., info: _Optional[_Union[_types_pb2.AgentInfo, _Mapping]] = ..., state: _Optional[_Union[AgentState, str]] = ..., used: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., offered: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., tasks: _Optional[int] = ..., since_ms: _Optional[int] = ..., duty: _Optional[_Union[AgentDuty, str]] = ..., drain: _Optional[_Union[_types_pb2.AgentDrain, _Mapping]] = ..., unavailability: _Optional[_Union[_types_pb2.Unavailability, _Mapping]] = ..., reservations: _Optional[_Iterable[_Union[_types_pb2.ReservationInfo, _Mapping]]] = ..., disk_full: bool = ..., conditions: _Optional[_Iterable[_Union[_types_pb2.AgentCondition, _Mapping]]] = ..., conditions_since_ms: _Optional[int] = ..., used_by_services: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., used_on_every_agent: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., silent_since_ms: _Optional[int] = ...) -> None: ...
 
 class CancelMaintenanceRequest(_message.Message):
     __slots__ = ["agent_ids"]

@@ -485,7 +485,7 @@ class Mount(_message.Message):
     def __init__(self, source: _Optional[str] = ..., container_path: _Optional[str] = ..., read_only: bool = ...) -> None: ...
 
 class Offer(_message.Message):
-    __slots__ = ["agent", "agent_id", "conditions", "executor_ids", "framework_id", "id", "kept", "resources", "role", "time_limit_ms", "unavailability"]
+    __slots__ = ["agent", "agent_id", "conditions", "executor_ids", "framework_id", "id", "kept", "resources", "role", "time_limit_ms", "unavailability", "used_on_every_agent"]
     AGENT_FIELD_NUMBER: _ClassVar[int]
     AGENT_ID_FIELD_NUMBER: _ClassVar[int]
     CONDITIONS_FIELD_NUMBER: _ClassVar[int]
@@ -497,6 +497,7 @@ class Offer(_message.Message):
     ROLE_FIELD_NUMBER: _ClassVar[int]
     TIME_LIMIT_MS_FIELD_NUMBER: _ClassVar[int]
     UNAVAILABILITY_FIELD_NUMBER: _ClassVar[int]
+    USED_ON_EVERY_AGENT_FIELD_NUMBER: _ClassVar[int]
     agent: AgentInfo
     agent_id: str
     conditions: _containers.RepeatedCompositeFieldContainer[AgentCondition]
@@ -508,7 +509,8 @@ class Offer(_message.Message):
     role: str
     time_limit_ms: int
     unavailability: Unavailability
-    def __init__(self, id: _Optional[str] = ..., framework_id: _Optional[str] = ..., role: _Optional[str] = ..., agent_id: _Optional[str] = ..., agent: _Optional[_Union[AgentInfo, _Mapping]] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., unavailability: _Optional[_Union[Unavailability, _Mapping]] = ..., executor_ids: _Optional[_Iterable[str]] = ..., kept: _Optional[_Iterable[_Union[KeptRoom, _Mapping]]] = ..., time_limit_ms: _Optional[int] = ..., conditions: _Optional[_Iterable[_Union[AgentCondition, _Mapping]]] = ...) -> None: ...
+    used_on_every_agent: _containers.RepeatedCompositeFieldContainer[Resource]
+    def __init__(self, id: _Optional[str] = ..., framework_id: _Optional[str] = ..., role: _Optional[str] = ..., agent_id: _Optional[str] = ..., agent: _Optional[_Union[AgentInfo, _Mapping]] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., unavailability: _Optional[_Union[Unavailability, _Mapping]] = ..., executor_ids: _Optional[_Iterable[str]] = ..., kept: _Optional[_Iterable[_Union[KeptRoom, _Mapping]]] = ..., time_limit_ms: _Optional[int] = ..., conditions: _Optional[_Iterable[_Union[AgentCondition, _Mapping]]] = ..., used_on_every_agent: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ...) -> None: ...
 
 class OfferConstraints(_message.Message):
     __slots__ = ["groups", "minimum"]
@@ -671,7 +673,7 @@ class TaskControl(_message.Message):
     def __init__(self, task_id: _Optional[str] = ..., number: _Optional[int] = ..., time_limit_seconds: _Optional[int] = ..., suspended: bool = ..., preemption: _Optional[_Union[PreemptionSignal, _Mapping]] = ..., drop_successors: bool = ...) -> None: ...
 
 class TaskInfo(_message.Message):
-    __slots__ = ["app_id", "avoided_gpus", "command", "container", "data", "discovery", "exclusive_cores", "health_check", "id", "job_details", "job_id", "job_start", "keep_output_mib", "keep_place_ms", "kept_image_digests", "kill_drain_ms", "kill_grace_ms", "labels", "limits", "max_completion_time_ms", "name", "owner", "pinned_gpus", "pinned_image", "private_ipc", "report_output", "report_usage", "resources", "stop_without_agent_ms", "successor_of", "volume_owners", "volume_paths"]
+    __slots__ = ["app_id", "avoided_gpus", "command", "container", "data", "demand_id", "discovery", "exclusive_cores", "health_check", "id", "job_details", "job_id", "job_start", "keep_output_mib", "keep_place_ms", "kept_image_digests", "kill_drain_ms", "kill_grace_ms", "labels", "limits", "max_completion_time_ms", "name", "on_every_agent", "owner", "pinned_gpus", "pinned_image", "private_ipc", "report_output", "report_usage", "resources", "stop_without_agent_ms", "successor_of", "volume_owners", "volume_paths"]
     class LabelsEntry(_message.Message):
         __slots__ = ["key", "value"]
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -698,6 +700,7 @@ class TaskInfo(_message.Message):
     COMMAND_FIELD_NUMBER: _ClassVar[int]
     CONTAINER_FIELD_NUMBER: _ClassVar[int]
     DATA_FIELD_NUMBER: _ClassVar[int]
+    DEMAND_ID_FIELD_NUMBER: _ClassVar[int]
     DISCOVERY_FIELD_NUMBER: _ClassVar[int]
     EXCLUSIVE_CORES_FIELD_NUMBER: _ClassVar[int]
     HEALTH_CHECK_FIELD_NUMBER: _ClassVar[int]
@@ -714,6 +717,7 @@ class TaskInfo(_message.Message):
     LIMITS_FIELD_NUMBER: _ClassVar[int]
     MAX_COMPLETION_TIME_MS_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
+    ON_EVERY_AGENT_FIELD_NUMBER: _ClassVar[int]
     OWNER_FIELD_NUMBER: _ClassVar[int]
     PINNED_GPUS_FIELD_NUMBER: _ClassVar[int]
     PINNED_IMAGE_FIELD_NUMBER: _ClassVar[int]
@@ -730,6 +734,7 @@ class TaskInfo(_message.Message):
     command: Command
     container: Container
     data: bytes
+    demand_id: str
     discovery: Discovery
     exclusive_cores: bool
     health_check: HealthCheck
@@ -746,6 +751,7 @@ class TaskInfo(_message.Message):
     limits: ResourceLimits
     max_completion_time_ms: int
     name: str
+    on_every_agent: bool
     owner: str
     pinned_gpus: _containers.RepeatedScalarFieldContainer[str]
     pinned_image: ResolvedImage
@@ -757,7 +763,7 @@ class TaskInfo(_message.Message):
     successor_of: str
     volume_owners: _containers.ScalarMap[str, str]
     volume_paths: _containers.ScalarMap[str, str]
-    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., command: _Optional[_Union[Command, _Mapping]] = ..., container: _Optional[_Union[Container, _Mapping]] = ..., health_check: _Optional[_Union[HealthCheck, _Mapping]] = ..., kill_grace_ms: _Optional[int] = ..., max_completion_time_ms: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., data: _Optional[bytes] = ..., discovery: _Optional[_Union[Discovery, _Mapping]] = ..., kill_drain_ms: _Optional[int] = ..., successor_of: _Optional[str] = ..., exclusive_cores: bool = ..., report_usage: bool = ..., private_ipc: _Optional[_Union[PrivateIpc, _Mapping]] = ..., keep_output_mib: _Optional[int] = ..., owner: _Optional[str] = ..., app_id: _Optional[str] = ..., job_id: _Optional[int] = ..., report_output: bool = ..., limits: _Optional[_Union[ResourceLimits, _Mapping]] = ..., job_details: _Optional[_Union[JobDetails, _Mapping]] = ..., job_start: _Optional[_Union[JobStart, str]] = ..., keep_place_ms: _Optional[int] = ..., pinned_image: _Optional[_Union[ResolvedImage, _Mapping]] = ..., pinned_gpus: _Optional[_Iterable[str]] = ..., avoided_gpus: _Optional[_Union[AvoidedGpus, _Mapping]] = ..., stop_without_agent_ms: _Optional[int] = ..., kept_image_digests: _Optional[_Iterable[str]] = ..., volume_paths: _Optional[_Mapping[str, str]] = ..., volume_owners: _Optional[_Mapping[str, str]] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., command: _Optional[_Union[Command, _Mapping]] = ..., container: _Optional[_Union[Container, _Mapping]] = ..., health_check: _Optional[_Union[HealthCheck, _Mapping]] = ..., kill_grace_ms: _Optional[int] = ..., max_completion_time_ms: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., data: _Optional[bytes] = ..., discovery: _Optional[_Union[Discovery, _Mapping]] = ..., kill_drain_ms: _Optional[int] = ..., successor_of: _Optional[str] = ..., exclusive_cores: bool = ..., report_usage: bool = ..., private_ipc: _Optional[_Union[PrivateIpc, _Mapping]] = ..., keep_output_mib: _Optional[int] = ..., owner: _Optional[str] = ..., app_id: _Optional[str] = ..., job_id: _Optional[int] = ..., report_output: bool = ..., limits: _Optional[_Union[ResourceLimits, _Mapping]] = ..., job_details: _Optional[_Union[JobDetails, _Mapping]] = ..., job_start: _Optional[_Union[JobStart, str]] = ..., keep_place_ms: _Optional[int] = ..., pinned_image: _Optional[_Union[ResolvedImage, _Mapping]] = ..., pinned_gpus: _Optional[_Iterable[str]] = ..., avoided_gpus: _Optional[_Union[AvoidedGpus, _Mapping]] = ..., stop_without_agent_ms: _Optional[int] = ..., kept_image_digests: _Optional[_Iterable[str]] = ..., volume_paths: _Optional[_Mapping[str, str]] = ..., volume_owners: _Optional[_Mapping[str, str]] = ..., demand_id: _Optional[str] = ..., on_every_agent: bool = ...) -> None: ...
 
 class TaskOutput(_message.Message):
     __slots__ = ["stderr", "stdout"]

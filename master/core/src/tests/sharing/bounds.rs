@@ -2,11 +2,20 @@
 
 use super::*;
 
-#[test]
+at_three_scales![
+    a_demand_that_fits_nowhere_or_exceeds_a_limit_keeps_nothing,
+    a_scheduler_that_launches_nothing_leaves_others_their_share,
+    an_earmark_moves_away_from_a_task_that_never_ends,
+    a_waiting_gang_lets_a_service_in,
+    naming_a_task_without_killing_it_keeps_no_room_for_long,
+    new_ids_for_a_replacement_keep_no_room_for_long,
+    parts_of_kept_room_take_nobody_far_beyond_their_share,
+];
+
 fn a_demand_that_fits_nowhere_or_exceeds_a_limit_keeps_nothing() {
     let mut cluster = Cluster::new(2);
     cluster.add("web", 2, "cpus:3", FOREVER).is_service = true;
-    cluster.run(1);
+    cluster.run_scaled(1);
     let limit = Some("cpus:0.5".parse::<Resources>().unwrap().quantities().iter().cloned().collect());
     cluster.set_role("limited", RoleChange { limit, ..RoleChange::default() });
     cluster.add("huge", 1, "cpus:5", 5);
@@ -31,15 +40,16 @@ fn beside_a_greedy_gang(mut misbehave: impl FnMut(&mut Workload, usize)) -> f64 
     cluster.add("old", 100_000, "cpus:1", 4).is_old = true;
     let greedy = cluster.add("greedy", 2, "cpus:4", 4);
     (greedy.demand.all_at_once, greedy.declines_all) = (true, true);
-    let samples = (0..120).map(|second| {
-        cluster.run(1);
+    // Short tasks need longer, to outlast the pauses.
+    let seconds = if SCALE.get() == 1 { 120 } else { 32 };
+    let samples = (0..seconds).map(|second| {
+        cluster.run_scaled(1);
         misbehave(cluster.get("greedy"), second);
         cluster.running("old")
     });
-    samples.sum::<usize>() as f64 / 120.0
+    samples.sum::<usize>() as f64 / seconds as f64
 }
 
-#[test]
 fn a_scheduler_that_launches_nothing_leaves_others_their_share() {
     let means = [
         beside_a_greedy_gang(|_, _| {}),
@@ -83,27 +93,26 @@ fn a_slow_scheduler_still_launches() {
     assert!((0..8).find(survives_five_seconds).is_some());
 }
 
-#[test]
 fn an_earmark_moves_away_from_a_task_that_never_ends() {
     let mut cluster = Cluster::new(2);
     cluster.add("endless", 1, "cpus:1", FOREVER);
-    cluster.run(1);
+    cluster.run_scaled(1);
     let second = cluster.agents[1].id.clone();
     cluster.add("small", 100_000, "cpus:1", 4).demand.agents = [second].into();
-    cluster.run(6);
+    cluster.run_scaled(6);
     cluster.add("large", 1, "cpus:4", FOREVER);
-    assert!(cluster.until_running("large", 1) <= secs(21));
+    assert!(cluster.until_running("large", 1) <= scaled(21));
 }
 
-#[test]
-fn a_stalled_gang_beyond_its_share_lets_a_service_in() {
+fn a_waiting_gang_lets_a_service_in() {
     let mut cluster = Cluster::new(2);
-    cluster.add("long", 1, "cpus:1", FOREVER).demand.time_limit = Some(secs(FOREVER));
-    cluster.run(1);
+    cluster.add("long", 1, "cpus:1", FOREVER).demand.time_limit = Some(scaled(FOREVER));
+    cluster.run_scaled(1);
     cluster.add("gang", 2, "cpus:4", 4).demand.all_at_once = true;
-    cluster.run(125);
-    cluster.add("web", 1, "cpus:1", FOREVER);
-    assert!(cluster.until_running("web", 1) <= secs(16));
+    cluster.run_scaled(5);
+    assert_eq!(cluster.kept(), "cpus:7");
+    cluster.add("web", 1, "cpus:1", FOREVER).demand.service = true;
+    assert!(cluster.until_running("web", 1) <= secs(2));
 }
 
 #[test]
@@ -121,11 +130,10 @@ fn an_overtaken_call_and_a_foreign_role_change_nothing() {
     assert!(cluster.why("jobs").contains("work needs cpus:9"));
 }
 
-#[test]
 fn naming_a_task_without_killing_it_keeps_no_room_for_long() {
     let mut cluster = Cluster::new(1);
     cluster.add("greedy", 1, "cpus:1", FOREVER);
-    cluster.run(1);
+    cluster.run_scaled(1);
     cluster.get("greedy").demand = Demand::new("all", &"cpus:4".parse().unwrap(), 1);
     cluster.get("greedy").demand.replaces = vec![cluster.tasks[0].key.task.clone()];
     cluster.run(1);
@@ -133,11 +141,10 @@ fn naming_a_task_without_killing_it_keeps_no_room_for_long() {
     assert!(cluster.until_running("other", 3) <= secs(16));
 }
 
-#[test]
 fn new_ids_for_a_replacement_keep_no_room_for_long() {
     let mut cluster = Cluster::new(1);
     cluster.add("greedy", 1, "cpus:1", FOREVER);
-    cluster.run(1);
+    cluster.run_scaled(1);
     cluster.get("greedy").demand = Demand::new("all", &"cpus:4".parse().unwrap(), 1);
     cluster.get("greedy").demand.replaces = vec![cluster.tasks[0].key.task.clone()];
     cluster.run(1);
@@ -149,11 +156,10 @@ fn new_ids_for_a_replacement_keep_no_room_for_long() {
     assert_eq!(cluster.running("other"), 3);
 }
 
-#[test]
 fn parts_of_kept_room_take_nobody_far_beyond_their_share() {
     let mut cluster = Cluster::new(2);
     cluster.add("endless", 1, "cpus:1", FOREVER);
-    cluster.run(1);
+    cluster.run_scaled(1);
     cluster.add("other", 100_000, "cpus:1", 4).is_old = true;
     let jobs = cluster.add("jobs", 100_000, "cpus:1", 4);
     let (scheduler, mut wide) = (jobs.scheduler.clone(), Demand::new("wide", &"cpus:4".parse().unwrap(), 2));
@@ -162,7 +168,8 @@ fn parts_of_kept_room_take_nobody_far_beyond_their_share() {
         .world
         .call(&scheduler, Call::SetDemands(SetDemands { demands: vec![wide], ..SetDemands::default() }))
         .unwrap();
-    cluster.run(16);
+    cluster.world.master.config.keep_room_for = scaled(16);
+    cluster.run_scaled(14);
     assert!(cluster.running("jobs") <= 4, "{}", cluster.running("jobs"));
-    assert!(cluster.until_running("other", 3) <= secs(16));
+    assert!(cluster.until_running("other", 3) <= scaled(8));
 }

@@ -1,8 +1,25 @@
 //! Several frameworks on a full cluster. Their schedulers launch equal tasks wherever these fit, and hold no offers.
 
+/// Makes three tests of each scenario. Its tasks of 4 s then take seconds, ten minutes and two hours.
+macro_rules! at_three_scales {
+    ($($scenario:ident),* $(,)?) => {$(
+        mod $scenario {
+            at_three_scales!(@ $scenario: seconds 1, minutes 150, hours 1800);
+        }
+    )*};
+    (@ $scenario:ident: $($name:ident $scale:literal),*) => {$(
+        #[test]
+        fn $name() {
+            crate::tests::sharing::SCALE.set($scale);
+            super::$scenario();
+        }
+    )*};
+}
+
 mod bounds;
 mod explaining;
 mod keeping;
+mod long_tasks;
 mod owners;
 mod progress;
 mod taking_back;
@@ -22,13 +39,25 @@ use proto_types::{
     scheduling::{Call, Event, Subject, Wants},
     time::Monotonic,
 };
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{cell::Cell, collections::BTreeMap, sync::Arc, time::Duration};
 
 const AGENT: &str = "cpus:4;mem:8192;ports:[1-9]";
 const FOREVER: u64 = 1_000_000;
+/// Afterwards, and with long tasks, the invariants are only checked now and then.
+const CHECKED_TICKS: u32 = 80;
 
+thread_local! {
+    static SCALE: Cell<u32> = const { Cell::new(1) };
+}
+
+/// A time of schedulers and of the master.
 const fn secs(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
+}
+
+/// A time of tasks.
+fn scaled(seconds: u64) -> Duration {
+    secs(seconds) * SCALE.get()
 }
 
 struct Workload {
@@ -39,6 +68,7 @@ struct Workload {
     length: Duration,
     is_old: bool,
     is_service: bool,
+    on_every_agent: bool,
     /// Whether it ends tasks on request, and whether it only says so.
     releases: bool,
     ignores_requests: bool,
@@ -60,6 +90,7 @@ struct Cluster {
     agents: Vec<AgentHandle>,
     workloads: BTreeMap<&'static str, Workload>,
     tasks: Vec<Running>,
+    ticks: u32,
 }
 
 impl Cluster {
@@ -68,9 +99,9 @@ impl Cluster {
     }
 
     fn of(agents: &[&str]) -> Self {
-        let mut world = World::with(Config { ping_misses: 100_000, ..Config::default() });
+        let mut world = World::with(Config { ping_interval: scaled(FOREVER), ..Config::default() });
         let agents = agents.iter().map(|resources| world.agent(resources)).collect();
-        Self { world, agents, workloads: BTreeMap::new(), tasks: Vec::new() }
+        Self { world, agents, workloads: BTreeMap::new(), tasks: Vec::new(), ticks: 0 }
     }
 
     /// A framework in the role of its name.
@@ -79,9 +110,10 @@ impl Cluster {
             scheduler: self.world.scheduler(name, &[name]),
             demand: Demand::new("work", &size.parse().unwrap(), count),
             further: Vec::new(),
-            length: secs(seconds),
+            length: scaled(seconds),
             is_old: false,
             is_service: false,
+            on_every_agent: false,
             releases: false,
             ignores_requests: false,
             is_frozen: false,
@@ -114,11 +146,15 @@ impl Cluster {
     }
 
     fn room_held(&self) -> Option<Problem> {
+        self.problem(ProblemKind::RoomHeld)
+    }
+
+    fn problem(&self, kind: ProblemKind) -> Option<Problem> {
         let (mut detector, now) = (ProblemDetector::default(), self.world.now);
         for (id, one) in self.world.master.frameworks.iter() {
             detector.note_framework(id, None, Some(&Arc::new(one.view())), now);
         }
-        detector.problems(&Observations::default(), now).into_iter().find(|one| one.kind == ProblemKind::RoomHeld)
+        detector.problems(&Observations::default(), now).into_iter().find(|one| one.kind == kind)
     }
 
     fn set_role(&mut self, name: &str, change: RoleChange) {
@@ -138,21 +174,45 @@ impl Cluster {
         (0..seconds * 4).for_each(|_| self.tick());
     }
 
+    fn run_scaled(&mut self, seconds: u64) {
+        (0..seconds * 4).for_each(|_| self.scaled_tick());
+    }
+
+    /// With long tasks, the clock skips all but two ticks. The timers that expire meanwhile fire before tasks end.
+    fn scaled_tick(&mut self) {
+        if let Some(skipped) = SCALE.get().checked_sub(2).map(|ticks| TICK * ticks) {
+            self.world.now.monotonic = self.world.now.monotonic + skipped;
+            self.world.now.wall.0 += skipped.as_millis() as u64;
+            self.world.advance(TICK);
+            self.answer_offers();
+        }
+        self.tick();
+    }
+
     /// How long it takes until so many tasks of the framework run.
     fn until_running(&mut self, name: &str, tasks: usize) -> Duration {
         let start = self.world.now.monotonic;
         while self.running(name) < tasks {
-            assert!(self.world.now.monotonic < start + secs(600), "{}", self.why(name));
-            self.tick();
+            assert!(self.world.now.monotonic < start + scaled(600), "{}", self.why(name));
+            if self.world.now.monotonic < start + secs(25) { self.tick() } else { self.scaled_tick() }
         }
         self.world.now.monotonic.since(start)
     }
 
     fn tick(&mut self) {
+        self.ticks += 1;
+        self.world.checks_each_input = SCALE.get() == 1 && self.ticks <= CHECKED_TICKS;
+        if self.ticks.is_multiple_of(8) {
+            assert_eq!(self.world.master.check(), []);
+        }
         self.world.advance(TICK);
         while let Some(index) = self.tasks.iter().position(|task| self.is_over(task)) {
             self.end(index);
         }
+        self.answer_offers();
+    }
+
+    fn answer_offers(&mut self) {
         self.world.effects.clear();
         let awake: Vec<_> = self.workloads.iter().filter(|(_, one)| !one.is_frozen).map(|(name, _)| *name).collect();
         loop {
@@ -170,10 +230,12 @@ impl Cluster {
 
     fn is_over(&self, task: &Running) -> bool {
         let workload = &self.workloads[task.name];
+        let is_release = |(_, event): &&(u64, Event)| matches!(event, Event::Release(_));
         let names_task = |(_, event): &(u64, Event)| matches!(event, Event::Release(all) if all.iter().any(|one| one.task == task.key.task));
-        let is_released = workload.releases
+        let is_released = self.world.master.demands.victims.contains_key(&task.key)
+            && workload.releases
             && !workload.ignores_requests
-            && self.world.events[&workload.scheduler.connection].iter().any(names_task);
+            && self.world.events[&workload.scheduler.connection].iter().rfind(is_release).is_some_and(names_task);
         task.end <= self.world.now.monotonic || self.is_killed(task) || is_released
     }
 
@@ -227,7 +289,8 @@ impl Cluster {
             for verdict in self.world.accept(&one.scheduler, std::slice::from_ref(offer), vec![launch(&tasks)]) {
                 assert_eq!(verdict.result, Ok(()));
                 // Tasks that end together would free large pieces by themselves.
-                let end = self.world.now.monotonic + (one.length - TICK * (self.world.number() % 7) as u32);
+                let end =
+                    self.world.now.monotonic + (one.length - TICK * SCALE.get() * (self.world.number() % 7) as u32);
                 self.tasks.push(Running {
                     name,
                     key: TaskKey { framework: offer.framework.clone(), task: verdict.task },
@@ -255,6 +318,22 @@ impl Cluster {
             *agent = self.world.register(Some(&agent.id), AGENT, Vec::new());
         }
     }
+
+    /// A new leader, to which the agents return with their tasks.
+    fn fail_over_with_tasks(&mut self) {
+        self.world.fail_over();
+        self.workloads.values_mut().for_each(|workload| workload.is_frozen = true);
+        for (index, agent) in self.agents.iter_mut().enumerate() {
+            let held = |task: &Running| {
+                let one = &self.workloads[task.name];
+                let mut held = self.world.held(&task.key, &one.demand.resources.to_string(), TaskState::Staging, &[]);
+                (held.role, held.latest.sequence) = (role(task.name), 0);
+                held
+            };
+            let tasks = self.tasks.iter().filter(|task| task.agent == index).map(held).collect();
+            *agent = self.world.register(Some(&agent.id), AGENT, tasks);
+        }
+    }
 }
 
 impl Workload {
@@ -267,6 +346,8 @@ impl Workload {
             (self.demand.time_limit, self.is_service.then_some(secs(60)));
         let turn = self.further.get(self.started % (self.further.len() + 1)).unwrap_or(&self.demand);
         info.options.owner.clone_from(&turn.owner);
+        (info.options.app_id, info.options.on_every_agent) =
+            (self.on_every_agent.then(|| "/app".into()), self.on_every_agent);
         Arc::new(info)
     }
 }

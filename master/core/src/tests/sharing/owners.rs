@@ -1,8 +1,25 @@
 //! Shares of users within a role, and of different resources.
 
-use super::{AGENT, Cluster, FOREVER, Workload, framework, role, secs};
+use super::{AGENT, Cluster, FOREVER, Workload, framework, role, scaled};
 use crate::tests::harness::principal;
 use proto_types::{FrameworkInfo, demand::Demand, scheduling::Wants};
+
+at_three_scales![
+    starting_more_schedulers_gains_nothing,
+    schedulers_with_less_than_a_task_each_do_not_all_round_up,
+    without_users_each_framework_has_one_share,
+    two_pools_of_one_user_share_equally,
+    a_service_gets_the_shares_of_all_users_that_it_works_for,
+    jobs_count_for_their_owner,
+    a_scheduler_beside_ones_jobs_takes_nothing_from_the_jobs_of_others,
+    long_jobs_use_up_their_owners_share,
+    a_large_task_starts_among_the_small_ones_of_its_user,
+    a_user_cannot_name_other_owners,
+    a_framework_that_is_taken_over_counts_for_its_new_user,
+    a_gpu_job_leaves_its_role_user_and_framework_their_cpus,
+    shares_of_different_resources_grow_beyond_a_half,
+    a_pool_gives_up_a_worker_for_a_share_that_needs_a_part_of_it,
+];
 
 const MANY: usize = 10_000;
 const BATCH: &str = "service:batch";
@@ -23,10 +40,10 @@ impl Cluster {
 
     /// The mean number of tasks of each framework, once the shares have settled.
     fn means<const N: usize>(&mut self, names: [&str; N]) -> [f64; N] {
-        self.run(20);
+        self.run_scaled(20);
         let mut sums = [0; N];
         for _ in 0..80 {
-            self.tick();
+            self.scaled_tick();
             sums.iter_mut().zip(names).for_each(|(sum, name)| *sum += self.running(name));
         }
         sums.map(|sum| sum as f64 / 80.0)
@@ -50,18 +67,16 @@ fn assert_near<const N: usize>(means: [f64; N], expected: [u8; N]) {
     assert!(means.iter().zip(expected).all(|(mean, tasks)| (mean - f64::from(tasks)).abs() <= 1.0), "{means:?}");
 }
 
-#[test]
 fn starting_more_schedulers_gains_nothing() {
     for is_old in [false, true] {
         let mut cluster = Cluster::new(3);
         ["a", "b", "c"].into_iter().for_each(|name| cluster.start(name, "user:ann").is_old = is_old);
-        cluster.run(2);
+        cluster.run_scaled(2);
         cluster.start("ben", "user:ben").is_old = is_old;
         assert_near(cluster.means(["a", "b", "c", "ben"]), [2, 2, 2, 6]);
     }
 }
 
-#[test]
 fn schedulers_with_less_than_a_task_each_do_not_all_round_up() {
     let mut cluster = Cluster::new(2);
     "abcdefghij".split_inclusive(|_| true).for_each(|name| _ = cluster.start(name, "user:ann"));
@@ -69,7 +84,6 @@ fn schedulers_with_less_than_a_task_each_do_not_all_round_up() {
     assert_near(cluster.means(["ben"]), [4]);
 }
 
-#[test]
 fn without_users_each_framework_has_one_share() {
     let mut cluster = Cluster::new(3);
     ["a", "b"].into_iter().for_each(|name| _ = cluster.start(name, "anonymous"));
@@ -77,72 +91,65 @@ fn without_users_each_framework_has_one_share() {
     assert_near(cluster.means(["a", "b", "batch"]), [4, 4, 4]);
 }
 
-#[test]
 fn two_pools_of_one_user_share_equally() {
     let mut cluster = Cluster::new(4);
     for (name, user) in [("a", "user:ann"), ("ben", "user:ben"), ("b", "user:ann")] {
         let pool = cluster.start(name, user);
-        (pool.length, pool.releases) = (secs(FOREVER), true);
-        cluster.run(4);
+        (pool.length, pool.releases) = (scaled(FOREVER), true);
+        cluster.run_scaled(4);
     }
     assert_eq!(["a", "b", "ben"].map(|name| cluster.running(name)), [4, 4, 8]);
 }
 
-#[test]
 fn a_service_gets_the_shares_of_all_users_that_it_works_for() {
     for is_old in [false, true] {
         let mut cluster = Cluster::new(4);
         ["a", "b"].into_iter().for_each(|name| cluster.start(name, "user:ann").is_old = is_old);
-        cluster.run(2);
+        cluster.run_scaled(2);
         cluster.start("batch", BATCH).work_for(&["ben", "eve", "joe"]);
         assert_near(cluster.means(["a", "b", "batch"]), [2, 2, 12]);
     }
 }
 
-#[test]
 fn jobs_count_for_their_owner() {
     let mut cluster = Cluster::new(4);
     cluster.start("batch", BATCH).work_for(&["ann"]);
-    cluster.run(2);
+    cluster.run_scaled(2);
     cluster.start("ann", "user:ann");
     cluster.start("ben", "user:ben");
     assert_near(cluster.means(["batch", "ann", "ben"]), [4, 4, 8]);
 }
 
-#[test]
 fn a_scheduler_beside_ones_jobs_takes_nothing_from_the_jobs_of_others() {
     let mut cluster = Cluster::new(4);
     cluster.start("ann", "user:ann");
-    cluster.run(2);
+    cluster.run_scaled(2);
     cluster.start("batch", BATCH).work_for(&["ann", "ben"]);
     let [ann, jobs] = cluster.means(["ann", "batch"]);
-    assert_near([jobs / 2.0], [8]);
-    assert!(ann > 0.0);
+    // An equal split of her share would leave him 6. Her scheduler may exceed that share by one task.
+    assert!(jobs / 2.0 > 6.5 && ann > 0.0, "{jobs} {ann}");
 }
 
-#[test]
 fn long_jobs_use_up_their_owners_share() {
     let mut cluster = Cluster::new(4);
     cluster.add("batch", 9, "cpus:1", FOREVER).work_for(&["ann"]);
     cluster.take_over("batch", BATCH);
-    cluster.run(2);
+    cluster.run_scaled(2);
     cluster.start("ann", "user:ann");
     cluster.start("ben", "user:ben");
     assert_near(cluster.means(["ann", "ben"]), [0, 7]);
 }
 
-#[test]
 fn a_large_task_starts_among_the_small_ones_of_its_user() {
     let mut cluster = Cluster::new(4);
     cluster.start("small", "user:ann");
     cluster.start("ben", "user:ben");
-    cluster.run(10);
+    cluster.run_scaled(10);
     cluster.add("large", 1, "cpus:4", 4);
     cluster.take_over("large", "user:ann");
-    assert!(cluster.until_running("large", 1) <= secs(12));
+    assert!(cluster.until_running("large", 1) <= scaled(12));
 }
 
-#[test]
 fn a_user_cannot_name_other_owners() {
     let mut cluster = Cluster::new(3);
     cluster.start("ann", "user:ann").work_for(&["ben", "eve", "joe"]);
@@ -150,18 +157,16 @@ fn a_user_cannot_name_other_owners() {
     assert_near(cluster.means(["ann", "ben"]), [6, 6]);
 }
 
-#[test]
 fn a_framework_that_is_taken_over_counts_for_its_new_user() {
     let mut cluster = Cluster::new(1);
     cluster.start("map", "user:ann");
-    cluster.run(1);
+    cluster.run_scaled(1);
     cluster.take_over("map", "user:ben");
     let owners =
         cluster.world.master.roles.owners(&role("*")).map(|(name, has)| format!("{name} {has}")).collect::<Vec<_>>();
     assert_eq!(owners, ["ben cpus:4"]);
 }
 
-#[test]
 fn a_gpu_job_leaves_its_role_user_and_framework_their_cpus() {
     let starters = [None, Some(["user:ann", "user:ben"]), Some(["anonymous"; 2])];
     for (is_old, starters) in [false, true].into_iter().flat_map(|is_old| starters.map(|by| (is_old, by))) {
@@ -171,31 +176,29 @@ fn a_gpu_job_leaves_its_role_user_and_framework_their_cpus() {
         starters.into_iter().flatten().zip(["jobs", "map"]).for_each(|(by, name)| _ = cluster.take_over(name, by));
         cluster.until_running("jobs", 1);
         for one in cluster.workloads.values_mut() {
-            (one.demand, one.length) = (Demand::new("work", &"cpus:1".parse().unwrap(), MANY), secs(4));
+            (one.demand, one.length) = (Demand::new("work", &"cpus:1".parse().unwrap(), MANY), scaled(4));
         }
         assert_near(cluster.means(["jobs", "map"]), [4, 4]);
     }
 }
 
 /// The example of the paper on DRF at four times its size, where rounding a half up is not enough.
-#[test]
 fn shares_of_different_resources_grow_beyond_a_half() {
     let mut cluster = Cluster::of(&["cpus:36;mem:73728"]);
     cluster.add("a", MANY, "cpus:1;mem:4096", 4);
-    cluster.run(1);
+    cluster.run_scaled(1);
     cluster.add("b", MANY, "cpus:3;mem:1024", 4);
     assert_near(cluster.means(["a", "b"]), [12, 8]);
 }
 
-#[test]
 fn a_pool_gives_up_a_worker_for_a_share_that_needs_a_part_of_it() {
     let mut cluster = Cluster::new(1);
     cluster.add("cache", 1, "cpus:0.6;mem:3000", FOREVER);
-    cluster.run(1);
+    cluster.run_scaled(1);
     cluster.add("pool", MANY, "cpus:1", FOREVER).releases = true;
-    cluster.run(2);
+    cluster.run_scaled(2);
     cluster.get("cache").demand = Demand::new("more", &"cpus:0.6;mem:1000".parse().unwrap(), 1);
-    cluster.run(5);
+    cluster.run_scaled(5);
     assert_eq!(["cache", "pool"].map(|name| cluster.running(name)), [2, 2]);
 }
 

@@ -2,20 +2,21 @@
 
 use super::*;
 
+at_three_scales![a_demand_stalls_unless_the_master_reclaims_its_room,];
+
 /// Whether each shown demand is stalled.
 fn stalled(cluster: &Cluster) -> Vec<bool> {
     let master = &cluster.world.master;
     let views = master.demands.lists.keys().filter_map(|id| Some(master.frameworks.get(id)?.view()));
-    views.flat_map(|view| view.progress.to_vec()).map(|demand| demand.is_stalled).collect()
+    views.flat_map(|view| view.waits.progress.clone()).map(|demand| demand.is_stalled).collect()
 }
 
-#[test]
 fn a_demand_stalls_unless_the_master_reclaims_its_room() {
     for is_reclaimable in [false, true] {
         let mut cluster = Cluster::new(1);
         let jobs = cluster.add("jobs", 1000, "cpus:1", FOREVER);
         (jobs.releases, jobs.ignores_requests) = (true, true);
-        cluster.run(2);
+        cluster.run_scaled(2);
         if is_reclaimable {
             cluster.guarantee("web", "cpus:1");
             cluster.reclaimable("jobs", 120);
@@ -26,7 +27,7 @@ fn a_demand_stalls_unless_the_master_reclaims_its_room() {
         cluster.run(60);
         assert_eq!(stalled(&cluster), [!is_reclaimable]);
         cluster.get("web").demand.count = 0;
-        cluster.run(1);
+        cluster.run(2);
         assert!(stalled(&cluster).is_empty());
     }
 }

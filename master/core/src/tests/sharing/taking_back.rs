@@ -3,11 +3,25 @@
 use super::*;
 use proto_types::status::Reason;
 
-#[test]
+at_three_scales![
+    a_pool_gives_a_newcomer_its_fair_share_and_no_more,
+    a_guarantee_stops_the_fewest_tasks_and_only_for_itself,
+    several_instances_share_the_room_of_one_large_victim,
+    a_warned_task_is_killed_at_its_deadline_unless_the_demand_is_gone,
+    nobody_is_stopped_in_vain_or_below_their_own_guarantee,
+    by_default_nothing_is_killed_and_the_problem_has_the_commands,
+    waiting_instances_beyond_the_guarantee_do_not_use_it_up,
+    a_scheduler_that_leaves_the_room_unused_gets_no_victims_for_ten_minutes,
+    gpus_are_only_taken_back_for_a_guarantee_of_gpus,
+    a_gang_does_not_wait_for_the_workers_of_a_pool_within_its_share,
+    a_borrowed_guarantee_does_not_starve_a_third_role,
+    the_room_of_a_victim_outlasts_a_short_launch_delay,
+];
+
 fn a_pool_gives_a_newcomer_its_fair_share_and_no_more() {
     let mut cluster = Cluster::of(&["cpus:4", "cpus:3"]);
     cluster.add("first", 1000, "cpus:1", FOREVER).releases = true;
-    cluster.run(2);
+    cluster.run_scaled(2);
     cluster.add("second", 1000, "cpus:1", FOREVER).releases = true;
     assert!(cluster.until_running("second", 3) <= secs(1));
     cluster.run(40);
@@ -19,11 +33,10 @@ fn jobs_hold_the_guarantee(size: &str) -> Cluster {
     cluster.guarantee("web", "cpus:4");
     cluster.reclaimable("jobs", 10);
     cluster.add("jobs", 1000, size, FOREVER);
-    cluster.run(2);
+    cluster.run_scaled(2);
     cluster
 }
 
-#[test]
 fn a_guarantee_stops_the_fewest_tasks_and_only_for_itself() {
     let mut cluster = jobs_hold_the_guarantee("cpus:1");
     assert_eq!(cluster.running("jobs"), 16);
@@ -43,7 +56,6 @@ fn a_guarantee_stops_the_fewest_tasks_and_only_for_itself() {
     assert_eq!((cluster.running("web"), cluster.get("jobs").killed), (4, 4));
 }
 
-#[test]
 fn several_instances_share_the_room_of_one_large_victim() {
     let mut cluster = jobs_hold_the_guarantee("cpus:4");
     cluster.add("web", 4, "cpus:1", FOREVER);
@@ -51,7 +63,6 @@ fn several_instances_share_the_room_of_one_large_victim() {
     assert_eq!(cluster.get("jobs").killed, 1);
 }
 
-#[test]
 fn a_warned_task_is_killed_at_its_deadline_unless_the_demand_is_gone() {
     let mut cluster = jobs_hold_the_guarantee("cpus:1");
     (cluster.get("jobs").releases, cluster.get("jobs").ignores_requests) = (true, true);
@@ -63,14 +74,13 @@ fn a_warned_task_is_killed_at_its_deadline_unless_the_demand_is_gone() {
     assert_eq!((cluster.running("web"), cluster.get("jobs").killed), (1, 1));
 }
 
-#[test]
 fn nobody_is_stopped_in_vain_or_below_their_own_guarantee() {
     for (size, own) in [("cpus:4", ""), ("cpus:2", "cpus:2")] {
         let mut cluster = Cluster::of(&["cpus:4", "cpus:1", "cpus:1"]);
         cluster.add("safe", 3, "cpus:1", FOREVER).demand.agents =
             [1, 2].map(|index| cluster.agents[index].id.clone()).into();
         cluster.add("jobs", 3, "cpus:1", FOREVER).demand.agents = [cluster.agents[0].id.clone()].into();
-        cluster.run(1);
+        cluster.run_scaled(1);
         cluster.get("safe").demand.agents.clear();
         cluster.until_running("safe", 3);
         cluster.guarantee("web", "cpus:4");
@@ -82,11 +92,10 @@ fn nobody_is_stopped_in_vain_or_below_their_own_guarantee() {
     }
 }
 
-#[test]
 fn by_default_nothing_is_killed_and_the_problem_has_the_commands() {
     let mut cluster = Cluster::new(1);
     cluster.add("jobs", 1000, "cpus:1", FOREVER);
-    cluster.run(1);
+    cluster.run_scaled(1);
     cluster.add("web", 2, "cpus:1;mem:64", FOREVER).demand.service = true;
     let remedy = |cluster: &mut Cluster| {
         cluster.run(20);
@@ -103,7 +112,6 @@ fn by_default_nothing_is_killed_and_the_problem_has_the_commands() {
     assert_eq!((remedy(&mut cluster).as_str(), cluster.running("web")), ("", 2));
 }
 
-#[test]
 fn waiting_instances_beyond_the_guarantee_do_not_use_it_up() {
     let mut cluster = jobs_hold_the_guarantee("cpus:1");
     cluster.add("web", 6, "cpus:1", FOREVER);
@@ -114,7 +122,6 @@ fn waiting_instances_beyond_the_guarantee_do_not_use_it_up() {
     assert!(cluster.until_running("web", 4) <= secs(2));
 }
 
-#[test]
 fn a_scheduler_that_leaves_the_room_unused_gets_no_victims_for_ten_minutes() {
     let mut cluster = jobs_hold_the_guarantee("cpus:1");
     cluster.add("web", 1, "cpus:1", FOREVER).declines_all = true;
@@ -136,29 +143,27 @@ fn more_pools_than_cpus_take_turns_of_ten_seconds() {
     assert!(started.iter().all(|workers| (1..=7).contains(workers)), "{started:?}");
 }
 
-#[test]
 fn gpus_are_only_taken_back_for_a_guarantee_of_gpus() {
     for (guarantee, killed) in [("cpus:1", 0), ("cpus:1;gpus:1", 1)] {
         let mut cluster = Cluster::of(&["cpus:4;gpus:1"]);
         cluster.guarantee("web", guarantee);
         cluster.reclaimable("jobs", 1);
         cluster.add("jobs", 1, "cpus:1;gpus:1", FOREVER);
-        cluster.run(1);
+        cluster.run_scaled(1);
         cluster.add("web", 1, "cpus:1;gpus:1", FOREVER);
         cluster.run(5);
         assert_eq!(cluster.get("jobs").killed, killed, "{guarantee}");
     }
 }
 
-#[test]
 fn a_gang_does_not_wait_for_the_workers_of_a_pool_within_its_share() {
     let mut cluster = Cluster::new(4);
     cluster.add("pool", 4, "cpus:1", FOREVER).releases = true;
-    cluster.run(1);
+    cluster.run_scaled(1);
     cluster.add("small", 100_000, "cpus:1", 4);
-    cluster.run(6);
+    cluster.run_scaled(6);
     cluster.add("gang", 4, "cpus:1", FOREVER).demand.all_at_once = true;
-    assert!(cluster.until_running("gang", 4) <= secs(5));
+    assert!(cluster.until_running("gang", 4) <= scaled(5));
 }
 
 #[test]
@@ -170,23 +175,21 @@ fn pools_with_large_and_small_workers_take_turns_too() {
     assert!((2..=4).contains(&cluster.get("large").started), "{}", cluster.get("large").started);
 }
 
-#[test]
 fn a_borrowed_guarantee_does_not_starve_a_third_role() {
     for is_old in [true, false] {
         let mut cluster = Cluster::new(4);
         cluster.guarantee("web", "cpus:6");
         cluster.reclaimable("jobs", 10);
         cluster.add("jobs", 100_000, "cpus:1", 4);
-        cluster.run(6);
+        cluster.run_scaled(6);
         cluster.add("other", 100, "cpus:1", FOREVER).is_old = is_old;
-        assert!(cluster.until_running("other", 7) <= secs(9));
+        assert!(cluster.until_running("other", 7) <= scaled(9));
         cluster.get("jobs").demand.count = 0;
-        cluster.run(20);
+        cluster.run_scaled(20);
         assert_eq!(cluster.running("other"), 10);
     }
 }
 
-#[test]
 fn the_room_of_a_victim_outlasts_a_short_launch_delay() {
     let mut cluster = jobs_hold_the_guarantee("cpus:1");
     cluster.add("web", 1, "cpus:1", FOREVER).declines_all = true;

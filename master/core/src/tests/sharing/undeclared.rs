@@ -2,13 +2,22 @@
 
 use super::*;
 
-#[test]
+at_three_scales![
+    their_guarantee_is_not_lent,
+    their_guarantee_is_lent_once_they_set_demands,
+    a_pool_gives_them_their_fair_share_and_no_more,
+    an_idle_one_costs_a_pool_few_workers,
+    a_lent_guarantee_takes_its_room_from_the_borrowers_and_not_from_them,
+    a_pool_keeps_its_workers_while_room_is_free,
+    two_pools_together_stay_within_the_guarantee_of_their_role,
+];
+
 fn their_guarantee_is_not_lent() {
     let mut cluster = Cluster::new(4);
     cluster.guarantee("old", "cpus:4");
     cluster.reclaimable("jobs", 10);
     cluster.add("old", 0, "cpus:1", FOREVER).is_old = true;
-    cluster.run(1);
+    cluster.run_scaled(1);
     cluster.add("jobs", 1000, "cpus:1", FOREVER);
     cluster.add("other", 1000, "cpus:1", FOREVER);
     cluster.run(30);
@@ -18,13 +27,12 @@ fn their_guarantee_is_not_lent() {
     assert_eq!(cluster.get("jobs").killed, 0);
 }
 
-#[test]
 fn their_guarantee_is_lent_once_they_set_demands() {
     let mut cluster = Cluster::new(1);
     cluster.guarantee("old", "cpus:4");
     cluster.reclaimable("jobs", 10);
     cluster.add("old", 0, "cpus:1", FOREVER).is_old = true;
-    cluster.run(1);
+    cluster.run_scaled(1);
     cluster.add("jobs", 1000, "cpus:1", FOREVER);
     cluster.run(20);
     assert_eq!(cluster.running("jobs"), 0);
@@ -48,29 +56,26 @@ fn a_guarantee_that_was_lent_before_they_came_is_a_problem_until_it_is_back() {
     assert_eq!((cluster.running("jobs"), cluster.get("jobs").killed, cluster.room_held()), (2, 0, None));
 }
 
-#[test]
 fn a_pool_gives_them_their_fair_share_and_no_more() {
     let mut cluster = Cluster::new(4);
     cluster.add("pool", 1000, "cpus:1", FOREVER).releases = true;
-    cluster.run(2);
+    cluster.run_scaled(2);
     cluster.add("old", 1000, "cpus:1", FOREVER).is_old = true;
     assert!(cluster.until_running("old", 8) <= secs(25));
     cluster.run(60);
     assert_eq!((cluster.running("old"), cluster.get("pool").started), (8, 16));
 }
 
-#[test]
 fn an_idle_one_costs_a_pool_few_workers() {
     let mut cluster = Cluster::new(4);
     cluster.add("pool", 1000, "cpus:1", FOREVER).releases = true;
-    cluster.run(2);
+    cluster.run_scaled(2);
     cluster.add("old", 0, "cpus:1", FOREVER).is_old = true;
     cluster.run(600);
     assert_eq!(cluster.running("pool"), 16);
     assert!(cluster.get("pool").started <= 16 + 6, "{}", cluster.get("pool").started);
 }
 
-#[test]
 fn a_lent_guarantee_takes_its_room_from_the_borrowers_and_not_from_them() {
     for agents in [&["cpus:8"][..], &["cpus:4"; 2]] {
         let mut cluster = Cluster::of(agents);
@@ -78,7 +83,7 @@ fn a_lent_guarantee_takes_its_room_from_the_borrowers_and_not_from_them() {
         cluster.reclaimable("jobs", 1);
         cluster.add("old", 0, "cpus:1", FOREVER).is_old = true;
         cluster.add("web", 0, "cpus:1", FOREVER);
-        cluster.run(1);
+        cluster.run_scaled(1);
         cluster.add("jobs", 1000, "cpus:1", FOREVER);
         cluster.until_running("jobs", 4);
         cluster.get("web").demand.count = 4;
@@ -100,24 +105,22 @@ fn a_guarantee_that_nobody_holds_is_no_held_room() {
     assert_eq!(cluster.room_held(), None);
 }
 
-#[test]
 fn a_pool_keeps_its_workers_while_room_is_free() {
     let mut cluster = Cluster::new(4);
     cluster.add("pool", 10, "cpus:1", FOREVER).releases = true;
-    cluster.run(2);
+    cluster.run_scaled(2);
     cluster.add("old", 0, "cpus:1", FOREVER).is_old = true;
     cluster.run(60);
     assert_eq!(cluster.running("pool"), 10);
 }
 
-#[test]
 fn two_pools_together_stay_within_the_guarantee_of_their_role() {
     let mut cluster = Cluster::new(4);
     cluster.guarantee("team", "cpus:13");
     for name in ["team/a", "team/b"] {
         cluster.add(name, 8, "cpus:1", FOREVER).releases = true;
     }
-    cluster.run(12);
+    cluster.run_scaled(12);
     cluster.add("old", 1000, "cpus:1", FOREVER).is_old = true;
     cluster.run(60);
     assert_eq!((cluster.running("old"), cluster.running("team/a") + cluster.running("team/b")), (3, 13));
