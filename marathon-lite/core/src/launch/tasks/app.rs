@@ -50,6 +50,8 @@ pub(super) fn task(
     let ipc = app.container.as_ref().and_then(|container| container.linux_info.as_ref()?.private_ipc());
     let options = TaskOptions {
         app_id: Some(app.id.to_string()),
+        demand_id: Some(app.id.to_string()),
+        on_every_agent: app.every_agent,
         limits: app.limits(),
         keep_place: keep_place(&app.backoff, instance).filter(|_| app.run_once.is_none()),
         private_ipc: ipc.filter(|_| container.is_none()),

@@ -59,6 +59,7 @@ pub(super) fn tasks(
         let credentials = pull_secret.map(|secret| secrets::held(secret, &pod.secrets, context.secrets));
         let mut task = task(pod, container, id, ports, resources, environment);
         task.options.keep_place = keep_place(&pod.backoff, instance);
+        task.options.demand_id = Some(pod.id.to_string());
         task.command.directories = directories(pod, container, instance)?;
         task.command.uris.extend(secrets::files_of_pod(pod, container, context.secrets)?);
         if let Some(Container::Docker(docker)) = &mut task.container {
