@@ -1,10 +1,13 @@
 //! The cluster's agents as the master lists them. Offers only show those that have something free.
 
 use crate::{driver::Message, term::Term};
-use batch_core::Input;
+use batch_core::{Input, ListedAgent, rest_of_agent};
 use proffer_framework::operator::{Operator, OperatorError};
-use proffer_proto::v1::{AgentRecord, AgentState, ListUsageRequest, usage_service_client::UsageServiceClient};
-use proto_types::{AgentId, AgentInfo, subject::SubjectKind};
+use proffer_proto::{
+    convert::resources_from_wire,
+    v1::{self, AgentRecord, AgentState, ListUsageRequest, usage_service_client::UsageServiceClient},
+};
+use proto_types::{AgentId, AgentInfo, resources::Quantities, subject::SubjectKind};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -50,6 +53,13 @@ pub(crate) struct Agent {
     pub(crate) info: AgentInfo,
     /// Its record, without `info`.
     pub(crate) record: AgentRecord,
+}
+
+impl Agent {
+    /// Its description without the part of apps that run on every agent.
+    pub(crate) fn rest(&self) -> Arc<AgentInfo> {
+        rest_of_agent(&Arc::new(self.info.clone()), &amounts(self.record.used_on_every_agent.clone()))
+    }
 }
 
 impl Agents {
@@ -139,12 +149,22 @@ async fn keep_supplying(term: Arc<Term>) {
             sleep(RETRY_AFTER).await;
             continue;
         };
-        let agents = present(records)
-            .filter_map(|agent| Some((AgentId::new(&agent.record.id).ok()?, Arc::new(agent.info))))
-            .collect();
+        let agents = present(records).filter_map(listed).collect();
         term.inbox().put(Message::Input(Input::Agents(agents))).await;
         sleep(SUPPLY_EVERY).await;
     }
+}
+
+fn listed(Agent { info, record }: Agent) -> Option<(AgentId, ListedAgent)> {
+    let with_volumes = record.reservations.into_iter().filter(|one| !one.volumes.is_empty());
+    let services = with_volumes.flat_map(|one| one.resources).chain(record.used_by_services).collect();
+    let agent = ListedAgent::new(&Arc::new(info), &amounts(services), &amounts(record.used_on_every_agent));
+    Some((AgentId::new(&record.id).ok()?, agent))
+}
+
+fn amounts(wire: Vec<v1::Resource>) -> Quantities {
+    let each = wire.into_iter().filter_map(|one| resources_from_wire(vec![one], "resources").ok());
+    each.fold(Quantities::default(), |sum, one| sum.plus(&one.quantities()))
 }
 
 #[cfg(test)]

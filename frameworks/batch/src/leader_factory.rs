@@ -84,6 +84,7 @@ impl LeaderFactory for BatchLeaderFactory {
         crate::restore::check(&term);
         crate::secrets::supply(&term);
         crate::agents::supply(&term);
+        crate::starts::supply(&term);
         crate::users::supply(&term);
         crate::other_work::supply(&term);
         crate::budgets::publish(&term, &instance.member, &options.instance.framework_name);

@@ -24,6 +24,7 @@ mod restore;
 mod round_times;
 mod secret_holds;
 mod secrets;
+mod starts;
 mod step_files;
 mod term;
 mod users;

@@ -25,6 +25,12 @@ impl DemandExplainer {
         Self { operator, framework, may_view: user.may(&Permission::View) }
     }
 
+    /// For the framework's own questions. Their answers name no other framework.
+    #[must_use]
+    pub const fn for_framework(operator: Operator, framework: FrameworkId) -> Self {
+        Self { operator, framework, may_view: false }
+    }
+
     pub async fn waiting(&mut self, id: &str) -> Option<v1::DemandExplanation> {
         Box::pin(self.ask(id.to_owned(), None)).await
     }

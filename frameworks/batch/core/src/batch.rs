@@ -78,6 +78,8 @@ pub struct View {
     pub(crate) least_memory: Option<crate::scheduler::size::LeastMemory>,
     /// The demands of waiting jobs.
     pub(crate) demands: Arc<Vec<DemandName>>,
+    /// Their latest starts by the master's plan.
+    pub(crate) starts: Arc<BTreeMap<String, proto_types::time::Wall>>,
     /// Set while the framework has periods, but lacks the permission for them.
     pub refused_periods: Option<Arc<Problem>>,
     /// Whether demands depend on [`Input::Agents`] now.
@@ -244,6 +246,7 @@ impl Machine for Batch {
             Input::AgentPartitions(partitions) => self.set_agent_partitions(partitions),
             Input::Secrets { job, values } => self.on_secrets(job, values),
             Input::Agents(agents) => self.on_agents_listed(agents),
+            Input::Starts(starts) => self.view.starts = Arc::new(starts),
             Input::Users(states) => self.on_users(states),
             Input::OtherWork(work) => self.on_other_work(work),
             Input::OtherUsage(periods) => self.on_other_usage(&periods),

@@ -6,7 +6,7 @@ use crate::{
     slurm::StepReport,
     spec::Array,
 };
-use proto_types::{AgentId, AgentInfo, SchedulerEvent};
+use proto_types::{AgentId, SchedulerEvent};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// Names a request until it is answered.
@@ -32,7 +32,9 @@ pub enum Input {
     /// The partitions that the cluster's agents define, by the master's list.
     AgentPartitions(AgentPartitions),
     /// The master's list of agents. Offers don't show those that other frameworks fill.
-    Agents(BTreeMap<AgentId, Arc<AgentInfo>>),
+    Agents(BTreeMap<AgentId, crate::ListedAgent>),
+    /// The latest starts that the master gives, by the id of a demand.
+    Starts(BTreeMap<String, proto_types::time::Wall>),
     /// The values of a job's secrets and configuration files, or why they cannot be fetched.
     Secrets {
         job: JobId,

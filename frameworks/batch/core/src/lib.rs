@@ -61,6 +61,7 @@ pub use auth::users::UserState;
 pub use batch::{Batch, Config, DeriveKey, View};
 pub use commands::resize::Resize;
 pub use commands::update::Update;
+pub use demands::agents::{ListedAgent, rest_of_agent};
 pub use effect::{Answer, Body, Refused};
 pub use input::{Command, Input, RequestId};
 pub use job::control::{Control, Preempted};

@@ -219,12 +219,14 @@ pub(crate) async fn show(
 pub(super) async fn why_with_numbers(term: &Term, view: &View, user: &Identity, id: JobId, why: &str) -> String {
     let Some(numbers) = explain(term, view, id).await else { return why.to_owned() };
     let demand = if numbers.code == IMPOSSIBLE { None } else { explain_demand(term, view, user, id).await };
-    // The queue's own reason covers the room that other jobs hold.
-    let demand = demand.filter(|demand| demand.held_by_others || demand.withheld);
+    let is_gang = view.jobs.get(&id).is_some_and(|job| job.spec.is_gang());
+    // For a single task, the queue's own reason covers the room that other jobs hold.
+    let demand = demand.filter(|one| one.held_by_others || one.withheld || (is_gang && !one.room.is_empty()));
     let text = match demand.map(|demand| demand.room) {
         // Room for one task says nothing about a gang, or about a job with constraints.
-        Some(line) if [FITS, GUARANTEED].contains(&numbers.code.as_str()) => line,
+        Some(line) if is_gang || [FITS, GUARANTEED].contains(&numbers.code.as_str()) => line,
         Some(line) => format!("{}; {line}", numbers.text),
+        None if is_gang && numbers.code != IMPOSSIBLE => return why.to_owned(),
         None => numbers.text,
     };
     format!("{why}: {text}")

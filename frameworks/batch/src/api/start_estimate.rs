@@ -46,8 +46,9 @@ pub(super) async fn answer(
     let answer = timeout(TIMEOUT, asked).await.map_err(|late| failed(late.to_string()))?;
     let ((cluster, agents), view) = (answer.map_err(|error| failed(error.to_string()))?, term.view());
     let estimate = spawn_blocking(move || {
-        let agents: Vec<FreeAgent<'_>> =
-            agents.iter().filter(|agent| view.is_in_service(&agent.info.hostname)).filter_map(free).collect();
+        let in_service = agents.iter().filter(|agent| view.is_in_service(&agent.info.hostname));
+        let agents: Vec<_> = in_service.map(|agent| (agent, agent.rest())).collect();
+        let agents: Vec<FreeAgent<'_>> = agents.iter().filter_map(|(agent, rest)| free(agent, rest)).collect();
         let estimate = view.estimate_start((id, &owner), spec.clone(), &cluster, &agents, now().wall);
         let StartEstimate::Starts { hosts, .. } = &estimate else { return (estimate, None) };
         let hosts = u32::try_from(hosts.len()).unwrap_or(u32::MAX);
@@ -73,9 +74,9 @@ fn add_explanation(estimate: &mut StartEstimate, explanation: DemandExplanation)
 }
 
 /// None unless the agent takes jobs.
-fn free(Agent { info, record }: &Agent) -> Option<FreeAgent<'_>> {
+fn free<'a>(Agent { info, record }: &Agent, rest: &'a proto_types::AgentInfo) -> Option<FreeAgent<'a>> {
     let id =
         AgentId::new(&record.id).ok().filter(|_| record.is_in_service() && record.state() == AgentState::Connected)?;
     let used = resources_from_wire(record.used.clone(), "used").ok()?;
-    Some(FreeAgent { id, info, free: info.resources.quantities().minus(&used.quantities()) })
+    Some(FreeAgent { id, info: rest, free: info.resources.quantities().minus(&used.quantities()) })
 }

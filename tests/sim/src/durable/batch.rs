@@ -11,7 +11,7 @@ use durable_core::{Effect, Machine};
 use framework_core::UserCall;
 use master_core::effect::AgentState;
 use proto_types::{Filters, SchedulerEvent};
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 /// Shorter than the longest cuts, so that some tasks are given up and come back.
 const LOST_AFTER: Duration = Duration::from_secs(20);
@@ -48,7 +48,10 @@ impl World {
         if matches!(&term.shown, View::Batch(view) if view.subscribed && view.needs_agents) {
             term.agents_due = now + AGENTS_EVERY;
             let present = self.model.agents.iter().filter(|(_, agent)| agent.state != AgentState::Gone);
-            let agents = present.map(|(id, agent)| (id.clone(), Arc::clone(&agent.info))).collect();
+            let listed = |one: &master_core::effect::AgentView| {
+                batch_core::ListedAgent::new(&one.info, &one.services.all, &one.services.on_every_agent)
+            };
+            let agents = present.map(|(id, agent)| (id.clone(), listed(agent))).collect();
             self.give_batch(index, Input::Agents(agents));
         }
     }

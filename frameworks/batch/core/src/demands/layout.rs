@@ -1,7 +1,9 @@
 //! Describes an element as equal tasks on any agents, with sizes rounded up, or else exactly on chosen agents.
 
-use super::choice::{Choice, place_among};
-use crate::{Batch, Spec, scheduler::placement::Needs};
+use crate::{
+    Batch, Spec,
+    scheduler::placement::{Needs, NodeResources, is_whole},
+};
 use proto_types::{
     AgentId, AgentInfo, Resources, Scalar,
     demand::{Demand, GANG_TASKS_MAX},
@@ -21,8 +23,8 @@ pub(super) struct Place<'a> {
 }
 
 impl Batch {
-    /// The demand of one element, without an id. None if it has no agents.
-    pub(super) fn demand_for(&self, spec: &Spec, partition: Option<&str>, choice: &mut Choice) -> Option<Demand> {
+    /// The demand of one element, without an id. None if it has no agents. `before` is its last demand.
+    pub(super) fn demand_for(&self, spec: &Spec, partition: Option<&str>, before: Option<&Demand>) -> Option<Demand> {
         let needs = Needs::of(spec);
         let (usable, closed) = self.usable_agents(spec, partition, &needs);
         let is_selective = partition.is_some()
@@ -34,7 +36,7 @@ impl Batch {
             Some(places) => {
                 let anywhere = anywhere(spec, &usable, places.len()).filter(|_| !needs.combines_agents());
                 let Some(demand) = anywhere else {
-                    return at_places(spec, &self.choose_places(choice, &needs, &usable, places));
+                    return at_places(spec, &self.places_beside_services(&needs, &usable, before).unwrap_or(places));
                 };
                 demand
             }
@@ -48,6 +50,26 @@ impl Batch {
         }
         demand.excluded_agents = closed;
         Some(demand)
+    }
+
+    /// The places of a gang whose demand must name its agents. They stay while they will do, so that the master goes on
+    /// collecting room there.
+    fn places_beside_services<'a>(
+        &self,
+        needs: &Needs<'_>,
+        usable: &[Place<'a>],
+        before: Option<&Demand>,
+    ) -> Option<Vec<Place<'a>>> {
+        let beside_services = |place: &Place<'a>| {
+            let (info, all) = (place.info, place.info.resources.quantities());
+            let Some(listed) = self.demands.agents.get(place.id) else { return *place };
+            let free = &all.minus(&listed.services);
+            Place { tasks: needs.fits(&NodeResources { info, free, is_whole: is_whole(info, free) }), ..*place }
+        };
+        let open: Vec<_> = usable.iter().map(beside_services).filter(|place| place.tasks > 0).collect();
+        let was_chosen = |place: &&Place<'a>| before.is_some_and(|demand| demand.agents.contains(place.id));
+        let chosen: Vec<_> = open.iter().filter(was_chosen).copied().collect();
+        place_among(needs, &chosen).or_else(|| place_among(needs, &open))
     }
 
     /// The agents that could run some of the tasks, and those that the job must not use.
@@ -73,6 +95,13 @@ impl Batch {
         usable.retain(|place| place.tasks > 0);
         (usable, closed)
     }
+}
+
+/// Where the tasks would go if these agents were empty.
+fn place_among<'a>(needs: &Needs<'_>, agents: &[Place<'a>]) -> Option<Vec<Place<'a>>> {
+    let fits: Vec<(usize, u32)> = agents.iter().map(|place| place.tasks).enumerate().collect();
+    let places = needs.place(&fits, agents.iter().map(|place| place.info))?;
+    Some(places.into_iter().map(|(at, tasks)| Place { tasks, ..agents[at] }).collect())
 }
 
 /// Leaves the choice of agents to the master. None if too few of them can take an equal part.

@@ -1,6 +1,6 @@
 //! Tells the master what the framework waits for. Ticks do this, because a full cluster has no rounds.
 
-mod choice;
+pub(crate) mod agents;
 mod layout;
 mod periods;
 mod preemptors;
@@ -10,12 +10,13 @@ use crate::{
     ANONYMOUS, Batch, Body, Job, JobId, View,
     scheduler::{placement::Shape, queue::GroupId, round::Turn},
 };
+use agents::ListedAgent;
 use proto_types::{
     AgentId, AgentInfo,
     constraints::{Constraint, Predicate},
-    demand::{DEMANDS_MAX, Demand, KeptRoom},
+    demand::{DEMANDS_MAX, Demand},
     resources::Quantities,
-    time::Monotonic,
+    time::{Monotonic, Wall},
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -31,11 +32,12 @@ pub(crate) struct Demands {
     pub(crate) is_changed: bool,
     /// None: this leader has sent no list yet.
     stated: Option<Vec<Demand>>,
+    first_list_due: Option<Monotonic>,
     waiting: BTreeMap<(GroupId, Arc<Shape>), waiting::Entry>,
     periods: Vec<Demand>,
     periods_expire: Monotonic,
     /// The master's latest list. Empty: it has not arrived.
-    agents: BTreeMap<AgentId, Arc<AgentInfo>>,
+    agents: BTreeMap<AgentId, ListedAgent>,
 }
 
 /// The demand that stands for a job and for equal ones behind it.
@@ -51,15 +53,7 @@ impl Demands {
         self.waiting.get(&(turn.id, Arc::clone(&turn.shape))).map(|entry| entry.id.as_str())
     }
 
-    pub(crate) fn note_kept_room(&mut self, agent: &AgentId, kept: &[KeptRoom], now: Monotonic) {
-        for id in kept.iter().filter_map(|part| part.purpose.demand()) {
-            if let Some(entry) = self.waiting.values_mut().find(|entry| entry.id == id) {
-                entry.choice.note_kept_room(agent, now);
-            }
-        }
-    }
-
-    pub(crate) fn set_agents(&mut self, agents: BTreeMap<AgentId, Arc<AgentInfo>>) {
+    pub(crate) fn set_agents(&mut self, agents: BTreeMap<AgentId, ListedAgent>) {
         if self.agents != agents {
             self.agents = agents;
             self.invalidate();
@@ -80,6 +74,17 @@ impl View {
         let own = self.demands.iter().find(|name| name.job == job.id);
         own.or_else(|| self.demands.iter().find(|name| name.shape == job.shape)).map(|name| name.id.as_str())
     }
+
+    /// The ids of the demands, the most important first.
+    pub fn demand_ids(&self) -> impl Iterator<Item = &str> {
+        self.demands.iter().map(|name| name.id.as_str())
+    }
+
+    /// When the room that the master keeps for the job is enough at the latest. Equal jobs behind it have no such time.
+    #[must_use]
+    pub fn latest_start(&self, job: JobId) -> Option<Wall> {
+        self.starts.get(&self.demands.iter().find(|name| name.job == job)?.id).copied()
+    }
 }
 
 impl Batch {
@@ -88,15 +93,28 @@ impl Batch {
     }
 
     pub(crate) fn state_demands_on_tick(&mut self) {
-        if self.view.subscribed && self.demands.is_changed {
+        if self.view.subscribed && self.demands.is_changed && !self.awaits_queue() {
             self.state_demands();
         }
+    }
+
+    /// A new leader queues its jobs only after some checks. A list without them would free their kept room.
+    /// The master forgets the former list after 10 s, so the wait is shorter.
+    fn awaits_queue(&mut self) -> bool {
+        self.demands.stated.is_none()
+            && self.now.monotonic < *self.demands.first_list_due.get_or_insert(self.now.monotonic + REFRESH)
+            && self.queue.is_empty()
+            && self.view.unended().any(|job| job.tally.waiting() > 0)
     }
 
     /// A command that reserves or frees agents is answered after the call that tells the master.
     pub(crate) fn state_changed_periods(&mut self) {
         let is_invalidated = self.demands.periods_expire == Monotonic::default();
-        if self.view.subscribed && is_invalidated && self.periods() != self.demands.periods {
+        if self.view.subscribed
+            && is_invalidated
+            && self.periods() != self.demands.periods
+            && !(self.view.restore.is_checking() && self.awaits_queue())
+        {
             self.state_demands();
             // The queue may still change because of the command.
             self.demands.is_changed = true;
@@ -122,7 +140,7 @@ impl Batch {
     /// The agents that the master has listed or offered.
     fn all_agents(&self) -> impl Iterator<Item = (&AgentId, &AgentInfo)> {
         let offered = self.known.iter().filter(|(id, _)| !self.demands.agents.contains_key(*id));
-        self.demands.agents.iter().chain(offered).map(|(id, info)| (id, &**info))
+        self.demands.agents.iter().map(|(id, one)| (id, &one.info)).chain(offered).map(|(id, info)| (id, &**info))
     }
 }
 

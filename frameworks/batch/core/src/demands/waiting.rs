@@ -1,6 +1,6 @@
 //! The demands of the first jobs in the queue. Equal jobs of a user form one demand.
 
-use super::{DemandName, REFRESH, choice::Choice, owner_of};
+use super::{DemandName, REFRESH, owner_of};
 use crate::{
     Batch, JobId,
     scheduler::{counts::Counts, limits::Need, order::Next, round::Turn},
@@ -28,7 +28,6 @@ pub(super) struct Entry {
     /// The demand of one element.
     template: Option<Demand>,
     pub(super) expires: Monotonic,
-    pub(super) choice: Choice,
 }
 
 impl Batch {
@@ -84,7 +83,7 @@ impl Batch {
                 number += 1;
                 id = format!("a job like {job} ({number})");
             }
-            entries.insert(key, Entry { id, template: None, expires: Monotonic::default(), choice: Choice::default() });
+            entries.insert(key, Entry { id, template: None, expires: Monotonic::default() });
         }
     }
 
@@ -97,12 +96,12 @@ impl Batch {
         due.sort_by_key(|turn| expires(turn));
         for turn in due.into_iter().take(STEPS_MAX.div_ceil(agents.max(1))) {
             let key = (turn.id, Arc::clone(&turn.shape));
-            let mut choice = self.demands.waiting.get(&key).map(|entry| entry.choice.clone()).unwrap_or_default();
+            let before = self.demands.waiting.get(&key).and_then(|entry| entry.template.as_ref());
             let template = self
                 .job(turn.job)
-                .and_then(|job| self.demand_for(&job.next_spec(), turn.group.partition.as_deref(), &mut choice));
+                .and_then(|job| self.demand_for(&job.next_spec(), turn.group.partition.as_deref(), before));
             if let Some(entry) = self.demands.waiting.get_mut(&key) {
-                (entry.template, entry.expires, entry.choice) = (template, now + REFRESH, choice);
+                (entry.template, entry.expires) = (template, now + REFRESH);
             }
         }
     }

@@ -151,7 +151,7 @@ impl<'a> Lister<'a> {
             submitted_ms: job.submitted_ms,
             start_ms: match reason {
                 Reason::BeginTime => job.next_ms.max(job.spec.begin_ms).max(element.and_then(retry_ms)),
-                Reason::Resources => self.view.expected(job.id),
+                Reason::Resources => self.view.latest_start(job.id).map(|start| start.0),
                 Reason::Reservation => self.view.policy.own_reservation(&job.spec).map(|own| own.start.0),
                 _ => start_ms,
             },

@@ -6,13 +6,13 @@
 
 use crate::{Batch, Element, Spec, View, scheduler::placement::Needs};
 use proto_types::{
-    AgentCondition, AgentId, AgentInfo,
+    AgentCondition, AgentId,
     problem::{Problem, ProblemKind, Severity},
     subject::Subject,
     time::Wall,
     wording::shell_word,
 };
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
 /// For so long a user's jobs avoid such an agent.
 const AVOID_MS: u64 = 60_000;
@@ -97,7 +97,7 @@ impl Batch {
     }
 
     /// An agent that has left sends no further offer, which would end its conditions.
-    pub(crate) fn on_agents_listed(&mut self, agents: BTreeMap<AgentId, Arc<AgentInfo>>) {
+    pub(crate) fn on_agents_listed(&mut self, agents: BTreeMap<AgentId, crate::ListedAgent>) {
         let conditions = std::mem::take(&mut self.view.conditions).into_iter();
         self.view.conditions = conditions.filter(|(agent, _)| agents.contains_key(agent)).collect();
         self.demands.set_agents(agents);

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{Batch, JobId, Spec};
 use proto_types::{ResourceName, Scalar, resources::Quantities, time::Monotonic};
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// How long a sign of competition counts.
 const REMEMBER: Duration = Duration::from_secs(30);
@@ -72,6 +72,20 @@ impl Batch {
                 node.protected.join(&kept);
                 self.competition.jobs.insert(turn.job, now);
             }
+        }
+    }
+
+    /// Tells the master which demand the tasks just launched serve, so that they use up no other demand's room.
+    pub(super) fn name_demand(&self, round: &mut Round, turn: &Turn, places: &[(usize, u32)]) {
+        for (index, _) in places {
+            let node = &mut round.nodes[*index];
+            let id = (!node.kept.is_empty()).then(|| self.demands.id_of(turn)).flatten();
+            let own = node
+                .launched
+                .iter_mut()
+                .rev()
+                .take_while(|task| id.is_some() && task.options.job_id == Some(turn.job.0));
+            own.for_each(|task| Arc::make_mut(task).options.demand_id = id.map(str::to_owned));
         }
     }
 

@@ -101,6 +101,7 @@ impl Nodes {
             deadline_ms: None,
         };
         let node = self.0.entry(offer.agent.clone()).or_insert_with(fresh);
+        node.info = Arc::clone(&offer.agent_info);
         node.packing.add(offer);
         node.offers.push(offer.id.clone());
         node.is_whole = is_whole(&node.info, &node.packing.left().quantities());

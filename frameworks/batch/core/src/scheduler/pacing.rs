@@ -39,6 +39,7 @@ impl OfferPacing {
             | Input::Tick
             | Input::AgentPartitions(_)
             | Input::Agents(_)
+            | Input::Starts(_)
             | Input::RestoreCheck(_)
             | Input::StepFile(..)
             | Input::Archived(_)

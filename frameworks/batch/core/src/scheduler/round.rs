@@ -216,6 +216,7 @@ impl Batch {
                 round.partitions.values_mut().for_each(|blocked| _ = blocked.shapes.remove(&turn.shape));
             }
             self.launch(round, &job, ElementId { job: job.id, index }, &needs, &places, ends_ms);
+            self.name_demand(round, turn, &places);
             round.rankings.note_used(&places);
             return StartResult::Begun;
         }

@@ -15,6 +15,12 @@ impl Spec {
         if self.gpu_spread().is_some() { self.gpus as u32 } else { self.tasks() }
     }
 
+    /// Whether room for one task says nothing about the job.
+    #[must_use]
+    pub fn is_gang(&self) -> bool {
+        self.pieces() > 1 || self.exclusive
+    }
+
     /// The number of pieces that were placed on an agent.
     pub(crate) fn pieces_at(&self, rank: &Rank) -> u32 {
         if self.gpu_spread().is_some() { rank.gpus } else { rank.slots }

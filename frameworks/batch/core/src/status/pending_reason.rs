@@ -7,7 +7,7 @@ use crate::{
     scheduler::placement::{Needs, NodeResources},
     spec::{Condition, Dependency},
 };
-use proto_types::{AgentInfo, Now, ResourceName, Resources, wording};
+use proto_types::{AgentInfo, Now, ResourceName, Resources, time::Wall, wording};
 use std::time::Duration;
 
 impl View {
@@ -72,9 +72,9 @@ impl View {
         let next = Job { spec: job.next_spec(), ..Job::clone(job) };
         let (job, partition) = (&next, next.spec.partition().filter(|_| self.has_partitions()));
         let needs = |job| needs(job) + &partition.map(|name| format!(" in the partition {name}")).unwrap_or_default();
-        let room = match self.expected(id) {
-            Some(at) if at > now.wall.0 => format!(
-                "{}; it will start in {} at the latest, based on the time limits of running jobs",
+        let room = match self.latest_start(id) {
+            Some(Wall(at)) if at > now.wall.0 => format!(
+                "{}; it will start in {} at the latest, based on the time limits of running tasks",
                 needs(job),
                 upper_bound(at - now.wall.0)
             ),
@@ -102,7 +102,8 @@ impl View {
         self.reserved_in_partition_of(job).map(|(first, _)| first).filter(|first| *first != job.id && only_lacks_room())
     }
 
-    /// The latest start of a job that has a backfill reservation, by the time limits of others, in milliseconds since 1970.
+    /// When the job's backfill reservation begins, in milliseconds since 1970. Users see [`Self::latest_start`] instead,
+    /// because other frameworks do not know this reservation.
     #[must_use]
     pub fn expected(&self, id: JobId) -> Option<u64> {
         self.reserved.values().find(|(job, _)| *job == id)?.1

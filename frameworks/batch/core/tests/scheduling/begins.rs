@@ -66,13 +66,13 @@ fn nobody_is_delayed_by_those_who_go_before() {
     assert_eq!(world.running(), ["1.1.0"]);
     let short = world.submit("ann", r#"{"command": ["x"], "mem": 1, "time_limit_seconds": 90}"#);
     assert_eq!(world.running(), ["1.1.0", "4.1.0"]);
-    let why = world.view().why(large, world.now).unwrap();
-    assert_eq!(
-        why,
-        "waiting for an agent with 4 cpus and 1 MiB of memory free; it will start in 100 s at the latest, based on \
-         the time limits of running jobs"
-    );
-    world.pass(100);
+    world.pass(1);
+    let why = |world: &World| world.view().why(large, world.now).unwrap();
+    assert_eq!(why(&world), "waiting for an agent with 4 cpus and 1 MiB of memory free", "only the master promises");
+    let start = proto_types::time::Wall(world.now.wall.0 + 99_000);
+    world.input(batch_core::Input::Starts([(format!("a job like {large}"), start)].into()));
+    assert!(why(&world).ends_with("; it will start in 99 s at the latest, based on the time limits of running tasks"));
+    world.pass(99);
     assert_eq!((world.outcome(JobId(1)), world.outcome(short)), ("TIMEOUT", "TIMEOUT"));
     assert_eq!(jobs(&world), [large.to_string()]);
     world.finish_all();

@@ -152,7 +152,7 @@ fn an_uneven_gang_demands_what_it_needs_on_each_agent() {
 }
 
 #[test]
-fn an_uneven_gang_tries_other_agents_until_room_is_kept_for_it() {
+fn an_uneven_gang_only_leaves_its_agents_for_services() {
     let agents = [("a", SIZE), ("b", "cpus:1;mem:3000"), ("c", "cpus:1;mem:3000")];
     let mut world = World::new(&agents);
     agents.iter().for_each(|(name, size)| world.occupy(name, size));
@@ -162,9 +162,24 @@ fn an_uneven_gang_tries_other_agents_until_room_is_kept_for_it() {
         world.pass(10);
         admitted(world, &world.demands[0])
     };
-    assert_eq!(next(&mut world), "ab");
-    assert!((0..200).any(|_| next(&mut world) == "ac"));
-    world.keep("a");
-    world.vacate("a", "cpus:1;mem:1000");
-    assert!((0..60).all(|_| next(&mut world) == "ac"));
+    assert!((0..60).all(|_| next(&mut world) == "ab"));
+    world.mark_service("b", "cpus:0.5", false);
+    world.list_agents();
+    assert_eq!(next(&mut world), "ac");
+}
+
+#[test]
+fn a_whole_agent_is_what_apps_on_every_agent_leave() {
+    let all_memory = json!({"script": "#!/bin/sh", "mem": 0, "slurm": {"memory": "all"}});
+    for job in [json!({"command": ["x"], "mem": 1, "exclusive": true}), all_memory] {
+        for on_every_agent in [true, false] {
+            let mut world = World::new(&[("a", "cpus:4;mem:4000;ports:[1-9]")]);
+            world.occupy("a", "cpus:0.1;mem:16");
+            world.mark_service("a", "cpus:0.1;mem:16", on_every_agent);
+            world.list_agents();
+            world.submit("ann", &job.to_string());
+            world.pass(10);
+            assert_eq!(world.running().len(), usize::from(on_every_agent), "{job}");
+        }
+    }
 }

@@ -232,3 +232,16 @@ fn an_archived_job_that_the_backup_lacks_is_not_requeued_with_secrets() {
     let refusal = world.ask(Command::With { ended: Box::new(ended), command: requeue }).unwrap_err();
     assert!(refusal.to_string().contains("newer than the restored backup"), "{refusal}");
 }
+
+#[test]
+fn a_new_leader_withdraws_no_demand_while_it_checks_for_a_restore() {
+    let mut world = world();
+    world.occupy("a", "cpus:4");
+    world.submit("ann", ONE);
+    restart(&mut world);
+    world.pass(2);
+    assert_eq!(world.demands.len(), 1);
+    tell_all(&mut world);
+    world.pass(1);
+    assert_eq!(world.demands[0].id, "a job like 1");
+}

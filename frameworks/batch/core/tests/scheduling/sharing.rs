@@ -53,6 +53,8 @@ fn later_jobs_leave_the_room_that_is_collected_from_other_frameworks() {
     world.vacate("b", "cpus:3");
     world.settle();
     assert_eq!([wide, small, lighter].map(|job| runs(&world, job)), [2, 0, 0]);
+    let on_kept_room = world.tasks.values().find(|task| task.agent == "b").unwrap();
+    assert_eq!(on_kept_room.info.options.demand_id.as_deref(), Some("a job like 1"));
 }
 
 #[test]

@@ -32,6 +32,8 @@ struct Agent {
     kept_for: Option<String>,
     lent_for: Option<Duration>,
     conditions: Vec<proto_types::AgentCondition>,
+    /// What services use, and what the apps on every agent use of that.
+    services: [proto_types::resources::Quantities; 2],
 }
 
 impl Agent {
@@ -48,6 +50,7 @@ impl Agent {
             kept_for: None,
             lent_for: None,
             conditions: Vec::new(),
+            services: Default::default(),
         }
     }
 
@@ -346,8 +349,15 @@ impl World {
 
     /// The framework gets the master's list of agents.
     pub(crate) fn list_agents(&mut self) {
-        let agents = self.agents.iter().map(|(name, agent)| (AgentId::new(name).unwrap(), Arc::clone(&agent.info)));
+        let listed = |agent: &Agent| batch_core::ListedAgent::new(&agent.info, &agent.services[0], &agent.services[1]);
+        let agents = self.agents.iter().map(|(name, agent)| (AgentId::new(name).unwrap(), listed(agent)));
         self.input(Input::Agents(agents.collect()));
+    }
+
+    /// Marks resources that are occupied as those of a service.
+    pub(crate) fn mark_service(&mut self, agent: &str, resources: &str, on_every_agent: bool) {
+        let sums = &mut self.agents.get_mut(agent).unwrap().services[..=usize::from(on_every_agent)];
+        sums.iter_mut().for_each(|sum| sum.add(&resources.parse().unwrap()));
     }
 
     /// The master keeps the agent's room for the first demand.
@@ -487,6 +497,7 @@ impl World {
             let mut more = OfferDetails::new(id.clone());
             more.time_limit = agent.lent_for;
             more.conditions.clone_from(&agent.conditions);
+            more.used_on_every_agent.clone_from(&agent.services[1]);
             let replacing =
                 self.demands.iter().find(|one| !one.replaces.is_empty() && one.agents.contains(name.as_str()));
             let kept_for = agent.kept_for.clone().or_else(|| replacing.map(|demand| demand.id.clone()));

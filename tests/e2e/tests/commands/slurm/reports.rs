@@ -289,3 +289,20 @@ fn users_of_the_frameworks_machine_cannot_act_for_others() {
         nobody|CANCELLED by 65534",
     );
 }
+
+#[harness::test]
+fn a_waiting_gang_shows_the_start_that_the_master_plans() {
+    check(
+        r#"sbatch -Q -w machine-1 -c 8 -t 60 --wrap 'sleep 300'
+        await R squeue -h -j 1 -o %t
+        sbatch -Q -n 20 -t 5 --wrap true
+        said() { proffer why 2 | grep -o "$1"; }
+        await 'in 60 minutes at the latest' said 'in [0-9]* minutes at the latest'
+        said 'there is room for [0-9]* of its [0-9]* tasks'
+        squeue -h --start -j 2 -o %S | grep -c '^2'
+        scancel 1
+        await '' squeue -h"#,
+        "there is room for 16 of its 20 tasks
+        1",
+    );
+}
