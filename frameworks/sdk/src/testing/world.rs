@@ -79,7 +79,8 @@ impl<S: Scheduler> World<S> {
     }
 
     /// Adds another framework, in the role `competitor`. It fills all free room with tasks of these resources, and always
-    /// demands more. Each task runs for between half of `duration` and all of it. Observations leave these tasks out.
+    /// demands more. Each task runs for between half of `duration` and all of it, without a time limit. Observations
+    /// leave these tasks out.
     #[track_caller]
     pub fn add_competitor(&mut self, resources: &str, duration: Duration) {
         let resources = parse_resources(resources);

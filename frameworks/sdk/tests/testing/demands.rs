@@ -5,8 +5,6 @@ use proffer_framework::{
 };
 use std::time::Duration;
 
-const TASK_DURATION: Duration = Duration::from_secs(10);
-
 /// Runs one task that needs a whole agent.
 struct Large {
     needed: Resources,
@@ -34,18 +32,20 @@ impl Scheduler for Large {
     fn update(&mut self, _: &mut Context<'_>, _: TaskStatus) {}
 }
 
-fn started_on_a_full_cluster(sets_demand: bool) -> Vec<String> {
+fn started_on_a_full_cluster(sets_demand: bool, task_duration: Duration) -> Vec<String> {
     let mut world = World::new();
     world.add_agent("a", "cpus:4;mem:1024");
-    world.add_competitor("cpus:1;mem:64", TASK_DURATION);
+    world.add_competitor("cpus:1;mem:64", task_duration);
     world.start(Framework::builder("large"), Large { needed: "cpus:4;mem:64".parse().unwrap(), sets_demand });
     world.new_leader();
-    world.advance(TASK_DURATION * 3);
+    world.advance(task_duration * 3);
     world.started()
 }
 
 #[test]
 fn a_large_task_starts_only_with_its_demand() {
-    assert!(started_on_a_full_cluster(false).is_empty());
-    assert_eq!(started_on_a_full_cluster(true), ["large"]);
+    for task_duration in [10, 600].map(Duration::from_secs) {
+        assert!(started_on_a_full_cluster(false, task_duration).is_empty());
+        assert_eq!(started_on_a_full_cluster(true, task_duration), ["large"]);
+    }
 }

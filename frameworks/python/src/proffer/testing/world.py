@@ -102,7 +102,8 @@ class World:
     def add_competitor(self, resources: str | Resources, duration: float) -> None:
         """Adds another framework, which fills all free room with tasks of these resources, and always demands more.
 
-        Each task runs for between half of `duration` and all of it. Observations leave these tasks out.
+        Each task runs for between half of `duration` and all of it, and has no time limit.
+        Observations leave these tasks out.
         """
         self._step("add_competitor", resources=str(resources), duration=_nanoseconds("duration", duration))
 

@@ -18,6 +18,7 @@ use std::{
 
 /// The name of the framework and of its role.
 const NAME: &str = "competitor";
+const DURATION_LABEL: &str = "proffer.competitor_ms";
 const WAITING_TASKS: usize = 1_000_000;
 const DURATION_MIN: Duration = Duration::from_secs(1);
 
@@ -122,7 +123,13 @@ impl Competitor {
         task.resources = resources;
         // The durations vary, because tasks that end together would free large pieces without any demand.
         let permille = self.launched.wrapping_mul(309) % 500;
-        task.max_completion_time = Some(self.duration - self.duration / 1000 * permille);
+        let duration = self.duration - self.duration / 1000 * permille;
+        task.labels.insert(DURATION_LABEL.to_owned(), duration.as_millis().to_string());
         Some(Arc::new(task))
     }
+}
+
+/// How long a competitor's task runs. Only its executor learns this, because most real tasks have no time limit.
+pub(super) fn duration_of(task: &TaskInfo) -> Option<Duration> {
+    task.labels.get(DURATION_LABEL)?.parse().ok().map(Duration::from_millis)
 }

@@ -72,6 +72,12 @@ impl Executor {
                 self.received.insert(plain.id.clone(), std::mem::replace(task, Arc::new(plain)));
             }
         }
+        if let ToExecutor::Launch { tasks, .. } = &mut message {
+            for TaskLaunch { task, .. } in tasks {
+                let duration = super::competitor::duration_of(task);
+                duration.into_iter().for_each(|time| Arc::make_mut(task).max_completion_time = Some(time));
+            }
+        }
         self.push(Input::FromAgent(message));
     }
 
