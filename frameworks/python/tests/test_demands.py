@@ -51,6 +51,10 @@ def test_a_replacement_gets_the_kept_place(world, keep_place, running):
     assert world.running() == running
 
 
+def test_a_task_names_its_demand():
+    assert task("large", 4, demand_id="training").to_proto().demand_id == "training"
+
+
 def test_a_short_task_uses_room_that_is_kept_for_the_competitor(world):
     world.add_agent("a", "cpus:4;mem:1024")
     queue = world.start(Queue(task("long", 3, max_completion_time=100)))

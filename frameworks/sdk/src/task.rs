@@ -38,6 +38,7 @@ pub struct TaskBuilder {
     private_ipc: Option<PrivateIpc>,
     keep_output_mib: Option<u32>,
     keep_place: Option<Duration>,
+    demand_id: Option<String>,
     limits: ResourceLimits,
     trouble: Option<InvalidTask>,
 }
@@ -62,6 +63,7 @@ pub fn task(id: impl Into<String>) -> TaskBuilder {
         private_ipc: None,
         keep_output_mib: None,
         keep_place: None,
+        demand_id: None,
         limits: ResourceLimits::default(),
         trouble: None,
     }
@@ -309,6 +311,14 @@ impl TaskBuilder {
         self
     }
 
+    /// Names the demand that the task serves. It then uses up that demand's kept room, whatever its size, and no other's.
+    /// Default: the master goes by the task's size.
+    #[must_use]
+    pub fn demand_id(mut self, id: impl Into<String>) -> Self {
+        self.demand_id = Some(id.into());
+        self
+    }
+
     /// Sets the most cpus that the task may use, at least those that it requests. Default: all idle ones.
     #[must_use]
     pub fn cpus_limit(mut self, cpus: f64) -> Self {
@@ -411,7 +421,7 @@ impl TaskBuilder {
         }
         task.limits()
             .map_err(|why| InvalidTask::Amount { name: "limits", value: format!("{} ({why})", self.limits) })?;
-        Ok(task.with_keep_place(self.keep_place))
+        Ok(task.with_keep_place(self.keep_place).with_demand_id(self.demand_id))
     }
 
     fn limit(&mut self, name: &'static str, amount: f64) -> Option<Limit> {

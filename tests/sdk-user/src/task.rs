@@ -34,7 +34,7 @@ pub fn build(time: Duration, ipc: PrivateIpc, limit: Rlimit) -> Result<TaskInfo>
         .healthy_while("true", time)
         .healthy_over_http(80, "/", time)
         .healthy_over_tcp(80, time);
-    let task = task.kill_drain(time).kill_grace(time).max_completion_time(time).keep_place(time);
+    let task = task.kill_drain(time).kill_grace(time).max_completion_time(time).keep_place(time).demand_id("web");
     let task = task.report_usage().report_output().keep_output(1).successor_of(&"first".parse()?);
     let task = task.label("a", "1").owner("ann").app_id("/web").job_id(1).data("1");
     let task = task.discovery(Discovery { name: "web".into(), ports, labels: Labels::new() });
@@ -49,6 +49,7 @@ pub fn read_and_change(task: &mut TaskInfo) -> Result {
     let _: [bool; 4] = [task.may_exceed_memory(), task.exclusive_cores(), task.reports_usage(), task.reports_output()];
     let _: (Option<Duration>, Option<&str>, Option<String>) =
         (task.keep_place(), task.successor_of(), task.unreadable(0, false));
+    let _: Option<&str> = task.demand_id();
     let _: (Option<PrivateIpc>, Option<u32>, &[Rlimit]) =
         (task.private_ipc()?, task.keep_output_mib()?, &task.command.rlimits);
     let (limits, cores): (ResourceLimits, Vec<u32>) = (task.limits()?, task.assigned_cores());

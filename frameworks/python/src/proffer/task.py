@@ -46,6 +46,7 @@ class Task:
         kill_drain: The time between a kill and SIGTERM, in which load balancers take the task out of service.
         max_completion_time: A time limit, after which the task fails.
         keep_place: After the task ends, the master keeps its room for a replacement for up to this long. At most 600.
+        demand_id: The demand that the task serves. It then uses up that demand's kept room, and no other's.
         successor_of: An earlier task of the same launch. This task waits on the agent and takes over its resources.
         exclusive_cores: Gives the task one core per CPU that no other such task gets.
         report_usage: Requests `TaskStatus.usage` in the terminal update.
@@ -86,6 +87,7 @@ class Task:
         kill_drain: float | None = None,
         max_completion_time: float | None = None,
         keep_place: float | None = None,
+        demand_id: str | None = None,
         labels: Mapping[str, str] | None = None,
         successor_of: str | None = None,
         exclusive_cores: bool = False,
@@ -113,6 +115,7 @@ class Task:
             kill_drain_ms=optional_milliseconds("kill_drain", kill_drain),
             max_completion_time_ms=optional_milliseconds("max_completion_time", max_completion_time),
             keep_place_ms=optional_milliseconds("keep_place", keep_place),
+            demand_id=demand_id or "",
             labels=text_map("labels", labels),
             data=_data(data),
             discovery=discovery.to_proto() if discovery else None,

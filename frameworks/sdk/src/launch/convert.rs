@@ -1,6 +1,9 @@
 //! Converts between the public types of a launch and those of the cores and the wire.
 
-use super::{Acceptance, Launch, TaskInfo, task_info::KEEP_PLACE};
+use super::{
+    Acceptance, Launch, TaskInfo,
+    task_info::{DEMAND_ID, KEEP_PLACE},
+};
 use proffer_proto::{convert::Invalid, v1};
 use proto_types::{old_forms, scheduling, task};
 use std::sync::Arc;
@@ -10,6 +13,7 @@ impl TaskInfo {
         let mut options = old_forms::take(&mut self.labels, &mut self.command.environment);
         options.keep_place = self.keep_place();
         self.labels.remove(KEEP_PLACE);
+        options.demand_id = self.labels.remove(DEMAND_ID);
         task::TaskInfo {
             id: self.id,
             name: self.name,
@@ -43,6 +47,7 @@ impl TaskInfo {
             discovery: task.discovery,
         }
         .with_keep_place(task.options.keep_place)
+        .with_demand_id(task.options.demand_id)
     }
 }
 
@@ -93,9 +98,11 @@ mod tests {
 
     #[test]
     fn a_kept_place_is_sent_only_as_a_field() {
-        let keeping = |seconds| crate::task("t").cpus(1).shell("true").keep_place(Duration::from_secs(seconds)).build();
+        let keeping = |seconds| {
+            crate::task("t").cpus(1).shell("true").demand_id("web").keep_place(Duration::from_secs(seconds)).build()
+        };
         let wire = v1::TaskInfo::from(&keeping(600).unwrap());
-        assert_eq!((wire.keep_place_ms, wire.labels.len()), (Some(600_000), 0));
+        assert_eq!((wire.keep_place_ms, wire.labels.len(), wire.demand_id.as_str()), (Some(600_000), 0, "web"));
         assert_eq!(TaskInfo::try_from(wire).ok(), keeping(600).ok());
         assert!(keeping(601).is_err());
     }

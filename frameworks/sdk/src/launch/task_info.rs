@@ -17,6 +17,8 @@ use std::time::Duration;
 
 /// The label that holds [`TaskInfo::keep_place`]. It exists only in this type, and is never sent.
 pub(super) const KEEP_PLACE: &str = "proffer.keep_place_ms";
+/// The same for [`TaskInfo::demand_id`].
+pub(super) const DEMAND_ID: &str = "proffer.demand_id";
 
 /// A task as its framework describes it.
 ///
@@ -75,6 +77,17 @@ impl TaskInfo {
 
     pub(crate) fn with_keep_place(mut self, time: Option<Duration>) -> Self {
         self.labels.extend(time.map(|time| (KEEP_PLACE.to_owned(), time.as_millis().to_string())));
+        self
+    }
+
+    /// The id of the demand that the task serves.
+    #[must_use]
+    pub fn demand_id(&self) -> Option<&str> {
+        self.labels.get(DEMAND_ID).map(String::as_str)
+    }
+
+    pub(crate) fn with_demand_id(mut self, id: Option<String>) -> Self {
+        self.labels.extend(id.map(|id| (DEMAND_ID.to_owned(), id)));
         self
     }
 
