@@ -35,9 +35,10 @@ impl Settings {
         (self.sharing && self.seed % 2 == 1).then_some(GUARANTEE)
     }
 
-    /// Whether the rules of sharing must hold. Faults other than failovers take room away or delay its use.
+    /// Whether the rules of sharing must hold. Other faults delay the use of room in ways that no bound covers.
     pub(crate) fn checks_sharing(&self) -> bool {
-        self.sharing && self.faults.iter().all(|kind| matches!(kind, FaultKind::Master | FaultKind::Failover))
+        use FaultKind::{Agent, Drain, Failover, Master, Reboot};
+        self.sharing && self.faults.iter().all(|kind| matches!(kind, Master | Failover | Agent | Reboot | Drain))
     }
 }
 

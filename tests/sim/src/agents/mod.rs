@@ -382,6 +382,7 @@ impl World {
 
     /// The agent process is gone; what it started lives on.
     pub(crate) fn crash_agent(&mut self, index: AgentIndex, machine_lives: bool) {
+        self.checker.sharing.agent_closed(index);
         let host = &mut self.agents[index.0 as usize];
         if host.core.take().is_none() {
             return;

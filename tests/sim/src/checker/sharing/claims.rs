@@ -46,6 +46,10 @@ impl SharingHistory {
         self.claims.retain(|claim| claim.demand.is_none());
     }
 
+    pub(super) fn drop_claims_on(&mut self, agent: AgentIndex) {
+        self.claims.retain(|claim| claim.agent != agent);
+    }
+
     pub(super) fn drop_withdrawn_claims(&mut self, framework: &FrameworkId, demands: &[Demand]) {
         let is_withdrawn = |id: &String| demands.iter().all(|demand| demand.id != *id);
         self.claims.retain(|claim| claim.framework != *framework || !claim.demand.as_ref().is_some_and(is_withdrawn));
@@ -80,8 +84,12 @@ impl Checker {
     /// The master stops a task on its own, which it may only do for a waiting service.
     fn task_reclaimed(&mut self, key: &TaskKey) {
         let services = self.sharing.demands().filter(|(_, demand)| demand.service && !demand.delayed);
-        match services.max_by_key(|(_, demand)| cpus(&demand.resources)) {
-            Some((id, demand)) => self.add_claim(key, id.clone(), Some(demand.id.clone()), cpus(&demand.resources)),
+        match services.enumerate().last() {
+            // With several, nobody but the master knows for which one the task stops.
+            Some((1.., _)) => {}
+            Some((_, (id, demand))) => {
+                self.add_claim(key, id.clone(), Some(demand.id.clone()), cpus(&demand.resources))
+            }
             None if self.sharing.is_checked => {
                 self.violate(
                     Invariant::AVictimsRoomReachesTheDemand,
@@ -102,7 +110,10 @@ impl Checker {
 
     fn add_claim(&mut self, source: &TaskKey, framework: FrameworkId, demand: Option<String>, size: u64) {
         let record = self.evidence.tasks.get(source).filter(|record| self.sharing.is_checked && record.runs());
-        let Some(agent) = record.and_then(|record| record.started) else { return };
+        let Some(agent) = record.and_then(|record| record.started).filter(|agent| !self.sharing.closed.contains(agent))
+        else {
+            return;
+        };
         let claims = &mut self.sharing.claims;
         match claims.iter_mut().find(|one| one.agent == agent && one.framework == framework && one.demand == demand) {
             Some(claim) => claim.sources.extend([source.clone()]),

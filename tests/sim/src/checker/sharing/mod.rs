@@ -11,7 +11,10 @@ use proto_types::{
     demand::{Demand, SetDemands},
     resources::Quantities,
 };
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// What frameworks wait for, and the room that is owed to them.
 #[derive(Debug, Default)]
@@ -23,6 +26,8 @@ pub struct SharingHistory {
     pub(crate) is_checked: bool,
     accounts: BTreeMap<FrameworkId, Account>,
     claims: Vec<Claim>,
+    /// The agents that are down or out of service.
+    closed: BTreeSet<AgentIndex>,
 }
 
 #[derive(Debug, Default)]
@@ -46,6 +51,16 @@ impl SharingHistory {
         (account.subscribed, account.declared.version) = (now, 0);
         // The recovery is not watched, so room that is kept after it may be other room.
         account.kept_unwanted = Duration::ZERO;
+    }
+
+    /// The room on this agent is lost, and gangs lose all theirs with it. So waits begin anew.
+    pub(crate) fn agent_closed(&mut self, agent: AgentIndex) {
+        if self.closed.insert(agent) {
+            self.drop_claims_on(agent);
+            for account in self.accounts.values_mut() {
+                (account.waits, account.kept_unused) = (BTreeMap::new(), Duration::ZERO);
+            }
+        }
     }
 
     pub(super) fn demands_set(&mut self, framework: &FrameworkId, call: &SetDemands) {

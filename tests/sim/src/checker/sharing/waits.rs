@@ -4,14 +4,15 @@ use super::{Account, cpus};
 use crate::{
     agents::AgentHost,
     checker::invariants::Invariant,
+    kernel::hosts::AgentIndex,
     schedulers::{
         FrameworkHost,
         behaviour::{Behaviour, FILLER_MILLI_CPUS},
     },
     world::World,
 };
-use master_core::config::TICK;
-use proto_types::{FrameworkId, Scalar, TaskKey, demand::Demand};
+use master_core::{config::TICK, effect::AgentState};
+use proto_types::{FrameworkId, Scalar, TaskKey, agent::AdminState, demand::Demand};
 use std::time::Duration;
 
 /// This time after a subscription does not count, because a new master collects room from the start.
@@ -27,6 +28,7 @@ impl World {
         if !self.checker.sharing.is_checked {
             return;
         }
+        self.note_closed_agents();
         for index in 0..self.frameworks.len() {
             let framework = &self.frameworks[index];
             let Some(id) = framework.id.clone().filter(|id| self.has_recovered(framework, id)) else { continue };
@@ -43,6 +45,21 @@ impl World {
         }
     }
 
+    fn note_closed_agents(&mut self) {
+        for (index, agent) in (0..).map(AgentIndex).zip(&self.agents) {
+            let view = agent.id.as_ref().filter(|_| agent.core.is_some()).and_then(|id| self.model.agents.get(id));
+            match view.is_some_and(|view| view.state == AgentState::Connected && view.duty == AdminState::Active) {
+                true => _ = self.checker.sharing.closed.remove(&index),
+                false => self.checker.sharing.agent_closed(index),
+            }
+        }
+    }
+
+    fn open_agents(&self) -> impl Iterator<Item = &AgentHost> {
+        let all = (0..).map(AgentIndex).zip(&self.agents);
+        all.filter(|(index, _)| !self.checker.sharing.closed.contains(index)).map(|(_, agent)| agent)
+    }
+
     fn has_recovered(&self, framework: &FrameworkHost, id: &FrameworkId) -> bool {
         framework.scheduler.is_some_and(|index| self.scheduler(index).subscribed)
             && self.model.frameworks.get(id).is_some_and(|view| view.connected)
@@ -52,6 +69,8 @@ impl World {
     /// The task size of the first demand, if that is feasible and within the share. The old scheduler always waits.
     fn size_owed(&self, framework: &FrameworkHost, id: &FrameworkId) -> Option<u64> {
         let used = self.agents.iter().map(|agent| self.cpus_running(agent, |key| key.framework == *id)).sum();
+        // The services alone can fill one agent.
+        self.open_agents().nth(1)?;
         let left = self.share_of(framework).saturating_sub(used);
         if framework.behaviour == Behaviour::Filling {
             return (!self.faults_over && FILLER_MILLI_CPUS <= left).then_some(FILLER_MILLI_CPUS);
@@ -67,7 +86,7 @@ impl World {
 
     /// An equal part of the cluster, or the guarantee if that is more.
     fn share_of(&self, framework: &FrameworkHost) -> u64 {
-        let total: u64 = self.agents.iter().map(|agent| cpus(&agent.info.resources.quantities())).sum();
+        let total: u64 = self.open_agents().map(|agent| cpus(&agent.info.resources.quantities())).sum();
         let guarantee = self.settings.guarantee_of_services().filter(|_| framework.behaviour == Behaviour::Marathon);
         (total / self.frameworks.len() as u64).max(guarantee.map_or(0, Scalar::milli))
     }
@@ -75,7 +94,7 @@ impl World {
     /// How many tasks of this size would fit if only the services ran.
     fn slots_beside_services(&self, size: u64) -> u64 {
         let services = |agent| self.cpus_running(agent, |key| self.checker.apps.can_serve(&key.task));
-        let rooms = self.agents.iter().map(|agent| cpus(&agent.info.resources.quantities()) - services(agent));
+        let rooms = self.open_agents().map(|agent| cpus(&agent.info.resources.quantities()) - services(agent));
         rooms.filter_map(|room| room.checked_div(size)).sum()
     }
 
