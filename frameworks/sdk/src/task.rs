@@ -1,5 +1,6 @@
 //! Describing tasks.
 
+mod amounts;
 mod container;
 
 use crate::{
@@ -7,11 +8,11 @@ use crate::{
     invalid_task::{InvalidTask, implausible_amount},
 };
 use proto_types::{
-    KillPolicy, Labels, ResourceName, Resources, Scalar, TaskId, TaskOptions, VolumeId,
+    KillPolicy, Labels, ResourceName, Resources, TaskId, TaskOptions, VolumeId,
     container::{Container, Docker},
     health::{HealthCheck, Probe},
     ipc::PrivateIpc,
-    limits::{Limit, ResourceLimits},
+    limits::ResourceLimits,
     resources::{Kind, Ranges, Resource, Value},
     successors::SUCCESSOR_OF,
     task::{Command, Directory, DirectorySource, Discovery, JOB_LABEL, OWNER_LABEL, PATH_LABEL, Uri},
@@ -422,27 +423,6 @@ impl TaskBuilder {
         task.limits()
             .map_err(|why| InvalidTask::Amount { name: "limits", value: format!("{} ({why})", self.limits) })?;
         Ok(task.with_keep_place(self.keep_place).with_demand_id(self.demand_id))
-    }
-
-    fn limit(&mut self, name: &'static str, amount: f64) -> Option<Limit> {
-        let milli = (amount * 1000.0).round();
-        if (1.0..=Scalar::MAX.milli() as f64).contains(&milli) {
-            return Some(Limit::Amount(Scalar::from_milli(milli as u64)));
-        }
-        if amount != f64::INFINITY {
-            self.trouble.get_or_insert(InvalidTask::Amount { name, value: amount.to_string() });
-        }
-        Some(Limit::Unlimited)
-    }
-
-    fn amount(mut self, name: &'static str, kind: ResourceName, amount: f64) -> Self {
-        let milli = (amount * 1000.0).round();
-        if !(0.0..=Scalar::MAX.milli() as f64).contains(&milli) {
-            self.trouble = self.trouble.or(Some(InvalidTask::Amount { name, value: amount.to_string() }));
-            return self;
-        }
-        self.resources.add_resource(Resource::scalar(kind, Scalar::from_milli(milli as u64)));
-        self
     }
 
     fn probe(self, probe: Probe, interval: Duration) -> Self {
