@@ -46,7 +46,7 @@ impl Deployment {
         let instances: Vec<&Arc<Instance>> = instances.into_iter().collect();
         let mut views = views(instances.iter().copied(), &wanted);
         if open.kind == ActionKind::RestartApplication && is_unstable {
-            views.iter_mut().for_each(|view| view.ready = false);
+            views.iter_mut().filter(|view| view.is_new).for_each(|view| view.ready = false);
         } else if open.kind == ActionKind::RestartApplication && wanted.is_every_agent() {
             // The old instance that goes first is the one whose agent has a new one.
             let replaced = crate::scheduler::replaced(instances.iter().map(|one| &***one), wanted.config_version());

@@ -94,6 +94,7 @@ fn replace_old(input: &Replace<'_>) -> Decision {
 struct Counts {
     old_active: u32,
     old_staying: u32,
+    /// Old ones that get traffic. A forced deployment can leave some that are healthy but were never ready.
     old_serving: u32,
     new_active: u32,
     new_staying: u32,
@@ -110,7 +111,7 @@ impl Counts {
         Self {
             old_active: count(false, |view| view.active),
             old_staying: count(false, InstanceView::stays),
-            old_serving: count(false, InstanceView::serves),
+            old_serving: count(false, InstanceView::took_over),
             new_active: count(true, |view| view.active),
             new_staying: count(true, InstanceView::stays),
             taken_over: taken_over.min(input.instances),
@@ -220,7 +221,7 @@ fn kill_order(selection: KillSelection, one: &InstanceView, other: &InstanceView
         KillSelection::YoungestFirst => started(other).cmp(&started(one)),
         KillSelection::OldestFirst => started(one).cmp(&started(other)),
     };
-    let key = |view: &InstanceView| (view.serves(), rank(view.condition), !view.leaving);
+    let key = |view: &InstanceView| (view.serves(), view.took_over(), rank(view.condition), !view.leaving);
     key(one).cmp(&key(other)).then(by_age).then_with(|| one.id.cmp(&other.id))
 }
 

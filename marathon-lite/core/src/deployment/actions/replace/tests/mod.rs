@@ -5,8 +5,8 @@ use std::time::Duration;
 
 mod rolling;
 
-/// Instances, one a letter: old ones that are healthy `H`, unhealthy `u`, staged `s`, being killed `k`, unreachable for
-/// good `i`; new ones that have taken over `N`, are healthy but not ready `w`, are staged `n`, are being killed `K`.
+/// Instances, one a letter: old ones that are healthy `H`, not ready `r`, unhealthy `u`, staged `s`, being killed `k`,
+/// unreachable for good `i`; new ones that have taken over `N`, are not ready `w`, are staged `n`, are being killed `K`.
 fn views(letters: &str) -> Vec<InstanceView> {
     letters.chars().enumerate().map(|(index, letter)| view(letter, index)).collect()
 }
@@ -24,7 +24,7 @@ fn view(letter: char, index: usize) -> InstanceView {
         is_latest: is_new,
         active: condition.is_active(),
         healthy: !matches!(letter, 'u' | 's' | 'n' | 'i'),
-        ready: !matches!(letter, 'w' | 'n'),
+        ready: !matches!(letter, 'r' | 'w' | 'n'),
         goal_stopped: matches!(letter, 'k' | 'K'),
         leaving: false,
         config_version: Default::default(),
@@ -132,6 +132,12 @@ fn unhealthy_ones_go_first_and_do_not_count() {
     assert_eq!(step(1.0, 1.0, 4, "HuHH"), "kill [] launch 4");
     assert_eq!(step(1.0, 1.0, 4, "HuHHNnnn"), "kill [u1] launch 0");
     assert_eq!(step(0.5, 0.0, 4, "uHsH"), "kill [] launch 0".replace("[]", "[s2]"));
+}
+
+#[test]
+fn old_ones_that_are_not_ready_go_first_and_do_not_count() {
+    assert_eq!(step(1.0, 0.25, 4, "rrHHN"), "kill [r1] launch 0");
+    assert_eq!(step(0.5, 0.0, 4, "rrHH"), "kill [r1] launch 0");
 }
 
 #[test]
