@@ -78,35 +78,39 @@ impl Master {
             right.idle_since = now;
         }
         let is_away = now.since(self.demands.lists[framework].seen) >= RETURN_WITHIN;
-        let mut groups = waiting.groups();
-        groups.retain(|group| match group[0].priority {
-            _ if group.iter().all(|id| self.demands.earmarks[id].state >= State::Returning) => false,
-            Priority::Guarantee => !self.awaits_victims(group),
-            priority => priority > Priority::Guarantee,
-        });
-        let mut waits: Vec<_> = groups.iter().map(|group| (self.wait_of(pass, group), group)).collect();
-        waits.sort_by_key(|(wait, _)| Reverse(*wait));
-        let (mut may_move, mut pause) = (true, Duration::ZERO);
-        for (present, group) in waits {
-            let comparison = Comparison { group, present, least, is_promised: right.compare_at.is_some() };
-            let is_expired = present.is_estimate
-                && group[0].priority > Priority::Guarantee
-                && now.since(right.idle_since) >= self.config.keep_room_for;
+        let has_idled = now.since(right.idle_since) >= self.config.keep_room_for;
+        let (mut may_move, mut is_paused) = (true, false);
+        for (present, group) in self.longest_waits_first(pass, waiting) {
+            let comparison = Comparison { group: &group, present, least, is_promised: right.compare_at.is_some() };
+            let is_expired = has_idled && present.is_estimate && group[0].priority > Priority::Guarantee;
             may_move = may_move && !is_expired && self.try_move(pass, framework, id, &comparison);
             if may_move {
                 (right.moved, may_move) = (now, pass.steps < steps_max);
             } else if is_expired || is_away || present.time == Duration::MAX {
                 self.remove_earmark(group[0]);
                 // Without a pause, the same room would be idle again. The search avoids old tasks by itself.
-                pause = if is_expired && present.time < Duration::MAX { self.config.keep_room_for } else { pause };
+                is_paused |= is_expired && present.time < Duration::MAX;
             }
         }
-        let Some(waiting) = self.demands.get_mut(framework, id) else { return };
         right.compare_at = Some(now + (now.since(right.since) / 8).clamp(REPEAT_EVERY, USE_WITHIN));
-        waiting.right = pause.is_zero().then_some(right);
-        if !pause.is_zero() {
-            (waiting.obstacle, waiting.retry_at) = (Some(Obstacle::LongTasks), now + pause);
+        let Some(waiting) = self.demands.get_mut(framework, id) else { return };
+        waiting.right = (!is_paused).then_some(right);
+        if is_paused {
+            (waiting.obstacle, waiting.retry_at) = (Some(Obstacle::LongTasks), now + self.config.keep_room_for);
         }
+    }
+
+    /// The groups of earmarks that may move, each with its wait.
+    fn longest_waits_first(&self, pass: &mut Pass, waiting: &PendingDemand) -> Vec<(Wait, Vec<EarmarkId>)> {
+        let may_move = |group: &Vec<EarmarkId>| match group[0].priority {
+            _ if group.iter().all(|id| self.demands.earmarks[id].state >= State::Returning) => false,
+            Priority::Guarantee => !self.awaits_victims(group),
+            priority => priority > Priority::Guarantee,
+        };
+        let groups = waiting.groups().into_iter().filter(may_move);
+        let mut waits: Vec<_> = groups.map(|group| (self.wait_of(pass, &group), group)).collect();
+        waits.sort_by_key(|(wait, _)| Reverse(*wait));
+        waits
     }
 
     /// Whether it keeps room while it waits for tasks, instead of for earlier earmarks.
