@@ -104,14 +104,15 @@ impl Master {
             return reason;
         }
         let large_enough = |agent: &&Agent| need.fits(&self.usable_on(agent, &agent.total, id, role));
-        let ever = count(here().filter(large_enough));
-        if ever > 0 {
-            let message = format!(
-                "needs {wanted} on one agent, but {}; {} would have room without other tasks and offers",
-                need.compare(&self.largest_free(id, role, &need.amounts), "free"),
-                count_of(ever)
-            );
-            return line("insufficient", message, all);
+        if here().any(|agent| large_enough(&agent)) {
+            let free = need.compare(&self.largest_free(id, role, &need.amounts), "free");
+            let is_left =
+                |agent: &&Agent| need.amounts.fits_in(&agent.total.quantities().minus(&agent.services.on_every_agent));
+            let outlook = match count(here().filter(large_enough).filter(is_left)) {
+                0 => "the apps that run on every agent leave too little for it".to_owned(),
+                agents => format!("{} would have room without other tasks and offers", count_of(agents)),
+            };
+            return line("insufficient", format!("needs {wanted} on one agent, but {free}; {outlook}"), all);
         }
         let reserved = count(here().filter(|agent| need.fits(&agent.total)));
         let of_others = match reserved {

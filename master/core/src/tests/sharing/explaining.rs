@@ -130,3 +130,15 @@ fn a_demand_is_told_the_condition_of_the_agent_that_it_needs() {
     let room = explain(&mut cluster, DemandQuery::Waiting("work".to_owned()), true).room;
     assert!(room.starts_with("host1 has a full disk"), "{room}");
 }
+
+#[test]
+fn a_task_size_that_never_fits_beside_an_app_on_every_agent_is_told_so() {
+    let mut cluster = Cluster::new(1);
+    let collector = cluster.add("collector", 1, "cpus:0.5", FOREVER);
+    (collector.is_service, collector.on_every_agent) = (true, true);
+    cluster.add("own", 0, "cpus:4", FOREVER);
+    cluster.run(2);
+    let shape = Subject::Shape { resources: "cpus:4".parse().unwrap(), role: None };
+    let why = cluster.world.explain(&cluster.workloads["own"].scheduler, shape);
+    assert!(why.contains("the apps that run on every agent leave too little for it"), "{why}");
+}
