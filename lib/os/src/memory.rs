@@ -10,6 +10,9 @@ const CGROUPS: &str = "/sys/fs/cgroup";
 /// The part of a path that only the cgroups of process tasks have.
 const OF_TASK: &str = "/proffer/launcher-";
 
+/// The kernel charges several pages at once, so a peak can stay this far below the limit that it has reached.
+const CHARGE_BYTES_MAX: u64 = 256 << 10;
+
 /// The processes of a cgroup that the kernel has killed for lack of memory.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct OomKills {
@@ -29,9 +32,16 @@ impl OomKills {
             return Self { count, limit_hits };
         }
         let count = read("memory.oom_control").and_then(|text| field(&text, "oom_kill")).unwrap_or(0);
+        if count == 0 {
+            return Self::default();
+        }
         // Version 1 has no counter `oom`. These also count the times when dropping cache was enough.
-        let files = if count == 0 { &[][..] } else { &["memory.failcnt", "memory.memsw.failcnt"][..] };
-        Self { count, limit_hits: files.iter().filter_map(|file| read(file)?.trim().parse::<u64>().ok()).sum() }
+        let number = |file: &str| read(file)?.trim().parse::<u64>().ok();
+        let failures: u64 = ["memory.failcnt", "memory.memsw.failcnt"].into_iter().filter_map(number).sum();
+        // Linux 6.18 no longer counts for the limit with swap, which is the one that a task reaches first.
+        let peak_and_limit = number("memory.max_usage_in_bytes").zip(number("memory.limit_in_bytes"));
+        let has_reached_limit = peak_and_limit.is_some_and(|(peak, limit)| peak + CHARGE_BYTES_MAX >= limit);
+        Self { count, limit_hits: failures + if has_reached_limit { count } else { 0 } }
     }
 
     #[must_use]
@@ -113,6 +123,9 @@ mod tests {
         let control = ("memory.oom_control", "oom_kill_disable 0\nunder_oom 0\noom_kill 1\n");
         assert_eq!(kills(&[control, ("memory.failcnt", "0\n"), ("memory.memsw.failcnt", "9\n")]), (1, false));
         assert_eq!(kills(&[control, ("memory.failcnt", "0\n")]), (1, true));
+        let limit = ("memory.limit_in_bytes", "67108864\n");
+        assert_eq!(kills(&[control, limit, ("memory.max_usage_in_bytes", "67108864\n")]), (1, false));
+        assert_eq!(kills(&[control, limit, ("memory.max_usage_in_bytes", "60000000\n")]), (1, true));
         assert_eq!(kills(&[]), (0, false));
     }
 }
