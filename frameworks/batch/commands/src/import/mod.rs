@@ -10,7 +10,7 @@ use crate::{
     },
 };
 use batch_core::{
-    policy::{ENTRIES_MAX, HOSTS_MAX, KILL_WAIT_SECONDS, Partition, Policy, Time},
+    policy::{ENTRIES_MAX, HOSTS_MAX, KILL_WAIT_SECONDS, Partition, PartitionState, Policy, Time},
     slurm::hostlist,
 };
 use lines::Line;
@@ -236,6 +236,11 @@ impl Conversion {
         let mut one = Partition { priority: 1, ..Partition::default() };
         for rejected in partition::set_all(&mut one, &settings) {
             match rejected {
+                Rejected::Unsupported { setting, .. } if restricts_access(&setting) => {
+                    one.state = PartitionState::Inactive;
+                    let remedy = "name who may use it in allowed_accounts, and remove its state";
+                    self.leave_out(line, &what, &format!("{setting} is not supported, so it is closed; {remedy}"));
+                }
                 Rejected::Unsupported { setting, .. } => {
                     self.leave_out(line, &what, &format!("{setting} is not supported"))
                 }
@@ -259,6 +264,14 @@ impl Conversion {
             .insert(name.clone(), one)
             .map_or(Ok(()), |_| Err(line.first.invalid("an earlier line has this name")))
     }
+}
+
+/// Whether a partition without this setting, given as `NAME=VALUE`, would be open to more users.
+fn restricts_access(setting: &str) -> bool {
+    const NAMES: [&str; 7] =
+        ["AllocNodes", "AllowGroups", "AllowQos", "DenyAccounts", "DenyQos", "ReqResv", "RootOnly"];
+    let (name, value) = setting.split_once('=').unwrap_or((setting, ""));
+    !value.is_empty() && NAMES.iter().any(|one| one.eq_ignore_ascii_case(name))
 }
 
 /// Adds settings, which replace those of the same name.
@@ -318,6 +331,20 @@ mod tests {
         assert_eq!(json!(policy), json!({"partitions": {"debug": debug}}));
         assert_eq!(left_out.iter().filter(|line| line.contains("your scripts use rack[7-8]")).count(), 1);
         assert!(convert(&[("a.conf", "NodeName=n[1-3] NodeHostname=a,b")]).unwrap_err().contains("each of the 3"));
+    }
+
+    #[test]
+    fn a_partition_whose_users_cannot_be_imported_stays_closed() {
+        let state = |setting| {
+            let text = format!("PartitionName=DEFAULT {setting}\nPartitionName=gpu Nodes=ALL State=UP");
+            json!(convert(&[("a.conf", &text)]).unwrap().policy)["partitions"]["gpu"]["state"].clone()
+        };
+        for setting in ["AllowGroups=staff", "denyaccounts=guests", "AllowQos=high", "RootOnly=YES"] {
+            assert_eq!(state(setting), "inactive", "{setting}");
+        }
+        for setting in ["AllowGroups=all", "RootOnly=NO", "LLN=YES"] {
+            assert_eq!(state(setting), json!(null), "{setting}");
+        }
     }
 
     #[test]
