@@ -114,6 +114,10 @@ impl Identity {
             names => format!("an administrator ({})", names.join(", ")),
         };
         let remedy = match self.kind {
+            // The user may come from a login node, and have no entry yet.
+            Kind::User if self.unix_user.as_deref() == Some(self.name()) => {
+                format!("{who} can grant it: proffer user change {0} --unix-user {0} --may '{permission}'", self.name())
+            }
             Kind::User => format!("{who} can grant it: proffer user change {} --may '{permission}'", self.name()),
             Kind::Service => {
                 let all = format!("{},{permission}", self.permissions);

@@ -155,6 +155,16 @@ impl Servers {
         let (mut retry, mut is_repeated, mut unsent) = (Retry::new(self.on_wait), false, NotFound::default());
         loop {
             let (outcome, retry_for) = match self.instances.find().await {
+                // The framework would refuse the credential too, if the master told where it is.
+                Err(missing) if missing.is_rejection => {
+                    let body = serde_json::json!({"message": missing.why()}).to_string().into();
+                    return Ok(Answer {
+                        status: StatusCode::UNAUTHORIZED,
+                        headers: HeaderMap::new(),
+                        body,
+                        is_repeated,
+                    });
+                }
                 Err(missing) => {
                     // An instance that was there a moment ago has died.
                     unsent.failures.clear();

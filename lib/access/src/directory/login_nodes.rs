@@ -79,7 +79,7 @@ impl Directory {
         if let Some(account) = self.accounts.get(name) {
             return Ok(self.identity(Kind::User, name, account));
         }
-        let node = self.login_nodes(now_ms).min_by_key(|node| node.account.permissions.iter().count());
+        let node = self.strictest_login_node(now_ms);
         self.identify_unix_user(node.ok_or_else(|| Refusal::Unauthenticated(format!("there is no user {name}")))?, name)
     }
 
@@ -92,6 +92,10 @@ impl Directory {
             identity.permissions = granted.cloned().collect();
         }
         Ok(identity)
+    }
+
+    pub(super) fn strictest_login_node(&self, now_ms: u64) -> Option<&StoredToken> {
+        self.login_nodes(now_ms).min_by_key(|node| node.account.permissions.iter().count())
     }
 
     fn login_nodes(&self, now_ms: u64) -> impl Iterator<Item = &StoredToken> {

@@ -315,6 +315,11 @@ fn a_login_node_vouches_for_unix_users_but_not_for_root_or_namesakes() {
     let (ann, linked) = (world.user("ann"), AccountChange { unix_user: Some("op".to_owned()), ..granting("") });
     world.run(|directory| directory.change_user(&ann, "op", &linked)).unwrap();
     assert!(identify(&world, "op").unwrap().may(&Permission::Operate));
+    assert!(joe.lacks(&"docker").0.ends_with("proffer user change joe --unix-user joe --may 'docker'"));
+    assert!(world.0.change_user(&ann, "joe", &granting("docker")).is_err(), "a mistyped name gets no entry");
+    let granted = AccountChange { unix_user: Some("joe".to_owned()), ..granting("docker") };
+    world.run(|directory| directory.change_user(&ann, "joe", &granted)).unwrap();
+    assert!([Permission::Jobs, Permission::Docker].iter().all(|one| identify(&world, "joe").unwrap().may(one)));
     world.create("ann", new_token(Kind::User, "op", "own")).unwrap();
     assert!(world.0.login_node("own", NOW).is_err(), "a user's token signs nothing");
     world.run(|directory| directory.withdraw(&ann, "node")).unwrap();

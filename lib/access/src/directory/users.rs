@@ -83,11 +83,19 @@ impl Directory {
         Ok(separated.into_iter().chain(closed).chain([Change::Account(name.to_owned(), Some(account))]).collect())
     }
 
-    /// Changes a user.
+    /// Changes a user. A change that links an unlisted name to its own Unix user starts from what login nodes grant.
     ///
     /// # Errors
     /// There is no such user, the caller lacks one of their permissions, or no administrator would be left.
     pub fn change_user(&self, caller: &Identity, name: &str, change: &AccountChange) -> Result<Vec<Change>, Refusal> {
+        let is_unlisted = !self.accounts.contains_key(name) && change.unix_user.as_deref() == Some(name);
+        if let Some(node) = self.strictest_login_node(0).filter(|_| is_unlisted && !self.is_name_retired(name)) {
+            let Account { permissions, limits, .. } = change.applied_to(&node.account)?;
+            let Limits { calls, frameworks, streams, bytes } = limits;
+            let [calls, frameworks, streams, bytes] = [calls, frameworks, streams, bytes].map(Some);
+            let whole = AccountChange { granted: permissions, calls, frameworks, streams, bytes, ..change.clone() };
+            return self.add_user(caller, name, &whole);
+        }
         let old = self.managed(caller, name)?;
         let account = change.applied_to(old)?;
         require_manager(caller, &account)?;

@@ -235,6 +235,16 @@ impl Instances {
             Err(missing) => missing,
         };
         let is_meant = listing.name.is_some() || self.wanted.given.is_empty();
+        if let Ok(leader) = &leader
+            && is_meant
+            && let Ok(Some(why)) = timeout(CHECK_INTERVAL, Box::pin(leader.refusal())).await
+        {
+            return Err(NotFound {
+                failures: vec![(leader.address.clone(), why)],
+                is_rejection: true,
+                ..NotFound::default()
+            });
+        }
         missing.retry_for = match &leader {
             Ok(_) if listing.name.is_some() || is_meant && is_incomplete => FAILOVER_TIME,
             Err(masters) if listing.name.is_some() => masters.retry_for.max(RESTART_TIME),

@@ -58,6 +58,17 @@ pub(super) async fn probe(address: &str, credential: Option<Credential>) -> Repl
     }
 }
 
+impl Leader {
+    /// Why it does not accept this client's credential, if that has kept it from listing anything.
+    pub(super) async fn refusal(&self) -> Option<String> {
+        if !self.reported.masters.is_empty() {
+            return None;
+        }
+        let status = ask(&self.channel).await.err()?;
+        (status.code() == Code::Unauthenticated).then(|| status.message().to_owned())
+    }
+}
+
 async fn ask(channel: &Channel) -> Result<ClusterAddresses, Status> {
     // An HTTP error only shows when the first message is read.
     match async { discover(channel, false).await?.message().await }.await {

@@ -160,6 +160,9 @@ impl Submission {
     async fn request(&self, client: &BatchClient, user: Option<String>) -> Result<(String, Value), Refusal> {
         let (user, body) = match client.caller_identity().await? {
             CallerIdentity::Known { owner, unix_user } => {
+                if let Some(note) = self.other_user_note(&owner, unix_user.as_deref()) {
+                    eprintln!("proffer: {note}");
+                }
                 (user.or(Some(owner)), serde_json::to_value(self.mapped_to(unix_user)))
             }
             // The framework knows the owner of the job that submits.
@@ -183,6 +186,18 @@ impl Submission {
         let unshared = directory.and_then(|directory| files::warning(Path::new(directory), &hosts));
         self.print_notes(command, unchecked.into_iter().chain(too_old).chain(warning).chain(unshared));
         Ok(id)
+    }
+
+    /// A job of Slurm's commands writes into the submitter's directories, where another Unix id locks the submitter out.
+    fn other_user_note(&self, owner: &str, unix_user: Option<&str>) -> Option<String> {
+        let has_own_id = unix_user == Some(access::OWNER) && !self.options.has(OptionName::RunAs);
+        let is_affected = has_own_id && self.spec.slurm.is_some() && !Uid::current().is_root();
+        (is_affected && !self.options.has(OptionName::Quiet) && whoami().as_deref() == Some(owner)).then(|| {
+            format!(
+                "the job does not run as your Unix user {owner}, so you may be unable to use its files. If the agents \
+                 have your account, ask an operator for `proffer user change {owner} --unix-user {owner}`"
+            )
+        })
     }
 
     /// The job of a submitter whom a secured cluster maps to this Unix user.
