@@ -37,8 +37,9 @@ class Cluster:
     """Finds a cluster's leading master, and connects to it. Threads may share one object.
 
     master: addresses of masters as host:port. One is enough. Default: PROFFER_MASTER, the latest login, the masters of
-        the task that runs this program, or 127.0.0.1:5050.
-    token: a token, or "none". Default: PROFFER_TOKEN, PROFFER_TOKEN_FILE, a login, or the task's token.
+        the task that runs this program, those of the login node, or 127.0.0.1:5050.
+    token: a token, or "none". Default: PROFFER_TOKEN, PROFFER_TOKEN_FILE, a login, the task's token, or a token from
+        the login node.
     ca: a file or text with PEM certificates, to verify servers by host name. Default: the CA that the token names.
     """
 
@@ -255,6 +256,8 @@ def _find_masters(
         *((login.master, "your login") for login in credentials.logins),
         (os.environ.get("PROFFER_TASK_MASTERS"), "PROFFER_TASK_MASTERS"),
     ]
+    if not any(given for given, _ in sources):
+        sources += [(login.master, "the login node") for login in credentials.of_login_node()]
     given, origin = next(((given, origin) for given, origin in sources if given), (_DEFAULT_MASTER, "the default"))
     if isinstance(given, str) and given.startswith("zk://"):
         # The command stores the masters under this name, which has no password.

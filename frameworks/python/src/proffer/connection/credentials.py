@@ -1,7 +1,9 @@
 """Tokens, and where a program finds them. The order is that of the `proffer` command."""
 
+import contextlib
 import os
 import re
+import socket
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -15,6 +17,10 @@ _SETTING = re.compile(r"""^[ \t]*(\w+)[ \t]*=[ \t]*(["'])(.*?)\2[ \t]*(?:#.*)?\r
 _UNSECURED = "0" * 32
 _TOKEN_BYTES_MAX = 8192
 _LOGINS_MAX = 16
+
+_LOGIN_NODE_SOCKET = "/run/proffer-login-node/socket"
+_LOGIN_NODE_TIMEOUT = 5
+_LOGIN_BYTES_MAX = 64 << 10
 
 
 @dataclass(frozen=True)
@@ -32,7 +38,7 @@ class Token:
         if not text.startswith("proffer."):
             raise ConfigurationError(f'{origin}: this is not a Proffer token; tokens begin with "proffer."')
         match = _TOKEN.fullmatch(text)
-        if not match or (match[1] != "task" and len(match[3]) != 48):
+        if not match or (match[1] not in ("task", "user") and len(match[3]) != 48):
             raise ConfigurationError(f"{origin}: the token is cut off or damaged; copy all of it again")
         return cls(text, tuple(match[2].split("_")), origin)
 
@@ -81,6 +87,16 @@ def read_logins() -> list[Login]:
     return [login for _, login in sorted(logins, key=lambda pair: -pair[0])[:_LOGINS_MAX]]
 
 
+def _ask_login_node() -> Login | None:
+    """The login of this program's Unix user. None: this is no login node, or it does not accept the user."""
+    with contextlib.suppress(OSError, ValueError), socket.socket(socket.AF_UNIX) as node:
+        node.settimeout(_LOGIN_NODE_TIMEOUT)
+        node.connect(os.environ.get("PROFFER_LOGIN_NODE_SOCKET") or _LOGIN_NODE_SOCKET)
+        with node.makefile(encoding="utf-8") as answer:
+            return parse_login(answer.read(_LOGIN_BYTES_MAX))
+    return None
+
+
 class Credentials:
     """The tokens of this program."""
 
@@ -90,6 +106,20 @@ class Credentials:
         self.logins = read_logins()
         self._named = [] if text is None or text.strip().lower() == "none" else [Token.parse(text, origin)]
         self._of_task = _token_of_task()
+        self._of_login_node: list[Login] = []
+        self._replaced: set[Token] = set()
+
+    def of_login_node(self) -> list[Login]:
+        """Asks each time, because its tokens expire. The last one outlasts an outage of the node's user directory."""
+        if login := _ask_login_node():
+            self._replaced.update(one.token for one in self._of_login_node)
+            self._of_login_node = [login]
+        return self._of_login_node
+
+    def renewed(self, token: Token) -> Token:
+        """The login node's present token in the place of an earlier one."""
+        is_of_node = token in self._replaced or any(token == one.token for one in self._of_login_node)
+        return self._of_login_node[0].token if is_of_node else token
 
     def for_address(self, address: str) -> tuple[list[Token], bool]:
         """The tokens to try, and whether the server may be used without TLS and without a token instead.
@@ -100,6 +130,7 @@ class Credentials:
             return self._named, all(token.is_optional for token in self._named)
         is_local = is_loopback(address)
         tokens = [login.token for login in self.logins if is_local or not login.is_local] + self._of_task
+        tokens += [login.token for login in self.of_login_node() if is_local or not login.is_local]
         return tokens, is_local or all(token.is_optional for token in tokens)
 
     def for_masters(self, masters: list[str]) -> Token | None:
@@ -108,6 +139,7 @@ class Credentials:
             return next(iter(self._named), None)
         owners = [(login.token, login.master) for login in self.logins]
         owners += [(token, os.environ.get("PROFFER_TASK_MASTERS", "")) for token in self._of_task]
+        owners += [(login.token, login.master) for login in self._of_login_node]
         return next((token for token, own in owners if any(one.strip() in masters for one in own.split(","))), None)
 
 

@@ -60,7 +60,7 @@ class Verifier:
         """Verifies that the server has one of these roles. None: talk to it without TLS, and send no token."""
         tokens, may_be_plain = self._credentials.for_address(address)
         if self._kept and roles == MASTER:
-            tokens, may_be_plain = [self._kept], False
+            tokens, may_be_plain = [self._credentials.renewed(self._kept)], False
         if self._ca is not None:
             return self._connect_by_ca(address, roles, protocols, tokens, self._ca)
         if not tokens:
