@@ -20,7 +20,7 @@ packages=(
     gcc libc6-dev openmpi-bin libopenmpi-dev
     dnsmasq-base docker-registry
 )
-python_packages=(cloudpickle flit_core grpcio pathspec protobuf cryptography distributed pandas pyarrow scikit-learn)
+python_packages=(cloudpickle flit_core grpcio pathspec protobuf uv cryptography distributed pandas pyarrow scikit-learn)
 
 install_debian() {
     local mirror

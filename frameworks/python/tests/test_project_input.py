@@ -1,4 +1,4 @@
-"""What is sent of a folder, and how requirements are read."""
+"""What is sent of a folder."""
 
 import io
 import os
@@ -16,7 +16,7 @@ def sent(root):
 
 
 @pytest.mark.parametrize("encode", [str.encode, lambda text: text.replace("\n", "\r\n").encode("utf-8-sig")])
-def test_ignored_files_and_environments_stay_behind(tmp_path, encode):
+def test_ignored_files_and_environments_stay_behind(tmp_path, encode, caplog):
     ignored = ["a.log", "build/x", "deep/local.txt", "env/pyvenv.cfg", "__pycache__/m.pyc", "private/key", "top.tmp"]
     rules = {".gitignore": "*.log\n\nbuild/\n*.csv\n", "deep/.gitignore": "/local.txt\n!keep.log\n"}
     rules[".profferignore"] = "private\n!*.csv\n"
@@ -24,6 +24,7 @@ def test_ignored_files_and_environments_stay_behind(tmp_path, encode):
     write_files(tmp_path, {".git/HEAD": "", ".gitignore": "*.tmp"})
     root = write_files(tmp_path / "part", dict.fromkeys(ignored + kept, "") | {k: encode(v) for k, v in rules.items()})
     assert set(sent(root)) == {"deep", *rules, *kept}
+    assert ".gitignore lists them: a.log, build, top.tmp, deep/local.txt. To send" in caplog.text
 
 
 def test_the_archive_depends_only_on_the_content(tmp_path):
@@ -53,31 +54,3 @@ def test_links_cannot_lead_outside(tmp_path, target):
         (root / "inner").symlink_to("..")
     with pytest.raises(ValueError, match="the link deep/link leads outside"):
         Project(root, None)
-
-
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
-def test_included_files_and_the_own_project_are_expanded(tmp_path, encoding):
-    main = "# tools\r\n\r\n-r more/base.txt\r\nnumpy==2 \\\r\n  --hash=sha256:0  # why\r\n-e .[fast]\r\n"
-    own = '[project]\ndependencies = ["six"]\n[project.optional-dependencies]\nfast = ["numba"]\n'
-    files = {"more/base.txt": "-c pins.txt\nclick", "more/pins.txt": "click<9", "pyproject.toml": own}
-    write_files(tmp_path, files | {"Requirements.TXT": main.encode(encoding)})
-    lines, constraints = Project(tmp_path, "Requirements.TXT").requirements
-    assert [" ".join(line.split()) for line in lines] == ["click", "numpy==2 --hash=sha256:0", "six", "numba"]
-    assert constraints == ["click<9"]
-
-
-@pytest.mark.parametrize(
-    ("requirements", "message"),
-    [
-        ("missing.txt", "cannot read .*missing.txt"),
-        ("loop.txt", "includes itself"),
-        ("uv.lock", "not in pip's format"),
-        (["./wheels/a.whl"], "agents do not have the path"),
-        ("pyproject.toml", "does not list its dependencies"),
-        ([1], "expected a file's path or a list of strings"),
-    ],
-)
-def test_invalid_requirements_are_named(tmp_path, requirements, message):
-    write_files(tmp_path, {"loop.txt": "-r loop.txt", "uv.lock": "version = 1", "pyproject.toml": ""})
-    with pytest.raises((ValueError, TypeError), match=message):
-        Project(tmp_path, requirements)

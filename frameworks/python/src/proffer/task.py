@@ -243,7 +243,7 @@ class ExecutorInfo:
         if project is not None or requirements is not None:
             from proffer.project.executor import with_project
 
-            command, variables = with_project(command, project, requirements)
+            command, variables = with_project(command, project, requirements, text_map("env", env))
             env = text_map("env", env) | variables
         self._resources = _total(Resources(cpus=cpus, mem=mem), resources)
         self._info = types_pb2.ExecutorInfo(

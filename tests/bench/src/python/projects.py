@@ -28,9 +28,9 @@ def pool_start(**settings: Any) -> float:
 
 
 def second_pool() -> dict[str, float]:
-    # An environment that exists costs the same, whatever it contains.
-    pool_start(requirements=[])
-    return {"plain_pool": pool_start(), "second_pool": pool_start(requirements=[])}
+    # Each pool resolves the requirements again, so they must name a package.
+    pool_start(requirements=["toolz"])
+    return {"plain_pool": pool_start(), "second_pool": pool_start(requirements=["toolz"])}
 
 
 def part(number: int, prefix: str) -> Any:

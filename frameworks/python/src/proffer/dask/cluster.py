@@ -83,7 +83,8 @@ class Cluster(DaskCluster):  # type: ignore[misc]
         loop: Any = None,
     ) -> None:
         self._first_workers = whole_number("workers", workers, 0)
-        own = Project(project, requirements, adds=[f"{one.__name__}=={one.__version__}" for one in (dask, distributed)])
+        same_dask = [f"{one.__name__}=={one.__version__}" for one in (dask, distributed)]
+        own = Project(project, requirements, env=text_map("env", env), further=same_dask)
         self._cluster = connection.Cluster(master, token, ca)
         leader = self._cluster.leader()
         is_secured = leader.target.roots is not None

@@ -78,7 +78,8 @@ class Pool(Executor):
         image: A Docker image for the workers. It needs the same minor version of Python.
         env: Further environment variables of the workers.
         project: A folder, such as ".". Each worker runs in its own copy, and can import its modules.
-        requirements: A list of packages, a requirements file or a pyproject.toml. Each agent installs them once.
+        requirements: A list of packages, a requirements file or a pyproject.toml. Each agent installs them once, in
+            the versions that this program has.
         compare_packages: Without `requirements`, a worker takes no calls that need a package that it lacks, or has
             in another version.
         modules: Workers get the source of the imported modules that are not installed. Name further modules or
@@ -141,6 +142,7 @@ class Pool(Executor):
             _check_callable("initializer", initializer)
         self._options = CallOptions(check.call_timeout(timeout), check.whole_number("retries", retries, 0))
         min_workers, self._max_workers = check.worker_range(workers)
+        env = text_map("env", env)
         settings = check.Settings(
             min_workers=min_workers,
             max_workers=self._max_workers,
@@ -152,10 +154,10 @@ class Pool(Executor):
             name=check.optional_text("name", name) or _default_name(),
             python=check.optional_text("python", python),
             image=check.optional_text("image", image),
-            env=text_map("env", env),
+            env=env,
             named_modules=check.named_modules(modules),
             ships_imported_modules=modules is not False,
-            project=None if project is None and requirements is None else Project(project, requirements),
+            project=None if project is None and requirements is None else Project(project, requirements, env=env),
             compares_packages=compare_packages and requirements is None,
             initializer=pickle_value((initializer, tuple(initargs)), lambda: "the initializer or its arguments"),
             max_calls_per_worker=check.optional_count("max_calls_per_worker", max_calls_per_worker),

@@ -7,6 +7,7 @@ import functools
 import json
 import lzma
 import os
+from collections.abc import Mapping
 from pathlib import Path
 
 from proffer.project import folder
@@ -21,13 +22,13 @@ _PACKAGE_NEEDS = ("cloudpickle", "grpcio", "protobuf")
 
 
 def with_project(
-    command: CommandLine, path: str | os.PathLike[str] | None, requirements: Source | None
+    command: CommandLine, path: str | os.PathLike[str] | None, requirements: Source | None, env: Mapping[str, str]
 ) -> tuple[list[str], dict[str, str]]:
     """Returns the command that prepares the project and then runs `command`, and its variables."""
     given = command_to_proto(command)
     if not given.value.strip():
         raise ValueError("command: missing; an executor needs a command")
-    project = Project(path, requirements, adds=_PACKAGE_NEEDS)
+    project = Project(path, requirements, env=env, further=_PACKAGE_NEEDS, package_bytes_max=ARCHIVE_BYTES_MAX // 2)
     archive = project.archive or b""
     if project.root and len(archive) > ARCHIVE_BYTES_MAX:
         limit = f"an executor's project may have {ARCHIVE_BYTES_MAX >> 10} KiB. Fetch large files with `uris`"

@@ -6,8 +6,10 @@ Any Python 3 must be able to compile this file. Its arguments are one of:
     receive DIGEST SIZE     stores a project from standard input, unless the cache has it
 
 The description in the variables has these fields:
-    digest, directory, paths    the project, its working directory, and its directories of modules
-    requirements                two lists of lines: requirements and constraints
+    digest                      the archive, with the project's folder and its local packages
+    directory, paths            with a folder: its working directory, and its directories of modules
+    requirements                the fields of `Requirements` in requirements.py
+    metadata                    the files that describe the project's own package
     version, image              the client's Python, and the task's image
     archive, package            for executors: the project itself, and the source of the package `proffer`
 """
@@ -23,9 +25,13 @@ import stat
 import sys
 import time
 import zlib
+from collections.abc import Callable, Mapping
+from typing import Any
 
 VARIABLE = "PROFFER_PROJECT_"
 CACHE_LINK = ".cache-of-user"
+PACKAGES = ".proffer-packages/"
+PYPI = "https://pypi.org/simple"
 
 WRONG_VERSION = 78
 INSTALLATION_FAILED = 79
@@ -74,47 +80,47 @@ def receive(digest: str, size: str) -> None:
             os.remove(old)
 
 
-def open_project(digest: str) -> "io.BufferedReader":
+def open_archive(description: "dict[str, Any]") -> "io.BufferedIOBase":
     """The client sends the archive once it sees that this task runs."""
-    path = os.path.join(cache_directory("projects"), digest + ".zip")
+    if description.get("archive"):
+        return io.BytesIO(base64.b64decode(description["archive"]))
+    path = os.path.join(cache_directory("projects"), description["digest"] + ".zip")
     while True:
         with contextlib.suppress(FileNotFoundError):
             return open(path, "rb")
         time.sleep(0.01)
 
 
-def unpack(source: "io.BufferedIOBase", directory: str) -> None:
+def unpack(source: "io.BufferedIOBase", directory: str, is_wanted: "Callable[[str], bool]") -> None:
     import shutil
     import zipfile
 
     os.makedirs(directory, exist_ok=True)
     with source, zipfile.ZipFile(source) as archive:
-        for entry in archive.infolist():
+        for entry in (one for one in archive.infolist() if is_wanted(one.filename)):
             path, mode = os.path.join(directory, entry.filename), entry.external_attr >> 16
-            if stat.S_ISDIR(mode):
-                os.mkdir(path)
-            elif stat.S_ISLNK(mode):
+            os.makedirs(path if stat.S_ISDIR(mode) else os.path.dirname(path), exist_ok=True)
+            if stat.S_ISLNK(mode):
                 os.symlink(os.fsdecode(archive.read(entry)), path)
-            else:
+            elif not stat.S_ISDIR(mode):
                 with archive.open(entry) as content, open(path, "wb") as file:
                     shutil.copyfileobj(content, file)
                 os.chmod(path, 0o755 if mode & stat.S_IXUSR else 0o644)
 
 
-def unpack_package(text: str, directory: str) -> None:
-    import lzma
-
-    for name, source in json.loads(lzma.decompress(base64.b64decode(text))).items():
+def write_files(files: "Mapping[str, str]", directory: str) -> None:
+    for name, text in files.items():
         os.makedirs(os.path.dirname(os.path.join(directory, name)), exist_ok=True)
         with open(os.path.join(directory, name), "w", encoding="utf-8") as file:
-            file.write(source)
+            file.write(text)
 
 
-def environment_for(requirements: "list[list[str]]", image: "str | None") -> str:
+def environment_for(description: "dict[str, Any]") -> str:
     """Returns the directory of a complete environment. Only one task builds it, and the others wait."""
     began, directory = time.time(), cache_directory("environments")
     settings = sorted(item for item in os.environ.items() if item[0].startswith(("PIP_", "UV_")))
-    key = json.dumps([requirements, image, settings, directory, sys.base_prefix, sys.version])
+    wanted = [description["requirements"], description.get("image")]
+    key = json.dumps([wanted, settings, directory, sys.base_prefix, sys.version])
     path = os.path.join(directory, hashlib.sha256(key.encode()).hexdigest()[:32])
     # The project's program inherits this lock, which keeps the environment from being removed.
     os.set_inheritable(lock(path + ".used", fcntl.LOCK_SH), True)
@@ -122,7 +128,7 @@ def environment_for(requirements: "list[list[str]]", image: "str | None") -> str
     building = lock(path + ".building", fcntl.LOCK_EX)
     if not os.path.exists(path + ".complete"):
         has_just_failed = os.path.exists(path + ".failed") and os.path.getmtime(path + ".failed") >= began
-        if has_just_failed or not build(path, requirements):
+        if has_just_failed or not build(path, description):
             with open(path + ".failed", errors="replace") as log:
                 sys.stderr.write(log.read())
             sys.exit(INSTALLATION_FAILED)
@@ -131,28 +137,48 @@ def environment_for(requirements: "list[list[str]]", image: "str | None") -> str
     return path
 
 
-def build(path: str, requirements: "list[list[str]]") -> bool:
+def build(path: str, description: "dict[str, Any]") -> bool:
     import shutil
-    import subprocess
     import venv
 
     shutil.rmtree(path, ignore_errors=True)
     venv.create(path, symlinks=True)
-    files = [os.path.join(path, name) for name in ("requirements.txt", "constraints.txt")]
-    for index, name in enumerate(files):
-        with open(name, "w", encoding="utf-8") as file:
-            file.write("\n".join(requirements[index]))
-    variables = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
+    requirements = description["requirements"]
+    steps = requirements["steps"]
+    if PACKAGES in json.dumps(steps):
+        unpack(open_archive(description), path, lambda name: name.startswith(PACKAGES))
     with open(path + ".log", "w") as log:
-        for command in installer(os.path.join(path, "bin", "python"), ["-r", files[0], "-c", files[1]]):
-            if code := subprocess.call(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=variables):
-                log.write("The installer was killed. It may need more memory\n" if code < 0 else "")
-                break
-    if code:
-        shutil.rmtree(path, ignore_errors=True)
+        is_built = all(install(path, lines, index, requirements, log) for lines, index in steps)
+    shutil.rmtree(os.path.join(path, PACKAGES) if is_built else path, ignore_errors=True)
     os.utime(path + ".log")
-    os.replace(path + ".log", path + (".failed" if code else ".complete"))
-    return not code
+    os.replace(path + ".log", path + (".complete" if is_built else ".failed"))
+    return is_built
+
+
+def install(
+    path: str, lines: "list[str]", index: "str | None", requirements: "dict[str, Any]", log: "io.TextIOWrapper"
+) -> bool:
+    import subprocess
+
+    write_files({"requirements.txt": "\n".join(lines), "constraints.txt": "\n".join(requirements["constraints"])}, path)
+    arguments = [
+        "-r",
+        "requirements.txt",
+        *(["--no-deps"] if requirements["is_resolved"] else ["-c", "constraints.txt"]),
+    ]
+    variables = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
+    # Arguments would show the index's password to everybody.
+    if index and requirements["is_resolved"]:
+        # Other indexes may have another package of the same name. uv only asks them for what this one lacks.
+        variables.update(PIP_INDEX_URL=index, PIP_EXTRA_INDEX_URL=index, PIP_NO_INDEX="0", UV_INDEX=index)
+    elif index:
+        variables.update(PIP_INDEX_URL=index, UV_DEFAULT_INDEX=index)
+    variables.update(write_uv_settings(pip_settings(os.environ), variables, path))
+    for command in installer(os.path.join(path, "bin", "python"), arguments):
+        if code := subprocess.call(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=variables, cwd=path):
+            log.write("The installer was killed. It may need more memory\n" if code < 0 else "")
+            return False
+    return True
 
 
 def installer(python: str, arguments: "list[str]") -> "list[list[str]]":
@@ -169,6 +195,47 @@ def installer(python: str, arguments: "list[str]") -> "list[list[str]]":
         if int(importlib.metadata.version("pip").partition(".")[0]) >= 23:
             return [[sys.executable, "-m", "pip", "--python", python, *install]]
     return [[python, "-m", "ensurepip"], [python, "-m", "pip", *install]]
+
+
+def pip_settings(variables: "Mapping[str, str]") -> "dict[str, str]":
+    """The settings of `pip install`, from pip's files and variables."""
+    import configparser
+
+    home, named = variables.get("HOME", "/nonexistent"), variables.get("PIP_CONFIG_FILE", "")
+    own = [home + "/.pip", home + "/Library/Application Support/pip"]
+    own.append(os.path.join(variables.get("XDG_CONFIG_HOME") or home + "/.config", "pip"))
+    files = [os.path.join(directory, "pip.conf") for directory in ["/etc/xdg/pip", "/etc", *own, sys.prefix]]
+    parser = configparser.RawConfigParser(strict=False)
+    with contextlib.suppress(configparser.Error, UnicodeError):
+        parser.read([] if named == os.devnull else [*files, named], "utf-8-sig")
+    found = [item for name in ("global", "install") if parser.has_section(name) for item in parser.items(name)]
+    found += [(name[4:], value) for name, value in variables.items() if name.startswith("PIP_")]
+    return {name.lower().replace("_", "-"): value for name, value in found if value}
+
+
+def write_uv_settings(pip: "Mapping[str, str]", variables: "Mapping[str, str]", directory: str) -> "dict[str, str]":
+    """Adds pip's sources to uv's system settings, which all its other settings override. Returns uv's variables."""
+    own = []
+    for place in reversed([*(variables.get("XDG_CONFIG_DIRS") or "/etc/xdg").split(":"), "/etc"]):
+        with contextlib.suppress(OSError), open(place + "/uv/uv.toml", encoding="utf-8") as file:
+            own = [line for line in file.read().splitlines() if not line.lstrip().startswith("#")]
+    indexes = [*pip.get("extra-index-url", "").split(), pip.get("index-url", PYPI)]
+    # uv takes a package from the first index that has it, and anybody can put one on PyPI.
+    indexes.sort(key=lambda url: url.rstrip("/") == PYPI)
+    links = [one for one in pip.get("find-links", "").split() if "://" in one or os.path.exists(one)]
+    settings = {
+        "index-url": indexes[-1],
+        "extra-index-url": indexes[:-1],
+        "no-index": pip.get("no-index", "").lower() in ("1", "true", "yes", "on"),
+        "find-links": [one if "://" in one else os.path.abspath(one) for one in links],
+        "allow-insecure-host": pip.get("trusted-host", "").split(),
+    }
+    taken = " ".join(line.partition("=")[0] for line in own)
+    free = [name for name in settings if name not in taken and not ("index" in name and "index" in taken)]
+    lines = [name + " = " + json.dumps(settings[name]) for name in free if settings[name] and settings[name] != PYPI]
+    write_files({"uv/uv.toml": "\n".join([*lines, *own])}, directory)
+    certificates = variables.get("SSL_CERT_FILE") or pip.get("cert")
+    return {"XDG_CONFIG_DIRS": directory, **({"SSL_CERT_FILE": certificates} if certificates else {})}
 
 
 def remove_unused_environments(directory: str) -> None:
@@ -199,19 +266,21 @@ def run(action: str, arguments: "list[str]") -> None:
         sys.exit(WRONG_VERSION)
     project, package = (os.path.join(os.environ["PROFFER_SANDBOX"], name) for name in ("project", ".package"))
     paths = [os.environ.get("PYTHONPATH")]
-    if description["digest"]:
-        inline = description.get("archive")
-        unpack(io.BytesIO(base64.b64decode(inline)) if inline else open_project(description["digest"]), project)
+    if description["directory"]:
+        unpack(open_archive(description), project, lambda name: not name.startswith(PACKAGES))
         inside = (os.path.normpath(os.path.join(project, path)) for path in description["paths"])
         paths[:0] = [path for path in inside if os.path.isdir(path)]
+    write_files(description["metadata"], package)
     if "package" in description:
-        unpack_package(description["package"], package)
-        paths.append(package)
+        import lzma
+
+        write_files(json.loads(lzma.decompress(base64.b64decode(description["package"]))), package)
+    paths.append(package if os.path.isdir(package) else None)
     if description["requirements"]:
-        environment = environment_for(description["requirements"], description.get("image"))
+        environment = environment_for(description)
         python = environment + "/bin/python"
         os.environ["VIRTUAL_ENV"] = environment
-    if description["digest"]:
+    if description["directory"]:
         os.chdir(os.path.join(project, description["directory"]))
     os.environ["PATH"] = os.pathsep.join([os.path.dirname(python), os.environ.get("PATH", os.defpath)])
     os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, paths))

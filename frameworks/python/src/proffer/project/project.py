@@ -6,20 +6,24 @@ import base64
 import functools
 import hashlib
 import json
+import logging
 import os
 import sys
 import zlib
-from collections.abc import Iterable
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from proffer.project import folder
+from proffer.project import folder, installed
 from proffer.project.prepare import CACHE_LINK, VARIABLE
-from proffer.project.requirements import Source, read_requirements
+from proffer.project.requirements import RequirementsInput, Source
+from proffer.project.resolve import resolve
 from proffer.task_settings import Directory
 
 CACHE = Directory(CACHE_LINK, source="proffer-cache")
 """A task with a project needs this directory."""
+
+_log = logging.getLogger("proffer.project")
 
 # Linux allows 128 KiB for one variable.
 _VARIABLE_BYTES = 120_000
@@ -29,20 +33,32 @@ class Project:
     """A folder as it is now, and requirements. Either may be missing."""
 
     def __init__(
-        self, path: str | os.PathLike[str] | None, requirements: Source | None, *, adds: Iterable[str] = ()
+        self,
+        path: str | os.PathLike[str] | None,
+        requirements: Source | None,
+        *,
+        env: Mapping[str, str] | None = None,
+        further: Sequence[str] = (),
+        package_bytes_max: int = folder.BYTES_MAX,
     ) -> None:
-        """`adds` are the requirements of the program that runs the project."""
+        """`env` has the variables of its tasks. `further` are the requirements of the program that runs the project."""
         self.root = None if path is None else _root(path)
+        directory = self.root or Path.cwd().resolve()
+        given = None if requirements is None else RequirementsInput(requirements, directory)
         try:
-            self.entries = [] if self.root is None else folder.entries_of(self.root)
-            self.archive = None if self.root is None else folder.pack(self.entries)
+            self.entries, ignored = ([], []) if self.root is None else folder.entries_of(self.root)
+            self.requirements = given and resolve(given, further, env or {}, package_bytes_max)
+            packages = self.requirements.packages if self.requirements else {}
+            self.archive = folder.pack(self.entries, packages) if self.root or packages else None
         except OSError as error:
-            raise ValueError(f"project: cannot read {error.filename}: {error.strerror}") from error
+            raise ValueError(f"cannot read {error.filename}: {error.strerror}") from error
+        if ignored:
+            advice = "To send a file, write `!NAME` in .profferignore. To leave it out silently, write `NAME` there"
+            listed = folder.summarize_names(ignored)
+            _log.warning("project: these files are not sent, because .gitignore lists them: %s. %s", listed, advice)
         self.digest = None if self.archive is None else hashlib.sha256(self.archive).hexdigest()
-        self.requirements = None if requirements is None else read_requirements(requirements, self.root or Path.cwd())
-        if self.requirements is not None:
-            self.requirements.lines.extend(adds)
-        self._directory = self._inside(os.getcwd()) or "."
+        self._metadata = installed.metadata_of(directory) if self.root or given else {}
+        self._directory = self.root and (self._inside(os.getcwd()) or ".")
         names = {entry.name for entry in self.entries}
         # In other projects, the files in `src` could hide modules of the same name.
         has_src_layout = "src/__init__.py" not in names and not names.isdisjoint({"pyproject.toml", "setup.py"})
@@ -50,8 +66,9 @@ class Project:
 
     def variables(self, **settings: Any) -> dict[str, str]:
         """The variables that `prepare.py` reads. It explains the settings."""
-        own = {"digest": self.digest, "directory": self._directory, "paths": self._paths}
-        description = json.dumps({**own, "requirements": self.requirements, **settings})
+        own = {"digest": self.digest, "directory": self._directory, "paths": self._paths, "metadata": self._metadata}
+        requirements = self.requirements and {**vars(self.requirements), "packages": None}
+        description = json.dumps({**own, "requirements": requirements, **settings})
         text = base64.b85encode(zlib.compress(description.encode())).decode()
         parts = (text[start : start + _VARIABLE_BYTES] for start in range(0, len(text), _VARIABLE_BYTES))
         return {f"{VARIABLE}{index}": part for index, part in enumerate(parts)}

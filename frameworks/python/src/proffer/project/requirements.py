@@ -1,4 +1,4 @@
-"""Reads requirements from a list, from pip's files or from `pyproject.toml`."""
+"""What agents install, and how requirements reach them if this machine cannot resolve them."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import os
 import re
 import sys
 from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -19,67 +20,108 @@ BYTES_MAX = 384 << 10
 _INCLUDE = re.compile(r"(-r|--requirement|-c|--constraint)[\s=]*(\S.*)")
 _OWN_PROJECT = re.compile(r"(?:(?:-e|--editable)[\s=]*)?\./?(?:\[(.*)\])?")
 _LOCAL_PATH = re.compile(r"(?:(?:-e|--editable|-f|--find-links)[\s=]*)?\.{1,2}(?:/.*)?")
-_FILE_NAME = re.compile(r"[^\s@<>=]*\.(?:txt|in|toml|lock)", re.IGNORECASE)
+_FILE_NAME = re.compile(r"[^\n@<>=]*\.(?:txt|in|toml|lock)", re.IGNORECASE)
 
 
-class Requirements(NamedTuple):
+class InstallStep(NamedTuple):
+    """One run of an installer."""
+
     lines: list[str]
-    constraints: list[str]
+    index_url: str | None = None
+    """None: the agent's own settings apply."""
 
 
-def read_requirements(source: Source, project: Path) -> Requirements:
-    """The result has the content of included files, because agents do not have these."""
-    if isinstance(source, os.PathLike) or (isinstance(source, str) and _FILE_NAME.fullmatch(source)):
-        name = Path(os.fspath(source))
-        found = list(_of_file(project / name if (project / name).exists() else name, project, ()))
-    else:
-        texts = [source] if isinstance(source, str) else list(source) if isinstance(source, Iterable) else [source]
-        if not all(isinstance(text, str) for text in texts):
-            raise TypeError(f"requirements: expected a file's path or a list of strings, not {source!r}")
-        found = list(_of_text("\n".join(texts), project, project, ()))
-    if (size := sum(len(line) for line, _ in found)) > BYTES_MAX:
-        raise ValueError(f"requirements: have {size:,} bytes, but at most {BYTES_MAX:,} are allowed")
-    return Requirements(*([line for line, kind in found if kind is wanted] for wanted in (False, True)))
+@dataclass
+class Requirements:
+    steps: list[InstallStep] = field(default_factory=list)
+    is_resolved: bool = True
+    """Whether the steps have all packages, so that the agent adds no dependencies."""
+    constraints: list[str] = field(default_factory=list)
+    packages: dict[str, bytes] = field(default_factory=dict)
+    """Files of this machine that the steps name."""
+    versions: dict[str, str] = field(default_factory=dict)
+    """This program's versions of unresolved packages. After an upgrade here, agents install again."""
 
 
-def _of_file(path: Path, project: Path, above: tuple[Path, ...]) -> Iterator[tuple[str, bool]]:
-    path = path.resolve()
-    if path in above:
-        raise ValueError(f"requirements: {path} includes itself")
-    if path.suffix.lower() == ".toml":
-        return ((line, False) for line in _dependencies(path, []))
-    if (text := _read(path)).startswith("version = ") or "[[package]]" in text:
-        raise ValueError(f"requirements: {path} is not in pip's format. Export it, for example with `uv export`")
-    return _of_text(text, path.parent, project, (*above, path))
+class RequirementsInput:
+    """Requirements as the user gave them. Relative paths start at `directory`."""
+
+    def __init__(self, source: Source, directory: Path) -> None:
+        self.directory = directory
+        self.path: Path | None = None
+        if isinstance(source, os.PathLike) or (isinstance(source, str) and _is_file_name(source)):
+            name = Path(os.fspath(source))
+            self.path = (directory / name if (directory / name).exists() else name).resolve()
+            self.text = _read(self.path)
+        else:
+            texts = [source] if isinstance(source, str) or not isinstance(source, Iterable) else list(source)
+            if not all(isinstance(text, str) for text in texts):
+                raise TypeError(f"requirements: expected a file's path or a list of strings, not {source!r}")
+            self.text = "\n".join(texts)
+        self.is_project = self.path is not None and self.path.suffix.lower() == ".toml"
+        if not self.is_project and (self.text.startswith("version = ") or "[[package]]" in self.text):
+            advice = "Pass pyproject.toml instead, which gives agents the versions that you have installed"
+            raise ValueError(f"requirements: {self.path} is not in pip's format. {advice}")
+        above = (self.path,) if self.path else ()
+        found = [] if self.is_project else list(_lines(self.text, self.path.parent if self.path else directory, above))
+        if (size := sum(len(line) for line, _ in found)) > BYTES_MAX:
+            raise ValueError(f"requirements: have {size:,} bytes, but at most {BYTES_MAX:,} are allowed")
+        self.lines = [line for line, is_constraint in found if not is_constraint]
+        self.constraints = [line for line, is_constraint in found if is_constraint]
+        has_own_project = any(map(_OWN_PROJECT.fullmatch, self.lines)) and (directory / "pyproject.toml").exists()
+        table = self.text if self.is_project else _read(directory / "pyproject.toml") if has_own_project else ""
+        if re.search(r"^\[\[tool\.poetry\.source\]\]|^package-mode\s*=\s*false", table, re.MULTILINE):
+            advice = "Write a requirements file with `poetry export`"
+            raise ValueError(
+                f"requirements: only Poetry understands the sources or the mode in pyproject.toml. {advice}"
+            )
+
+    def lines_for_agents(self) -> list[str]:
+        """Agents lack the project's files when they install. Raises ValueError for what only uv can follow here."""
+        if self.path and self.is_project:
+            return _dependencies(self.path, [])
+        lines: list[str] = []
+        for line in self.lines:
+            if own := _OWN_PROJECT.fullmatch(line):
+                lines += _dependencies(self.directory / "pyproject.toml", re.findall(r"[\w.-]+", own[1] or ""))
+            elif _LOCAL_PATH.fullmatch(line):
+                raise ValueError(f"requirements: agents do not have the path in {line!r}")
+            else:
+                lines.append(line)
+        return lines
 
 
-def _of_text(text: str, directory: Path, project: Path, above: tuple[Path, ...]) -> Iterator[tuple[str, bool]]:
-    """Yields each line, and whether it is only a constraint."""
+def _is_file_name(text: str) -> bool:
+    return not text.startswith("-") and _FILE_NAME.fullmatch(text) is not None
+
+
+def _lines(text: str, directory: Path, above: tuple[Path, ...]) -> Iterator[tuple[str, bool]]:
+    """Yields each line, also of included files, and whether it is only a constraint."""
     lines = (re.sub(r"(^|\s)#.*", "", line).strip() for line in text.splitlines())
     for line in filter(None, map(str.strip, "\n".join(lines).replace("\\\n", " ").splitlines())):
-        if (include := _INCLUDE.fullmatch(line)) and "://" not in include[2]:
-            is_constraint = include[1] in ("-c", "--constraint")
-            yield from ((one, kind or is_constraint) for one, kind in _of_file(directory / include[2], project, above))
-        elif own := _OWN_PROJECT.fullmatch(line):
-            extras = re.findall(r"[\w.-]+", own[1] or "")
-            yield from ((one, False) for one in _dependencies(project / "pyproject.toml", extras))
-        elif _LOCAL_PATH.fullmatch(line):
-            raise ValueError(f"requirements: agents do not have the path in {line!r}. Use an index or a URL")
-        else:
+        if not (include := _INCLUDE.fullmatch(line)) or "://" in include[2]:
             yield line, False
+            continue
+        path, is_constraint = (directory / include[2].strip("\"'")).resolve(), include[1] in ("-c", "--constraint")
+        if path in above:
+            raise ValueError(f"requirements: {path} includes itself")
+        yield from ((one, kind or is_constraint) for one, kind in _lines(_read(path), path.parent, (*above, path)))
 
 
 def _dependencies(path: Path, extras: list[str]) -> list[str]:
     if sys.version_info < (3, 11):
-        raise ValueError(f"requirements: reading {path} needs Python 3.11. Pass a list or a requirements file")
+        raise ValueError(f"requirements: reading {path} needs uv or Python 3.11")
     import tomllib
 
     try:
-        table: dict[str, Any] = tomllib.loads(_read(path)).get("project", {})
+        content: dict[str, Any] = tomllib.loads(_read(path))
     except tomllib.TOMLDecodeError as error:
         raise ValueError(f"requirements: {path} is invalid: {error}") from error
+    table = content.get("project", {})
     if not table or "dependencies" in table.get("dynamic", []):
         raise ValueError(f"requirements: {path} does not list its dependencies in [project]")
+    if not content.get("tool", {}).get("uv", {}).keys().isdisjoint({"sources", "index"}):
+        raise ValueError(f"requirements: {path} names sources in [tool.uv], which agents would ignore")
     optional = table.get("optional-dependencies", {})
     if unknown := [extra for extra in extras if extra not in optional]:
         raise ValueError(f"requirements: {path} has no extra {unknown[0]}")
