@@ -19,6 +19,7 @@ LONGEST = [
     "dask_cluster",
     "samples",
     "pool_project",
+    "pool_like_local",
     "package",
     "pool_failures",
     "pool_sharing",

@@ -24,6 +24,7 @@ from proffer.pool.map import Map
 from proffer.pool.modules import Modules
 from proffer.pool.packages import Packages
 from proffer.pool.progress import Progress
+from proffer.pool.project_copies import ProjectCopies
 from proffer.pool.remote.chunks import Chunks
 from proffer.pool.remote.protocol import Header
 from proffer.pool.role import own_roles
@@ -49,7 +50,10 @@ class Dispatcher:
         self.assignments: Assignments[PoolJob] = Assignments(settings.max_calls_per_worker)
         self.transport = Transport(cluster, self.events, bridge_command(settings), self)
         self._modules = Modules(settings.named_modules, settings.ships_imported_modules)
-        self.sender = Sender(self.transport, self.events, self._modules, settings.initializer)
+        self.copies: ProjectCopies | None = None
+        if (project := settings.project) and project.root:
+            self.copies = ProjectCopies(project.root, project.entries, lambda text: self.events.post(self.say, text))
+        self.sender = Sender(self.transport, self.events, self._modules, settings.initializer, self.copies)
         self.shuffles = Shuffles()
         # Users who name an interpreter or an image have chosen its versions.
         self.packages = Packages(self._modules, compares_versions=not (settings.python or settings.image))
@@ -226,6 +230,8 @@ class Dispatcher:
             case ("recall", batch, started):
                 self.sender.count_recall(worker)
                 self.assignments.recall(worker, batch, started)
+            case ("written", names) if self.copies:
+                self.copies.on_written(names)
             case ("leaking",):
                 self._workers.stop(worker)
             case ("inventory", versions, modules) if self.settings.compares_packages:

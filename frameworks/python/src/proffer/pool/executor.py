@@ -288,6 +288,8 @@ class Pool(Executor):
         return results
 
     def _add(self, job: Call | Map) -> None:
+        if copies := self._dispatcher.copies:
+            copies.check_edits()
         with self._dispatcher.submit_lock:
             self._check_usable()
             self._dispatcher.events.post(self._dispatcher.add, job)

@@ -81,7 +81,8 @@ class Input:
                 raise items[0]
             parts += items if kind is Pickled else [pickle_value(items, str)]
         pieces, uses = [one for part in parts for one in part.pieces], [one for part in parts for one in part.uses]
-        return Pickled(pieces, uses, frozenset().union(*(part.modules for part in parts)))
+        modules = frozenset().union(*(part.modules for part in parts))
+        return Pickled(pieces, uses, modules, frozenset().union(*(part.paths for part in parts)))
 
     def _run(self, job: Map) -> None:
         failure = None

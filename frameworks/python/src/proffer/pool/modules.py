@@ -73,7 +73,7 @@ class Modules:
         names = [
             name
             for name, (spec, time) in self._loads.items()
-            if _attributes(name).get("__spec__", spec) is not spec or times.get(name) != time
+            if attributes_of(name).get("__spec__", spec) is not spec or times.get(name) != time
         ]
         if self._count != len(sys.modules):
             current = sys.modules.copy()
@@ -83,7 +83,7 @@ class Modules:
             names += self._of_project(new)
         if not names:
             return False
-        self._loads.update({name: (_attributes(name).get("__spec__"), times.get(name)) for name in names})
+        self._loads.update({name: (attributes_of(name).get("__spec__"), times.get(name)) for name in names})
         files = {path: source for path, source in self._read_loaded(names) if self._files.get(path) != source}
         has_changed = not files.keys().isdisjoint(self._files)
         self._add(files)
@@ -107,7 +107,7 @@ class Modules:
                 cache = f"{Path(path).parent}/__pycache__/{Path(path).stem}.{sys.implementation.cache_tag}.pyc"
                 with contextlib.suppress(OSError):
                     # An empty file replaces the bytecode of an earlier archive.
-                    if (bytecode := earlier_bytecode(_attributes(name), source)) or cache in self._files:
+                    if (bytecode := earlier_bytecode(attributes_of(name), source)) or cache in self._files:
                         yield cache, bytecode
 
     def _add(self, files: Files) -> None:
@@ -124,7 +124,7 @@ class Modules:
         return [name for name, path in paths.items() if path.endswith(".py") and name.partition(".")[0] not in compiled]
 
     def _project_path(self, name: str) -> str | None:
-        attributes = _attributes(name)
+        attributes = attributes_of(name)
         path = attributes.get("__file__")
         if not isinstance(path, str) or attributes.get("__name__") != name or name.partition(".")[0] in _EXCLUDED:
             return None
@@ -132,20 +132,20 @@ class Modules:
         return None if is_installed and _path_of(name) not in self._files else path
 
 
-def _attributes(name: str) -> dict[str, Any]:
+def attributes_of(name: str) -> dict[str, Any]:
     """Does not load a lazy module."""
     module = sys.modules.get(name)
     return object.__getattribute__(module, "__dict__") if issubclass(type(module), ModuleType) else {}
 
 
 def _path_of(name: str) -> str:
-    return name.replace(".", "/") + ("/__init__.py" if "__path__" in _attributes(name) else ".py")
+    return name.replace(".", "/") + ("/__init__.py" if "__path__" in attributes_of(name) else ".py")
 
 
 def _read(names: Iterable[str]) -> Iterator[tuple[str, bytes]]:
     for name in names:
         try:
-            yield _path_of(name), Path(_attributes(name).get("__file__") or "").read_bytes()
+            yield _path_of(name), Path(attributes_of(name).get("__file__") or "").read_bytes()
         except OSError:
             # If a call needs the module, its error names it.
             continue

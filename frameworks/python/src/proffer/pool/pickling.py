@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import dis
+import functools
 import importlib
 import itertools
 import operator
@@ -9,6 +11,8 @@ import pickle
 import weakref
 from collections import deque
 from collections.abc import Callable, Sequence
+from pathlib import PosixPath
+from types import CodeType, FunctionType
 from typing import Any, Generic, NamedTuple, TypeVar
 
 import cloudpickle
@@ -25,7 +29,7 @@ T = TypeVar("T")
 RECENT_FUNCTIONS = 64
 RECENT_BYTES_MAX = 64 << 10
 
-_NO_MODULES: frozenset[str] = frozenset()
+_NONE: frozenset[str] = frozenset()
 
 _keys = itertools.count(1)
 
@@ -34,8 +38,10 @@ class Pickled(NamedTuple):
     pieces: list[Piece]
     uses: list[Shared[Any]]
     """The worker needs these objects to unpickle the pieces."""
-    modules: frozenset[str] = _NO_MODULES
+    modules: frozenset[str] = _NONE
     """The worker imports these, also for the objects in `uses`."""
+    paths: frozenset[str] = _NONE
+    """The absolute `Path` objects, and the files of functions that use `__file__`."""
 
 
 class Shared(Generic[T]):
@@ -88,12 +94,12 @@ class Functions:
         state, last = state_of(function), self._last
         if state and last and state.is_same(last.state):
             return last.function
-        pieces, uses, modules = pickle_function(function)
-        content = b"".join(pieces)
+        pickled = pickle_function(function)
+        content = b"".join(pickled.pieces)
         known = self._known.get(content)
         if known is None:
-            known = self._known[content] = Function(Pickled([content], uses, modules))
-            if len(content) <= RECENT_BYTES_MAX and not uses:
+            known = self._known[content] = Function(pickled._replace(pieces=[content]))
+            if len(content) <= RECENT_BYTES_MAX and not pickled.uses:
                 self._recent.append(known)
         # Another thread may have changed a variable meanwhile.
         is_unchanged = state and state.is_same(state_of(function))
@@ -109,6 +115,7 @@ class _WorkersObjects:
 class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
     uses: list[Shared[Any]]
     modules: set[str]
+    paths: set[str]
     classes: dict[type, Shared[Any]] | None
 
     def reducer_override(self, value: object) -> Any:
@@ -120,11 +127,28 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             value = self.classes[value]
         if type(value) is not Shared and type(value) is not Copied:
             self.modules.update(modules_of(value))
+            if path := _path_in(value):
+                self.paths.add(path)
             return super().reducer_override(value)
         method, shared = ("copy", value.original) if isinstance(value, Copied) else ("get", value)
         self.uses.append(shared)
         self.modules |= shared.pickled.modules
         return operator.methodcaller(method, shared.key), (_WorkersObjects(),)
+
+
+def _path_in(value: object) -> str | None:
+    if type(value) is FunctionType and value.__module__ == "__main__" and _reads_own_file(value.__code__):
+        return value.__globals__.get("__file__")
+    return str(value) if type(value) is PosixPath and value.is_absolute() else None
+
+
+@functools.lru_cache(1024)
+def _reads_own_file(code: CodeType) -> bool:
+    own = dis.get_instructions(code) if "__file__" in code.co_names else ()
+    nested = (constant for constant in code.co_consts if type(constant) is CodeType)
+    return any((one.opname, one.argval) == ("LOAD_GLOBAL", "__file__") for one in own) or any(
+        map(_reads_own_file, nested)
+    )
 
 
 def _is_pickled_by_value(kind: type) -> bool:
@@ -135,14 +159,16 @@ def pickle_value(value: object, describe: Callable[[], str], classes: dict[type,
     """Pickles with the same `classes` share the script's classes, instead of each containing their code."""
     uses: list[Shared[Any]] = []
     modules: set[str] = set()
+    paths: set[str] = set()
 
     def pickler(file: object, protocol: int) -> _Pickler:
         created = _Pickler(file, protocol)
-        created.uses, created.modules, created.classes = uses, modules, classes
+        created.uses, created.modules, created.paths, created.classes = uses, modules, paths, classes
         return created
 
     try:
-        return Pickled(dump(value, pickler), uses, frozenset(modules) if modules else _NO_MODULES)
+        pieces = dump(value, pickler)
+        return Pickled(pieces, uses, frozenset(modules) if modules else _NONE, frozenset(paths) if paths else _NONE)
     except Exception as error:
         raise SerializationError(f"{describe()} cannot be pickled: {type(error).__name__}: {error}") from error
 

@@ -12,6 +12,7 @@ from proffer.pool.events import Events
 from proffer.pool.job import PoolJob
 from proffer.pool.modules import Modules
 from proffer.pool.pickling import Pickled, Shared
+from proffer.pool.project_copies import ProjectCopies
 from proffer.pool.remote.log_levels import clients_levels
 from proffer.pool.transport import Transport
 
@@ -25,11 +26,15 @@ class _Sent:
 
 
 class Sender:
-    def __init__(self, transport: Transport, events: Events, modules: Modules, initializer: Pickled) -> None:
+    def __init__(
+        self, transport: Transport, events: Events, modules: Modules, initializer: Pickled, copies: ProjectCopies | None
+    ) -> None:
         self._transport = transport
         self._events = events
         self._modules = modules
         self._initializer = initializer
+        self._copies = copies
+        self._check_paths(initializer)
         self._workers: dict[int, _Sent] = {}
         self._objects: set[int] = set()
 
@@ -53,6 +58,7 @@ class Sender:
         if function.key not in self._objects:
             self._modules.add_own_package_if_used(bytes(function.pickled.pieces[0]))
         self._prepare(batch.worker, batch.number, [function, *arguments.uses])
+        self._check_paths(arguments)
         expected = 0.0 if batch.cost == LONG else batch.cost
         # The calls of `submit` have a batch each, so their results share a message instead.
         linger = job.estimate.batch_seconds() - expected if expected and job.is_single_call else 0.0
@@ -73,7 +79,12 @@ class Sender:
             self._transport.send(worker, ("object", batch, shared.key), shared.pickled.pieces)
             if shared.key not in self._objects:
                 self._objects.add(shared.key)
+                self._check_paths(shared.pickled)
                 weakref.finalize(shared, _post_forget, weakref.ref(self), shared.key)
+
+    def _check_paths(self, pickled: Pickled) -> None:
+        if self._copies:
+            self._copies.check_paths(pickled)
 
     def _forget(self, key: int) -> None:
         self._objects.remove(key)

@@ -18,6 +18,7 @@ Messages to the client:
     failure     batch, count, seconds, message, traceback   something cannot be pickled
     split       batch                                       send these calls again, one per batch
     recall      batch, count                                only so many calls of this batch run, and no later batch
+    written     names                                       calls have changed the copy of the project
     leaking                                                 no later batch runs
 """
 
@@ -46,6 +47,7 @@ from .output import Output
 from .protocol import NO_CALL, POSITION, SLOW
 from .results import IMMUTABLE, Results, format_traceback, snapshot, summarize
 from .shipped import ShippedModules
+from .written import WrittenFiles
 
 WATCH_INTERVAL = 0.1
 TIMEOUT_MAX = 1e9
@@ -66,6 +68,7 @@ class Worker:
         self._directory = directory
         self._shipped = ShippedModules(f"{directory}/modules")
         self._output = Output(link, directory)
+        self._written = WrittenFiles(os.path.join(os.path.dirname(directory), "project"))
         self._memory = MemoryWatch(memory_bytes)
         # The client reads this file if the worker dies.
         self._report = os.open(f"{directory}/position", os.O_RDWR | os.O_CREAT | os.O_APPEND, 0o644)
@@ -154,6 +157,8 @@ class Worker:
             self._delay = max(time.monotonic() - due, 0) if self._running else 0
             self._running = None
         self._output.finish()
+        if names := self._written.take():
+            self._link.send(("written", names))
         results.send_values(is_last=True, linger=linger)
 
     def _load_function(self, key: int, shape: str, timeout: float | None) -> Callable[[Any], Any]:
