@@ -25,9 +25,10 @@ pub(crate) enum Part {
 }
 
 impl Page {
-    /// The README, the changelog, the guide for contributors, the list of examples and everything in `docs`.
+    /// The README, the changelog, the guides for contributors and on security, the list of examples and everything in `docs`.
     pub(crate) fn all() -> Result<Vec<Self>> {
-        let top = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "examples/README.md"].map(PathBuf::from);
+        let top =
+            ["README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "examples/README.md"].map(PathBuf::from);
         top.into_iter().chain(files(Path::new("docs"), "md")?).map(|path| Self::read(&path)).collect()
     }
 
