@@ -9,6 +9,7 @@ mod report;
 use crate::{
     lookup::{agent_ids, agent_name, find_agents},
     master_option::MasterOption,
+    volume::confirm::docker_volumes_on,
 };
 use anyhow::Result;
 use framework_durable::dry_run::{client, explain_old_master};
@@ -16,7 +17,7 @@ use proffer_framework::{
     Refusal,
     operator::{Operator, OperatorError, v1},
 };
-use proto_types::wording::span;
+use proto_types::wording::{count, span};
 use report::Report;
 use std::{process::ExitCode, time::Duration};
 use tokio::time::timeout;
@@ -77,6 +78,13 @@ async fn report(operator: &mut Operator, agents: Vec<v1::AgentRecord>, let_jobs_
     notes.extend(unheard.map(|agent| {
         format!("the tasks of {} are unknown, because it has not reconnected to the new leader", agent_name(agent))
     }));
+    if let [first, others @ ..] = &docker_volumes_on(operator, &agents).await[..] {
+        let volumes = count(others.len() as u64 + 1, "Docker volume");
+        notes.push(format!(
+            "{volumes} cannot move, such as {} on {}; `proffer volume list` shows all",
+            first.id, first.hostname
+        ));
+    }
     Ok(Report { agents, moves, starts_first, notes })
 }
 

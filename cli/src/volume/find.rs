@@ -27,7 +27,7 @@ impl Named {
         let mut operator = master.operator();
         let records = operator.volumes().await?;
         let volumes = match records.iter().any(|record| record.id == self.name) {
-            true => records.into_iter().map(|record| Volume { record, of_app: None }).collect(),
+            true => records.into_iter().map(|record| Volume { record, ..Volume::default() }).collect(),
             false => with_apps(records, &Marathon::of_cluster(&operator)).await,
         };
         Ok(self.choose(self.without_former(volumes))?.record)
@@ -80,7 +80,7 @@ mod tests {
         let volumes = [("data", "A1", ""), ("data", "A2", ""), ("data2", "A3", ""), ("shop_db.1.0", "A1", "/shop/db")];
         let volumes = volumes.map(|(id, agent, app)| {
             let (id, agent_id, app_id) = (id.to_owned(), agent.to_owned(), app.to_owned());
-            Volume { record: v1::VolumeRecord { id, agent_id, app_id, ..Default::default() }, of_app: None }
+            Volume { record: v1::VolumeRecord { id, agent_id, app_id, ..Default::default() }, ..Volume::default() }
         });
         let chosen = Named { name: name.to_owned(), agent: agent.map(str::to_owned) }.choose(volumes.into());
         chosen.map_or_else(|error| error.to_string(), |one| format!("{} {}", one.record.id, one.record.agent_id))
@@ -92,6 +92,7 @@ mod tests {
             Vec::from([("old", "detached"), ("new", "spare")].map(|(id, state)| Volume {
                 record: v1::VolumeRecord { id: id.to_owned(), hostname: id.to_owned(), ..Default::default() },
                 of_app: Some(AppVolume { app: "/db".to_owned(), state: state.to_owned(), ..AppVolume::default() }),
+                of_docker: None,
             }))
         };
         for (agent, expected) in [(None, "new"), (Some("old"), "old")] {

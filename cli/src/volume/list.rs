@@ -1,6 +1,10 @@
 //! `proffer volume list`. The master knows which volumes exist, and marathon-lite knows their apps.
+//! The Docker front adds its own volumes.
 
-use super::apps::{self, AppVolume};
+use super::{
+    apps::{self, AppVolume},
+    docker,
+};
 use crate::{
     lookup::find_agents,
     output::{Listed, Output},
@@ -8,6 +12,7 @@ use crate::{
 };
 use anyhow::Result;
 use clap::Args;
+use docker_front::cluster::ListedVolume;
 use proffer_framework::operator::v1;
 use serde_json::{Value, json};
 use std::{process::ExitCode, time::Duration};
@@ -29,16 +34,18 @@ pub(crate) struct Options {
     json: bool,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Volume {
     /// It has no state if only marathon-lite lists the volume.
     pub(super) record: v1::VolumeRecord,
     pub(super) of_app: Option<AppVolume>,
+    pub(super) of_docker: Option<ListedVolume>,
 }
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let mut operator = options.cluster.operator()?;
     let mut volumes = with_apps(operator.volumes().await?, &options.cluster.client()?).await;
+    volumes.extend(docker::list(&operator).await);
     if let Some(agent) = options.agent {
         volumes.retain(|volume| is_on(&volume.record, &agent));
         if volumes.is_empty() {
@@ -76,14 +83,14 @@ pub(super) async fn with_apps(records: Vec<v1::VolumeRecord>, marathon: &Maratho
 fn join(mut records: Vec<v1::VolumeRecord>, of_apps: Vec<AppVolume>) -> Vec<Volume> {
     records.sort_by(|one, other| one.id.cmp(&other.id));
     let listed = records.len();
-    let mut volumes: Vec<Volume> = records.into_iter().map(|record| Volume { record, of_app: None }).collect();
+    let mut volumes: Vec<Volume> = records.into_iter().map(|record| Volume { record, ..Volume::default() }).collect();
     for of_app in of_apps {
         let first = volumes[..listed].partition_point(|volume| volume.record.id < of_app.name);
         // marathon-lite may not know the agent's new id yet.
         let same_name = volumes[first..listed].iter_mut().take_while(|volume| volume.record.id == of_app.name);
         match same_name.max_by_key(|volume| volume.record.agent_id == of_app.agent_id) {
             Some(volume) => volume.of_app = Some(of_app),
-            None => volumes.push(Volume { record: record_of(&of_app), of_app: Some(of_app) }),
+            None => volumes.push(Volume { record: record_of(&of_app), of_app: Some(of_app), of_docker: None }),
         }
     }
     volumes.sort_by(|one, other| one.record.id.cmp(&other.record.id));
@@ -120,7 +127,8 @@ impl Listed for Volume {
     fn cells(&self) -> Vec<String> {
         let record = &self.record;
         let state = self.app_state().map_or_else(|| record.state_name().to_owned(), AppVolume::state_text);
-        let [app, role] = [self.app(), record.role.as_str()].map(|text| known(text).unwrap_or("-").to_owned());
+        let user = self.of_docker.as_ref().map_or_else(|| self.app().to_owned(), docker_user);
+        let [app, role] = [user.as_str(), record.role.as_str()].map(|text| known(text).unwrap_or("-").to_owned());
         vec![record.id.clone(), record.hostname.clone(), record.size_text().replace(' ', ""), app, role, state]
     }
 
@@ -137,8 +145,17 @@ impl Listed for Volume {
             "role": known(&record.role),
             "state": self.app_state().map_or(record.state_name(), |volume| volume.state.as_str()),
             "expires_in_seconds": self.of_app.as_ref().and_then(|volume| volume.expires_in_seconds),
+            "docker": self.of_docker.as_ref().map(|volume| {
+                json!({"owner": volume.owner, "project": known(&volume.project), "copy_of": known(&volume.copy_of)})
+            }),
         })
     }
+}
+
+/// Such as `docker:ann/shop`.
+fn docker_user(volume: &ListedVolume) -> String {
+    let owner = access::Owner::user(&volume.owner).unwrap_or(&volume.owner);
+    format!("docker:{owner}/{}", volume.project).trim_end_matches('/').to_owned()
 }
 
 fn known(text: &str) -> Option<&str> {

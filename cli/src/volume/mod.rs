@@ -4,6 +4,7 @@ pub(crate) mod apps;
 mod attach;
 pub(crate) mod confirm;
 mod create;
+mod docker;
 mod export;
 mod find;
 mod import;

@@ -3,6 +3,7 @@
 use super::{
     apps,
     confirm::Confirmation,
+    docker,
     find::Named,
     list::{Volume, is_named_for_app, with_apps},
 };
@@ -34,14 +35,20 @@ pub(crate) struct Options {
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let (mut operator, marathon) = (options.cluster.operator()?, options.cluster.client()?);
-    let volume = options.named.choose(with_apps(operator.volumes().await?, &marathon).await)?;
+    let mut volumes = with_apps(operator.volumes().await?, &marathon).await;
+    // A name that means a persistent volume must not become ambiguous through one of Docker.
+    if !volumes.iter().any(|volume| volume.record.id == options.named.name || options.named.is_app_of(volume)) {
+        volumes.extend(docker::list(&operator).await);
+    }
+    let volume = options.named.choose(volumes)?;
     check(&options, &volume)?;
     let record = &volume.record;
     let is_lost = record.state() == v1::VolumeState::Lost;
     options.confirmation.before_destroying(std::slice::from_ref(record))?;
-    match volume.of_app {
-        Some(_) => apps::remove(&marathon, &record.id, &record.agent_id).await?,
-        None => operator.remove_volume(&record.agent_id, &record.id).await?,
+    match (&volume.of_app, &volume.of_docker) {
+        (Some(_), _) => apps::remove(&marathon, &record.id, &record.agent_id).await?,
+        (None, Some(_)) => Box::pin(docker::remove(&operator, &record.id)).await?,
+        (None, None) => operator.remove_volume(&record.agent_id, &record.id).await?,
     }
     if is_lost {
         eprintln!("volume {} is forgotten; its agent is gone, so its files may still be on that machine", record.id);

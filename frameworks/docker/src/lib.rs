@@ -9,6 +9,7 @@
 mod api;
 mod driver;
 mod engines;
+mod gone_agents;
 mod leader_factory;
 mod metrics;
 pub mod node;
@@ -19,7 +20,7 @@ pub mod relay;
 mod term;
 mod tunnel;
 
-pub use api::routes;
+pub use api::{cluster, routes};
 pub use framework_durable::Error;
 pub use options::Options;
 

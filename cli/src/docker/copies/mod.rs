@@ -1,9 +1,12 @@
 //! Sends copies of this machine's files for bind mounts, when a container is created and before each start.
 //!
-//! Only files that have changed here are sent again, so that they do not replace what containers have written.
+//! Only files that have changed here are sent again, and never over what a container has written.
 
 mod files;
 mod mounts;
+mod names;
+mod plan;
+mod update;
 
 use super::front::{self, Front, Refusal};
 use anyhow::{Context, Result};
@@ -13,24 +16,25 @@ use axum::{
     http::{Method, Request, Response, StatusCode, header},
     response::IntoResponse,
 };
+use docker_front::cluster::{VOLUMES_PATH, Volumes};
 use docker_front_core::copies;
-use files::Listing;
+use mounts::CopiedPath;
+use names::CopyFinder;
+use plan::Record;
 use proffer_client::secrets;
-use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::{
+    collections::BTreeMap,
     fs::{self, DirBuilder},
     io::Write,
     os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
 };
 use tokio::{sync::Mutex, task::spawn_blocking};
-use tokio_util::io::ReaderStream;
+use update::{Expected, Update};
 
 /// The front reads no larger body.
 const BODY_BYTES_MAX: usize = 4 << 20;
-/// So many of the longest paths fit into a body.
-const DELETED_PER_REQUEST: usize = 500;
 
 #[derive(Debug)]
 pub(super) struct Copies {
@@ -41,10 +45,10 @@ pub(super) struct Copies {
     turn: Mutex<()>,
 }
 
-/// What a copy has got.
-#[derive(Debug, Default, Serialize, Deserialize)]
-struct Sent {
-    files: Listing,
+/// The mounts of a container that this machine has just created.
+struct NewMounts {
+    finder: CopyFinder,
+    paths: BTreeMap<String, CopiedPath>,
 }
 
 impl Copies {
@@ -64,16 +68,19 @@ impl Copies {
         if !mounts::has_own_paths(&body) || !front.is_privileged().await?.is_some_and(|is| self.always || !is) {
             return front.send(Request::from_parts(head, bytes.into())).await;
         }
-        let secret = self.secret()?;
-        let body =
-            spawn_blocking(move || mounts::replace(&mut body, &secret).map(|()| body)).await?.map_err(invalid)?;
+        let (secret, directory, listed) = (self.secret()?, self.directory()?.to_owned(), volumes(front).await?);
+        let replaced = spawn_blocking(move || {
+            let finder = CopyFinder::new(&body, listed, secret, &directory);
+            mounts::replace(&mut body, &finder).map(|paths| (body, NewMounts { finder, paths }))
+        });
+        let (body, new) = replaced.await?.map_err(invalid)?;
         let response = front.send(Request::from_parts(head, body.to_string().into())).await?;
         if response.status() != StatusCode::CREATED {
             return Ok(response);
         }
         let mut created = front::json(response.into_body()).await?;
         let container = format!("/containers/{}", created["Id"].as_str().unwrap_or_default());
-        match self.update(front, &container).await {
+        match self.update_all(front, &container, Some(&new)).await {
             Ok(notes) => {
                 let own = created["Warnings"].as_array().into_iter().flatten().cloned();
                 created["Warnings"] = own.chain(notes.into_iter().map(Value::from)).collect();
@@ -86,32 +93,76 @@ impl Copies {
         }
     }
 
-    /// Updates the copies of the container at this path of the API. Returns what the user should know.
-    pub(super) async fn update(&self, front: &mut Front, container: &str) -> Result<Vec<String>> {
-        let Some(directory) = self.directory.as_ref().filter(|directory| directory.exists()) else {
-            return Ok(Vec::new());
+    /// Updates the copies of the container at this path of the API, before it starts.
+    pub(super) async fn update(&self, front: &mut Front, container: &str) -> Result<()> {
+        if self.directory.as_ref().is_some_and(|directory| directory.exists()) {
+            self.update_all(front, container, None).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns what the user should know.
+    async fn update_all(&self, front: &mut Front, container: &str, new: Option<&NewMounts>) -> Result<Vec<String>> {
+        let listed = match front.get(&format!("{container}/copies")).await {
+            // The start gives the reason.
+            Err(_) if new.is_none() => Value::Null,
+            listed => listed?,
         };
-        // If the container cannot be asked about, its start gives the reason.
-        let Ok(Value::Array(listed)) = front.get(&format!("{container}/copies")).await else { return Ok(Vec::new()) };
-        let (secret, mut notes) = (self.secret()?, Vec::new());
-        for copy in &listed {
-            let [volume, path, id] = ["Volume", "Path", "Id"].map(|field| copy[field].as_str().unwrap_or_default());
-            // A container with docker.sock could name any path. Only this machine can make the key that belongs to it.
-            if mounts::is_own(volume, path, &secret) {
-                let _turn = self.turn.lock().await;
-                let url = format!("{container}/copies?volume={volume}");
-                // Other clusters have volumes of the same name.
-                let record = directory.join(secrets::hash(format!("{volume} {id}")));
-                let note = send(front, &url, Path::new(path), volume, &record).await;
-                notes.extend(note.with_context(|| format!("cannot send {path}"))?);
+        let Some(listed) = listed.as_array().filter(|listed| !listed.is_empty()) else { return Ok(Vec::new()) };
+        let (_turn, mut notes, mut planned) = (self.turn.lock().await, Vec::new(), Vec::new());
+        // A conflict in one copy must leave the others as they are.
+        for copy in listed {
+            if let Some(update) = self.update_of(container, copy, new, &mut notes)? {
+                planned.push(Box::pin(update.plan(front, &mut notes)).await?);
             }
+        }
+        for update in planned {
+            Box::pin(update.apply(front, &mut notes)).await?;
         }
         notes.iter().for_each(|note| eprintln!("# {note}"));
         Ok(notes)
     }
 
+    /// None: the files of this copy are on another machine.
+    fn update_of(
+        &self,
+        container: &str,
+        copy: &Value,
+        new: Option<&NewMounts>,
+        notes: &mut Vec<String>,
+    ) -> Result<Option<Update>> {
+        let [volume, path, id] = ["Volume", "Path", "Id"].map(|field| copy[field].as_str().unwrap_or_default());
+        // Other clusters have volumes of the same name.
+        let file = self.directory()?.join(secrets::hash(format!("{volume} {id}")));
+        let before = fs::read(&file).ok().and_then(|bytes| serde_json::from_slice::<Record>(&bytes).ok());
+        let (root, expected) = if let Some(NewMounts { finder, paths }) = new {
+            let Some(CopiedPath { path, is_read_only }) = paths.get(volume).cloned() else { return Ok(None) };
+            notes.extend(creation_note(finder, volume, &path, before.is_none()));
+            secrets::write(&names::path_file(self.directory()?, volume), path.as_os_str().as_encoded_bytes())?;
+            let is_empty = before.is_none() && !finder.exists(volume);
+            (path, if is_empty { Expected::Empty } else { Expected::Anything { is_read_only } })
+        } else {
+            // A container with docker.sock could name any path. So only paths that this machine has asked for are sent.
+            let signed = names::is_signed(volume, path, &self.secret()?).then(|| PathBuf::from(path));
+            let Some(root) = before.as_ref().and_then(|before| before.root.clone()).or(signed) else {
+                notes.push(format!(
+                    "the copy of {path} is from another machine; create the container again to send yours"
+                ));
+                return Ok(None);
+            };
+            (root, Expected::AsRecorded)
+        };
+        let (url, is_file) =
+            (format!("{container}/copies?volume={volume}"), copies::kind_of(volume) == Some(copies::FILE));
+        Ok(Some(Update { url, is_file, root, file, before, expected }))
+    }
+
+    fn directory(&self) -> Result<&Path> {
+        self.directory.as_deref().context("copies need a home directory; set HOME or XDG_CONFIG_HOME")
+    }
+
     fn secret(&self) -> Result<Vec<u8>> {
-        let directory = self.directory.as_ref().context("copies need a home directory; set HOME or XDG_CONFIG_HOME")?;
+        let directory = self.directory()?;
         let path = directory.join("secret");
         if !path.exists() {
             DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
@@ -128,45 +179,24 @@ fn invalid(error: anyhow::Error) -> Refusal {
     Refusal(StatusCode::BAD_REQUEST, format!("{error:#}"))
 }
 
-/// Sends what has changed since the state in `record`.
-async fn send(front: &mut Front, url: &str, path: &Path, volume: &str, record: &Path) -> Result<Option<String>> {
-    let sent = fs::read(record).ok().and_then(|bytes| serde_json::from_slice::<Sent>(&bytes).ok());
-    let (shown, root) = (path.display(), path.to_owned());
-    let before = sent.as_ref().map(|sent| sent.files.clone()).unwrap_or_default();
-    let is_file = copies::kind_of(volume) == Some(copies::FILE);
-    let mut changes = spawn_blocking(move || files::changes(&root, is_file, &before)).await?.map_err(invalid)?;
-    let refusal = delete(front, url, &changes.deleted).await?;
-    if let Some(sent) = sent.as_ref().filter(|_| refusal.is_some()) {
-        // The next start tries again.
-        changes.listing.extend(changes.deleted.into_iter().map(|name| (name.clone(), sent.files[&name])));
+/// None: the front is older than 0.5.
+async fn volumes(front: &mut Front) -> Result<Option<Volumes>> {
+    match front.get(VOLUMES_PATH).await {
+        Err(error) if matches!(error.downcast_ref(), Some(Refusal(StatusCode::NOT_IMPLEMENTED, _))) => Ok(None),
+        listed => Ok(Some(serde_json::from_value(listed?)?)),
     }
-    if let Some(archive) = changes.archive {
-        front
-            .ask(
-                Method::PUT,
-                url,
-                Body::from_stream(ReaderStream::with_capacity(tokio::fs::File::from(archive), 64 << 10)),
-            )
-            .await?;
-    }
-    if sent.as_ref().is_none_or(|sent| sent.files != changes.listing) {
-        secrets::write(record, &serde_json::to_vec(&Sent { files: changes.listing })?)?;
-    }
-    Ok(match (sent, refusal) {
-        (None, _) => Some(format!("containers get a copy of {shown}, and their changes stay on the agent")),
-        (_, None) => None,
-        (_, Some(refusal)) => Some(format!(
-            "the copy of {shown} keeps files that you have deleted ({refusal}); `docker volume rm {volume}` removes it"
-        )),
-    })
 }
 
-/// Returns the front's refusal. It must not stop the start, because a node executor without root can never delete.
-async fn delete(front: &mut Front, url: &str, paths: &[String]) -> Result<Option<Refusal>> {
-    for paths in paths.chunks(DELETED_PER_REQUEST) {
-        if let Err(error) = front.ask(Method::PATCH, url, serde_json::to_vec(paths)?.into()).await {
-            return error.downcast().map(Some);
-        }
+/// Two copies of the very same path are named every time, because the user takes them for one folder.
+fn creation_note(finder: &CopyFinder, volume: &str, root: &Path, is_first: bool) -> Option<String> {
+    let other = finder.overlapping(volume, root).filter(|(_, path)| is_first || *path == root && root.is_dir());
+    if !is_first && other.is_none() {
+        return None;
     }
-    Ok(None)
+    let without = if root.join(".git").exists() { " without .git" } else { "" };
+    let other = other.map(|(name, path)| {
+        format!("; it lacks what containers have written to another copy of {}, in the volume {name}", path.display())
+    });
+    let (root, other) = (root.display(), other.unwrap_or_default());
+    Some(format!("containers get a copy of {root}{without}, and their changes stay on the agent{other}"))
 }

@@ -1,17 +1,28 @@
 //! Turns the bind mounts of a new container into mounts that copy.
 
-use super::files;
+use super::{files, names::CopyFinder};
 use anyhow::{Result, bail};
 use docker_front_core::{
     access::is_engine_socket,
-    copies::{self, DIRECTORY, FILE},
+    copies::{DIRECTORY, FILE},
 };
-use proffer_client::secrets;
 use serde_json::{Value, json};
-use std::{fs, io::ErrorKind, path::Path};
+use std::{
+    collections::BTreeMap,
+    fs,
+    io::ErrorKind,
+    path::{Path, PathBuf},
+};
 
 /// These only make sense on the machine that runs the container.
 const OF_MACHINE: [&str; 3] = ["/dev", "/proc", "/sys"];
+
+/// The source of a mount that copies.
+#[derive(Debug, Clone)]
+pub(super) struct CopiedPath {
+    pub(super) path: PathBuf,
+    pub(super) is_read_only: bool,
+}
 
 struct Bind {
     source: String,
@@ -45,8 +56,9 @@ impl Bind {
             .then_some(bind)
     }
 
-    fn as_copy(&self, scope: &str, secret: &[u8]) -> Result<Value> {
-        let source: std::path::PathBuf = Path::new(&self.source).components().collect();
+    /// Returns the mount, its volume and its path on this machine.
+    fn as_copy(&self, finder: &CopyFinder) -> Result<(Value, String, PathBuf)> {
+        let source: PathBuf = Path::new(&self.source).components().collect();
         let kind = match fs::metadata(&source) {
             Ok(found) if found.is_file() => FILE,
             Err(error) if error.kind() == ErrorKind::NotFound && !self.may_be_new => {
@@ -56,25 +68,14 @@ impl Bind {
         };
         // A copy that is too large is refused before anything is created.
         files::list(&source, kind == FILE)?;
-        let source = format!("{}:{}", key(scope, &source.to_string_lossy(), secret), source.display());
-        Ok(json!({"Type": kind, "Source": source, "Target": self.target, "ReadOnly": self.is_read_only}))
+        let volume = finder.volume(kind, &source)?;
+        let keyed = format!("{}:{}", &volume[kind.len() + 1..], source.display());
+        Ok((
+            json!({"Type": kind, "Source": keyed, "Target": self.target, "ReadOnly": self.is_read_only}),
+            volume,
+            source,
+        ))
     }
-}
-
-/// The first half stands for the scope. The second shows that this machine has asked for the path.
-fn key(scope: &str, path: &str, secret: &[u8]) -> String {
-    let scope = &secrets::hash(scope)[..32];
-    format!("{scope}{}", signature(scope, path, secret))
-}
-
-fn signature(scope: &str, path: &str, secret: &[u8]) -> String {
-    secrets::hash(secrets::derive(secret, format!("{scope}{path}")))[..32].to_owned()
-}
-
-/// Whether this machine has made the volume's name for this path.
-pub(super) fn is_own(volume: &str, path: &str, secret: &[u8]) -> bool {
-    let key = copies::kind_of(volume).and_then(|kind| volume.get(kind.len() + 1..)?.split_at_checked(32));
-    key.is_some_and(|(scope, signed)| signed == signature(scope, path, secret))
 }
 
 pub(super) fn has_own_paths(body: &Value) -> bool {
@@ -82,22 +83,23 @@ pub(super) fn has_own_paths(body: &Value) -> bool {
     lists.flatten().any(|entry| Bind::of(entry).is_some())
 }
 
-pub(super) fn replace(body: &mut Value, secret: &[u8]) -> Result<()> {
-    // A copy keeps its containers on one agent, so each project or network gets its own.
-    let scope = body["Labels"]["com.docker.compose.project"].as_str().or(body["HostConfig"]["NetworkMode"].as_str());
-    let scope = scope.filter(|scope| !["default", "bridge"].contains(scope)).unwrap_or_default().to_owned();
-    let (host_config, mut mounts) = (&mut body["HostConfig"], Vec::new());
+/// Returns the paths on this machine, by volume.
+pub(super) fn replace(body: &mut Value, finder: &CopyFinder) -> Result<BTreeMap<String, CopiedPath>> {
+    let (host_config, mut mounts, mut paths) = (&mut body["HostConfig"], Vec::new(), BTreeMap::new());
     for list in ["Binds", "Mounts"] {
         let Some(Value::Array(entries)) = host_config.get_mut(list) else { continue };
         for entry in std::mem::take(entries) {
-            match Bind::of(&entry) {
-                Some(bind) => mounts.push(bind.as_copy(&scope, secret)?),
-                None => entries.push(entry),
-            }
+            let Some(bind) = Bind::of(&entry) else {
+                entries.push(entry);
+                continue;
+            };
+            let (mount, volume, path) = bind.as_copy(finder)?;
+            mounts.push(mount);
+            paths.insert(volume, CopiedPath { path, is_read_only: bind.is_read_only });
         }
     }
     host_config["Mounts"] = host_config["Mounts"].as_array().into_iter().flatten().cloned().chain(mounts).collect();
-    Ok(())
+    Ok(paths)
 }
 
 #[cfg(test)]
@@ -113,19 +115,17 @@ mod tests {
         let binds = [format!("{own}/file:/f:ro,z"), format!("{own}/new/:/new")];
         let binds: Vec<&str> = binds.iter().map(String::as_str).chain(stay).collect();
         let mut body = json!({"HostConfig": {"Binds": binds, "Mounts": null}});
-        replace(&mut body, b"secret").unwrap();
+        let finder = CopyFinder::new(&body, None, b"secret".to_vec(), directory.path());
+        let paths = replace(&mut body, &finder).unwrap();
         assert_eq!(body["HostConfig"]["Binds"], json!(stay));
         let [file, new] = [0, 1].map(|index| &body["HostConfig"]["Mounts"][index]);
         assert_eq!([&file["Type"], &file["ReadOnly"], &new["Type"]], [&json!(FILE), &json!(true), &json!(DIRECTORY)]);
 
         let (key, path) = new["Source"].as_str().unwrap().split_once(':').unwrap();
-        let volume = copies::volume_name(DIRECTORY, key);
-        assert!(
-            is_own(&volume, path, b"secret") && !is_own(&volume, "/etc", b"secret") && !is_own(&volume, path, b"other")
-        );
+        assert_eq!(paths[&docker_front_core::copies::volume_name(DIRECTORY, key)].path, Path::new(path));
 
         let mut body =
             json!({"HostConfig": {"Mounts": [{"Type": "bind", "Source": format!("{own}/no"), "Target": "/t"}]}});
-        assert!(replace(&mut body, b"").unwrap_err().to_string().contains("does not exist"));
+        assert!(replace(&mut body, &finder).unwrap_err().to_string().contains("does not exist"));
     }
 }

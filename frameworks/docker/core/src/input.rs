@@ -24,6 +24,8 @@ pub enum Input {
     },
     /// The agents that the master lists as connected. The first request waits for the engines of those too.
     Agents(Vec<(AgentId, AgentInfo)>),
+    /// An operator has marked the agent as gone, or the master no longer knows it.
+    AgentGone(AgentId),
     Tick,
 }
 

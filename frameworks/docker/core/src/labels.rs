@@ -19,5 +19,7 @@ pub const PRIVILEGED: &str = "proffer.privileged";
 pub const COPY_OF: &str = "proffer.copy-of";
 /// Of a copy's volume: its Compose project. With Compose's own label, `down --volumes` could remove it.
 pub const COPY_FOR: &str = "proffer.copy-for";
+/// Of a copy's volume: present until a container may write to it. Only such copies are pruned.
+pub const COPY_READ_ONLY: &str = "proffer.copy-read-only";
 /// Of a copy's volume: random digits, which tell it from an earlier volume of the same name.
 pub const COPY_ID: &str = "proffer.copy-id";

@@ -1,6 +1,6 @@
 //! The records of networks and volumes. They exist only here until a container uses them.
 
-use crate::{Key, Network, Pool, Refusal, Volume, names, store::Object};
+use crate::{Key, Network, Pool, Refusal, Volume, labels, names, store::Object};
 use proto_types::AgentId;
 use serde_json::Value;
 use std::sync::Arc;
@@ -118,6 +118,7 @@ impl Pool {
             check_size("volume", &body, self.view.volumes.len())?;
             return Ok(self.put_volume(Volume { name, owner, created_ms: self.now.wall.0, is_shared, body, agent }));
         };
+        let volume = self.note_writable(volume, &body);
         match (&volume.agent, agent) {
             (Some(there), Some(wanted)) if *there != wanted => {
                 Err(Refusal::Conflict(format!("volume {name} already exists on {}", self.view.hostname(there))))
@@ -125,6 +126,16 @@ impl Pool {
             (_, Some(wanted)) => Ok(self.pin_volume(volume, &wanted)),
             (_, None) => Ok(volume),
         }
+    }
+
+    /// A copy counts as data from its first writable mount on.
+    fn note_writable(&mut self, volume: Arc<Volume>, body: &Value) -> Arc<Volume> {
+        if !volume.is_read_only_copy() || body["Labels"][labels::COPY_READ_ONLY].is_string() {
+            return volume;
+        }
+        let mut writable = Volume::clone(&volume);
+        writable.body["Labels"].as_object_mut().map(|all| all.remove(labels::COPY_READ_ONLY));
+        self.put_volume(writable)
     }
 
     fn agent_named(&self, name: &str) -> Result<AgentId, Refusal> {

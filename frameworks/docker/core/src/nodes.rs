@@ -109,6 +109,7 @@ impl Pool {
         node.since = now.wall;
         if node.is_ready() {
             self.executors.absent.remove(agent);
+            self.view.gone.remove(agent);
             self.offers.ask_again();
         } else {
             self.executors.absent.insert(agent.clone(), Absence::new(now.monotonic));
@@ -275,8 +276,9 @@ impl Pool {
 
     /// An operator has said that the agent will not return.
     pub(crate) fn on_agent_gone(&mut self, agent: &AgentId) {
-        if self.view.nodes.get(agent).is_some_and(|node| node.containers > 0 && !node.is_reporting()) {
+        if self.view.nodes.get(agent).is_some_and(|node| !node.is_reporting()) {
             self.lose_containers(agent);
+            self.view.gone.insert(agent.clone());
         }
     }
 
@@ -299,6 +301,7 @@ impl Pool {
         self.lose_containers(agent);
         if !self.view.volumes.values().any(|volume| volume.agent.as_ref() == Some(agent)) {
             self.view.nodes.remove(agent);
+            self.view.gone.remove(agent);
             self.executors.absent.remove(agent);
             self.executors.upgraded_at.remove(agent);
             self.offers.forget_agent(agent);

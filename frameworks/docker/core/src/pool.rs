@@ -65,6 +65,7 @@ impl Machine for Pool {
                 self.retry_postponed();
             }
             Input::Agents(agents) => self.expect_engines(agents),
+            Input::AgentGone(agent) => self.on_agent_gone(&agent),
             Input::Tick => self.on_tick(),
         }
         self.review_containers();

@@ -151,6 +151,18 @@ pub struct Volume {
     pub agent: Option<AgentId>,
 }
 
+impl Volume {
+    pub(crate) fn is_read_only_copy(&self) -> bool {
+        self.body["Labels"][crate::labels::COPY_READ_ONLY].is_string()
+    }
+
+    /// Whether it stands for a bind mount that containers may have written to. An engine never prunes those.
+    #[must_use]
+    pub fn is_writable_copy(&self) -> bool {
+        crate::copies::kind_of(&self.name).is_some() && !self.is_read_only_copy()
+    }
+}
+
 impl fmt::Display for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(&self.0)

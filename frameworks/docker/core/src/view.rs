@@ -12,6 +12,8 @@ pub struct View {
     pub subscribed: bool,
     /// The agents on which a node executor was started.
     pub nodes: OrdMap<AgentId, Arc<Node>>,
+    /// Those of them that will not return. It is not stored, because the master knows it.
+    pub gone: OrdSet<AgentId>,
     /// All owners' containers, including those that are being created.
     pub containers: OrdMap<Key, Arc<Container>>,
     /// All owners' networks, by the pool's id.

@@ -1,6 +1,7 @@
 //! Docker's Engine API, the route for node executors, and the web page. A standby passes requests on to the leader.
 
 mod call;
+pub mod cluster;
 mod console;
 mod containers;
 mod dispatch;
@@ -58,6 +59,7 @@ pub(crate) fn router(api: Api, guard: OriginCheck) -> Router {
     let for_containers =
         proffer_server::serve::guarded(guard, Router::new().fallback(dispatch::answer).with_state(api.clone()));
     console::router()
+        .merge(cluster::router())
         .route_layer(middleware::from_fn_with_state(api.clone(), forward_to_leader))
         .merge(web_console::router())
         .route(crate::tunnel::PATH, get(link).layer(Extension(for_containers)))

@@ -1,6 +1,6 @@
 //! All routes: who may call each, what the audit log calls it, and which handler answers.
 
-use super::{Call, Failure, console, containers, images, networks, system, volumes};
+use super::{Call, Failure, cluster, console, containers, images, networks, system, volumes};
 use axum::{extract::Request, http::Method, response::Response};
 use framework_durable::backup;
 use futures::future::BoxFuture;
@@ -54,6 +54,7 @@ const ENDPOINTS: &[(Route, Handler)] = endpoints! {
     GET "/containers/**/archive" .relayed() => containers::pass,
     PUT "/containers/**/archive" .changes("copy into container") .relayed() => containers::pass,
     GET "/containers/**/copies" => containers::list_copies,
+    POST "/containers/**/copies" => containers::describe_copied,
     PUT "/containers/**/copies" .changes("send files to container") .relayed() => containers::fill_copy,
     PATCH "/containers/**/copies" .changes("delete sent files of container") => containers::delete_copied,
     POST "/containers/**/exec" .changes("run command in container") => containers::exec,
@@ -91,9 +92,9 @@ const ENDPOINTS: &[(Route, Handler)] = endpoints! {
 
     GET "/volumes" => volumes::list,
     POST "/volumes/create" .changes("create volume") => volumes::create,
-    POST "/volumes/prune" .changes("prune volumes") => volumes::prune,
+    POST "/volumes/prune" .changes("prune volumes") => volumes::remove::prune,
     GET "/volumes/**" => volumes::inspect,
-    DELETE "/volumes/**" .changes("remove volume") => volumes::remove,
+    DELETE "/volumes/**" .changes("remove volume") => volumes::remove::remove,
 };
 
 /// All other paths, so that users are told that the front lacks an endpoint. The gate's 404 would mean to clients that an
@@ -110,7 +111,7 @@ const UNKNOWN: [Route; 4] = [
 pub fn routes() -> Table {
     // A node executor has no credential. It shows a secret that the front has sent it through the master.
     let link = Route::new("GET", crate::tunnel::PATH, Need::Nothing);
-    let own = [&[link][..], &backup::ROUTES, &console::ROUTES, &web_console::ROUTES].concat();
+    let own = [&[link][..], &backup::ROUTES, &cluster::ROUTES, &console::ROUTES, &web_console::ROUTES].concat();
     let all: Vec<Route> = own.into_iter().chain(ENDPOINTS.iter().map(|(route, _)| *route)).chain(UNKNOWN).collect();
     Table { split, stream_factor: STREAM_FACTOR, ..Table::new(&all) }
 }

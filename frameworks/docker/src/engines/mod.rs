@@ -18,6 +18,7 @@ use axum::{
     body::Body,
     http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, Uri, Version, header},
 };
+use docker_front_core::copies::FileState;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use links::Links;
@@ -36,6 +37,7 @@ pub(crate) const MERGE_TIMEOUT: Duration = Duration::from_secs(20);
 
 const PATH_BYTES_MAX: u64 = 4096;
 const REASON_BYTES_MAX: u64 = 2 * PATH_BYTES_MAX;
+const STATES_BYTES_MAX: u64 = 1 << 20;
 
 /// The engines during one term. Cheap to clone.
 #[derive(Clone)]
@@ -186,6 +188,19 @@ impl Engines {
             if answer == "\n" { Ok(()) } else { Err(io::Error::other(answer.trim_end())) }
         };
         deleted.await.map_err(|error| Error::Broken(agent.clone(), error))
+    }
+
+    /// What a volume has at these paths. None: the node executor cannot tell.
+    pub(crate) async fn describe_files(
+        &self,
+        agent: &AgentId,
+        volume: &str,
+        paths: &[String],
+    ) -> Option<Vec<Option<FileState>>> {
+        let (mut stream, mut answer) = (self.stream(agent, &Target::Describe(volume.to_owned())).ok()?, Vec::new());
+        stream.write_all(format!("{}\n", Value::from(paths)).as_bytes()).await.ok()?;
+        stream.take(STATES_BYTES_MAX).read_to_end(&mut answer).await.ok()?;
+        serde_json::from_slice::<Vec<_>>(&answer).ok().filter(|states| states.len() == paths.len())
     }
 
     /// Connects to a port that a container publishes. The stream fails unless the container runs and has the port.

@@ -75,6 +75,7 @@ impl Node {
             },
             Target::Restart(key) => self.keep_claim(key, wanted.accept()?).await,
             Target::Delete(volume) => self.delete_files(volume, wanted.accept()?).await?,
+            Target::Describe(volume) => self.describe_files(volume, wanted.accept()?).await?,
             Target::Reports => self.send_reports(wanted.accept()?).await?,
         }
         Ok(())

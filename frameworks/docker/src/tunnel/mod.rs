@@ -69,6 +69,8 @@ pub(crate) enum Target {
     /// Deletes paths in the volume of this name. It reads one line with their list in JSON, and answers with one line: the
     /// reason of a failure, or nothing.
     Delete(String),
+    /// Reads the same line, and answers with a list of what the volume has at these paths. It answers nothing if it cannot.
+    Describe(String),
 }
 
 impl Target {
@@ -81,6 +83,7 @@ impl Target {
             ["", "socket", key] => Some(Self::Socket(text(key)?)),
             ["", "restart", key] => Some(Self::Restart(text(key)?)),
             ["", "delete", volume] => Some(Self::Delete(text(volume)?)),
+            ["", "describe", volume] => Some(Self::Describe(text(volume)?)),
             _ => None,
         }
     }
@@ -95,6 +98,7 @@ impl fmt::Display for Target {
             Self::Socket(key) => write!(f, "/socket/{}", hex::encode(key)),
             Self::Restart(key) => write!(f, "/restart/{}", hex::encode(key)),
             Self::Delete(volume) => write!(f, "/delete/{}", hex::encode(volume)),
+            Self::Describe(volume) => write!(f, "/describe/{}", hex::encode(volume)),
         }
     }
 }

@@ -120,6 +120,11 @@ impl Default for PoolPlan {
 impl PoolPlan {
     /// Starts it, and waits until the front answers.
     pub async fn start(self) -> Result<Pool> {
+        self.start_with(|_| Ok(())).await
+    }
+
+    /// The same, after `prepare` has changed each engine.
+    pub async fn start_with(self, prepare: fn(&Engine) -> Result<()>) -> Result<Pool> {
         let binary = crate::binary::proffer(self.profile)?;
         let plugins = self.plugins.then(docker_plugins::directories).transpose()?.unwrap_or_default();
         let kinds = self.engine_kinds()?;
@@ -132,6 +137,7 @@ impl PoolPlan {
             Engine::start_kind(machine, &files.path().join(&machine.name), keeps_containers, *kind).await
         };
         let engines = try_join_all(machines.iter().zip(kinds.iter().cycle()).map(start)).await?;
+        engines.iter().try_for_each(prepare)?;
         image::busybox(&engines[0].client()?).await?;
 
         let cluster = self.cluster(binary, &machines, &engines).start().await?;

@@ -4,6 +4,7 @@ mod cli;
 mod compose;
 mod connect;
 mod containers;
+mod copies;
 mod faults;
 mod images;
 mod overlay;

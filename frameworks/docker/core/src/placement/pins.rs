@@ -50,6 +50,12 @@ impl Pool {
         }
         if let Some((agent, what)) = &pins.agent {
             let there = self.view.hostname(agent);
+            if self.view.gone.contains(agent) {
+                let remedy =
+                    what.strip_prefix("volume ").map(|name| format!("; `docker volume rm {name}` lets it start empty"));
+                let remedy = remedy.unwrap_or_default();
+                return Err(Refusal::Conflict(format!("{what} is lost with agent {there}{remedy}")));
+            }
             self.view.ready(agent).map_err(|why| Refusal::Unavailable(format!("{what} is on {there}, but {why}")))?;
         }
         Ok(pins)

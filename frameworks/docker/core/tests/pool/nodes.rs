@@ -163,4 +163,5 @@ fn containers_of_an_agent_that_is_away_stay_until_it_is_declared_gone() {
     assert_eq!((world.recorded(), world.problems()), (vec!["container_lost"], Vec::new()));
     assert_eq!(world.view().volume("ann", "data").unwrap().agent.as_ref(), Some(&db.agent));
     world.run(container("db", 100));
+    assert!(world.view().gone.contains(&db.agent));
 }

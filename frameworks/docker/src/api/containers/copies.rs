@@ -19,15 +19,19 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use docker_front_core::{
+    Container,
     copies::{self, DIRECTORY, FILE, ROOT},
     labels,
 };
 use proto_types::AgentId;
 use serde_json::{Value, json};
-use std::io::{self, Read, Write};
+use std::{
+    io::{self, Read, Write},
+    sync::Arc,
+};
 
 /// The name of a single file in its volume.
-const FILE_NAME: &str = "file";
+pub(super) const FILE_NAME: &str = "file";
 
 /// The volume and the user's path of a mount that copies.
 fn copy_of(mount: &Value) -> Result<Option<(String, &str)>, Failure> {
@@ -48,8 +52,11 @@ pub(super) async fn record(call: &Call, body: &Value) -> Result<Vec<String>, Fai
     let mut names = Vec::new();
     for mount in mounts {
         if let Some((name, path)) = copy_of(mount)? {
-            volumes::find_or_create(call, &name, json!({"Labels": {labels::COPY_OF: path, labels::COPY_FOR: project}}))
-                .await?;
+            let mut body = json!({"Labels": {labels::COPY_OF: path, labels::COPY_FOR: project}});
+            if mount["ReadOnly"] == true {
+                body["Labels"][labels::COPY_READ_ONLY] = "true".into();
+            }
+            volumes::find_or_create(call, &name, body).await?;
             names.push(name);
         }
     }
@@ -91,7 +98,7 @@ fn volume_mount(name: &str, target: &str, is_read_only: bool) -> Value {
 }
 
 /// Users cannot set the label with the id, so it shows that only the front has written to a file's volume.
-async fn own_volume(call: &Call, agent: &AgentId, name: &str) -> Result<Value, Failure> {
+pub(super) async fn own_volume(call: &Call, agent: &AgentId, name: &str) -> Result<Value, Failure> {
     let details = records::inspect(call, agent, &call.path(&["volumes", name])).await?;
     let is_copy = |details: &Value| records::is_own(call, details) && details["Labels"][labels::COPY_ID].is_string();
     details.filter(is_copy).ok_or_else(|| records::name_is_taken(call, "volume", name, agent))
@@ -107,20 +114,37 @@ pub(crate) async fn list_copies(call: Call, _: Request) -> Result<Response, Fail
     Ok(Json(listed).into_response())
 }
 
-/// Unpacks an archive into the copy that the parameter `volume` names.
-pub(crate) async fn fill_copy(call: Call, request: Request) -> Result<Response, Failure> {
-    let (container, name) = (find(&call, &call.name)?, call.param("volume").unwrap_or_default());
-    privileged::check_use(&call, &container).await?;
+/// The container, and the kind and name of its copy in the parameter `volume`.
+pub(super) async fn named_copy(call: &Call) -> Result<(Arc<Container>, &'static str, &str), Failure> {
+    let (container, name) = (find(call, &call.name)?, call.param("volume").unwrap_or_default());
+    privileged::check_use(call, &container).await?;
     let kind = copies::kind_of(name).filter(|_| container.volumes.contains(name));
     let kind = kind.ok_or_else(|| Failure::invalid(format!("container {} has no copy {name}", container.name)))?;
-    let (agent, described) = (&container.agent, describe(&call, &container).await?);
+    Ok((container, kind, name))
+}
+
+/// A container that has only this copy, at [`ROOT`].
+pub(super) async fn open_copy(call: &Call, container: &Container, name: &str) -> Result<Temporary, Failure> {
+    let described = describe(call, container).await?;
     let model = json!({"Image": described["Image"], "Labels": described["Config"]["Labels"]});
     let mount = volume_mount(name, &format!("/{ROOT}"), false);
-    let through = Temporary::create(&call, agent, &temporary::name_for(name), &model, mount).await?;
+    Temporary::create(call, &container.agent, &temporary::name_for(name), &model, mount).await
+}
 
+pub(super) async fn paths_in(request: Request) -> Result<Vec<String>, Failure> {
+    let invalid = |error| Failure::invalid(format!("the body must be a list of paths: {error}"));
+    serde_json::from_slice(&body(request).await?).map_err(invalid)
+}
+
+/// Unpacks an archive into the copy that the parameter `volume` names.
+pub(crate) async fn fill_copy(call: Call, request: Request) -> Result<Response, Failure> {
+    let (container, kind, name) = named_copy(&call).await?;
+    let (agent, through) = (&container.agent, open_copy(&call, &container, name).await?);
     let body =
         if kind == FILE { archive::rewrite(request.into_body(), only_first_file)?.0 } else { request.into_body() };
-    let upload = Request::builder().method(Method::PUT).uri(format!("/containers/{}/archive?path=/", through.id));
+    // Otherwise a file would replace a directory with all that containers have written into it.
+    let url = format!("/containers/{}/archive?path=/&noOverwriteDirNonDir=true", through.id);
+    let upload = Request::builder().method(Method::PUT).uri(url);
     let upload = upload.body(body).map_err(|error| Failure::internal(error.to_string()))?;
     let reply = Reply::read(call.term.engines.send(agent, upload).await?).await;
     through.remove().await;
@@ -130,13 +154,10 @@ pub(crate) async fn fill_copy(call: Call, request: Request) -> Result<Response, 
 
 /// Deletes paths in the copy of a directory, which the parameter `volume` names. The body lists them in JSON.
 pub(crate) async fn delete_copied(call: Call, request: Request) -> Result<Response, Failure> {
-    let (container, name) = (find(&call, &call.name)?, call.param("volume").unwrap_or_default());
-    privileged::check_use(&call, &container).await?;
-    if copies::kind_of(name) != Some(DIRECTORY) || !container.volumes.contains(name) {
-        return Err(Failure::invalid(format!("container {} has no copy {name} of a directory", container.name)));
-    }
-    let paths: Vec<String> = serde_json::from_slice(&body(request).await?)
-        .map_err(|error| Failure::invalid(format!("the body must be a list of paths: {error}")))?;
+    let (container, DIRECTORY, name) = named_copy(&call).await? else {
+        return Err(Failure::invalid("only the copy of a directory has files that can be deleted"));
+    };
+    let paths = paths_in(request).await?;
     own_volume(&call, &container.agent, name).await?;
     call.term.engines.delete_files(&container.agent, name, &paths).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
@@ -153,6 +174,8 @@ fn only_first_file(input: &mut dyn Read, output: &mut dyn Write) -> io::Result<(
     header.set_gid(entry.header().gid()?);
     header.set_mtime(entry.header().mtime()?);
     let mut builder = tar::Builder::new(output);
+    let time = copies::sent_time("", entry.size(), header.mtime()?.cast_signed());
+    builder.append_pax_extensions([("mtime", time.as_bytes())])?;
     builder.append_data(&mut header, format!("{ROOT}/{FILE_NAME}"), entry)?;
     builder.finish()
 }

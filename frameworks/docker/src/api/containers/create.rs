@@ -112,7 +112,8 @@ async fn place(
             placement.beside.push(user);
             continue;
         }
-        if let Some(options) = options {
+        // Mounted by its name, a copy may be written to.
+        if let Some(options) = options.or_else(|| docker_front_core::copies::kind_of(&name).map(|_| json!({}))) {
             volumes::find_or_create(call, &name, options).await?;
         }
         placement.volumes.push(name);

@@ -2,6 +2,7 @@
 
 mod anonymous;
 mod away;
+mod copied_files;
 mod copies;
 mod create;
 mod directories;
@@ -14,6 +15,7 @@ mod privileged;
 mod references;
 pub(super) mod temporary;
 
+pub(crate) use copied_files::describe_copied;
 pub(crate) use copies::{delete_copied, fill_copy, list_copies};
 pub(crate) use create::create;
 pub(crate) use exec::{Execs, exec, pass_exec};

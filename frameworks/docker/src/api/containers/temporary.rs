@@ -67,6 +67,6 @@ pub(super) fn name_for(subject: &str) -> String {
 }
 
 /// Removes the one for this subject. It stays behind if the front dies at the wrong moment.
-pub(in crate::api) async fn remove_leftover(call: &Call, agent: &AgentId, subject: &str) -> Result<(), Failure> {
-    Ok(call.term.engines.call(agent, Method::DELETE, &removal(&name_for(subject)), None).await.map(drop)?)
+pub(in crate::api) async fn remove_leftover(engines: &Engines, agent: &AgentId, subject: &str) -> Result<(), Failure> {
+    Ok(engines.call(agent, Method::DELETE, &removal(&name_for(subject)), None).await.map(drop)?)
 }

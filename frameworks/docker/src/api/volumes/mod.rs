@@ -1,6 +1,7 @@
 //! Named volumes. A volume is only a record until its first container, and stays on that container's agent.
 
 mod anonymous;
+pub(crate) mod remove;
 
 use super::{
     Call, Failure,
@@ -93,7 +94,8 @@ pub(crate) async fn list(call: Call, _: Request) -> Result<Response, Failure> {
 
 /// The caller's volumes for `docker system df`. Their sizes are unknown.
 pub(crate) fn usage(call: &Call) -> Vec<Value> {
-    let with_usage = |Listed { mut details, is_used, .. }| {
+    let with_usage = |Listed { mut details, .. }| {
+        let is_used = call.term.view().volume_user(text(&details, "Name").unwrap_or_default()).is_some();
         details["UsageData"] = json!({"Size": -1, "RefCount": u8::from(is_used)});
         details
     };
@@ -116,70 +118,13 @@ pub(crate) async fn inspect(call: Call, _: Request) -> Result<Response, Failure>
     Ok(Json(shown).into_response())
 }
 
-pub(crate) async fn remove(call: Call, _: Request) -> Result<Response, Failure> {
-    if let Some((agent, _)) = anonymous::find(&call).await? {
-        return anonymous::remove(&call, &agent, &call.name).await.map(|()| StatusCode::NO_CONTENT.into_response());
-    }
-    // With `privileged`, the caller may also have named a volume that was made at the engine and has no owner.
-    let may_remove = |details: &Value| {
-        records::is_own(&call, details) || call.is_privileged() && details["Labels"][labels::OWNER].is_null()
-    };
-    match delete(&call, &call.name, may_remove).await {
-        Err(failure) if failure.status != StatusCode::NOT_FOUND || !call.flag("force") => Err(failure),
-        _ => Ok(StatusCode::NO_CONTENT.into_response()),
-    }
-}
-
-pub(crate) async fn prune(call: Call, _: Request) -> Result<Response, Failure> {
-    let all = call.filters()?.remove("all").unwrap_or_default().iter().any(|value| value == "true" || value == "1");
-    // Since version 1.42 of the API, named volumes stay unless the client asks for all.
-    let minor = call.version.strip_prefix("/v1.").and_then(|minor| minor.parse().ok());
-    let all = all || minor.or(call.term.view().api_version().map(|(_, minor)| minor)).is_some_and(|minor| minor < 42);
-    let unused = listed(&call).into_iter().filter(|volume| !volume.is_used).collect();
-    let mut deleted = Vec::new();
-    for volume in records::filter(&call, &PRUNE_FILTERS, unused)? {
-        let name = text(&volume, "Name").unwrap_or_default();
-        if (all || records::is_id(name)) && delete(&call, name, |details| records::is_own(&call, details)).await.is_ok()
-        {
-            deleted.push(name.to_owned());
-        }
-    }
-    deleted.extend(anonymous::prune(&call).await?);
-    Ok(Json(json!({"VolumesDeleted": deleted, "SpaceReclaimed": 0})).into_response())
-}
-
-/// Removes the caller's record, and each engine's volume of that name if it passes the test.
-async fn delete(call: &Call, reference: &str, may_remove: impl Fn(&Value) -> bool) -> Result<(), Failure> {
-    let view = call.term.view();
-    let volume = view.volume(call.owner().as_str(), reference)?;
-    if let Some(container) = view.volume_user(&volume.name) {
-        return Err(Failure::conflict(format!("remove {}: volume is in use - [{}]", volume.name, container.id)));
-    }
-    let is_there = |agent: &&AgentId| match &volume.agent {
-        Some(pinned) => pinned == *agent,
-        None => volume.is_shared && view.ready(agent).is_ok(),
-    };
-    let agents: Vec<&AgentId> = view.nodes.keys().filter(is_there).collect();
-    let path = call.path(&["volumes", &volume.name]);
-    for agent in agents {
-        view.ready(agent)?;
-        if copies::kind_of(&volume.name).is_some() {
-            super::containers::temporary::remove_leftover(call, agent, &volume.name).await?;
-        }
-        if records::inspect(call, agent, &path).await?.is_some_and(|details| may_remove(&details)) {
-            success(call.term.engines.call(agent, Method::DELETE, &path, None).await?)?;
-        }
-    }
-    call.term.ask(Command::RemoveVolume(volume.name.clone())).await?;
-    Ok(())
-}
-
 fn listed(call: &Call) -> Vec<Listed> {
     let view = call.term.view();
     (view.volumes_of(call.owner().as_str()))
         .map(|volume| Listed {
             details: describe(call, volume),
-            is_used: view.volume_user(&volume.name).is_some(),
+            // Scripts remove what is listed as dangling.
+            is_used: view.volume_user(&volume.name).is_some() || volume.is_writable_copy(),
             is_builtin: false,
         })
         .collect()

@@ -27,7 +27,7 @@ pub(super) fn request(objects: &Objects, case: &Case) -> (String, Value) {
         }
         Role::Marathon => (marathon_path(objects, method, path), marathon_body(&objects.group, case)),
         Role::Batch => of_batch(&objects.job, case),
-        Role::Docker => (path.replace("**", "nothing"), Value::Null),
+        Role::Docker => (path.replace("**", "nothing").replace("{name}", "nothing"), Value::Null),
         _ => (path.replace("{host}", "leader.proffer").replace("{service}", "_leader._tcp.proffer"), Value::Null),
     }
 }

@@ -1,0 +1,161 @@
+//! Brings one copy up to date with this machine's files.
+
+use super::{
+    files::{self, Listing},
+    invalid,
+    plan::{Plan, Record, States},
+};
+use crate::docker::front::{self, Front, Refusal};
+use anyhow::{Context, Result};
+use axum::{
+    body::Body,
+    http::{Method, StatusCode},
+};
+use docker_front_core::copies::FileState;
+use proffer_client::secrets;
+use std::path::{Path, PathBuf};
+use tokio::task::spawn_blocking;
+use tokio_util::io::ReaderStream;
+
+/// So many of the longest paths fit into a body.
+const PATHS_PER_REQUEST: usize = 500;
+const NAMED_MAX: usize = 5;
+
+/// What is known about a copy before its update.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Expected {
+    Empty,
+    /// This machine is creating a container, and another machine may have sent files meanwhile.
+    Anything {
+        is_read_only: bool,
+    },
+    /// It has what the record says, unless a container has changed that.
+    AsRecorded,
+}
+
+pub(super) struct Update {
+    /// The copy's route at the front.
+    pub(super) url: String,
+    pub(super) is_file: bool,
+    pub(super) root: PathBuf,
+    /// The file that has the record.
+    pub(super) file: PathBuf,
+    pub(super) before: Option<Record>,
+    pub(super) expected: Expected,
+}
+
+/// An update without conflicts.
+pub(super) struct PlannedUpdate {
+    update: Update,
+    now: Listing,
+    plan: Plan,
+}
+
+impl Update {
+    /// It changes nothing. `notes` gets what the user should know.
+    pub(super) async fn plan(self, front: &mut Front, notes: &mut Vec<String>) -> Result<PlannedUpdate> {
+        let (root, is_file, before) = (self.root.clone(), self.is_file, self.before.clone().unwrap_or_default());
+        let listed = spawn_blocking(move || {
+            let (now, note) = files::list(&root, is_file)?;
+            let deleted = files::deleted(&root, &before.files, &now);
+            anyhow::Ok((before, now, deleted, note))
+        });
+        let (mut before, now, deleted, note) = listed.await?.map_err(invalid)?;
+        notes.extend(note);
+        // The project was moved. That is no reason to empty the copy.
+        if now.is_empty() {
+            let plan = Plan { not_sent: before.not_sent, ..Plan::default() };
+            return Ok(PlannedUpdate { update: self, now: before.files, plan });
+        }
+        let states = self.states(front, &before.files, &now, &deleted).await?;
+        if self.before.is_none() && self.expected == (Expected::Anything { is_read_only: true }) {
+            before.assume_sent(&now, &states);
+        }
+        let plan = Plan::new(&before, &now, &deleted, &states);
+        if !plan.conflicts.is_empty() {
+            return Err(Refusal(StatusCode::CONFLICT, conflict(&self.root, &plan.conflicts)).into());
+        }
+        if plan.keeps_deleted {
+            notes.push(self.keeps_deleted("a container has changed some of them"));
+        }
+        Ok(PlannedUpdate { update: self, now, plan })
+    }
+
+    fn keeps_deleted(&self, why: &str) -> String {
+        format!("the copy of {} keeps files that you have deleted: {why}", self.root.display())
+    }
+
+    async fn states(&self, front: &mut Front, before: &Listing, now: &Listing, deleted: &[String]) -> Result<States> {
+        if self.expected == Expected::Empty {
+            return Ok(States::new());
+        }
+        if self.expected != Expected::AsRecorded
+            && let Some(states) = self.describe(front, now.keys().chain(deleted).collect(), "&quick=1").await?
+        {
+            return Ok(states);
+        }
+        let changed = now.iter().filter(|(name, own)| before.get(*name) != Some(own)).map(|(name, _)| name);
+        let too_old =
+            "the Docker front is older than 0.5, and would overwrite what containers have written; upgrade it";
+        let states = self.describe(front, changed.chain(deleted).collect(), "").await?;
+        states.ok_or_else(|| Refusal(StatusCode::NOT_IMPLEMENTED, too_old.to_owned()).into())
+    }
+
+    /// None: the front cannot answer such a request.
+    async fn describe(&self, front: &mut Front, paths: Vec<&String>, options: &str) -> Result<Option<States>> {
+        let (url, mut states) = (format!("{}{options}", self.url), States::new());
+        for paths in paths.chunks(PATHS_PER_REQUEST) {
+            let answer = match front.ask(Method::POST, &url, serde_json::to_vec(paths)?.into()).await {
+                Err(error) if matches!(error.downcast_ref(), Some(Refusal(StatusCode::NOT_IMPLEMENTED, _))) => {
+                    return Ok(None);
+                }
+                answer => front::json(answer?.into_body()).await?,
+            };
+            let found = paths.iter().zip(serde_json::from_value::<Vec<Option<FileState>>>(answer)?);
+            states.extend(found.filter_map(|(path, state)| Some(((*path).clone(), state?))));
+        }
+        Ok(Some(states))
+    }
+}
+
+impl PlannedUpdate {
+    pub(super) async fn apply(self, front: &mut Front, notes: &mut Vec<String>) -> Result<()> {
+        let Self { update, mut now, plan } = self;
+        // A refusal must not stop the start, because a node executor without root can never delete.
+        if let Err(error) = delete(front, &update.url, plan.delete.iter().rev().collect()).await {
+            notes.push(update.keeps_deleted(&error.downcast::<Refusal>()?.1));
+            // The next start tries again.
+            let earlier = |name: &String| Some((name.clone(), *update.before.as_ref()?.files.get(name)?));
+            now.extend(plan.delete.iter().filter_map(earlier));
+        }
+        if !plan.send.is_empty() {
+            let root = update.root.clone();
+            let archive = spawn_blocking(move || files::pack(&root, &plan.send)).await?.map_err(invalid)?;
+            let body = Body::from_stream(ReaderStream::with_capacity(tokio::fs::File::from(archive), 64 << 10));
+            let sent = front.ask(Method::PUT, &update.url, body).await;
+            sent.with_context(|| format!("cannot send {}", update.root.display()))?;
+        }
+        let after = Record { files: now, not_sent: plan.not_sent, root: Some(update.root) };
+        if update.before.as_ref() != Some(&after) {
+            secrets::write(&update.file, &serde_json::to_vec(&after)?)?;
+        }
+        Ok(())
+    }
+}
+
+async fn delete(front: &mut Front, url: &str, paths: Vec<&String>) -> Result<()> {
+    for paths in paths.chunks(PATHS_PER_REQUEST) {
+        front.ask(Method::PATCH, url, serde_json::to_vec(paths)?.into()).await?;
+    }
+    Ok(())
+}
+
+fn conflict(root: &Path, names: &[String]) -> String {
+    let first = names.iter().take(NAMED_MAX).map(|name| files::path_of(root, name).display().to_string());
+    let more = (names.len() > NAMED_MAX).then(|| format!("{} more", names.len() - NAMED_MAX));
+    format!(
+        "nothing was sent, because a container has changed its copy of {}. To keep the container's data, move yours away \
+         or list it in .profferignore. To replace it, use `docker cp`",
+        first.chain(more).collect::<Vec<_>>().join(", ")
+    )
+}
