@@ -4,7 +4,8 @@ use crate::{channel, credentials::Credential};
 use proffer_proto::{
     convert::status::{Problem, is_unknown_call, read},
     v1::{
-        ClusterAddresses, DiscoverRequest, GetClusterRequest, discovery_service_client::DiscoveryServiceClient,
+        ClusterAddresses, DiscoverRequest, GetClusterRequest, WhoAmIRequest,
+        access_service_client::AccessServiceClient, discovery_service_client::DiscoveryServiceClient,
         operator_service_client::OperatorServiceClient,
     },
 };
@@ -64,7 +65,8 @@ impl Leader {
         if !self.reported.masters.is_empty() {
             return None;
         }
-        let status = ask(&self.channel).await.err()?;
+        // The discovery answers a refused credential as it answers a stranger.
+        let status = AccessServiceClient::new(self.channel.clone()).who_am_i(WhoAmIRequest {}).await.err()?;
         (status.code() == Code::Unauthenticated).then(|| status.message().to_owned())
     }
 }

@@ -69,6 +69,12 @@ async fn unix_users_and_their_jobs_need_no_login() -> Result<()> {
     let refusal = run_as(site, "bin", &format!("$PROFFER job cancel {held}")).await.unwrap_err().to_string();
     assert!(refusal.contains("user:bin lacks the permission jobs:all"), "{refusal}");
 
+    site.run("user add sys --may jobs --quiet").await?;
+    let refusal = run_as(site, "sys", "squeue").await.unwrap_err().to_string();
+    assert!(refusal.contains("proffer user change sys --unix-user sys"), "{refusal}");
+    site.run("user change sys --unix-user sys").await?;
+    run_as(site, "sys", "squeue").await?;
+
     site.run(&format!("token withdraw {token}")).await?;
     let refusal = run_as(site, "daemon", &whoami).await.unwrap_err().to_string();
     assert!(refusal.contains("proffer token create login-node"), "{refusal}");
