@@ -4,7 +4,7 @@ import contextlib
 import os
 import re
 import socket
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from proffer.connection.addresses import is_loopback
@@ -19,6 +19,7 @@ _TOKEN_BYTES_MAX = 8192
 _LOGINS_MAX = 16
 
 _LOGIN_NODE_SOCKET = "/run/proffer-login-node/socket"
+_LOGIN_NODE_ORIGIN = "the login node's token"
 _LOGIN_NODE_TIMEOUT = 5
 _LOGIN_BYTES_MAX = 64 << 10
 
@@ -93,7 +94,8 @@ def _ask_login_node() -> Login | None:
         node.settimeout(_LOGIN_NODE_TIMEOUT)
         node.connect(os.environ.get("PROFFER_LOGIN_NODE_SOCKET") or _LOGIN_NODE_SOCKET)
         with node.makefile(encoding="utf-8") as answer:
-            return parse_login(answer.read(_LOGIN_BYTES_MAX))
+            login = parse_login(answer.read(_LOGIN_BYTES_MAX))
+        return Login(replace(login.token, origin=_LOGIN_NODE_ORIGIN), login.master)
     return None
 
 
@@ -107,19 +109,16 @@ class Credentials:
         self._named = [] if text is None or text.strip().lower() == "none" else [Token.parse(text, origin)]
         self._of_task = _token_of_task()
         self._of_login_node: list[Login] = []
-        self._replaced: set[Token] = set()
 
     def of_login_node(self) -> list[Login]:
         """Asks each time, because its tokens expire. The last one outlasts an outage of the node's user directory."""
         if login := _ask_login_node():
-            self._replaced.update(one.token for one in self._of_login_node)
             self._of_login_node = [login]
         return self._of_login_node
 
     def renewed(self, token: Token) -> Token:
         """The login node's present token in the place of an earlier one."""
-        is_of_node = token in self._replaced or any(token == one.token for one in self._of_login_node)
-        return self._of_login_node[0].token if is_of_node else token
+        return self._of_login_node[0].token if token.origin == _LOGIN_NODE_ORIGIN else token
 
     def for_address(self, address: str) -> tuple[list[Token], bool]:
         """The tokens to try, and whether the server may be used without TLS and without a token instead.
