@@ -214,7 +214,13 @@ impl Master {
             None => all.values_mut().next().filter(|one| one.can_start_in(&task.resources.quantities())),
         });
         served.into_iter().for_each(|waiting| waiting.note_start(now, launched));
-        for id in self.used_earmarks(step) {
+        let used = self.used_earmarks(step);
+        if used.is_empty() {
+            self.demands.turns.note_ranked_launch();
+        } else if used.iter().any(|id| id.priority == Priority::FairShare) {
+            self.demands.turns.taken.insert(framework.clone());
+        }
+        for id in used {
             let Some(purpose) = self.demands.earmarks.get(&id).map(|earmark| earmark.purpose.clone()) else { continue };
             self.remove_earmark(id);
             if let Some(waiting) = purpose.demand().and_then(|demand| self.demands.get_mut(framework, demand)) {

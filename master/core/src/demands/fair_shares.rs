@@ -36,6 +36,8 @@ pub(super) struct FairShares {
     /// The part of these claims that counts towards guarantees.
     guaranteed: BTreeMap<Role, Quantities>,
     owners: Vec<Owner>,
+    /// The first rank among the schedulers that take offers and set no demands.
+    pub(super) undeclared_rank: Option<u128>,
     /// The fair shares of services, in thousandths of the largest share of a user in their role.
     pub(super) weights: Vec<(Slot, ByScope<u64>)>,
 }
@@ -107,6 +109,8 @@ impl FairShares {
             ancestors(&earmark.role).for_each(|role| shares.guaranteed.entry(role).or_default().join(&earmark.need));
         }
         (0..=scope(shares.totals[1].get(&ResourceName::Gpus))).for_each(|table| shares.divide(master, table));
+        let undeclared = shares.members.iter().filter(|(_, member)| member.wanted.is_none());
+        shares.undeclared_rank = undeclared.map(|((framework, role), _)| shares.rank(framework, role)).min();
         shares
     }
 

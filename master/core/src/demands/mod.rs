@@ -23,6 +23,7 @@ mod replacements;
 pub(crate) mod role_shares;
 pub(crate) mod timing;
 mod trials;
+mod turns;
 pub(crate) mod unanswered;
 mod undeclared;
 mod victims;
@@ -56,6 +57,7 @@ pub(crate) struct Demands {
     pub(crate) reclaimed: BTreeMap<TaskKey, Monotonic>,
     guarantees: guarantees::Guarantees,
     undeclared: BTreeMap<(FrameworkId, Role), undeclared::Undeclared>,
+    turns: turns::Turns,
     /// The reserved agents whose period has not begun, each with its start.
     pub(crate) period_starts: BTreeMap<AgentId, Wall>,
     /// The frameworks that have raised a time limit on these agents. They get no more room there.
@@ -151,6 +153,8 @@ pub(crate) enum Obstacle {
     /// Its owner has reached their budget.
     Budget,
     FairShare,
+    /// A scheduler without demands comes first.
+    Turn,
     /// The guarantees of other roles leave too little.
     Guarantees,
     /// The tasks in its way have no time limit, and have outlasted [`crate::Config::keep_room_for`].
@@ -251,7 +255,7 @@ impl PendingDemand {
 
     /// Whether more room would let it start.
     fn can_use_room(&self) -> bool {
-        matches!(self.obstacle, None | Some(Obstacle::FairShare | Obstacle::LongTasks))
+        matches!(self.obstacle, None | Some(Obstacle::FairShare | Obstacle::Turn | Obstacle::LongTasks))
     }
 
     /// How many of its tasks have neither an earmark nor a place.

@@ -178,7 +178,7 @@ impl Master {
         let demand = &waiting.demand;
         let (none, tasks) = (Quantities::default(), if demand.all_at_once { demand.count } else { 1 });
         let expected = match self.priority(&pass.shares, framework, waiting, &none, &demand.resources.times(tasks)) {
-            Err(Obstacle::FairShare) => Priority::FairShare,
+            Err(Obstacle::FairShare | Obstacle::Turn) => Priority::FairShare,
             expected => expected?,
         };
         let search = Search { framework, waiting, priority: expected, comparison: None };
@@ -186,7 +186,9 @@ impl Master {
         match self.priority(&pass.shares, framework, waiting, &none, &total(&choices)) {
             _ if choices.is_empty() => Err(Obstacle::NoAgents),
             // Ordinary offers may never come together, so a gang gets free room beyond its share too.
-            Err(Obstacle::FairShare) if demand.all_at_once && choices.iter().all(|choice| choice.is_free) => {
+            Err(Obstacle::FairShare | Obstacle::Turn)
+                if demand.all_at_once && choices.iter().all(|choice| choice.is_free) =>
+            {
                 Ok((Priority::FairShare, choices))
             }
             priority => Ok((priority?, choices)),
@@ -227,6 +229,8 @@ impl Master {
             Err(Obstacle::Guarantees)
         } else if self.now.monotonic < list.paused_until {
             Err(Obstacle::Unused)
+        } else if self.yields_turn(shares, framework, waiting) {
+            Err(Obstacle::Turn)
         } else if shares.may_earmark(framework, waiting, earlier, need) {
             Ok(if waiting.demand.service { Priority::Service } else { Priority::FairShare })
         } else if is_first && (waiting.right.is_some() || list.has_passed_over(waiting)) {
@@ -234,6 +238,13 @@ impl Master {
         } else {
             Err(Obstacle::FairShare)
         }
+    }
+
+    /// Whether the framework has had its [turn](super::turns), and a scheduler without demands does not rank after it.
+    fn yields_turn(&self, shares: &FairShares, framework: &FrameworkId, waiting: &PendingDemand) -> bool {
+        self.demands.turns.taken.contains(framework)
+            && !waiting.demand.service
+            && shares.undeclared_rank.is_some_and(|rank| rank <= shares.rank(framework, &waiting.role))
     }
 
     /// The role, or the nearest one above it, whose guarantee covers `need` if it then has the amounts of `after`.

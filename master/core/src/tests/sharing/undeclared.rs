@@ -10,6 +10,8 @@ at_three_scales![
     a_lent_guarantee_takes_its_room_from_the_borrowers_and_not_from_them,
     a_pool_keeps_its_workers_while_room_is_free,
     two_pools_together_stay_within_the_guarantee_of_their_role,
+    they_get_turns_where_the_shares_of_others_cover_all_room,
+    an_idle_one_does_not_starve_one_large_task_after_another,
 ];
 
 fn their_guarantee_is_not_lent() {
@@ -123,5 +125,31 @@ fn two_pools_together_stay_within_the_guarantee_of_their_role() {
     cluster.run_scaled(12);
     cluster.add("old", 1000, "cpus:1", FOREVER).is_old = true;
     cluster.run(60);
-    assert_eq!((cluster.running("old"), cluster.running("team/a") + cluster.running("team/b")), (3, 13));
+    assert_eq!((cluster.running("old"), cluster.running("team/a") + cluster.running("team/b")), (4, 12));
+}
+
+fn they_get_turns_where_the_shares_of_others_cover_all_room() {
+    let mut cluster = Cluster::of(&["cpus:13", "cpus:3"]);
+    cluster.add("notebook", 1, "cpus:13", FOREVER);
+    cluster.run_scaled(1);
+    cluster.add("a", 1000, "cpus:1", 4);
+    cluster.add("b", 1000, "cpus:1", 4);
+    cluster.run_scaled(2);
+    cluster.add("old", 1000, "cpus:1", 4).is_old = true;
+    cluster.run_scaled(100);
+    let started = ["a", "b", "old"].map(|name| cluster.get(name).started);
+    assert!(started.iter().all(|tasks| *tasks >= 5), "{started:?}");
+}
+
+fn an_idle_one_does_not_starve_one_large_task_after_another() {
+    let mut cluster = Cluster::new(2);
+    cluster.add("old", 0, "cpus:1", FOREVER).is_old = true;
+    cluster.add("map", 10_000, "cpus:1", 4);
+    cluster.run_scaled(6);
+    cluster.add("large", 0, "cpus:3", 4);
+    for _ in 0..3 {
+        cluster.get("large").demand.count = 1;
+        assert!(cluster.until_running("large", 1) <= scaled(12));
+        cluster.run_scaled(10);
+    }
 }
