@@ -1,4 +1,5 @@
-//! Divides the cluster by weight down a tree. What a branch does not want goes to the others.
+//! Divides the cluster by weight down a tree. What a branch does not want goes to the others, and what it keeps at any
+//! share is not there for them.
 
 use crate::roles::{
     WEIGHT_DEFAULT_MILLI,
@@ -10,6 +11,8 @@ use proto_types::{ResourceName, Scalar, resources::Quantities};
 const DIVISIONS_MAX: usize = 8;
 /// Less than this is not divided again.
 const LEFT_MIN: u128 = WHOLE / 1000;
+/// Shares are rounded, so smaller differences mean nothing.
+pub(super) const ROUNDING: u128 = 10_000;
 
 pub(super) struct Division<'a> {
     total: &'a Quantities,
@@ -26,6 +29,8 @@ struct Branch {
     wanted: u128,
     /// The share of its limit.
     most: Option<u128>,
+    /// The share of its services or its guarantee.
+    least: u128,
     fair: u128,
 }
 
@@ -54,9 +59,16 @@ impl<'a> Division<'a> {
     pub(super) fn add_leaf(&mut self, parent: usize, wanted: Option<Quantities>) -> usize {
         let amounts = wanted.unwrap_or_else(|| self.total.clone());
         let (branch, share) = (self.add_branch(parent, WEIGHT_DEFAULT_MILLI, None), dominant(&amounts, self.total));
-        self.branches[branch].wanted = share.min(WHOLE);
+        // Whoever has nothing stays below the fair share, even if the others keep the whole cluster.
+        (self.branches[branch].wanted, self.branches[branch].least) = (share.min(WHOLE), 2 * ROUNDING);
         self.leaves.extend((share > 0).then_some(Leaf { branch, amounts, share }));
         branch
+    }
+
+    /// The branch gets at least these amounts, as far as it wants them.
+    pub(super) fn keep(&mut self, branch: usize, amounts: &Quantities) {
+        let least = &mut self.branches[branch].least;
+        *least = dominant(amounts, self.total).max(*least);
     }
 
     pub(super) fn fair(&self, branch: usize) -> u128 {
@@ -87,25 +99,42 @@ impl<'a> Division<'a> {
         for index in (0..tree.len()).rev() {
             let mut children = std::mem::take(&mut tree[index].children);
             children.sort_by_cached_key(|child| tree[*child].wanted * WHOLE / tree[*child].weight);
-            let Branch { parent, wanted, most, .. } = tree[index];
-            (tree[index].children, tree[index].wanted) = (children, wanted.min(most.unwrap_or(wanted)));
+            let (below, branch) = (children.iter().map(|child| tree[*child].least).sum(), &mut tree[index]);
+            (branch.children, branch.wanted) = (children, branch.wanted.min(branch.most.unwrap_or(branch.wanted)));
+            branch.least = branch.least.max(below).min(branch.wanted);
+            let parent = branch.parent;
             if index != Self::ROOT {
                 tree[parent].wanted += tree[index].wanted;
             }
         }
     }
 
+    /// Children that keep more than their part get that, and the others divide the rest again.
     fn divide_among_children(&mut self, parent: usize) {
-        let tree = &mut self.branches;
-        let children = std::mem::take(&mut tree[parent].children);
-        let (mut left, mut weights) =
-            (tree[parent].fair, children.iter().map(|child| tree[*child].weight).sum::<u128>());
-        for child in &children {
-            let child = &mut tree[*child];
+        let (mut open, mut rest) = (self.branches[parent].children.clone(), self.branches[parent].fair);
+        while !open.is_empty() {
+            self.divide_by_weight(&open, rest);
+            let (tree, before) = (&mut self.branches, open.len());
+            open.retain(|child| {
+                let Branch { fair, least, .. } = tree[*child];
+                if fair < least {
+                    (tree[*child].fair, rest) = (least, rest.saturating_sub(least));
+                }
+                fair >= least
+            });
+            if open.len() == before {
+                break;
+            }
+        }
+    }
+
+    fn divide_by_weight(&mut self, children: &[usize], mut left: u128) {
+        let mut weights: u128 = children.iter().map(|child| self.branches[*child].weight).sum();
+        for child in children {
+            let child = &mut self.branches[*child];
             child.fair = child.wanted.min(left * child.weight / weights);
             (left, weights) = (left - child.fair, weights - child.weight);
         }
-        tree[parent].children = children;
     }
 
     /// How much of the scarcest resource the fair shares take together.

@@ -6,7 +6,7 @@
 
 use super::{
     PendingDemand,
-    division::Division,
+    division::{Division, ROUNDING},
     earmarks::{Earmark, Priority},
 };
 use crate::{
@@ -19,9 +19,6 @@ use crate::{
 };
 use proto_types::{FrameworkId, ResourceName, Role, resources::Quantities};
 use std::collections::{BTreeMap, BTreeSet};
-
-/// Shares are rounded, so smaller differences mean nothing.
-const ROUNDING: u128 = 10_000;
 
 type Members = BTreeMap<(FrameworkId, Role), Member>;
 
@@ -121,7 +118,7 @@ impl FairShares {
         let roles = add_roles(&mut tree, master, &self.used, total);
         // The owners were numbered in the same order.
         let (mut owners, mut leaves) = (Vec::new(), Vec::new());
-        for ((_, role), member) in &self.members {
+        for ((framework, role), member) in &self.members {
             let own = (member.owner, member.own_wanted().map(|more| more.plus(&member.own_used())));
             let parts = member.parts.values().map(|part| (Some(part.owner), Some(part.used.plus(&part.wanted))));
             for (owner, wanted) in std::iter::once(own).chain(parts) {
@@ -130,6 +127,8 @@ impl FairShares {
                 }
                 leaves.push(tree.add_leaf(owner.map_or_else(|| roles[role].1, |owner| owners[owner]), wanted));
             }
+            let services = master.frameworks.get(framework).and_then(|one| one.services.get(role));
+            services.into_iter().for_each(|amounts| tree.keep(leaves[leaves.len() - 1 - member.parts.len()], amounts));
         }
         tree.divide();
         let mut allowed: Vec<_> = owners.iter().map(|branch| tree.fair(*branch)).collect();
@@ -390,6 +389,7 @@ fn add_roles<'a>(
         let limit = node.map(|node| &node.limit).filter(|limit| limit.get(&ResourceName::Cpus).is_some());
         let most = limit.map(|limit| dominant(&limit.iter().cloned().collect(), total).max(dominant(used, total)));
         let branch = tree.add_branch(parent, node.map_or(WEIGHT_DEFAULT_MILLI, |node| node.weight_milli), most);
+        node.into_iter().for_each(|node| tree.keep(branch, &node.guarantee));
         roles.insert(role, (branch, tree.add_branch(branch, WEIGHT_DEFAULT_MILLI, None)));
     }
     roles

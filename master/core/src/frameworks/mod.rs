@@ -108,6 +108,8 @@ pub(crate) struct Framework {
     pub(crate) removed: bool,
     /// Its tasks that use resources.
     pub(crate) active_tasks: u32,
+    /// What those of them use that keep their places, by role.
+    pub(crate) services: BTreeMap<Role, Quantities>,
     /// Its tasks on agents that do not answer.
     pub(crate) lost_tasks: u32,
 }
@@ -183,6 +185,7 @@ impl Framework {
             heartbeat: None,
             removed: false,
             active_tasks: 0,
+            services: BTreeMap::new(),
             lost_tasks: 0,
         }
     }

@@ -90,6 +90,9 @@ impl Master {
         for ((framework, role), Charge { resources, borrowed, tasks, owned, services }) in charges.0 {
             if let Some(framework) = self.frameworks.change(&framework) {
                 framework.active_tasks += tasks;
+                for task in &services {
+                    framework.services.entry(role.clone()).or_default().add(&task.resources);
+                }
             }
             if let Some(agent) = self.agents.change(agent) {
                 agent.active_tasks += tasks;
@@ -135,6 +138,9 @@ impl Master {
         self.leave_to_replacements(&agent, key, &resources);
         if let Some(framework) = self.frameworks.change(&key.framework) {
             framework.active_tasks -= 1;
+            if let Some((task, sum)) = service.as_ref().zip(framework.services.get_mut(&role)) {
+                sum.subtract(&task.resources);
+            }
         }
         if let Some(agent) = self.agents.change(&agent) {
             agent.active_tasks -= 1;

@@ -159,6 +159,14 @@ fn frameworks_have_what_their_tasks_and_offers_hold(master: &Master, details: &m
         if used != framework.used {
             details.push(format!("framework {id}: the book says {}, it uses {used}", framework.used));
         }
+        for (role, sum) in &framework.services {
+            let tasks = framework.tasks.values().filter(|task| task.charged && task.role == *role);
+            let mut services = Quantities::default();
+            tasks.filter_map(|task| task.service_info()).for_each(|task| services.add(&task.resources));
+            if services != *sum {
+                details.push(format!("framework {id}: the book says {sum}, its services in {role} use {services}"));
+            }
+        }
         let mut offered = Quantities::default();
         for offer in framework.offers.iter().filter_map(|offer| master.offers.get(offer)) {
             offered.add(&offer.resources);

@@ -5,6 +5,8 @@ use proto_types::status::Reason;
 
 at_three_scales![
     a_pool_gives_a_newcomer_its_fair_share_and_no_more,
+    pools_share_what_services_leave,
+    pools_share_what_a_guarantee_leaves,
     a_guarantee_stops_the_fewest_tasks_and_only_for_itself,
     several_instances_share_the_room_of_one_large_victim,
     a_warned_task_is_killed_at_its_deadline_unless_the_demand_is_gone,
@@ -26,6 +28,29 @@ fn a_pool_gives_a_newcomer_its_fair_share_and_no_more() {
     assert!(cluster.until_running("second", 3) <= secs(1));
     cluster.run(40);
     assert_eq!((cluster.running("first").abs_diff(cluster.running("second")), cluster.get("first").started), (1, 7));
+}
+
+fn assert_two_pools_share_four_cpus(mut cluster: Cluster) {
+    cluster.run_scaled(1);
+    cluster.add("first", 1000, "cpus:1", FOREVER).releases = true;
+    cluster.until_running("first", 4);
+    cluster.add("second", 1000, "cpus:1", FOREVER).releases = true;
+    assert!(cluster.until_running("second", 2) <= secs(1));
+    cluster.run(40);
+    assert_eq!((cluster.running("first"), cluster.get("first").started), (2, 4));
+}
+
+fn pools_share_what_services_leave() {
+    let mut cluster = Cluster::new(4);
+    cluster.add("web", 12, "cpus:1", FOREVER).is_service = true;
+    assert_two_pools_share_four_cpus(cluster);
+}
+
+fn pools_share_what_a_guarantee_leaves() {
+    let mut cluster = Cluster::new(4);
+    cluster.guarantee("jobs", "cpus:12");
+    cluster.add("jobs", 12, "cpus:1", FOREVER);
+    assert_two_pools_share_four_cpus(cluster);
 }
 
 fn jobs_hold_the_guarantee(size: &str) -> Cluster {

@@ -118,7 +118,7 @@ fn a_pool_keeps_its_workers_while_room_is_free() {
 
 fn two_pools_together_stay_within_the_guarantee_of_their_role() {
     let mut cluster = Cluster::new(4);
-    cluster.guarantee("team", "cpus:13");
+    cluster.guarantee("team", "cpus:12");
     for name in ["team/a", "team/b"] {
         cluster.add(name, 8, "cpus:1", FOREVER).releases = true;
     }
