@@ -90,6 +90,12 @@ impl Master {
         })
     }
 
+    /// What the framework's replacements already need of the agent.
+    fn earmarked_to_replace(&self, agent: &AgentId, framework: &FrameworkId) -> Quantities {
+        let all = self.earmarks_on(agent).filter(|(id, _)| id.priority == Priority::Replacement);
+        need_of(all.map(|(_, one)| one).filter(|one| one.framework == *framework))
+    }
+
     fn replaced(&self, framework: &FrameworkId, ids: BTreeSet<&TaskId>) -> Replaced {
         let mut replaced = Replaced::new();
         for task in
@@ -119,10 +125,9 @@ impl Master {
                 continue;
             };
             let mut room = replaced.get(&(role.clone(), id.clone())).cloned().unwrap_or_default();
-            if may_grow {
-                room.add(&agent.keepable(&agent.unused, role));
-            }
             room.join(&need_of(places.iter().copied().filter(|place| place.agent == *id)));
+            let without_growth = room.minus(&self.earmarked_to_replace(id, framework));
+            room.add(&agent.keepable(&agent.unused, role));
             let here = agent
                 .earmarks
                 .intersection(&waiting.earmarks)
@@ -132,7 +137,7 @@ impl Master {
             let vacant = EARMARKS_MAX.saturating_sub(agent.earmarks.len() as u32);
             let most = if demand.all_at_once { per_agent(demand) } else { per_agent(demand).min(here as u32 + vacant) };
             let tasks = tasks_in(&need, &room.minus(&self.not_for_replacement(id, framework)))
-                .min(missing)
+                .min(if may_grow { missing } else { missing.min(tasks_in(&need, &without_growth)) })
                 .min(most.saturating_sub(here as u32));
             missing -= tasks;
             choices.extend((tasks > 0).then(|| Choice {

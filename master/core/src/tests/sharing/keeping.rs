@@ -354,3 +354,25 @@ fn raise_time_limit(cluster: &mut Cluster) {
     };
     cluster.world.master.on_control_task(&framework, &cluster.agents[0].id, control);
 }
+
+#[test]
+fn a_paused_framework_gets_the_room_of_its_victims_beside_the_place_of_a_service() {
+    let mut cluster = Cluster::new(1);
+    cluster.add("web", 2, "cpus:1", FOREVER).is_service = true;
+    cluster.run(1);
+    let jobs = cluster.add("jobs", 2, "cpus:1", FOREVER).scheduler.id.clone();
+    cluster.run(1);
+    cluster.add("other", 100, "cpus:1", FOREVER);
+    (cluster.get("web").demand.count, cluster.get("web").demand.delayed) = (1, true);
+    cluster.end(0);
+    cluster.run(2);
+    cluster.world.master.demands.lists.get_mut(&jobs).unwrap().paused_until = cluster.world.now.monotonic + secs(10);
+    cluster.get("jobs").demand = Demand::new("urgent", &"cpus:2".parse().unwrap(), 1);
+    cluster.get("jobs").demand.replaces = cluster.tasks[1..].iter().map(|task| task.key.task.clone()).collect();
+    cluster.declare("jobs");
+    for _ in 0..2 {
+        cluster.end(1);
+        cluster.run(1);
+    }
+    assert_eq!((cluster.get("jobs").started, cluster.running("other")), (3, 0));
+}
