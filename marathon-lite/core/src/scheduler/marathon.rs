@@ -245,7 +245,9 @@ impl Marathon {
         // Those too whose app is gone.
         self.dirty.extend(self.instances.by_app().keys().cloned());
         self.dirty.extend(self.view.locks.keys().cloned());
-        self.instances.by_app().values().flat_map(|all| all.values()).for_each(|one| self.demands.note_ending(one));
+        for instance in self.instances.by_app().clone().values().flat_map(|all| all.values()) {
+            self.note_ending(instance, false);
+        }
         let wanted = |one: &&Arc<Instance>| one.is_wanted();
         let wanted: Vec<Arc<Instance>> =
             self.instances.by_app().values().flat_map(|all| all.values()).filter(wanted).cloned().collect();

@@ -324,3 +324,21 @@ fn an_app_that_is_changed_during_its_backoff_still_demands_its_place() {
     world.pass(1);
     assert_eq!(demand(&world, "/web").unwrap().replaces, [web]);
 }
+
+#[test]
+fn an_instance_keeps_its_place_while_its_app_waits_for_a_kill() {
+    let mut world = World::new(&[("a1", "cpus:2;mem:400;ports:[31000-31100]")]);
+    world.create(app("web", json!({"instances": 2, "backoffSeconds": 0})));
+    world.pass(1);
+    (world.cluster.kills_are_lost, world.cluster.takes_what_is_free) = (true, true);
+    world.update("/web", json!({"instances": 1}));
+    world.pass(1);
+    let (killed, staying): (Vec<_>, Vec<_>) = world.instances().into_iter().partition(|one| one.goal_stopped);
+    let place = staying[0].tasks().next().unwrap().clone();
+    world.cluster.update(&place, TaskState::Failed, world.now.wall);
+    world.pass(3);
+    assert_eq!(demand(&world, "/web").map(|one| (&one.replaces[..], one.delayed)), Some((&[place.clone()][..], true)));
+    world.cluster.update(killed[0].tasks().next().unwrap(), TaskState::Killed, world.now.wall);
+    world.pass(1);
+    assert_eq!(demand(&world, "/web").map(|one| (&one.replaces[..], one.delayed)), Some((&[place][..], false)));
+}

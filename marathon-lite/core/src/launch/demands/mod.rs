@@ -97,7 +97,7 @@ impl LaunchQueue {
         self.by_urgency.insert((urgency, id.clone()));
     }
 
-    /// A demand that only keeps the places of these tasks, for a pod that is not queued yet.
+    /// A demand that only keeps the places of these tasks, for an app or pod that is not queued yet.
     pub(crate) fn demand_for_places(&self, spec: &RunSpec, tasks: Vec<TaskId>) -> Demand {
         let mut demand = Demand::new(spec.id().as_str(), &Resources::default(), tasks.len().div_ceil(spec.tasks()));
         demand.role = Some(self.settings.role_of(spec));

@@ -26,7 +26,7 @@ impl Marathon {
         }
         let Some(instance) = transition.after.as_ref().or(transition.before.as_ref()) else { return };
         self.dirty.insert(instance.app.clone());
-        self.demands.note_ending(instance);
+        self.note_ending(instance, transition.is_gone());
         self.count_lost_instance(&transition);
         self.note_started_release(instance);
         if transition.started_running() && !instance.goal_stopped {

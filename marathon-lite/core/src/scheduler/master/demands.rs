@@ -19,28 +19,35 @@ pub(crate) struct Demands {
     sent: Option<Vec<Demand>>,
     /// The details of the next offers.
     pub(crate) details: Vec<OfferDetails>,
-    /// The instances of pods that are stopping and have an ended container.
+    /// The instances that have left places, but whose replacements are not queued yet.
     ending: BTreeMap<PathId, BTreeMap<TaskId, Arc<Instance>>>,
 }
 
-impl Demands {
-    /// Containers end one by one, and a pod is only queued after the last. The master would free the first places by then.
-    pub(crate) fn note_ending(&mut self, instance: &Arc<Instance>) {
+impl Marathon {
+    /// A pod is only queued after its last container has ended, and an app may wait for another instance that is being
+    /// killed. The master would free the places by then.
+    pub(crate) fn note_ending(&mut self, instance: &Arc<Instance>, is_gone: bool) {
         let has_ended = |condition| matches!(condition, Condition::Task(state) if state.is_terminal());
-        if instance.containers.iter().any(|container| has_ended(container.condition))
-            && instance.reservation.is_none()
-            && !instance.is_wanted()
-        {
-            self.ending.entry(instance.app.clone()).or_default().insert(instance.id.clone(), Arc::clone(instance));
+        let is_ending = !instance.is_wanted() && instance.containers.iter().any(|one| has_ended(one.condition));
+        let has_exited = is_gone && !instance.goal_stopped;
+        if instance.reservation.is_none() && (is_ending || (has_exited && self.awaits_kills(&instance.app))) {
+            let ending = self.demands.ending.entry(instance.app.clone()).or_default();
+            ending.insert(instance.id.clone(), Arc::clone(instance));
         }
     }
-}
 
-impl Marathon {
+    /// Whether an app or pod lacks instances, and queues none until others have been killed.
+    fn awaits_kills(&self, id: &PathId) -> bool {
+        let counts = self.instances.counts(id);
+        counts.stopping > 0
+            && !self.queue.items().contains_key(id)
+            && RunSpec::find(&self.view.root, id).is_some_and(|spec| counts.wanted() < self.needed(&spec))
+    }
+
     /// Sends the demands if they have changed. This builds the whole list, so ticks call it and offers don't.
     pub(crate) fn send_demands(&mut self) {
-        let of_pods = self.demand_places_of_pods();
-        let is_idle = of_pods.is_empty()
+        let of_places = self.demand_places();
+        let is_idle = of_places.is_empty()
             && self.queue.items().is_empty()
             && self.demands.sent.as_ref().is_some_and(Vec::is_empty);
         if is_idle || !self.queue.has_demands {
@@ -50,15 +57,15 @@ impl Marathon {
         let secrets = |source: &str| self.config.secrets.resolve(&self.view.secrets, source);
         let input =
             MatchInput { now, instances: self.instances.by_app(), reservations: &self.reservations, secrets: &secrets };
-        let demands = self.queue.demands(of_pods, &roles, &input);
+        let demands = self.queue.demands(of_places, &roles, &input);
         if self.demands.sent.as_ref() != Some(&demands) {
             self.demands.sent = Some(demands.clone());
             self.outbox.push(Body::SetDemands(demands));
         }
     }
 
-    /// Names the containers of ending instances in their pods' demands. Returns the demands of pods that are not queued.
-    fn demand_places_of_pods(&mut self) -> Vec<Demand> {
+    /// Names the tasks of ending instances in the demands. Returns the demands of apps and pods that are not queued.
+    fn demand_places(&mut self) -> Vec<Demand> {
         let mut demands = Vec::new();
         for (id, instances) in &self.demands.ending {
             let tasks = instances.values().flat_map(|one| one.tasks().map(move |task| (task, &one.agent)));
@@ -68,13 +75,19 @@ impl Marathon {
             } else if let Some(spec) = RunSpec::find(&self.view.root, id)
                 && self.instances.counts(id).wanted() < self.needed(&spec)
             {
-                demands.push(self.queue.demand_for_places(&spec, tasks.map(|(task, _)| task.clone()).collect()));
+                let mut demand = self.queue.demand_for_places(&spec, tasks.map(|(task, _)| task.clone()).collect());
+                demand.count = demand.count.min(self.needed(&spec) - self.instances.counts(id).wanted());
+                demands.push(demand);
             }
         }
-        self.demands.ending.retain(|_, instances| {
-            instances.retain(|id, _| self.instances.get(id).is_some());
+        let mut ending = std::mem::take(&mut self.demands.ending);
+        ending.retain(|app, instances| {
+            if !self.awaits_kills(app) {
+                instances.retain(|id, _| self.instances.get(id).is_some());
+            }
             !instances.is_empty()
         });
+        self.demands.ending = ending;
         demands
     }
 
@@ -100,6 +113,8 @@ impl Marathon {
         let id = purpose.task().map_or_else(|| PathId::parse(purpose.demand()?).ok(), app_of)?;
         // A place can arrive before its task's last update, and large apps are only queued at the next tick.
         let is_unreported = purpose.task().is_some_and(|task| self.instances.of_task(task).is_some());
-        (is_unreported || self.dirty_large.contains(&id) || self.queue.items().contains_key(&id)).then_some(id)
+        let is_wanted =
+            self.dirty_large.contains(&id) || self.queue.items().contains_key(&id) || self.awaits_kills(&id);
+        (is_unreported || is_wanted).then_some(id)
     }
 }
