@@ -228,6 +228,7 @@ impl Checker {
             Body::ToAgent(_, ToAgent::Registered { id, .. }) if epoch == self.elected && self.registry.is_gone(id) => {
                 self.violate(Invariant::AnAgentThatIsGoneStaysGone, format!("{id} is admitted"));
             }
+            Body::ToAgent(_, ToAgent::Launch(launch)) => self.sharing.master_launches(launch),
             Body::ToAgent(_, ToAgent::Kill { framework, tasks, .. }) => {
                 self.master_kills(framework, tasks, watch.is_tick)
             }

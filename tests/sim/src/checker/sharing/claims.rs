@@ -6,7 +6,7 @@ use crate::{
     kernel::hosts::AgentIndex,
 };
 use master_core::config::TICK;
-use proto_types::{AgentInfo, FrameworkId, TaskId, TaskKey, demand::Demand};
+use proto_types::{AgentInfo, FrameworkId, TaskId, TaskKey, demand::Demand, link::AgentLaunch};
 use std::{collections::BTreeSet, time::Duration};
 
 /// Covers the grace time or launch delay, and the wait for ports that are on offer to others.
@@ -53,6 +53,13 @@ impl SharingHistory {
     pub(super) fn drop_withdrawn_claims(&mut self, framework: &FrameworkId, demands: &[Demand]) {
         let is_withdrawn = |id: &String| demands.iter().all(|demand| demand.id != *id);
         self.claims.retain(|claim| claim.framework != *framework || !claim.demand.as_ref().is_some_and(is_withdrawn));
+    }
+
+    /// A framework has used its room even if the task never starts, as on an agent that has just crashed.
+    pub(in crate::checker) fn master_launches(&mut self, launch: &AgentLaunch) {
+        for task in &launch.launch.tasks {
+            self.settle_claims(&launch.framework, cpus(&task.resources.quantities()));
+        }
     }
 
     pub(super) fn settle_claims(&mut self, framework: &FrameworkId, size: u64) {
@@ -114,6 +121,7 @@ impl Checker {
         else {
             return;
         };
+        self.sharing.ending.insert(source.clone(), agent);
         let claims = &mut self.sharing.claims;
         match claims.iter_mut().find(|one| one.agent == agent && one.framework == framework && one.demand == demand) {
             Some(claim) => claim.sources.extend([source.clone()]),
@@ -126,20 +134,25 @@ impl Checker {
 
     /// A task has started. The room that other frameworks claim on its agent must still be free, or about to be.
     pub(super) fn check_claims(&mut self, agent: AgentIndex, key: &TaskKey, info: &AgentInfo) {
-        let claims = || self.sharing.claims.iter().filter(|claim| claim.agent == agent);
-        let runs = |task: &&TaskKey| self.evidence.tasks.get(*task).is_some_and(TaskRecord::runs);
-        let ending: u64 = claims().flat_map(|claim| &claim.sources).filter(runs).map(|task| self.cpus_of(task)).sum();
+        self.sharing.ending.retain(|task, _| self.evidence.tasks.get(task).is_some_and(TaskRecord::runs));
+        let mut claims = self.sharing.claims.iter().filter(|claim| claim.agent == agent);
+        let ending = self.sharing.ending.iter().filter(|(_, on)| **on == agent);
+        let ending: u64 = ending.map(|(task, _)| self.cpus_of(task)).sum();
         let room = ending + cpus(&info.resources.minus(self.evidence.used_on(agent)).quantities());
         let owed = |claim: &Claim| claim.size.min(claim.sources.iter().map(|task| self.cpus_of(task)).sum());
-        if let Some(claim) = claims().find(|claim| claim.framework != key.framework && owed(claim) > room) {
+        if let Some(claim) = claims.find(|claim| claim.framework != key.framework && owed(claim) > room) {
             self.violate(claim.invariant(), format!("{key} takes {}", claim.describe()));
         }
     }
 
     /// One more tick has passed in which the framework could have used its room.
     pub(super) fn age_claims(&mut self, framework: &FrameworkId) {
-        let claims = &mut self.sharing.claims;
-        claims.iter_mut().filter(|claim| claim.framework == *framework).for_each(|claim| claim.waited += TICK);
+        // An app may wait for the kill of an instance whose agent is down.
+        let delayed = self.sharing.demands().filter(|(_, demand)| demand.delayed && !self.sharing.closed.is_empty());
+        let named: BTreeSet<TaskId> = delayed.flat_map(|(_, demand)| demand.replaces.iter().cloned()).collect();
+        let own = self.sharing.claims.iter_mut().filter(|claim| claim.framework == *framework);
+        own.filter(|claim| claim.sources.iter().all(|key| !named.contains(&key.task)))
+            .for_each(|claim| claim.waited += TICK);
         if let Some(claim) = self.sharing.claims.iter().find(|claim| claim.waited > START_WITHIN) {
             self.violate(claim.invariant(), format!("nothing has started in {}", claim.describe()));
         }

@@ -26,8 +26,12 @@ pub struct SharingHistory {
     pub(crate) is_checked: bool,
     accounts: BTreeMap<FrameworkId, Account>,
     claims: Vec<Claim>,
+    /// The tasks that leave room to claims. They may outlast their own claim, and then leave it to others.
+    ending: BTreeMap<TaskKey, AgentIndex>,
     /// The agents that are down or out of service.
     closed: BTreeSet<AgentIndex>,
+    /// When one of them has last returned.
+    reopened: Time,
 }
 
 #[derive(Debug, Default)]
@@ -87,7 +91,6 @@ impl Checker {
             account.waits.remove(&size);
             account.kept_unused = Duration::ZERO;
         }
-        // The task's own victims may still be ending, and then leave their room to the other claims.
         self.check_claims(agent, key, info);
         self.sharing.settle_claims(&key.framework, size);
     }

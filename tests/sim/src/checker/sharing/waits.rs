@@ -15,7 +15,8 @@ use master_core::{config::TICK, effect::AgentState};
 use proto_types::{FrameworkId, Scalar, TaskKey, agent::AdminState, demand::Demand};
 use std::time::Duration;
 
-/// This time after a subscription does not count, because a new master collects room from the start.
+/// This time after a subscription does not count, because a new master collects room from the start. The master also
+/// keeps the places that a returning agent reports for this long.
 const RECOVERY: Duration = Duration::from_secs(10);
 /// Three times the length of the longest task.
 const WAIT_MAX: Duration = Duration::from_secs(36);
@@ -34,6 +35,9 @@ impl World {
             let Some(id) = framework.id.clone().filter(|id| self.has_recovered(framework, id)) else { continue };
             let (size, (kept, offered)) = (self.size_owed(framework, &id), self.kept_and_offered(framework, &id));
             let Some(account) = self.checker.sharing.accounts.get_mut(&id) else { continue };
+            if self.kernel.now - self.checker.sharing.reopened < RECOVERY {
+                account.kept_unwanted = Duration::ZERO;
+            }
             for (invariant, detail) in [
                 (Invariant::NoDemandWithinItsShareStarves, account.count_wait(size)),
                 (Invariant::NoRoomIsKeptForNothing, account.count_kept(kept, offered)),
@@ -48,9 +52,10 @@ impl World {
     fn note_closed_agents(&mut self) {
         for (index, agent) in (0..).map(AgentIndex).zip(&self.agents) {
             let view = agent.id.as_ref().filter(|_| agent.core.is_some()).and_then(|id| self.model.agents.get(id));
-            match view.is_some_and(|view| view.state == AgentState::Connected && view.duty == AdminState::Active) {
-                true => _ = self.checker.sharing.closed.remove(&index),
-                false => self.checker.sharing.agent_closed(index),
+            if !view.is_some_and(|view| view.state == AgentState::Connected && view.duty == AdminState::Active) {
+                self.checker.sharing.agent_closed(index);
+            } else if self.checker.sharing.closed.remove(&index) {
+                self.checker.sharing.reopened = self.kernel.now;
             }
         }
     }
