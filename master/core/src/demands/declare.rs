@@ -138,7 +138,6 @@ impl Master {
     pub(crate) fn forget_demands(&mut self, id: &FrameworkId) {
         self.remove_earmarks(self.earmarks_of(id));
         self.demands.lists.remove(id);
-        self.demands.turns.taken.remove(id);
         if self.frameworks.with_periods.remove(id) {
             self.apply_periods();
         }

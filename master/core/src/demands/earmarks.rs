@@ -214,14 +214,11 @@ impl Master {
             None => all.values_mut().next().filter(|one| one.can_start_in(&task.resources.quantities())),
         });
         served.into_iter().for_each(|waiting| waiting.note_start(now, launched));
-        let used = self.used_earmarks(step);
-        if used.is_empty() {
-            self.demands.turns.note_ranked_launch();
-        } else if used.iter().any(|id| id.priority == Priority::FairShare) {
-            self.demands.turns.taken.insert(framework.clone());
-        }
-        for id in used {
+        for id in self.used_earmarks(step) {
             let Some(purpose) = self.demands.earmarks.get(&id).map(|earmark| earmark.purpose.clone()) else { continue };
+            if id.priority == Priority::FairShare {
+                self.begin_turn(id);
+            }
             self.remove_earmark(id);
             if let Some(waiting) = purpose.demand().and_then(|demand| self.demands.get_mut(framework, demand)) {
                 waiting.note_start(now, launched);

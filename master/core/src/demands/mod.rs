@@ -57,7 +57,7 @@ pub(crate) struct Demands {
     pub(crate) reclaimed: BTreeMap<TaskKey, Monotonic>,
     guarantees: guarantees::Guarantees,
     undeclared: BTreeMap<(FrameworkId, Role), undeclared::Undeclared>,
-    turns: turns::Turns,
+    turn: Option<turns::Turn>,
     /// The reserved agents whose period has not begun, each with its start.
     pub(crate) period_starts: BTreeMap<AgentId, Wall>,
     /// The frameworks that have raised a time limit on these agents. They get no more room there.
@@ -94,6 +94,8 @@ pub(crate) struct DemandList {
     seen: Monotonic,
     /// It has wasted kept room. Until then, it gets no room for its fair share, no victims and no larger replacements.
     pub(crate) paused_until: Monotonic,
+    /// It has used kept room. Until then, it leaves a [turn](turns) to schedulers without demands.
+    yields_until: Monotonic,
 }
 
 /// A demand and its progress.

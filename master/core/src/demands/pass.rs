@@ -161,7 +161,9 @@ impl Master {
         let (first, most) = (after(0), waiting.missing().min(EARMARKS_MAX - waiting.earmarks.len() as u32));
         let (priority, tasks) = match first {
             // A demand that had no agents does not count in the fair shares, so it has to find one first.
-            Err(Obstacle::FairShare) if waiting.obstacle == Some(Obstacle::NoAgents) => (Priority::FairShare, 1),
+            Err(Obstacle::FairShare | Obstacle::Turn) if waiting.obstacle == Some(Obstacle::NoAgents) => {
+                (Priority::FairShare, 1)
+            }
             _ => (first?, (1..most).find(|earlier| after(*earlier) != first).unwrap_or(most)),
         };
         let choices = self.choose_agents(pass, &Search { framework, waiting, priority, comparison: None }, tasks)?;
@@ -238,13 +240,6 @@ impl Master {
         } else {
             Err(Obstacle::FairShare)
         }
-    }
-
-    /// Whether the framework has had its [turn](super::turns), and a scheduler without demands does not rank after it.
-    fn yields_turn(&self, shares: &FairShares, framework: &FrameworkId, waiting: &PendingDemand) -> bool {
-        self.demands.turns.taken.contains(framework)
-            && !waiting.demand.service
-            && shares.undeclared_rank.is_some_and(|rank| rank <= shares.rank(framework, &waiting.role))
     }
 
     /// The role, or the nearest one above it, whose guarantee covers `need` if it then has the amounts of `after`.

@@ -1,25 +1,49 @@
 //! Gives schedulers without demands their turn.
 //!
 //! A fair share can cover all the room that ever becomes free, such as on the few agents that two frameworks want.
-//! These schedulers only get room that is not kept, so some has to go through the ranking between earmarks.
+//! These schedulers only get room that is not kept. So whoever has used an earmark makes no new one for as long as
+//! that one had waited. The frameworks wait together, or they would fill each other's gaps.
 
-use proto_types::FrameworkId;
-use std::collections::BTreeSet;
+use super::{PendingDemand, earmarks::EarmarkId, fair_shares::FairShares};
+use crate::Master;
+use proto_types::{AgentId, FrameworkId, ResourceName, Resources, Scalar, time::Monotonic};
 
-#[derive(Debug, Default)]
-pub(super) struct Turns {
-    /// The frameworks that have used kept room for their fair share in this round.
-    pub(super) taken: BTreeSet<FrameworkId>,
-    /// How many launches in other room the round has had.
-    ranked_launches: usize,
+/// Others can prolong a turn, but a framework yields at most this many times as long as its own earmark has waited.
+const WAITS_MAX: u32 = 3;
+
+#[derive(Debug)]
+pub(super) struct Turn {
+    until: Monotonic,
+    /// Where kept room was last used.
+    agent: AgentId,
 }
 
-impl Turns {
-    /// Each framework that had its turn can win a launch by its name, among equal shares. So a round needs one more.
-    pub(super) fn note_ranked_launch(&mut self) {
-        self.ranked_launches += 1;
-        if self.ranked_launches > self.taken.len() {
-            *self = Self::default();
+impl Master {
+    /// A task starts in this earmark.
+    pub(super) fn begin_turn(&mut self, id: EarmarkId) {
+        let (now, earmark) = (self.now.monotonic, &self.demands.earmarks[&id]);
+        let waited = now.since(earmark.made);
+        if let Some(list) = self.demands.lists.get_mut(&earmark.framework) {
+            list.yields_until = list.yields_until.max(now + waited * WAITS_MAX);
         }
+        let until = self.demands.turn.as_ref().map_or(now, |turn| turn.until).max(now + waited);
+        self.demands.turn = Some(Turn { until, agent: earmark.agent.clone() });
+    }
+
+    /// A scheduler that refuses a whole CPU there has had its turn. So an idle one hardly delays others.
+    pub(crate) fn end_turn(&mut self, agent: &AgentId, framework: &FrameworkId, refused: &Resources) {
+        if self.demands.turn.as_ref().is_some_and(|turn| turn.agent == *agent)
+            && !self.demands.are_declared_by(framework)
+            && refused.scalar(&ResourceName::Cpus) >= Scalar::from_units(1)
+        {
+            self.demands.turn = None;
+        }
+    }
+
+    pub(super) fn yields_turn(&self, shares: &FairShares, framework: &FrameworkId, waiting: &PendingDemand) -> bool {
+        let own_end = self.demands.lists[framework].yields_until;
+        self.demands.turn.as_ref().is_some_and(|turn| self.now.monotonic < turn.until.min(own_end))
+            && !waiting.demand.service
+            && shares.undeclared_rank.is_some_and(|rank| rank <= shares.rank(framework, &waiting.role))
     }
 }

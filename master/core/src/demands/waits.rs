@@ -81,7 +81,7 @@ impl Master {
         let is_passed = waited >= LONG_AFTER && passed_by > TURNOVERS * running;
         let is_idle = !idle.is_empty() && waited >= self.config.keep_room_for / IDLE_PART;
         let is_long = match waiting.obstacle {
-            None | Some(Obstacle::Unused) => {
+            None | Some(Obstacle::Unused | Obstacle::Turn) => {
                 (is_idle && waited >= self.config.keep_room_for)
                     || ((is_passed || is_idle) && self.promised_start(waiting).is_none())
             }

@@ -202,9 +202,7 @@ impl Master {
             Obstacle::Budget => "nothing is kept, because it would exceed its owner's budget".to_owned(),
             Obstacle::Limit => format!("nothing is kept, because it would exceed the limits of role {role}"),
             Obstacle::FairShare => "nothing is kept, because its framework has its fair share".to_owned(),
-            Obstacle::Turn => {
-                "nothing is kept until other tasks start, because a scheduler without demands comes first".to_owned()
-            }
+            Obstacle::Turn => "nothing is kept for now, because a scheduler without demands has its turn".to_owned(),
             Obstacle::Guarantees => {
                 "nothing is kept, because the guarantees of other roles leave too little".to_owned()
             }

@@ -157,6 +157,7 @@ impl Master {
         refused: &Resources,
         filters: Filters,
     ) {
+        self.end_turn(agent_id, framework, refused);
         if filters.refuse.is_zero() || refused.is_empty() {
             return;
         }

@@ -12,6 +12,7 @@ at_three_scales![
     two_pools_together_stay_within_the_guarantee_of_their_role,
     they_get_turns_where_the_shares_of_others_cover_all_room,
     an_idle_one_does_not_starve_one_large_task_after_another,
+    one_that_gets_no_offers_does_not_keep_a_pool_from_releasing,
 ];
 
 fn their_guarantee_is_not_lent() {
@@ -129,8 +130,9 @@ fn two_pools_together_stay_within_the_guarantee_of_their_role() {
 }
 
 fn they_get_turns_where_the_shares_of_others_cover_all_room() {
-    let mut cluster = Cluster::of(&["cpus:13", "cpus:3"]);
+    let mut cluster = Cluster::of(&["cpus:13", "cpus:3", "disk:2"]);
     cluster.add("notebook", 1, "cpus:13", FOREVER);
+    cluster.add("elsewhere", 10_000, "disk:1", 2);
     cluster.run_scaled(1);
     cluster.add("a", 1000, "cpus:1", 4);
     cluster.add("b", 1000, "cpus:1", 4);
@@ -151,5 +153,17 @@ fn an_idle_one_does_not_starve_one_large_task_after_another() {
         cluster.get("large").demand.count = 1;
         assert!(cluster.until_running("large", 1) <= scaled(12));
         cluster.run_scaled(10);
+    }
+}
+
+fn one_that_gets_no_offers_does_not_keep_a_pool_from_releasing() {
+    let mut cluster = Cluster::new(2);
+    cluster.add("pool", 1000, "cpus:1", FOREVER).releases = true;
+    cluster.run_scaled(12);
+    cluster.add("old", 0, "cpus:1", FOREVER).is_old = true;
+    cluster.add("jobs", 0, "cpus:1", FOREVER);
+    for running in 1..=2 {
+        cluster.get("jobs").demand.count = 1;
+        assert!(cluster.until_running("jobs", running) <= secs(2));
     }
 }
