@@ -29,7 +29,7 @@ struct Branch {
     wanted: u128,
     /// The share of its limit.
     most: Option<u128>,
-    /// The share of its services or its guarantee.
+    /// The share of its services, or of what it uses of its guarantee.
     least: u128,
     fair: u128,
 }
@@ -75,14 +75,17 @@ impl<'a> Division<'a> {
         self.branches[branch].fair
     }
 
+    /// The largest fair share among the children. Those that only have what they keep count last.
     pub(super) fn largest_below(&self, parent: usize) -> u128 {
-        self.branches[parent].children.iter().map(|child| self.fair(*child)).max().unwrap_or(0)
+        let children = self.branches[parent].children.iter().map(|child| &self.branches[*child]);
+        children.map(|child| (child.fair > child.least, child.fair)).max().map_or(0, |(_, fair)| fair)
     }
 
     /// Shares of different dominant resources can add up to more than one cluster. As in DRF, they grow until a resource
     /// is used up.
     pub(super) fn divide(&mut self) {
         self.sum_and_sort();
+        self.branches[Self::ROOT].fair = WHOLE.max(self.branches[Self::ROOT].least);
         for _ in 0..DIVISIONS_MAX {
             (0..self.branches.len()).for_each(|parent| self.divide_among_children(parent));
             let (left, root) = (WHOLE.saturating_sub(self.share_given()), &mut self.branches[Self::ROOT]);

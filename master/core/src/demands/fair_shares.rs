@@ -146,7 +146,7 @@ impl FairShares {
                 && let Some((_, weights)) = weights.next()
             {
                 let weight = fair * u128::from(WEIGHT_DEFAULT_MILLI) / tree.largest_below(roles[role].1).max(1);
-                weights[table..].fill(weight as u64);
+                weights[table..].fill(u64::try_from(weight).unwrap_or(u64::MAX));
             }
             if let Some(owner) = member.owner.filter(|_| master.demands.releases_tasks(framework)) {
                 allowed[owner] += dominant(&member.used, total).saturating_sub(fair);
@@ -389,7 +389,7 @@ fn add_roles<'a>(
         let limit = node.map(|node| &node.limit).filter(|limit| limit.get(&ResourceName::Cpus).is_some());
         let most = limit.map(|limit| dominant(&limit.iter().cloned().collect(), total).max(dominant(used, total)));
         let branch = tree.add_branch(parent, node.map_or(WEIGHT_DEFAULT_MILLI, |node| node.weight_milli), most);
-        node.into_iter().for_each(|node| tree.keep(branch, &node.guarantee));
+        node.into_iter().for_each(|node| tree.keep(branch, &used.minus(&used.minus(&node.guarantee))));
         roles.insert(role, (branch, tree.add_branch(branch, WEIGHT_DEFAULT_MILLI, None)));
     }
     roles
