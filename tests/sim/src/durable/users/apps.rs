@@ -176,14 +176,17 @@ impl World {
             return self.ask_marathon(RequestId(request), Command::Volume(VolumeCommand::Detach(name)));
         }
         let present = Definition::find(view, &id);
+        let has_failed = RunSpec::find(&view.root, &id).is_some_and(|spec| view.failed_release(&spec).is_some());
         let instance = view.instances.get(&id).and_then(|instances| instances.keys().next().cloned());
         let (request, exists) = (self.next_request(), present.is_some());
         let rng = &mut self.kernel.rngs.users;
         let (count, force) = (1 + rng.below(INSTANCES_MAX) as u32, self.faults_over || rng.once_in(2));
         let release = |word: &str, instances| Some(Definition { command: format!("{word} {request}"), instances });
         let wanted = match (present, rng.below(16)) {
-            // After the faults, the user only replaces versions that never become healthy.
-            (Some(old), _) if self.faults_over && !Definition::serves(&old.command) => release("serve", old.instances),
+            // After the faults, the user only replaces versions that never become healthy, or that the faults made fail.
+            (Some(old), _) if self.faults_over && (has_failed || !Definition::serves(&old.command)) => {
+                release("serve", old.instances)
+            }
             _ if self.faults_over => return,
             (None, _) | (_, 0) => release("serve", count),
             (Some(_), 1) => None,
