@@ -51,7 +51,10 @@ impl Master {
         let Some(agent) = self.agents.get(&earmark.agent) else { return };
         let wanted =
             earmark.offer.as_ref().map_or_else(|| earmark.need.clone(), |offer| earmark.need.minus(&offer.amounts));
-        let usable = agent.keepable(pool, &earmark.role);
+        let mut usable = agent.keepable(pool, &earmark.role);
+        if id.priority == Priority::Replacement {
+            usable.saturating_subtract(&take(&usable, &self.kept_for_other_guarantees(earmark)));
+        }
         let allowed = self.within_bounds(id, agent, &usable);
         let kept = take(&allowed, &wanted);
         let lack = wanted.minus(&kept.quantities());
@@ -68,6 +71,16 @@ impl Master {
             _ => State::Full,
         };
         self.set_state(id, state);
+    }
+
+    /// A replacement fills first, but must leave this much of the pool: tasks may have been killed for it.
+    fn kept_for_other_guarantees(&self, earmark: &Earmark) -> Quantities {
+        let all = self.earmarks_on(&earmark.agent);
+        let others = all.filter(|(id, one)| id.priority == Priority::Guarantee && one.framework != earmark.framework);
+        others.fold(Quantities::default(), |sum, (_, one)| {
+            let is_on_offer = one.offer.as_ref().is_some_and(|offer| self.offers.get(&offer.id).is_some());
+            sum.plus(&if is_on_offer { one.kept.quantities() } else { one.collected() })
+        })
     }
 
     /// The part of the resources that limits and guarantees let the earmark have.

@@ -239,3 +239,19 @@ fn a_guarantee_finds_its_victims_on_the_last_of_many_listed_agents() {
     cluster.add("web", 1, "cpus:1", FOREVER).demand.agents = agents;
     assert!(cluster.until_running("web", 1) <= secs(20));
 }
+
+#[test]
+fn a_replacement_leaves_the_room_of_a_guarantees_victims_alone() {
+    let mut cluster = Cluster::new(1);
+    cluster.guarantee("web", "cpus:2");
+    cluster.reclaimable("jobs", 1);
+    cluster.add("jobs", 4, "cpus:1", FOREVER);
+    cluster.run(1);
+    cluster.add("web", 1, "cpus:2", FOREVER).declines_all = true;
+    cluster.run(4);
+    assert_eq!(cluster.get("jobs").killed, 2);
+    cluster.get("jobs").demand = Demand::new("urgent", &"cpus:2".parse().unwrap(), 1);
+    cluster.get("jobs").demand.replaces = cluster.tasks.iter().map(|task| task.key.task.clone()).collect();
+    cluster.run(3);
+    assert_eq!(cluster.get("jobs").started, 4);
+}
