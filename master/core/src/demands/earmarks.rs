@@ -216,9 +216,7 @@ impl Master {
         served.into_iter().for_each(|waiting| waiting.note_start(now, launched));
         for id in self.used_earmarks(step) {
             let Some(purpose) = self.demands.earmarks.get(&id).map(|earmark| earmark.purpose.clone()) else { continue };
-            if id.priority == Priority::FairShare {
-                self.begin_turn(id);
-            }
+            self.begin_turn(id);
             self.remove_earmark(id);
             if let Some(waiting) = purpose.demand().and_then(|demand| self.demands.get_mut(framework, demand)) {
                 waiting.note_start(now, launched);

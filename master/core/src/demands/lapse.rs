@@ -76,6 +76,7 @@ impl Master {
     /// Removes an earmark that its framework has not used. If the framework has launched nothing meanwhile, all its
     /// demands pause briefly. So neither new ids nor further demands keep others from launching.
     pub(super) fn waste_earmark(&mut self, id: EarmarkId) {
+        self.begin_turn(id);
         let Some(earmark) = self.demands.earmarks.get(&id) else { return };
         let has_kept = self.demands.group_of(id).iter().any(|id| !self.demands.earmarks[id].collected().is_empty());
         if let Some(list) = self.demands.lists.get_mut(&earmark.framework)

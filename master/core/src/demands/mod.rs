@@ -94,7 +94,7 @@ pub(crate) struct DemandList {
     seen: Monotonic,
     /// It has wasted kept room. Until then, it gets no room for its fair share, no victims and no larger replacements.
     pub(crate) paused_until: Monotonic,
-    /// It has used kept room. Until then, it leaves a [turn](turns) to schedulers without demands.
+    /// It has had kept room. Until then, it leaves a [turn](turns) to schedulers without demands.
     yields_until: Monotonic,
 }
 

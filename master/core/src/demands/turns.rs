@@ -1,10 +1,14 @@
 //! Gives schedulers without demands their turn.
 //!
 //! A fair share can cover all the room that ever becomes free, such as on the few agents that two frameworks want.
-//! These schedulers only get room that is not kept. So whoever has used an earmark makes no new one for as long as
+//! These schedulers only get room that is not kept. So whoever has had an earmark makes no new one for as long as
 //! that one had waited. The frameworks wait together, or they would fill each other's gaps.
 
-use super::{PendingDemand, earmarks::EarmarkId, fair_shares::FairShares};
+use super::{
+    PendingDemand,
+    earmarks::{EarmarkId, Priority},
+    fair_shares::FairShares,
+};
 use crate::Master;
 use proto_types::{AgentId, FrameworkId, ResourceName, Resources, Scalar, time::Monotonic};
 
@@ -14,15 +18,16 @@ const WAITS_MAX: u32 = 3;
 #[derive(Debug)]
 pub(super) struct Turn {
     until: Monotonic,
-    /// Where kept room was last used.
+    /// Where the last earmark was.
     agent: AgentId,
 }
 
 impl Master {
-    /// A task starts in this earmark.
+    /// This earmark ends, because a task starts in it or its scheduler has left it unused.
     pub(super) fn begin_turn(&mut self, id: EarmarkId) {
-        let (now, earmark) = (self.now.monotonic, &self.demands.earmarks[&id]);
-        let waited = now.since(earmark.made);
+        let earmark = self.demands.earmarks.get(&id).filter(|_| id.priority == Priority::FairShare);
+        let Some(earmark) = earmark.filter(|one| one.is_ready() || !one.collected().is_empty()) else { return };
+        let (now, waited) = (self.now.monotonic, self.now.monotonic.since(earmark.made));
         if let Some(list) = self.demands.lists.get_mut(&earmark.framework) {
             list.yields_until = list.yields_until.max(now + waited * WAITS_MAX);
         }
