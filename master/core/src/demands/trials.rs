@@ -98,9 +98,14 @@ impl Master {
         for (pool, task, worker) in workers.filter(|(.., worker)| worker.charged && worker.keep_place().is_none()) {
             let (key, amounts) =
                 (TaskKey { framework: pool.clone(), task: task.clone() }, worker.resources().quantities());
+            let lost = losses.of_member(pool, &worker.role);
+            // A pool with a share of 6.5 workers gives up its seventh, if the framework stays within its own share.
+            let is_odd = lost.is_empty()
+                && shares.is_above(pool, &worker.role, &amounts)
+                && shares.has_room_for(id, role, &gained.plus(&amounts));
             if !leaving.contains(&key)
                 && !amounts.fits_in(&free)
-                && shares.can_spare(pool, &worker.role, &losses.of_member(pool, &worker.role).plus(&amounts))
+                && (is_odd || shares.can_spare(pool, &worker.role, &lost.plus(&amounts)))
                 && shares.may_claim(id, role, &gained, &amounts)
                 && self.keeps_guarantees(shares, &worker.role, role, |above| losses.of_role(above).plus(&amounts))
                 && self.wants_room_of(id, role, worker)

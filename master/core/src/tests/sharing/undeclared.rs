@@ -119,14 +119,14 @@ fn a_pool_keeps_its_workers_while_room_is_free() {
 
 fn two_pools_together_stay_within_the_guarantee_of_their_role() {
     let mut cluster = Cluster::new(4);
-    cluster.guarantee("team", "cpus:12");
+    cluster.guarantee("team", "cpus:13");
     for name in ["team/a", "team/b"] {
         cluster.add(name, 8, "cpus:1", FOREVER).releases = true;
     }
     cluster.run_scaled(12);
     cluster.add("old", 1000, "cpus:1", FOREVER).is_old = true;
     cluster.run(60);
-    assert_eq!((cluster.running("old"), cluster.running("team/a") + cluster.running("team/b")), (4, 12));
+    assert_eq!((cluster.running("old"), cluster.running("team/a") + cluster.running("team/b")), (3, 13));
 }
 
 fn they_get_turns_where_the_shares_of_others_cover_all_room() {
