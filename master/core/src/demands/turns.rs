@@ -1,8 +1,8 @@
 //! Gives schedulers without demands their turn.
 //!
 //! A fair share can cover all the room that ever becomes free, such as on the few agents that two frameworks want.
-//! These schedulers only get room that is not kept. So whoever has had an earmark makes no new one for as long as
-//! that one had waited. The frameworks wait together, or they would fill each other's gaps.
+//! These schedulers only get room that is not kept. So whoever has had an earmark makes no new one for twice as long
+//! as that one had waited. The frameworks wait together, or they would fill each other's gaps.
 
 use super::{
     PendingDemand,
@@ -12,6 +12,9 @@ use super::{
 use crate::Master;
 use proto_types::{AgentId, FrameworkId, ResourceName, Resources, Scalar, time::Monotonic};
 
+/// An earmark waits for less than one task's time. With a turn of only that length, the next one could always be made
+/// before the next task ends.
+const WAITS: u32 = 2;
 /// Others can prolong a turn, but a framework yields at most this many times as long as its own earmark has waited.
 const WAITS_MAX: u32 = 3;
 
@@ -31,7 +34,7 @@ impl Master {
         if let Some(list) = self.demands.lists.get_mut(&earmark.framework) {
             list.yields_until = list.yields_until.max(now + waited * WAITS_MAX);
         }
-        let until = self.demands.turn.as_ref().map_or(now, |turn| turn.until).max(now + waited);
+        let until = self.demands.turn.as_ref().map_or(now, |turn| turn.until).max(now + waited * WAITS);
         self.demands.turn = Some(Turn { until, agent: earmark.agent.clone() });
     }
 

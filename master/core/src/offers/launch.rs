@@ -27,6 +27,9 @@ impl Master {
         for executor in step.new_executors {
             self.add_executor(&step.agent, id, &step.role, executor);
         }
+        if !step.launches.is_empty() {
+            self.roles.note_launch(&step.role, id);
+        }
         for mut launch in step.launches {
             for info in &mut launch.tasks {
                 self.shared_resources.share(info);

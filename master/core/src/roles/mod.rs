@@ -235,6 +235,11 @@ impl Roles {
         self.rankings.change(|ranking| ranking.deactivate(slot));
     }
 
+    pub(crate) fn note_launch(&mut self, role: &Role, framework: &FrameworkId) {
+        let slot = self.ensure_client(role, framework);
+        self.rankings.change(|ranking| ranking.note_launch(slot));
+    }
+
     /// The handle of the framework with this active entry.
     pub(crate) fn framework_at(&self, slot: Slot) -> Handle {
         self.clients[slot as usize].framework
@@ -391,7 +396,7 @@ impl Roles {
         }
         self.nodes.get_or_insert_with(role, || {
             self.touched.insert(role.clone());
-            let slot = self.rankings.change(|ranking| ranking.add(above, Member::Role(role.clone())));
+            let slot = self.rankings.change(|ranking| ranking.add(above, Member::Role));
             let own_slot = self.rankings.change(|ranking| ranking.add(slot, Member::FrameworksOf(role.clone())));
             Node::new(role.parent(), slot, own_slot)
         })
@@ -475,6 +480,14 @@ mod tests {
         assert_eq!(served(&mut roles), ["b:f2", "a:f1"]);
         roles.release(&role("a"), &framework("f1"), &resources("cpus:30"));
         assert_eq!(served(&mut roles), ["a:f1", "b:f2"]);
+    }
+
+    #[test]
+    fn among_equal_shares_the_longest_wait_for_a_launch_is_served_first() {
+        let mut roles = world(&[("b", "f2"), ("b", "f1"), ("a", "f3")]);
+        assert_eq!(served(&mut roles), ["b:f2", "b:f1", "a:f3"]);
+        roles.note_launch(&role("b"), &framework("f2"));
+        assert_eq!(served(&mut roles), ["a:f3", "b:f1", "b:f2"]);
     }
 
     #[test]

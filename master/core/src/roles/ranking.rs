@@ -1,4 +1,7 @@
 //! The order in which frameworks are served: a tree in which the members of each entry are sorted by share.
+//!
+//! Among equal shares, the member that has waited longest for a launch comes first. With any fixed order, the last
+//! framework would starve where there is room for fewer tasks than there are frameworks.
 
 use super::{members::Members, shares::ByScope, slots::Slot};
 use proto_types::{FrameworkId, Role};
@@ -12,13 +15,13 @@ pub(crate) const ROOT: Slot = 0;
 /// How many activations are remembered. A reader that is further behind has to assume that everything was activated.
 const ACTIVATIONS_MAX: usize = 4096;
 
-/// What an entry stands for. Its order decides between equal shares.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+/// What an entry stands for.
+#[derive(Debug, Clone)]
 pub(crate) enum Member {
     Root,
     /// The frameworks of exactly this role. They compete as one with the roles below, like Mesos's virtual leaf.
     FrameworksOf(Role),
-    Role(Role),
+    Role,
     Framework(FrameworkId),
     /// The frameworks that one user has started in a role.
     Owner(Box<str>),
@@ -28,29 +31,19 @@ impl Member {
     pub(crate) fn owner(&self) -> Option<&str> {
         if let Self::Owner(name) = self { Some(name) } else { None }
     }
-
-    /// A number that orders like the members of one entry, unless it is equal.
-    fn sort_prefix(&self) -> u64 {
-        let name = match self {
-            Self::Root | Self::FrameworksOf(_) => "",
-            Self::Role(role) => role.as_str(),
-            Self::Framework(id) => id.as_str(),
-            Self::Owner(_) => return u64::MAX,
-        };
-        u64::from_be_bytes(std::array::from_fn(|index| name.as_bytes().get(index).copied().unwrap_or(0)))
-    }
 }
 
-/// The part of an entry that nearly always decides its position.
-#[derive(Debug, Clone, Copy)]
+/// The part of an entry that decides its position. No two entries have the same.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Key {
     share: Share,
-    sort_prefix: u64,
+    /// The event of its last launch, or else of its addition.
+    waits_since: u64,
 }
 
 impl Key {
     fn number(self) -> u128 {
-        u128::from(self.share) << u64::BITS | u128::from(self.sort_prefix)
+        u128::from(self.share) << u64::BITS | u128::from(self.waits_since)
     }
 }
 
@@ -74,6 +67,8 @@ pub(crate) struct Ranking {
     /// The entries that were activated last, newest first.
     activated: VecDeque<Slot>,
     activations: u64,
+    /// Counts additions and launches.
+    events: u64,
 }
 
 /// The ranking for each scope. Both have the same entries, so refusals hold for both.
@@ -109,6 +104,7 @@ impl Default for Ranking {
             vacant: Vec::new(),
             activated: VecDeque::new(),
             activations: 0,
+            events: 0,
         };
         ranking.add(ROOT, Member::Root);
         ranking
@@ -160,7 +156,7 @@ impl Ranking {
 
     /// Adds an inactive entry with a share of zero.
     pub(super) fn add(&mut self, parent: Slot, member: Member) -> Slot {
-        let key = Key { share: 0, sort_prefix: member.sort_prefix() };
+        let key = Key { share: 0, waits_since: self.next_event() };
         let entry = Entry { parent, member, active: false, members: Members::default() };
         if let Some(slot) = self.vacant.pop() {
             *self.entry_mut(slot) = entry;
@@ -187,7 +183,7 @@ impl Ranking {
         }
         let Entry { parent, active, .. } = *self.entry(slot);
         if !active {
-            let position = self.position(slot, self.share(slot));
+            let position = self.position(slot, self.key(slot));
             self.entry_mut(parent).members.insert(position, slot);
             self.entry_mut(slot).active = true;
         }
@@ -196,7 +192,7 @@ impl Ranking {
 
     pub(super) fn deactivate(&mut self, slot: Slot) {
         let Entry { parent, active: true, .. } = *self.entry(slot) else { return };
-        let position = self.position(slot, self.share(slot));
+        let position = self.position(slot, self.key(slot));
         self.entry_mut(parent).members.remove(position);
         self.entry_mut(slot).active = false;
         if self.members(parent).order().is_empty() {
@@ -204,33 +200,48 @@ impl Ranking {
         }
     }
 
-    fn set_share(&mut self, slot: Slot, new: Share) {
+    /// Puts the entry and all above it behind those with equal shares.
+    pub(super) fn note_launch(&mut self, slot: Slot) {
+        if slot != ROOT {
+            let waits_since = self.next_event();
+            self.set_key(slot, Key { waits_since, ..self.key(slot) });
+            self.note_launch(self.parent(slot));
+        }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn waits_since(&self, slot: Slot) -> u64 {
+        self.key(slot).waits_since
+    }
+
+    fn next_event(&mut self) -> u64 {
+        self.events += 1;
+        self.events
+    }
+
+    fn set_share(&mut self, slot: Slot, share: Share) {
+        self.set_key(slot, Key { share, ..self.key(slot) });
+    }
+
+    fn set_key(&mut self, slot: Slot, new: Key) {
         let Entry { parent, active, .. } = *self.entry(slot);
-        let share = self.share(slot);
-        if active && share != new && self.members(parent).order().len() > 1 {
-            let (from, to) = (self.position(slot, share), self.position(slot, new));
-            // The entry itself is among those before `to` if its share grows.
+        let key = self.key(slot);
+        if active && key != new && self.members(parent).order().len() > 1 {
+            let (from, to) = (self.position(slot, key), self.position(slot, new));
+            // The entry itself is among those before `to` if its key grows.
             self.entry_mut(parent).members.shift(from, to - usize::from(from < to));
         }
-        self.keys[slot as usize].share = new;
+        self.keys[slot as usize] = new;
     }
 
-    /// Where the entry belongs among the members of its parent if it has this share.
-    fn position(&self, slot: Slot, share: Share) -> usize {
-        let entry = self.entry(slot);
-        let key = Key { share, ..self.keys[slot as usize] }.number();
-        let members = self.members(entry.parent).order();
-        let first = members.partition_point(|other| self.keys[*other as usize].number() < key);
-        let is_before =
-            |other: &Slot| self.keys[*other as usize].number() == key && self.entry(*other).member < entry.member;
-        match &members[first..] {
-            rest @ [next, ..] if is_before(next) => first + rest.partition_point(is_before),
-            _ => first,
-        }
+    /// Where the entry belongs among the members of its parent if it has this key.
+    fn position(&self, slot: Slot, key: Key) -> usize {
+        let (members, key) = (self.members(self.parent(slot)).order(), key.number());
+        members.partition_point(|other| self.key(*other).number() < key)
     }
 
-    fn share(&self, slot: Slot) -> Share {
-        self.keys[slot as usize].share
+    fn key(&self, slot: Slot) -> Key {
+        self.keys[slot as usize]
     }
 
     fn entry(&self, slot: Slot) -> &Entry {

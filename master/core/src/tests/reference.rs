@@ -120,19 +120,20 @@ impl Reference {
         (worthwhile && wanted).then_some(resources)
     }
 
-    /// Shares and names on the way from the top of the tree to the framework.
-    fn rank(&self, master: &Master, agent: &AgentId, role: &Role, id: &FrameworkId) -> Vec<(u128, String)> {
+    /// Shares and waits on the way from the top of the tree to the framework.
+    fn rank(&self, master: &Master, agent: &AgentId, role: &Role, id: &FrameworkId) -> Vec<(u128, u64)> {
         let share = |counts: &dyn Fn(&Holding) -> bool| self.share(&self.held(counts), agent);
-        let mut rank = vec![(share(&|held| held.0 == *role && held.1 == *id), id.to_string())];
+        let mut shares = vec![share(&|held| held.0 == *role && held.1 == *id)];
         if let Some(owner) = self.owners.get(&(role.clone(), id.clone())) {
-            // Among equal shares, owners come after frameworks.
-            rank.push((self.share(&self.held_by(master, role, owner), agent), format!("~{owner}")));
+            shares.push(self.share(&self.held_by(master, role, owner), agent));
         }
-        rank.push((share(&|held| held.0 == *role), String::new()));
+        shares.push(share(&|held| held.0 == *role));
         for above in ancestors(role) {
-            let weight = u128::from(self.roles[&above].weight_milli);
-            rank.push((share(&|held| held.0.is_within(&above)) * 1000 / weight, above.to_string()));
+            shares.push(share(&|held| held.0.is_within(&above)) * 1000 / u128::from(self.roles[&above].weight_milli));
         }
+        let (ranking, slot) = (master.roles.ranking(), master.roles.active_slot(role, id).unwrap());
+        let waits = ranking.ancestors(slot).map(|slot| ranking.waits_since(slot));
+        let mut rank: Vec<_> = shares.into_iter().zip(waits).collect();
         rank.reverse();
         rank
     }

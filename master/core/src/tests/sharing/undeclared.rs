@@ -11,6 +11,7 @@ at_three_scales![
     a_pool_keeps_its_workers_while_room_is_free,
     two_pools_together_stay_within_the_guarantee_of_their_role,
     they_get_turns_where_the_shares_of_others_cover_all_room,
+    they_get_turns_where_only_one_task_fits,
     an_idle_one_does_not_starve_one_large_task_after_another,
     one_that_gets_no_offers_does_not_keep_a_pool_from_releasing,
 ];
@@ -141,6 +142,19 @@ fn they_get_turns_where_the_shares_of_others_cover_all_room() {
     cluster.run_scaled(100);
     let started = ["a", "b", "old"].map(|name| cluster.get(name).started);
     assert!(started.iter().all(|tasks| *tasks >= 5), "{started:?}");
+}
+
+fn they_get_turns_where_only_one_task_fits() {
+    for others_are_old in [false, true] {
+        let mut cluster = Cluster::of(&["cpus:1"]);
+        cluster.add("a", 1000, "cpus:1", 4).is_old = others_are_old;
+        cluster.add("b", 1000, "cpus:1", 4).is_old = others_are_old;
+        cluster.run_scaled(2);
+        cluster.add("old", 1000, "cpus:1", 4).is_old = true;
+        cluster.run_scaled(100);
+        let started = ["a", "b", "old"].map(|name| cluster.get(name).started);
+        assert!(started.iter().all(|tasks| *tasks >= 5), "{others_are_old}: {started:?}");
+    }
 }
 
 fn an_idle_one_does_not_starve_one_large_task_after_another() {
