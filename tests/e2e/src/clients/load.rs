@@ -72,6 +72,14 @@ impl Load {
         until("clients are answered", || async { (answers() >= enough).then_some(()) }).await
     }
 
+    /// Like [`Self::goes_on`], but fails if any request has failed until then.
+    pub async fn goes_on_without_failure(&self) -> Result<()> {
+        self.goes_on().await?;
+        let failures = self.count.failures.lock().unwrap_or_else(PoisonError::into_inner);
+        ensure!(failures.is_empty(), "{} requests failed: {:?}", failures.len(), &failures[..failures.len().min(5)]);
+        Ok(())
+    }
+
     /// Ends it; how many requests were answered.
     ///
     /// # Errors

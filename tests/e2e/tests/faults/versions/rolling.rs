@@ -4,10 +4,10 @@ mod installation;
 mod jobs;
 
 use super::RELEASE;
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use e2e::{
     binary::{self, Profile, past_release},
-    clients::load::{Load, Outcome},
+    clients::load::Load,
     roles::balancer::web,
 };
 use installation::{Installation, Role};
@@ -36,7 +36,7 @@ async fn upgrades_and_rolls_back(order: [Role; 5]) -> Result<()> {
     deploy(&cluster, "1").await?;
     let load = Load::start(cluster.balancer.http, "web.org")?;
 
-    let upgrade = change(&mut cluster, &today, order, &mut jobs, &load).await?;
+    let upgrade = change(&mut cluster, &today, order, &mut jobs, &load).await.context("the upgrade")?;
     // Executors keep their version, so only a new agent has one of today's for the rollback.
     let host = cluster.add_agent().await?;
     let mut late = web("late", "1", 1);
@@ -44,18 +44,17 @@ async fn upgrades_and_rolls_back(order: [Role; 5]) -> Result<()> {
     cluster.marathon.api.post("/v2/apps", &late).await?;
     cluster.balancer.served_by("/late", 1).await?;
     deploy(&cluster, "2").await?;
-    let rollback = change(&mut cluster, &past, order, &mut jobs, &load).await?;
+    load.goes_on_without_failure().await.context("the deployment after the upgrade")?;
+    let rollback = change(&mut cluster, &past, order, &mut jobs, &load).await.context("the rollback")?;
     deploy(&cluster, "3").await?;
 
     load.goes_on().await?;
-    let Outcome { answers, failures } = load.outcome().await?;
-    let (failed, tasks) = (failures.len(), jobs.finish().await?);
+    let requests = load.end().await.context("the deployment after the rollback")?;
+    let tasks = jobs.finish().await?;
     println!(
-        "{order:?}: {} requests, {failed} failed; {tasks} tasks of jobs ran once each; upgrade {upgrade:.1} s, \
-         rollback {rollback:.1} s",
-        answers + failed
+        "{order:?}: {requests} requests, none failed; {tasks} tasks of jobs ran once each; upgrade {upgrade:.1} s, \
+         rollback {rollback:.1} s"
     );
-    ensure!(failed == 0, "requests failed: {:?}", &failures[..failed.min(5)]);
     cluster.stop().await
 }
 
@@ -68,7 +67,7 @@ async fn change(cluster: &mut Installation, to: &Path, order: [Role; 5], jobs: &
         cluster.restart(role).await?;
         jobs.arrays_complete().await?;
         cluster.balancer.served_by("/web", INSTANCES.into()).await?;
-        load.goes_on().await?;
+        load.goes_on_without_failure().await.with_context(|| format!("the restart of {role:?}"))?;
         let after = instances(cluster).await?;
         ensure!(after == before, "after {role:?}, the instances are {after:?} instead of {before:?}");
     }
