@@ -73,7 +73,9 @@ impl World {
 
     /// The task size of the first demand, if that is feasible and within the share. The old scheduler always waits.
     fn size_owed(&self, framework: &FrameworkHost, id: &FrameworkId) -> Option<u64> {
-        let used = self.agents.iter().map(|agent| self.cpus_running(agent, |key| key.framework == *id)).sum();
+        let running = self.agents.iter().map(|agent| self.cpus_running(agent, |key| key.framework == *id)).sum();
+        // The tasks of a machine that has died count for the share until the master gives up its agent.
+        let used = cpus(&self.model.frameworks[id].used).max(running);
         // The services alone can fill one agent.
         self.open_agents().nth(1)?;
         let left = self.share_of(framework).saturating_sub(used);
