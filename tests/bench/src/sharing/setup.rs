@@ -7,6 +7,7 @@ use e2e::{
     cluster::{Cluster, Plan, auth::logins_below, running::Running},
     process::Process,
     roles::batch::Batch,
+    wait::until,
 };
 use proffer_proto::v1::{AgentState, Resource, resource::Value};
 use std::{
@@ -44,7 +45,10 @@ impl Setup {
         cluster.directory.disable_cleanup(true);
         let batch = Box::pin(Batch::start_with_flags(&cluster, &["--role", batch_role])).await?;
         let timeline = Timeline(cluster.home().join(format!("{name}.timeline")));
-        Ok(Self { _batch: batch, cluster, timeline })
+        let setup = Self { _batch: batch, cluster, timeline };
+        // Commands ask the master for the framework, which answers before the master lists it.
+        until("commands find the batch framework", || async { succeed(setup.proffer("job list")).await.ok() }).await?;
+        Ok(setup)
     }
 
     /// A program that uses this cluster.
