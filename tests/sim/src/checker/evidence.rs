@@ -34,7 +34,7 @@ pub struct TaskRecord {
     pub rejected: bool,
     /// Whether its end was asked for.
     pub killed: bool,
-    /// Whether a scheduler has acknowledged its end explicitly, so that the cluster may forget it.
+    /// Whether a scheduler has acknowledged its end, so that the cluster may forget it.
     pub end_acknowledged: bool,
     /// Which agent has its end in the journal.
     pub end_made: Option<AgentIndex>,

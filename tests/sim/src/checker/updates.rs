@@ -12,7 +12,7 @@ impl Checker {
         self.registry.gone().any(|agent| self.identities.get(agent) == Some(&started))
     }
 
-    /// A scheduler acknowledges an update explicitly.
+    /// A scheduler acknowledges an update, or its session does so for it.
     pub fn scheduler_acknowledges(&mut self, key: &TaskKey, sequence: u64) {
         let Some(record) = self.evidence.tasks.get_mut(key) else { return };
         record.end_acknowledged |= record.over.is_some_and(|over| over.sequence == 0 || over.sequence == sequence);
@@ -41,9 +41,9 @@ impl Checker {
             record.told.insert(update.sequence);
         }
         // What one scheduler saw to its end and acknowledged is forgotten, also where a leader that was deposed without
-        // knowing it told it so; to the next scheduler it is unknown.
-        let forgotten =
-            state == TaskState::Unknown && record.over.is_some_and(|over| over.by != index) && !record.runs();
+        // knowing it told it so. To the next scheduler it is unknown, or gone if that names the agent.
+        let is_unknown = state == TaskState::Unknown || state == TaskState::Gone && record.end_acknowledged;
+        let forgotten = is_unknown && record.over.is_some_and(|over| over.by != index) && !record.runs();
         // A scheduler with stored state also asks about ends that an earlier one saw: those of a pod's containers, those
         // that were not stored, and all after a restore. The master can only repeat an end that an agent still holds.
         let is_masters = update.sequence == 0 || update.sequence >= MASTER_SEQUENCES;

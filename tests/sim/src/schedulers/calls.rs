@@ -118,6 +118,12 @@ impl World {
             match &body {
                 Call::Accept(accept) => self.checker.scheduler_accepts(&id, accept, call.is_some()),
                 Call::Kill { tasks, .. } => self.checker.scheduler_kills(&id, tasks),
+                Call::Acknowledge(updates) => {
+                    for (task, sequence) in updates {
+                        self.checker
+                            .scheduler_acknowledges(&TaskKey { framework: id.clone(), task: task.clone() }, *sequence);
+                    }
+                }
                 _ => {}
             }
         }
