@@ -22,6 +22,12 @@ impl StatusMonitor {
         Ok(self.addresses.subscribe())
     }
 
+    /// Whether this server is an instance of a framework, and clients are not told of it.
+    pub(super) fn lacks_instance(&self, server: &v1::Announcement) -> bool {
+        let lists = |one: &v1::FrameworkAddresses| one.role == server.role && one.instances.contains(&server.address);
+        FRAMEWORK_ROLES.contains(&server.role.as_str()) && !self.addresses.borrow().frameworks.iter().any(lists)
+    }
+
     pub(super) fn publish_addresses(&self, status: &v1::ClusterStatus, snapshot: &Snapshot) {
         let frameworks = snapshot.frameworks.iter().filter(|(_, framework)| !framework.removed);
         let names = frameworks.map(|(id, framework)| (id.as_str(), framework.info.name.as_str()));

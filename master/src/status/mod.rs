@@ -116,11 +116,15 @@ impl StatusMonitor {
         if checked.key.role == announcement::MASTER && checked.key.address == model.leader {
             return Ok(());
         }
-        if self
-            .with_term(&model, |term| term.receive_announcement(checked))
-            .ok_or_else(|| self.handle.not_leader())??
-        {
+        let is_missing = self.lacks_instance(&checked.announcement);
+        let received = self.with_term(&model, |term| term.receive_announcement(checked));
+        let is_news = received.ok_or_else(|| self.handle.not_leader())??;
+        if is_news {
             self.update_wanted.notify_one();
+        }
+        // A framework begins to serve when it has this answer, and commands must find it from then on.
+        if let Some(access) = self.security.current_access().filter(|_| is_news && is_missing) {
+            self.update(&model, &access);
         }
         Ok(())
     }

@@ -312,3 +312,20 @@ async fn operators_take_agents_out_of_use_and_errors_name_what_is_wrong() {
     assert!(matches!(agent.receive().await, Ok(None)), "its link ends");
     master.stop().await;
 }
+
+#[tokio::test]
+async fn a_framework_is_listed_when_its_announcement_is_answered() {
+    let directory = tempfile::tempdir().unwrap();
+    let master = Running::start(directory.path()).await;
+    let mut status = v1::status_service_client::StatusServiceClient::new(master.channel.clone());
+    let mut discovery = v1::discovery_service_client::DiscoveryServiceClient::new(master.channel.clone());
+    for number in 1..=5 {
+        let (name, address) = (format!("queue-{number}"), format!("127.0.0.1:{number}"));
+        let own = v1::Announcement { role: "batch".into(), framework_name: name.clone(), ..Default::default() };
+        status.announce(v1::Announcement { address: address.clone(), ..own }).await.unwrap();
+        let mut lists = discovery.discover(v1::DiscoverRequest::default()).await.unwrap().into_inner();
+        let frameworks = lists.message().await.unwrap().unwrap().frameworks;
+        assert_eq!(frameworks.into_iter().find(|one| one.name == name).map(|one| one.instances), Some(vec![address]));
+    }
+    master.stop().await;
+}

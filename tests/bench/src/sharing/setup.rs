@@ -7,7 +7,6 @@ use e2e::{
     cluster::{Cluster, Plan, auth::logins_below, running::Running},
     process::Process,
     roles::batch::Batch,
-    wait::until,
 };
 use proffer_proto::v1::{AgentState, Resource, resource::Value};
 use std::{
@@ -45,10 +44,7 @@ impl Setup {
         cluster.directory.disable_cleanup(true);
         let batch = Box::pin(Batch::start_with_flags(&cluster, &["--role", batch_role])).await?;
         let timeline = Timeline(cluster.home().join(format!("{name}.timeline")));
-        let setup = Self { _batch: batch, cluster, timeline };
-        // Commands ask the master for the framework, which answers before the master lists it.
-        until("commands find the batch framework", || async { succeed(setup.proffer("job list")).await.ok() }).await?;
-        Ok(setup)
+        Ok(Self { _batch: batch, cluster, timeline })
     }
 
     /// A program that uses this cluster.
