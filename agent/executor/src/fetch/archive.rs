@@ -4,20 +4,18 @@ use super::{
     kind::{Kind, Packing},
     sandbox::Sandbox,
 };
+use crate::unpack::{Attributes, Member, PERMISSIONS, for_each_entry};
 use bzip2::bufread::MultiBzDecoder;
 use flate2::bufread::MultiGzDecoder;
 use lzma_rust2::XzReader;
 use std::{
-    fs::{self, File},
+    fs::File,
     io::{self, BufRead, BufReader, Cursor, Read},
-    os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
-    time::{Duration, SystemTime},
 };
-use tar::EntryType;
 
-/// Bits of a file's mode that an archive decides on: nothing becomes root's by being unpacked.
-const MODE: u32 = 0o777;
+/// The mode of a file whose archive names none.
+const FILE_MODE: u32 = 0o644;
 
 /// Bytes of a link at most, as for the kernel.
 const LINK_BYTES_MAX: u64 = 4096;
@@ -31,15 +29,19 @@ const HEADER: usize = 512;
 /// Unpacks an archive into the sandbox, where it has this name already. Other files are left alone.
 ///
 /// `address` is the file name in the address that it was fetched from, and the values of its query.
-pub(super) fn unpack(archive: &Path, name: &Path, address: &[String], sandbox: &mut Sandbox<'_>) -> io::Result<()> {
+pub(super) fn unpack(archive: &Path, name: &Path, address: &[String], sandbox: &mut Sandbox) -> io::Result<()> {
     let text = name.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
     let kind = Kind::of(&text, address);
     let packing = Packing::of(&mut File::open(archive)?)?;
     match kind {
         Kind::Other => Ok(()),
         Kind::Gzip => {
-            let mut file = sandbox.file(&name.with_extension(""))?;
-            sandbox.fill(&mut file, &mut MultiGzDecoder::new(open(archive)?))
+            let (mut content, mode) = (MultiGzDecoder::new(open(archive)?), Some(FILE_MODE));
+            sandbox.add(
+                &name.with_extension(""),
+                Member::File(&mut content),
+                Attributes { mode, ..Attributes::default() },
+            )
         }
         _ if packing == Packing::Zip => unzip(archive, sandbox),
         Kind::Archive => match find_tar(open(archive)?, packing)? {
@@ -94,69 +96,30 @@ fn no_archive(file: &Path) -> io::Result<io::Error> {
     Ok(io::Error::new(io::ErrorKind::InvalidData, format!("it is neither a tar nor a zip archive: it {what}")))
 }
 
-fn untar(reader: impl Read, sandbox: &mut Sandbox<'_>) -> io::Result<()> {
-    // Directories get their modes last: some may not be written to then.
-    let mut directories: Vec<(PathBuf, u32)> = Vec::new();
-    for entry in tar::Archive::new(reader).entries()? {
-        let mut entry = entry?;
-        let path = entry.path()?.into_owned();
-        let mode = entry.header().mode().unwrap_or(0o755) & MODE;
-        match entry.header().entry_type() {
-            EntryType::Directory => directories.push((sandbox.directory(&path)?, mode)),
-            // Old archives know directories by their slash only.
-            EntryType::Regular if entry.path_bytes().ends_with(b"/") => {
-                directories.push((sandbox.directory(&path)?, mode));
-            }
-            EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse => {
-                let mut file = sandbox.file(&path)?;
-                sandbox.fill(&mut file, &mut entry)?;
-                file.set_permissions(fs::Permissions::from_mode(mode))?;
-                let since = entry.header().mtime().map(Duration::from_secs);
-                if let Some(time) = since.ok().and_then(|since| SystemTime::UNIX_EPOCH.checked_add(since)) {
-                    file.set_modified(time)?;
-                }
-            }
-            EntryType::Symlink => sandbox.symlink(&path, &link(&entry, &path)?)?,
-            EntryType::Link => sandbox.hard_link(&path, &link(&entry, &path)?)?,
-            EntryType::XGlobalHeader | EntryType::XHeader | EntryType::GNULongName | EntryType::GNULongLink => {}
-            _ => return Err(refused(&path, "neither a file, a directory nor a link")),
-        }
-    }
-    // The sandbox itself is not the archive's, though many begin with `./`.
-    directories.retain(|(directory, _)| directory != sandbox.root());
-    for (directory, mode) in directories.into_iter().rev() {
-        fs::set_permissions(directory, fs::Permissions::from_mode(mode))?;
-    }
-    Ok(())
+fn untar(mut reader: impl Read, sandbox: &mut Sandbox) -> io::Result<()> {
+    for_each_entry(&mut reader, None, &mut |entry| {
+        let (path, attributes) = (entry.path()?.into_owned(), Attributes::of(entry, PERMISSIONS)?);
+        let refused = || io::Error::other(format!("{} is neither a file, a directory nor a link", path.display()));
+        let member = Member::of(entry)?.filter(|member| !matches!(member, Member::Pipe)).ok_or_else(refused)?;
+        sandbox.add(&path, member, attributes)
+    })
 }
 
-fn link<R: Read>(entry: &tar::Entry<'_, R>, path: &Path) -> io::Result<PathBuf> {
-    let link = entry.link_name()?.ok_or_else(|| refused(path, "a link without a target"))?;
-    Ok(link.into_owned())
-}
-
-fn unzip(archive: &Path, sandbox: &mut Sandbox<'_>) -> io::Result<()> {
+fn unzip(archive: &Path, sandbox: &mut Sandbox) -> io::Result<()> {
     let mut zip = zip::ZipArchive::new(open(archive)?).map_err(io::Error::other)?;
     for index in 0..zip.len() {
         let mut entry = zip.by_index(index).map_err(io::Error::other)?;
         let path = PathBuf::from(entry.name().map_err(io::Error::other)?.as_ref());
-        if entry.is_dir() {
-            sandbox.directory(&path)?;
+        let mut attributes = Attributes::default();
+        let member = if entry.is_dir() {
+            Member::Directory
         } else if entry.is_symlink() {
-            let mut link = String::new();
-            entry.by_ref().take(LINK_BYTES_MAX).read_to_string(&mut link)?;
-            sandbox.symlink(&path, Path::new(&link))?;
+            Member::Symlink(io::read_to_string(entry.by_ref().take(LINK_BYTES_MAX))?.into())
         } else {
-            let mut file = sandbox.file(&path)?;
-            sandbox.fill(&mut file, &mut entry)?;
-            if let Some(mode) = entry.unix_mode() {
-                file.set_permissions(fs::Permissions::from_mode(mode & MODE))?;
-            }
-        }
+            attributes.mode = Some(entry.unix_mode().unwrap_or(FILE_MODE) & PERMISSIONS);
+            Member::File(&mut entry)
+        };
+        sandbox.add(&path, member, attributes)?;
     }
     Ok(())
-}
-
-fn refused(path: &Path, what: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("{} is {what}", path.display()))
 }

@@ -22,7 +22,7 @@ use std::{
     fs, io,
     os::{
         fd::AsRawFd,
-        unix::fs::{PermissionsExt, lchown},
+        unix::fs::{PermissionsExt, fchown},
     },
     path::{Component, Path, PathBuf},
     time::Duration,
@@ -192,24 +192,19 @@ impl Fetch {
         // Once it has its name, an archive may put a link there. So it is unpacked through a handle.
         let file = fs::File::open(temporary.path()).map_err(written)?;
         let handle = PathBuf::from(format!("/proc/self/fd/{}", file.as_raw_fd()));
-        let mut sandbox = Sandbox::new(&self.sandbox);
-        let target = sandbox.place(name).and_then(|target| {
-            temporary.rename(&target)?;
-            Ok(target)
-        });
-        let target = target.map_err(written)?;
+        let mut sandbox = Sandbox::open(&self.sandbox, self.owner).map_err(written)?;
+        sandbox.move_in(temporary, name).map_err(written)?;
         let unpacked = if self.uri.extract && !self.uri.executable {
             archive::unpack(&handle, name, address, &mut sandbox).map_err(FetchError::Unpack)
         } else {
             Ok(())
         };
-        // Even if it could not be unpacked whole: what is there is seen and removed as the owner.
+        // Also after a failure, the owner must be able to see and remove the files.
+        let finished = sandbox.finish().map_err(FetchError::Unpack);
         if let Some(Owner { uid, gid }) = self.owner {
-            let mut made = std::iter::once(target.as_path()).chain(sandbox.made().iter().map(PathBuf::as_path));
-            let owned = made.try_for_each(|path| lchown(path, Some(uid), Some(gid)));
-            owned.map_err(FetchError::Own)?;
+            fchown(&file, Some(uid), Some(gid)).map_err(FetchError::Own)?;
         }
-        unpacked
+        unpacked.and(finished)
     }
 }
 

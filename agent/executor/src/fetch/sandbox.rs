@@ -1,14 +1,16 @@
-//! Where fetched things are put: below the sandbox, through real directories only.
+//! Which members of a fetched archive get into the sandbox, and whose they become.
 //!
-//! Archives may hold links to anywhere: `bin/python` of a packed virtualenv leads to the machine's Python. Nothing is
-//! written through a link, so nothing outside changes. That holds against archives that are unpacked side by side too,
-//! because a directory is never replaced: one that was found to be no link stays none.
+//! Archives may hold links to anywhere: `bin/python` of a packed virtualenv leads to the machine's Python.
 
+use crate::{
+    host::users::Owner,
+    unpack::{Attributes, Existing, Member, Tree, names},
+};
 use std::{
-    fs::{self, DirBuilder, File, OpenOptions},
+    ffi::OsString,
+    fs::{self, OpenOptions},
     io::{self, Read},
-    os::unix::fs::{DirBuilderExt, symlink},
-    path::{Component, Path, PathBuf},
+    path::{Path, PathBuf},
     sync::atomic::{AtomicU64, Ordering},
 };
 
@@ -18,126 +20,68 @@ const UNPACKED_BYTES_MAX: u64 = 16 * 1024 * 1024 * 1024;
 /// How the names of files begin that are still being fetched. Root opens them by name, so no archive may replace them.
 pub(super) const UNFINISHED: &str = ".proffer-fetch";
 
-pub(super) struct Sandbox<'a> {
-    root: &'a Path,
-    made: Vec<PathBuf>,
+pub(super) struct Sandbox {
+    tree: Tree,
+    owner: Option<Owner>,
     /// Bytes that it may be filled with.
     room: u64,
     left: u64,
 }
 
-impl<'a> Sandbox<'a> {
-    pub(super) fn new(root: &'a Path) -> Self {
-        Self::with_room(root, UNPACKED_BYTES_MAX)
+impl Sandbox {
+    pub(super) fn open(root: &Path, owner: Option<Owner>) -> io::Result<Self> {
+        Ok(Self {
+            tree: Tree::open(root, Existing::Replace, owner)?,
+            owner,
+            room: UNPACKED_BYTES_MAX,
+            left: UNPACKED_BYTES_MAX,
+        })
     }
 
-    pub(super) fn with_room(root: &'a Path, room: u64) -> Self {
-        Self { root, made: Vec::new(), room, left: room }
+    #[cfg(test)]
+    pub(super) fn with_room(root: &Path, room: u64) -> Self {
+        Self { room, left: room, ..Self::open(root, None).unwrap() }
     }
 
-    pub(super) fn root(&self) -> &Path {
-        self.root
+    /// Gives a file its name, in the place of another file if there is one.
+    pub(super) fn move_in(&mut self, mut file: Temporary, path: &Path) -> io::Result<()> {
+        self.tree.move_in(file.path(), &checked(path)?)?;
+        file.path = None;
+        Ok(())
     }
 
-    /// Everything made so far, parents first.
-    pub(super) fn made(&self) -> &[PathBuf] {
-        &self.made
-    }
-
-    /// Makes a directory and those above it; gives where it is.
-    pub(super) fn directory(&mut self, path: &Path) -> io::Result<PathBuf> {
-        let mut place = self.root.to_owned();
-        for part in normal(path)? {
-            place.push(part);
-            match DirBuilder::new().mode(0o755).create(&place) {
-                Ok(()) => self.made.push(place.clone()),
-                Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
-                    let kind = fs::symlink_metadata(&place)?.file_type();
-                    if kind.is_symlink() {
-                        return Err(wrong(format!("{} goes through a link", path.display())));
-                    }
-                    if !kind.is_dir() {
-                        return Err(wrong(format!(
-                            "{} goes through something that is not a directory",
-                            path.display()
-                        )));
-                    }
-                }
-                Err(error) => return Err(error),
+    pub(super) fn add(&mut self, path: &Path, member: Member<'_>, attributes: Attributes) -> io::Result<()> {
+        let (names, attributes) = (checked(path)?, Attributes { owner: self.owner, ..attributes });
+        let named = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
+        match member {
+            Member::File(content) => {
+                let mut content = content.take(self.left.saturating_add(1));
+                self.tree.add(&names, Member::File(&mut content), attributes).map_err(named)?;
+                let too_much = || wrong(format!("its contents are larger than {} bytes", self.room));
+                self.left = content.limit().checked_sub(1).ok_or_else(too_much)?;
+                Ok(())
             }
+            Member::HardLink(target) => {
+                let target = checked(&target)?.iter().collect();
+                self.tree.add(&names, Member::HardLink(target), attributes).map_err(named)
+            }
+            other => self.tree.add(&names, other, attributes).map_err(named),
         }
-        Ok(place)
     }
 
-    /// Where a file may be put: makes the directories above it.
-    pub(super) fn place(&mut self, path: &Path) -> io::Result<PathBuf> {
-        let parts = normal(path)?;
-        let (name, above) = parts.split_last().ok_or_else(|| wrong("an entry has no name".to_owned()))?;
-        let above: PathBuf = above.iter().collect();
-        Ok(self.directory(&above)?.join(name))
-    }
-
-    pub(super) fn file(&mut self, path: &Path) -> io::Result<File> {
-        let place = self.clear_path(path)?;
-        let file = OpenOptions::new().write(true).create_new(true).open(&place)?;
-        self.made.push(place);
-        Ok(file)
-    }
-
-    /// Writes what comes into a file, if there is room for all of it.
-    pub(super) fn fill(&mut self, file: &mut File, from: &mut impl Read) -> io::Result<()> {
-        let written = io::copy(&mut from.take(self.left.saturating_add(1)), file)?;
-        let too_much = || wrong(format!("its contents are larger than {} bytes", self.room));
-        self.left = self.left.checked_sub(written).ok_or_else(too_much)?;
-        Ok(())
-    }
-
-    /// Makes a symbolic link. It may lead anywhere, and to nothing.
-    pub(super) fn symlink(&mut self, path: &Path, link: &Path) -> io::Result<()> {
-        let place = self.clear_path(path)?;
-        symlink(link, &place)?;
-        self.made.push(place);
-        Ok(())
-    }
-
-    /// Gives another name to a file or a link that is in the sandbox already.
-    pub(super) fn hard_link(&mut self, path: &Path, existing: &Path) -> io::Result<()> {
-        let existing = self.place(existing)?;
-        let place = self.clear_path(path)?;
-        fs::hard_link(existing, &place)?;
-        self.made.push(place);
-        Ok(())
-    }
-
-    fn clear_path(&mut self, path: &Path) -> io::Result<PathBuf> {
-        let place = self.place(path)?;
-        match fs::remove_file(&place) {
-            Ok(()) => Ok(place),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(place),
-            Err(_) if place.is_dir() => Err(wrong(format!("{} is a directory already", path.display()))),
-            Err(error) => Err(error),
-        }
+    /// Gives the new directories their modes and their owner.
+    pub(super) fn finish(self) -> io::Result<()> {
+        self.tree.finish().map(drop)
     }
 }
 
-/// The parts of a path that leads to within the sandbox. Absolute paths begin there, as `tar` and `unzip` read them.
-fn normal(path: &Path) -> io::Result<Vec<&std::ffi::OsStr>> {
-    let mut parts = Vec::new();
-    for part in path.components() {
-        match part {
-            Component::Normal(part) => parts.push(part),
-            Component::CurDir | Component::RootDir => {}
-            Component::ParentDir | Component::Prefix(_) => return Err(escape(path)),
-        }
-    }
+/// The parts of a path within the sandbox. Absolute paths begin there, as `tar` and `unzip` read them.
+fn checked(path: &Path) -> io::Result<Vec<OsString>> {
+    let parts = names(path.strip_prefix("/").unwrap_or(path))?;
     if parts.first().is_some_and(|first| first.to_string_lossy().to_lowercase().starts_with(UNFINISHED)) {
         return Err(wrong(format!("the name {} is reserved", path.display())));
     }
     Ok(parts)
-}
-
-fn escape(path: &Path) -> io::Error {
-    wrong(format!("{} leads out of the sandbox", path.display()))
 }
 
 fn wrong(message: String) -> io::Error {

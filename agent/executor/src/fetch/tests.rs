@@ -241,6 +241,14 @@ async fn links_within_the_sandbox_are_kept() {
 }
 
 #[tokio::test]
+async fn a_directory_gets_its_mode_also_if_another_file_was_fetched_into_it() {
+    let place = tempfile::tempdir().unwrap();
+    get(Uri { output_file: Some("data/seed".to_owned()), ..uri(file(&place, "seed", b"1")) }, &place).await.unwrap();
+    get(uri(file(&place, "data.tar", &tar(&[Directory("data/", 0o770)]))), &place).await.unwrap();
+    assert_eq!(mode(&place, "data"), 0o770);
+}
+
+#[tokio::test]
 async fn nothing_leaves_the_sandbox() {
     let evil: &[(&str, Vec<u8>)] = &[
         ("parent.tar", tar(&[File("../escaped", b"x")])),
@@ -262,7 +270,7 @@ async fn nothing_leaves_the_sandbox() {
         let value = file(&place, name, bytes);
         let Err(error) = get(uri(&value), &place).await else { panic!("{name} was unpacked") };
         assert!(error.starts_with(&format!("cannot fetch {value:?}: cannot unpack it: ")), "{error}");
-        let reasons = ["out of the sandbox", "through a link", "neither a file", "No such file"];
+        let reasons = ["out of the destination", "through a link", "neither a file", "No such file"];
         assert!(reasons.iter().any(|reason| error.contains(reason)), "{name}: {error}");
         assert!(!error.contains('\n'), "{error}");
         let mut around = fs::read_dir(place.path()).unwrap().map(|entry| entry.unwrap().file_name());

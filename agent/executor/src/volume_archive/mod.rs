@@ -2,7 +2,6 @@
 //!
 //! Unlike the archives of `proffer cp`, they keep owners, hard links and all times, and may come from any tar program.
 
-mod attributes;
 mod pack;
 mod read;
 #[cfg(test)]

@@ -2,8 +2,9 @@
 
 use super::{BLOCK_BYTES, inside, left_out};
 use crate::{
-    exec::archive::{DEPTH_MAX, ExactSizeReader, cannot},
+    exec::archive::ExactSizeReader,
     host::safe_path,
+    unpack::{cannot, check_depth},
 };
 use std::{
     collections::HashMap,
@@ -90,9 +91,7 @@ pub fn archive_bytes(directory: &Path) -> io::Result<u64> {
 /// Follows no link, even if a stray process changes the tree meanwhile.
 fn walk(path: &Path, name: &Path, depth: usize, visit: &mut Visit<'_>) -> io::Result<()> {
     let unreadable = |error: io::Error| cannot("read", name, error);
-    if depth > DEPTH_MAX {
-        return Err(io::Error::other(format!("directories are nested more than {DEPTH_MAX} deep")));
-    }
+    check_depth(depth)?;
     let found = fs::symlink_metadata(path).map_err(unreadable)?;
     visit(path, name, &found).map_err(unreadable)?;
     if found.is_dir() {

@@ -2,25 +2,17 @@
 
 use super::BLOCK_BYTES;
 use crate::{
-    exec::{
-        CHUNK_BYTES,
-        archive::{DEPTH_MAX, HEADER_BYTES_MAX, LimitedReader, cannot, names},
-    },
+    exec::CHUNK_BYTES,
     fetch::{Packing, find_tar},
+    unpack::{Entry, Member, cannot, check_depth, for_each_entry, names},
 };
 use std::{
-    cell::Cell,
     ffi::OsString,
     io::{self, BufReader, Cursor, Read},
 };
-use tar::{Archive, Entry, EntryType};
+use tar::EntryType;
 
 const TRUNCATED: &str = "the archive is truncated";
-
-/// The type of the member that `tar --label` adds.
-const LABEL: u8 = b'V';
-
-pub(super) type Member<'a, 'b> = Entry<'a, &'b mut dyn Read>;
 
 /// The tar archive in these bytes, which may be compressed with gzip, bzip2 or xz.
 pub fn decompress(mut from: impl Read + 'static) -> io::Result<impl Read> {
@@ -55,45 +47,29 @@ pub fn content_bytes(from: impl Read) -> io::Result<u64> {
 /// Visits each member with the parts of its path, and reads the input to its end.
 pub(super) fn for_each_member(
     mut from: impl Read,
-    mut visit: impl FnMut(&[OsString], &mut Member<'_, '_>) -> io::Result<()>,
+    mut visit: impl FnMut(&[OsString], &mut Entry<'_, '_>) -> io::Result<()>,
 ) -> io::Result<()> {
-    let allowed = Cell::new(HEADER_BYTES_MAX);
-    let mut limited = LimitedReader { from: &mut from, allowed: &allowed, early_end: TRUNCATED };
-    let mut archive = Archive::<&mut dyn Read>::new(&mut limited);
-    for member in archive.entries()? {
-        let mut member = member?;
-        let kind = member.header().entry_type();
-        if kind.is_pax_global_extensions() || kind.as_byte() == LABEL {
-            continue;
-        }
-        let path = member.path()?.into_owned();
-        check_supported(&mut member).map_err(|error| cannot("unpack", &path, error))?;
-        let stored = if kind.is_gnu_sparse() { member.header().entry_size()? } else { member.size() };
-        allowed.set(stored.saturating_add(HEADER_BYTES_MAX));
+    for_each_entry(&mut from, Some(TRUNCATED), &mut |entry| {
+        let path = entry.path()?.into_owned();
         let names = names(&path)?;
-        if names.len() > DEPTH_MAX {
-            return Err(io::Error::other(format!("directories are nested more than {DEPTH_MAX} deep")));
-        }
-        visit(&names, &mut member).map_err(|error| cannot("unpack", &path, error))?;
-    }
+        check_depth(names.len())?;
+        check_supported(entry).and_then(|()| visit(&names, entry)).map_err(|error| cannot("unpack", &path, error))
+    })?;
     check_end(from)
 }
 
-fn check_supported(member: &mut Member<'_, '_>) -> io::Result<()> {
-    use EntryType::{Block, Char, Continuous, Directory, Fifo, GNUSparse, Link, Regular, Symlink};
-    let kind = member.header().entry_type();
-    if !matches!(kind, Regular | Continuous | GNUSparse | Directory | Symlink | Link | Fifo | Char | Block) {
+fn check_supported(entry: &mut Entry<'_, '_>) -> io::Result<()> {
+    let is_device = matches!(entry.header().entry_type(), EntryType::Char | EntryType::Block);
+    if Member::of(entry)?.is_none() && !is_device {
         return Err(io::Error::other(
             "incremental archives, multi-volume archives and unknown types are not supported",
         ));
     }
-    let mut extensions = member.pax_extensions()?.into_iter().flatten();
-    extensions.try_for_each(|extension| match extension {
-        Ok(extension) if !extension.key_bytes().starts_with(b"GNU.sparse.") => Ok(()),
-        Ok(_) => Err(io::Error::other("sparse files in pax archives are not supported; use `tar --format=gnu`")),
-        // The member would get a shortened name.
-        Err(_) => Err(io::Error::other("its pax header is damaged or has a line break; use `tar --format=gnu`")),
-    })
+    // The member would get a shortened name.
+    if entry.pax_extensions()?.into_iter().flatten().any(|extension| extension.is_err()) {
+        return Err(io::Error::other("its pax header is damaged or has a line break; use `tar --format=gnu`"));
+    }
+    Ok(())
 }
 
 /// An archive ends with at least two blocks of zeros, of which the first was read. Other data would be lost silently.

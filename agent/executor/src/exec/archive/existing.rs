@@ -1,6 +1,6 @@
 //! Writes into a destination that exists already, as `cp` does: links, pipes and devices stay what they are.
 
-use super::cannot;
+use crate::unpack::cannot;
 use nix::libc;
 use std::{
     fs::{self, File},

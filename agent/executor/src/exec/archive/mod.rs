@@ -13,23 +13,14 @@ pub use pack::{pack, pack_file};
 pub use unpack::{unpack, unpack_file};
 
 pub(crate) use pack::ExactSizeReader;
-pub(crate) use unpack::{DEPTH_MAX, HEADER_BYTES_MAX, LimitedReader, names};
 
-use std::{ffi::OsStr, io, os::unix::ffi::OsStrExt, path::Path};
-
-/// The bits of a mode that are copied. Setuid and setgid would give the sender the rights of the receiver.
-const PERMISSIONS: u32 = 0o777;
+use std::{ffi::OsStr, os::unix::ffi::OsStrExt, path::Path};
 
 /// The name at the top of the archive of this source.
 #[must_use]
 pub fn top(source: &Path) -> &OsStr {
     let means_contents = source.as_os_str().as_bytes().ends_with(b"/.");
     source.file_name().filter(|_| !means_contents).unwrap_or(OsStr::new("."))
-}
-
-/// The error with what was tried, such as `cannot read PATH: why`.
-pub(crate) fn cannot(verb: &str, path: &Path, error: impl Into<io::Error>) -> io::Error {
-    io::Error::other(format!("cannot {verb} {}: {}", path.display(), error.into()))
 }
 
 fn left_out(path: &Path) -> String {

@@ -1,6 +1,7 @@
 //! Packs files into an archive.
 
-use super::{PERMISSIONS, cannot, left_out, top};
+use super::{left_out, top};
+use crate::unpack::{PERMISSIONS, cannot};
 use nix::libc;
 use std::{
     fs::{self, File, Metadata},

@@ -1,6 +1,7 @@
 use super::*;
 use std::{
     fs::{self, Permissions},
+    io,
     os::unix::fs::{MetadataExt, PermissionsExt, symlink},
 };
 use tar::EntryType::{self, Directory, Link, Regular, Symlink};
@@ -46,13 +47,13 @@ fn a_copy_takes_the_place_of_the_destination_or_goes_inside_it() {
     fs::create_dir_all(at("source/inner")).unwrap();
     fs::write(at("source").join(&long), "text").unwrap();
     fs::set_permissions(at("source").join(&long), Permissions::from_mode(0o751)).unwrap();
-    fs::set_permissions(at("source/inner"), Permissions::from_mode(0o710)).unwrap();
+    fs::set_permissions(at("source/inner"), Permissions::from_mode(0o1710)).unwrap();
     symlink("../nowhere", at("source/link")).unwrap();
 
     copy(&at("source"), &at("new")).unwrap();
     assert_eq!(fs::read_to_string(at("new").join(&long)).unwrap(), "text");
     let mode = |path: &str| fs::metadata(at("new").join(path)).unwrap().mode() & 0o7777;
-    assert_eq!((mode(&long), mode("inner")), (0o751, 0o710));
+    assert_eq!((mode(&long), mode("inner")), (0o751, 0o1710));
     assert_eq!(fs::read_link(at("new/link")).unwrap(), Path::new("../nowhere"));
     copy(&at("source/."), &at("new")).unwrap();
     assert_eq!(listed(&at("new")), ["inner", "link"]);
@@ -87,6 +88,8 @@ fn a_destination_that_exists_is_written_through() {
     let reader = std::thread::spawn(move || fs::read_to_string(pipe).unwrap());
     copy(&at("source"), &at("pipe")).unwrap();
     assert_eq!(reader.join().unwrap(), "new");
+    let refused = unpack(&forged(&[(Regular, "pipe", "")])[..], home.path(), None, &mut drop).unwrap_err();
+    assert!(refused.to_string().contains("in the way"), "{refused}");
     assert_eq!(listed(home.path()), ["link", "pipe", "private", "source", "twin"]);
 }
 
