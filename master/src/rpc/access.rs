@@ -242,7 +242,7 @@ impl AccessService for AccessHandler {
         caller.set_audit_object(described(&name, &account));
         let access = self.security.access().await?;
         let name = name_in(&access.directory(), &name);
-        access.change(&by, |directory| directory.change_user(&caller, name, &account)).await?;
+        access.change(&by, |directory| directory.change_user(&caller, name, &account, datetime::now())).await?;
         Ok(Response::new(access.directory().user(name).map(|user| wire::identity(&user)).unwrap_or_default()))
     }
 

@@ -131,7 +131,7 @@ fn nobody_gets_more_than_they_have() {
         assert!(world.create("olga", new).unwrap_err().contains("user:olga lacks"));
     }
     let mapped = AccountChange { unix_user: Some("postgres".to_owned()), ..AccountChange::default() };
-    assert!(world.0.change_user(&world.user("olga"), "joe", &mapped).is_err());
+    assert!(world.0.change_user(&world.user("olga"), "joe", &mapped, NOW).is_err());
     assert!(world.0.remove_user(&world.user("olga"), "ann", None).is_err());
 }
 
@@ -155,7 +155,7 @@ fn the_last_administrator_stays() {
     assert!(
         world.run(|directory| directory.remove_user(&ann, "ann", None)).unwrap_err().contains("last administrator")
     );
-    assert!(world.run(|directory| directory.change_user(&ann, "ann", &denied)).unwrap_err().contains("last"));
+    assert!(world.run(|directory| directory.change_user(&ann, "ann", &denied, NOW)).unwrap_err().contains("last"));
     world.add("ann", "bob", "administrator").unwrap();
     world.create("ann", new_token(Kind::User, "ann", "h")).unwrap();
     world.run(|directory| directory.remove_user(&ann, "ann", None)).unwrap();
@@ -167,7 +167,7 @@ fn an_omitted_user_cannot_be_made_root() {
     let world = World::new();
     for root in ["root", "0", "00", "*"] {
         let change = AccountChange { unix_user: Some(root.to_owned()), ..AccountChange::default() };
-        assert!(world.0.change_user(&world.user("ann"), "ann", &change).is_err(), "{root}");
+        assert!(world.0.change_user(&world.user("ann"), "ann", &change, NOW).is_err(), "{root}");
     }
 }
 
@@ -305,6 +305,12 @@ fn a_login_node_vouches_for_unix_users_but_not_for_root_or_namesakes() {
     assert!(world.create("op", node("")).unwrap_err().contains("lacks the permission"));
     assert!(world.create("ann", node("jobs,run-as:root")).unwrap_err().contains("act as themselves"));
     world.create("ann", node("")).unwrap();
+    let expired = NewToken { hash: "expired".to_owned(), expires_ms: Some(NOW + 1), ..node("view") };
+    let mut later = World(world.0.clone());
+    later.create("ann", expired).unwrap();
+    let (ann, linked) = (later.user("ann"), AccountChange { unix_user: Some("kim".to_owned()), ..granting("docker") });
+    later.run(|directory| directory.change_user(&ann, "kim", &linked, NOW + 2)).unwrap();
+    assert!(later.user("kim").may(&Permission::Jobs), "an expired node does not count");
     let identify = |world: &World, name| world.0.identify_unix_user(world.0.login_node("node", NOW)?, name);
     let joe = identify(&world, "joe").unwrap();
     assert_eq!((joe.permissions.to_string().as_str(), joe.unix_user.as_deref()), ("view,jobs", Some("joe")));
@@ -313,12 +319,12 @@ fn a_login_node_vouches_for_unix_users_but_not_for_root_or_namesakes() {
     assert!(world.0.identify_user(&token(Kind::User), "node", NOW).is_err());
 
     let (ann, linked) = (world.user("ann"), AccountChange { unix_user: Some("op".to_owned()), ..granting("") });
-    world.run(|directory| directory.change_user(&ann, "op", &linked)).unwrap();
+    world.run(|directory| directory.change_user(&ann, "op", &linked, NOW)).unwrap();
     assert!(identify(&world, "op").unwrap().may(&Permission::Operate));
     assert!(joe.lacks(&"docker").0.ends_with("proffer user change joe --unix-user joe --may 'docker'"));
-    assert!(world.0.change_user(&ann, "joe", &granting("docker")).is_err(), "a mistyped name gets no entry");
+    assert!(world.0.change_user(&ann, "joe", &granting("docker"), NOW).is_err(), "a mistyped name gets no entry");
     let granted = AccountChange { unix_user: Some("joe".to_owned()), ..granting("docker") };
-    world.run(|directory| directory.change_user(&ann, "joe", &granted)).unwrap();
+    world.run(|directory| directory.change_user(&ann, "joe", &granted, NOW)).unwrap();
     assert!([Permission::Jobs, Permission::Docker].iter().all(|one| identify(&world, "joe").unwrap().may(one)));
     world.create("ann", new_token(Kind::User, "op", "own")).unwrap();
     assert!(world.0.login_node("own", NOW).is_err(), "a user's token signs nothing");

@@ -87,9 +87,15 @@ impl Directory {
     ///
     /// # Errors
     /// There is no such user, the caller lacks one of their permissions, or no administrator would be left.
-    pub fn change_user(&self, caller: &Identity, name: &str, change: &AccountChange) -> Result<Vec<Change>, Refusal> {
+    pub fn change_user(
+        &self,
+        caller: &Identity,
+        name: &str,
+        change: &AccountChange,
+        now_ms: u64,
+    ) -> Result<Vec<Change>, Refusal> {
         let is_unlisted = !self.accounts.contains_key(name) && change.unix_user.as_deref() == Some(name);
-        if let Some(node) = self.strictest_login_node(0).filter(|_| is_unlisted && !self.is_name_retired(name)) {
+        if let Some(node) = self.strictest_login_node(now_ms).filter(|_| is_unlisted && !self.is_name_retired(name)) {
             let Account { permissions, limits, .. } = change.applied_to(&node.account)?;
             let Limits { calls, frameworks, streams, bytes } = limits;
             let [calls, frameworks, streams, bytes] = [calls, frameworks, streams, bytes].map(Some);
