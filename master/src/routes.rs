@@ -85,10 +85,11 @@ const ACCESS: [Route; 12] = [
     call!("Backup", "ReadBackup", Administrator).changes("create backup").stream(),
 ];
 
-const OWNERS: [Route; 10] = [
+const OWNERS: [Route; 11] = [
     call!("Owner", "SetTaskUsers", View).changes("change task users"),
     call!("Owner", "SetGroupUser", Operate).changes("change user of group"),
     call!("Owner", "SetBudgets", Caller).changes("set budgets"),
+    call!("Owner", "ListBudgets", Caller),
     call!("Owner", "GetOtherWork", Caller),
     call!("Secret", "ListSecrets", Caller),
     call!("Secret", "ChangeSecret", Caller).changes("change secret"),

@@ -1,7 +1,7 @@
 //! Gives the master the policy's limits for users, so that they hold for all frameworks.
 
 use crate::term::Term;
-use access::budget::{Budget, Budgets};
+use access::budget::Budgets;
 use membership::Member;
 use proffer_proto::{
     convert::status::is_unknown_call,
@@ -60,12 +60,7 @@ async fn keep_publishing(term: Arc<Term>, member: Member, framework: String) {
 }
 
 async fn send(member: &Member, framework: &str, budgets: Budgets) -> Result<v1::SetBudgetsResponse, Status> {
-    let wire = |Budget([cpus_milli, mem_milli, gpus_milli])| v1::Budget { cpus_milli, mem_milli, gpus_milli };
-    let request = &v1::SetBudgetsRequest {
-        framework: framework.to_owned(),
-        others: Some(wire(budgets.others)),
-        users: budgets.users.into_iter().map(|(user, budget)| (user, wire(budget))).collect(),
-    };
+    let request = &membership::budgets::to_wire(framework, budgets);
     member.ask(|channel| async move { OwnerServiceClient::new(channel).set_budgets(request.clone()).await }).await
 }
 

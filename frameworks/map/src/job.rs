@@ -1,7 +1,7 @@
 //! The definition of a job, and the tasks made from it.
 
 use crate::Environment;
-use proffer_framework::{InvalidTask, TaskInfo, task};
+use proffer_framework::{InvalidTask, TaskInfo, own_login, task};
 use std::path::PathBuf;
 
 /// Maximum length of a task's name, which is derived from its input.
@@ -63,6 +63,7 @@ impl Job {
             .command(fill(&self.command, &input.argument))
             .cpus(self.cpus)
             .mem(self.mem)
+            .login(own_login())
             .report_output();
         for (name, value) in &self.environment {
             built = built.env(name, value);

@@ -12,11 +12,12 @@ from processes import until
 from proffer.connection.credentials import Credentials
 
 PROGRAM = """
-import getpass, proffer
+import getpass, os, proffer
+os.umask(0o027)
 with proffer.Pool(1, mem=128) as pool:
-    print(pool.submit(getpass.getuser).result())
+    print(pool.submit(getpass.getuser).result(), f"{pool.submit(os.umask, 0).result():04o}")
 jobs = proffer.Jobs()
-jobs.wait(job := jobs.submit("id -un", cpus=0.1, mem=32))
+jobs.wait(job := jobs.submit("echo $(id -un) $(umask)", cpus=0.1, mem=32))
 print(jobs.output(job).strip())
 """
 
@@ -32,7 +33,7 @@ def test_pools_and_jobs_run_as_the_unix_user(start_cluster, evidence):
     variables = {"PROFFER_LOGIN_NODE_SOCKET": str(evidence / "socket"), "HOME": "/nonexistent"}
     settings = {"user": user.pw_uid, "group": user.pw_gid, "env": variables, "cwd": "/"}
     done = subprocess.run([sys.executable, "-c", PROGRAM], capture_output=True, text=True, **settings)
-    assert done.stdout == "daemon\ndaemon\n", done.stderr
+    assert done.stdout == "daemon 0027\ndaemon 0027\n", done.stderr
 
 
 def test_a_new_token_replaces_the_old_one_and_outlasts_an_outage(evidence, monkeypatch):

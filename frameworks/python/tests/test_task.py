@@ -1,6 +1,7 @@
 """Resources, descriptions of tasks, packing and the id file."""
 
 import contextlib
+import os
 import random
 
 import pytest
@@ -176,3 +177,11 @@ def test_another_file_is_refused_with_its_name(tmp_path):
         path.write_bytes(content)
         with contextlib.suppress(ConfigurationError):
             assert IdFile(path).read().framework_id
+
+
+def test_a_task_with_a_login_has_the_id_and_umask_of_this_program():
+    umask = os.umask(0o022)
+    os.umask(umask)
+    login = Task("a", "true", cpus=1, login=True).to_proto().login
+    assert (login.uid, login.umask) == (os.geteuid(), umask)
+    assert not Task("a", "true", cpus=1).to_proto().HasField("login")

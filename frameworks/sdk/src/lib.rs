@@ -30,6 +30,7 @@ mod handlers;
 mod identity;
 mod invalid_task;
 mod launch;
+mod login;
 pub mod operator;
 mod queue_file;
 mod scheduler;
@@ -49,14 +50,15 @@ pub use framework_core::{Packing, placement, usable};
 pub use handle::Handle;
 pub use invalid_task::InvalidTask;
 pub use launch::{Acceptance, Launch, TaskInfo};
+pub use login::own_login;
 pub use scheduler::Scheduler;
 pub use task::{TaskBuilder, task};
 pub use task_queue::TaskQueue;
 
 pub use proto_types::{
     AgentCondition, AgentId, AgentInfo, Attribute, Attributes, ClusterId, ConditionKind, DirectoryId, ExecutorId,
-    Filters, FrameworkId, FrameworkInfo, KillPolicy, Labels, Offer, OfferId, Rejection, RejectionKind, ReservationId,
-    ReservationInfo, ResourceName, Resources, Role, Scalar, TaskId, TaskState, TaskStatus, VolumeId,
+    Filters, FrameworkId, FrameworkInfo, KillPolicy, Labels, Login, Offer, OfferId, Rejection, RejectionKind,
+    ReservationId, ReservationInfo, ResourceName, Resources, Role, Scalar, TaskId, TaskState, TaskStatus, VolumeId,
     agent::{Drain, Unavailability},
     constraints, container,
     demand::{Demand, KeptFor, KeptRoom, OfferDetails, ReleaseRequest},

@@ -8,7 +8,7 @@ use crate::{
     invalid_task::{InvalidTask, implausible_amount},
 };
 use proto_types::{
-    KillPolicy, Labels, ResourceName, Resources, TaskId, TaskOptions, VolumeId,
+    KillPolicy, Labels, Login, ResourceName, Resources, TaskId, TaskOptions, VolumeId,
     container::{Container, Docker},
     health::{HealthCheck, Probe},
     ipc::PrivateIpc,
@@ -40,6 +40,7 @@ pub struct TaskBuilder {
     keep_output_mib: Option<u32>,
     keep_place: Option<Duration>,
     demand_id: Option<String>,
+    login: Option<Login>,
     limits: ResourceLimits,
     trouble: Option<InvalidTask>,
 }
@@ -65,6 +66,7 @@ pub fn task(id: impl Into<String>) -> TaskBuilder {
         keep_output_mib: None,
         keep_place: None,
         demand_id: None,
+        login: None,
         limits: ResourceLimits::default(),
         trouble: None,
     }
@@ -285,6 +287,14 @@ impl TaskBuilder {
         self
     }
 
+    /// Gives a process that runs as an account that account's home, and the group and umask of a login such as
+    /// [`own_login`](crate::own_login). Default: the sandbox, the account's own group, and 022.
+    #[must_use]
+    pub fn login(mut self, login: Login) -> Self {
+        self.login = Some(login);
+        self
+    }
+
     /// Gives a task without a container its own IPC namespace and `/dev/shm`. The agent must run as root. Default: it uses
     /// those of the agent's machine.
     #[must_use]
@@ -422,7 +432,7 @@ impl TaskBuilder {
         }
         task.limits()
             .map_err(|why| InvalidTask::Amount { name: "limits", value: format!("{} ({why})", self.limits) })?;
-        Ok(task.with_keep_place(self.keep_place).with_demand_id(self.demand_id))
+        Ok(task.with_keep_place(self.keep_place).with_demand_id(self.demand_id).with_login(self.login))
     }
 
     fn probe(self, probe: Probe, interval: Duration) -> Self {

@@ -6,6 +6,7 @@
 
 mod admission;
 mod borrowed;
+pub mod budgets;
 mod certificate;
 mod leader;
 mod member;

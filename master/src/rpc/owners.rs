@@ -7,10 +7,10 @@ use crate::{
 };
 use access::{
     Kind, Permission,
-    budget::{Budget, Budgets},
     directory::{Addition, Change, Directory, TaskUsers},
 };
 use master_core::{OperatorCall, OperatorReply, UsagePeriod};
+use membership::budgets;
 use proffer_proto::v1::{
     self,
     owner_service_server::{OwnerService, OwnerServiceServer},
@@ -62,10 +62,6 @@ pub(super) fn forget_framework(directory: &Directory, name: &str) -> Vec<Change>
     let budgets = directory.budgets.contains_key(name).then(|| Addition::Budgets(name.to_owned(), None));
     let holds = directory.secrets.holds.contains_key(name).then(|| Addition::SecretHolds(name.to_owned(), None));
     budgets.into_iter().chain(holds).map(Change::from).collect()
-}
-
-fn budget(wire: v1::Budget) -> Budget {
-    Budget([wire.cpus_milli, wire.mem_milli, wire.gpus_milli])
 }
 
 fn amounts(by_owner: &BTreeMap<String, [u64; 3]>) -> BTreeMap<String, v1::Amounts> {
@@ -123,18 +119,24 @@ impl OwnerService for OwnerHandler {
         let ((caller, by), request) = (caller(&request)?, request.into_inner());
         caller.set_audit_object(&request.framework);
         require_framework(&caller, &*self.security.access().await?, &request.framework)?;
-        let users = request.users.into_iter().map(|(user, limits)| (user, budget(limits))).collect();
-        let budgets = Budgets { users, others: request.others.map(budget).unwrap_or_default() };
+        let (framework, budgets) = (request.framework.clone(), budgets::from_wire(request));
         let (access, wanted) = (self.security.access().await?, Some(budgets).filter(|budgets| !budgets.is_empty()));
         // Without a key there are no users, so the batch framework's own limits are all that can apply.
         let replace = |directory: &Directory| {
-            let is_new = access.has_key() && directory.budgets.get(&request.framework) != wanted.as_ref();
-            Ok(Vec::from_iter(is_new.then(|| Addition::Budgets(request.framework, wanted).into())))
+            let is_new = access.has_key() && directory.budgets.get(&framework) != wanted.as_ref();
+            Ok(Vec::from_iter(is_new.then(|| Addition::Budgets(framework, wanted).into())))
         };
         if access.change(&by, replace).await?.is_empty() {
             caller.changes_nothing();
         }
         Ok(Response::new(v1::SetBudgetsResponse {}))
+    }
+
+    async fn list_budgets(&self, request: Request<v1::ListBudgetsRequest>) -> Answer<v1::ListBudgetsResponse> {
+        require_service(&caller(&request)?.0)?;
+        let directory = self.security.access().await?.directory();
+        let policies = directory.budgets.iter().map(|(framework, own)| budgets::to_wire(framework, own.clone()));
+        Ok(Response::new(v1::ListBudgetsResponse { policies: policies.collect() }))
     }
 
     async fn get_other_work(&self, request: Request<v1::GetOtherWorkRequest>) -> Answer<v1::OtherWork> {

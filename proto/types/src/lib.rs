@@ -21,7 +21,7 @@ pub mod time;
 pub mod wording;
 
 // The folders only group the files. Programs import each module from the root.
-pub use agents::{agent, attributes, condition, drain, host_list};
+pub use agents::{agent, attributes, condition, drain, host_list, partition};
 pub use cluster::{problem, registry, release, server, subject};
 pub use offers::{constraints, demand, offer, verdict};
 pub use protocol::{capabilities, executor_messages, files, link, reconcile, scheduling, weight};
@@ -50,6 +50,7 @@ pub use task::{TaskInfo, TaskKey, TaskState};
 pub use tasks::{
     image::ResolvedImage,
     kill::KillPolicy,
+    login::Login,
     options::{JobDetails, JobStart, TaskOptions},
     task_format::TASK_FORMAT,
 };

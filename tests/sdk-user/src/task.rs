@@ -36,6 +36,7 @@ pub fn build(time: Duration, ipc: PrivateIpc, limit: Rlimit) -> Result<TaskInfo>
         .healthy_over_tcp(80, time);
     let task = task.kill_drain(time).kill_grace(time).max_completion_time(time).keep_place(time).demand_id("web");
     let task = task.report_usage().report_output().keep_output(1).successor_of(&"first".parse()?);
+    let task = task.login(proffer_framework::Login::new(proffer_framework::own_login().uid, None, 0o027));
     let task = task.label("a", "1").owner("ann").app_id("/web").job_id(1).data("1");
     let task = task.discovery(Discovery { name: "web".into(), ports, labels: Labels::new() });
     let task = task.container(Docker::default()).docker("debian").network(Network::Bridge).publish(80, 80);
@@ -58,6 +59,7 @@ pub fn read_and_change(task: &mut TaskInfo) -> Result {
     task.set_exclusive_cores(true);
     task.set_report_usage(true);
     task.set_report_output(true);
+    println!("{:?}", task.login());
     task.set_keep_output_mib(1);
     task.follow(&"first".parse()?);
     Ok(())

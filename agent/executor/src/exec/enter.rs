@@ -244,6 +244,7 @@ fn account(user: u32, group: u32, groups: impl Iterator<Item = u32>) -> Account 
         group: Gid::from_raw(group),
         groups: groups.map(Gid::from_raw).collect(),
         variables: Default::default(),
+        home: None,
     }
 }
 

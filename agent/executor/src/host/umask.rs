@@ -9,5 +9,10 @@ const DEFAULT: Mode = Mode::S_IWGRP.union(Mode::S_IWOTH);
 /// started with 027 or 077, and tasks of other users could then not reach their own sandboxes. Private files have their
 /// mode set explicitly.
 pub fn set_default() {
-    umask(DEFAULT);
+    set(None);
+}
+
+/// Sets this umask, or the default. It is safe between fork and exec.
+pub(crate) fn set(mask: Option<u32>) {
+    umask(mask.map_or(DEFAULT, Mode::from_bits_truncate));
 }

@@ -21,7 +21,7 @@ pub(super) fn account(id: &UnixId) -> Result<Account, Error> {
     }
     let variables = [("USER", id.name()), ("LOGNAME", id.name()), ("SHELL", "/bin/sh")];
     let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned())).into();
-    Ok(Account { user, group, groups: vec![group], variables })
+    Ok(Account { user, group, groups: vec![group], variables, home: None })
 }
 
 fn other_use(number: u32) -> Option<String> {

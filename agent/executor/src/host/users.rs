@@ -7,7 +7,7 @@ use nix::{
     unistd::{Gid, Uid, User, getgrouplist, setgid, setgroups, setuid},
 };
 use proto_types::unix_id::{OWNER, UnixId};
-use std::{collections::BTreeMap, ffi::CString, io, sync::LazyLock};
+use std::{collections::BTreeMap, ffi::CString, io, path::PathBuf, sync::LazyLock};
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -62,6 +62,8 @@ pub struct Account {
     pub groups: Vec<Gid>,
     /// What a login sets besides the home: `USER`, `LOGNAME` and `SHELL`. Empty: only the numbers are known.
     pub variables: BTreeMap<String, String>,
+    /// None: it is no account of this machine, or only its numbers are known.
+    pub home: Option<PathBuf>,
 }
 
 impl Account {
@@ -99,6 +101,7 @@ fn substitute_of(user: Uid, group: Gid, name: &str) -> Option<Account> {
         group,
         groups: vec![group],
         variables: BTreeMap::new(),
+        home: None,
     })
 }
 
@@ -132,7 +135,7 @@ fn account(name: &str, found: nix::Result<Option<User>>) -> Result<Option<Accoun
     let Some(user) = found.map_err(|error| failed("the user", error))? else { return Ok(None) };
     let text = CString::new(user.name.as_str()).unwrap_or_default();
     let groups = getgrouplist(&text, user.gid).map_err(|error| failed("the groups of the user", error))?;
-    Ok(Some(Account { user: user.uid, group: user.gid, groups, variables: variables_of(&user) }))
+    Ok(Some(Account { user: user.uid, group: user.gid, groups, variables: variables_of(&user), home: Some(user.dir) }))
 }
 
 /// The user of this machine with a container's user name. None: the image may know it.

@@ -4,6 +4,7 @@ mod adoption;
 mod client;
 pub(crate) mod ipc;
 pub(crate) mod launcher;
+mod login;
 pub(crate) mod mounts;
 pub(crate) mod owners;
 mod remount;
@@ -37,6 +38,11 @@ pub(crate) enum Error {
     CreateIpc(io::Error),
     #[error("cannot create the private /tmp of the task's user: {0}")]
     CreatePrivateTmp(io::Error),
+    #[error(
+        "{user} is not in the group {gid} on this agent, but has submitted the task with it. Add the user to the group \
+         there, or submit from a shell without `newgrp`"
+    )]
+    NotInGroup { user: String, gid: u32 },
     #[error(transparent)]
     User(#[from] users::Error),
     #[error(transparent)]

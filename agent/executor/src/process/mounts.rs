@@ -187,7 +187,13 @@ fn account(text: &str) -> Option<Option<Account>> {
     let (uid, gid) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
     let groups = parts.next()?.split(',').filter(|group| !group.is_empty());
     let groups = groups.map(|group| group.parse().ok().map(Gid::from_raw)).collect::<Option<Vec<_>>>()?;
-    Some(Some(Account { user: Uid::from_raw(uid), group: Gid::from_raw(gid), groups, variables: Default::default() }))
+    Some(Some(Account {
+        user: Uid::from_raw(uid),
+        group: Gid::from_raw(gid),
+        groups,
+        variables: Default::default(),
+        home: None,
+    }))
 }
 
 #[cfg(test)]

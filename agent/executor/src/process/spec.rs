@@ -1,6 +1,6 @@
 //! Builds the launcher's description of a process from a task.
 
-use super::{Error, ipc::NamespacePaths, mounts};
+use super::{Error, ipc::NamespacePaths, login, mounts};
 use crate::{
     environment::{ExecutorContext, environment, with_machine},
     host::{
@@ -15,7 +15,7 @@ use proffer_proto::{
     storage::v1::{ProcessRlimit, ProcessSpec, ProcessUser},
     v1,
 };
-use proto_types::{ResourceName, Scalar, executor_messages::TaskLaunch, task::Rlimit, unix_id::UnixId};
+use proto_types::{JobStart, ResourceName, Scalar, executor_messages::TaskLaunch, task::Rlimit, unix_id::UnixId};
 use std::path::Path;
 
 /// The namespaces that a task enters. The executor keeps them open while it runs.
@@ -46,16 +46,23 @@ pub(crate) async fn spec(
     };
     let name = command.user.as_ref().or(launch.user.as_ref());
     name.map_or(Ok(()), |name| unix_ids::admit(&Layout::around(sandbox), name, task.options.owner.as_deref()))?;
-    let user = match name {
+    let mut user = match name {
         Some(name) => recent_users::look_up_other(name.clone()).await?,
         None => None,
     };
+    // The supervisor of a job sets its home itself, and a look at a shared home takes time.
+    let needs_home = task.options.job_start != Some(JobStart::Supervisor);
+    let umask = match (task.options.login, name, &mut user) {
+        (Some(login), Some(name), Some(account)) => login::apply(login, (name, needs_home), account).await?,
+        _ => None,
+    };
     let user =
         if launch.gpus.is_empty() { user } else { user.map(|user| gpus::with_groups(user, &Layout::around(sandbox))) };
-    let mut variables = with_machine(environment(context, launch, sandbox), sandbox);
+    let mut variables = environment(context, launch, sandbox);
     for (name, value) in users::variables(user.as_ref()) {
         variables.entry(name).or_insert(value);
     }
+    let variables = with_machine(variables, sandbox);
     // A fork writes this name into files that all jobs share, so a task must not choose it.
     let job_start = task.options.job_start.filter(|_| variables.get("PROFFER_HOSTNAME") == Some(&context.hostname));
     let is_confined = || user.is_some() && Layout::around(sandbox).is_secured();
@@ -83,6 +90,7 @@ pub(crate) async fn spec(
         oom_score: oom_score::of(task).unwrap_or(0),
         mount_namespace: namespaces.of_user.unwrap_or_default(),
         no_new_privileges: name.is_some_and(|name| UnixId::parse(name).is_some()),
+        umask,
     };
     mounts::wrap(&mut spec, launch, namespaces.ipc)?;
     Ok(spec)

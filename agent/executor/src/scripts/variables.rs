@@ -46,7 +46,7 @@ pub(super) fn of(script: Script, launch: &TaskLaunch, host: &str) -> Result<Vari
 fn user(launch: &TaskLaunch) -> Result<users::Account, ScriptError> {
     let own = || {
         let (user, group) = (nix::unistd::geteuid(), nix::unistd::getegid());
-        users::Account { user, group, groups: Vec::new(), variables: users::variables(None) }
+        users::Account { user, group, groups: Vec::new(), variables: users::variables(None), home: None }
     };
     let Some(name) = launch.task.command.user.as_ref().or(launch.user.as_ref()) else { return Ok(own()) };
     let found = match users::find_other(name) {

@@ -3,7 +3,7 @@
 use super::Options;
 use crate::usage;
 use anyhow::Result;
-use proffer_framework::{InvalidTask, TaskInfo, task};
+use proffer_framework::{InvalidTask, TaskInfo, own_login, task};
 
 /// Longest part of an id made from a command.
 const TITLE_CHARS_MAX: usize = 32;
@@ -25,7 +25,7 @@ pub(super) fn describe(options: &Options) -> Result<Vec<TaskInfo>> {
 fn describe_one(options: &Options, id: String, name: &str, instance: u32) -> Result<TaskInfo> {
     let mut built = task(id).name(name).cpus(options.cpus).mem(options.mem).disk(options.disk).gpus(options.gpus);
     built = if options.shell { built.shell(options.command.join(" ")) } else { built.command(&options.command) };
-    built = built.env("PROFFER_INSTANCE", instance.to_string());
+    built = built.env("PROFFER_INSTANCE", instance.to_string()).login(own_login());
     for variable in &options.environment {
         built = built.env(&variable.name, &variable.value);
     }

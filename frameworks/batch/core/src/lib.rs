@@ -79,7 +79,7 @@ pub use scheduler::other_work::{OtherWork, UsagePeriod};
 pub use scheduler::pilots;
 pub use scheduler::start_estimate::{FreeAgent, StartEstimate};
 pub use secrets::{SECRET_VARIABLES, SecretValues};
-pub use spec::{Spec, Starts};
+pub use spec::{Login, Spec, Starts};
 pub use status::events::Event;
 pub use status::jobs::{JobDetail, JobSummary, RunDetail, TaskDetail};
 pub use status::problems::{Cluster, Findings, ProblemChecker};

@@ -8,7 +8,8 @@ from typing import Any
 
 from proffer.connection import Cluster
 from proffer.connection.batch import BatchApi
-from proffer.errors import NotFound, Unavailable
+from proffer.errors import InvalidArgument, NotFound, Unavailable
+from proffer.login import own_login
 from proffer.operator import Operator
 from proffer.resources import mebibytes
 
@@ -37,7 +38,16 @@ class Jobs:
         """
         spec["command"] = ["/bin/sh", "-c", command] if isinstance(command, str) else builtins.list(command)
         spec.update({name: mebibytes(spec[name]) for name in ("mem", "disk") if isinstance(spec.get(name), str)})
-        return int(self._api.request("POST", "/v1/jobs", {"request_id": secrets.token_hex(16)}, spec)["id"])
+        query, login = {"request_id": secrets.token_hex(16)}, own_login()
+        if login is not None:
+            fields = {"uid": login.uid, "umask": login.umask} | ({"gid": login.gid} if login.HasField("gid") else {})
+            try:
+                return int(self._api.request("POST", "/v1/jobs", query, {"login": fields, **spec})["id"])
+            except InvalidArgument as error:
+                # A framework of 0.4 has no logins.
+                if "unknown field `login`" not in str(error):
+                    raise
+        return int(self._api.request("POST", "/v1/jobs", query, spec)["id"])
 
     def get(self, job: int) -> Job:
         """A job with its state and its elements."""

@@ -7,6 +7,7 @@ import os
 from collections.abc import Iterable, Mapping
 
 from proffer.arguments import one_or_many, optional_milliseconds, text_map, valid_id
+from proffer.login import own_login
 from proffer.resources import Resources, format_value, mebibytes
 from proffer.task_settings import (
     CommandLine,
@@ -37,6 +38,7 @@ class Task:
             tasks are killed first.
         name: The display name. Default: the id.
         user: The Unix user. Default: the framework's user.
+        login: Gives a process that runs as an account that account's home, and this program's group and umask.
         working_directory: A path in the sandbox, or an absolute path in a container.
         uris: Files to fetch into the sandbox first.
         rlimits: Soft and hard limits by name, such as ``{"NOFILE": (1024, 4096)}``. None is unlimited.
@@ -76,6 +78,7 @@ class Task:
         name: str | None = None,
         env: Mapping[str, str] | None = None,
         user: str | None = None,
+        login: bool = False,
         working_directory: str | None = None,
         uris: Iterable[Uri | str] = (),
         directories: Iterable[Directory] = (),
@@ -116,6 +119,7 @@ class Task:
             max_completion_time_ms=optional_milliseconds("max_completion_time", max_completion_time),
             keep_place_ms=optional_milliseconds("keep_place", keep_place),
             demand_id=demand_id or "",
+            login=own_login() if login else None,
             labels=text_map("labels", labels),
             data=_data(data),
             discovery=discovery.to_proto() if discovery else None,

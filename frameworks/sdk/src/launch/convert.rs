@@ -2,7 +2,7 @@
 
 use super::{
     Acceptance, Launch, TaskInfo,
-    task_info::{DEMAND_ID, KEEP_PLACE},
+    task_info::{DEMAND_ID, KEEP_PLACE, LOGIN},
 };
 use proffer_proto::{convert::Invalid, v1};
 use proto_types::{old_forms, scheduling, task};
@@ -14,6 +14,8 @@ impl TaskInfo {
         options.keep_place = self.keep_place();
         self.labels.remove(KEEP_PLACE);
         options.demand_id = self.labels.remove(DEMAND_ID);
+        options.login = self.login();
+        self.labels.remove(LOGIN);
         task::TaskInfo {
             id: self.id,
             name: self.name,
@@ -48,6 +50,7 @@ impl TaskInfo {
         }
         .with_keep_place(task.options.keep_place)
         .with_demand_id(task.options.demand_id)
+        .with_login(task.options.login)
     }
 }
 
@@ -105,6 +108,17 @@ mod tests {
         assert_eq!((wire.keep_place_ms, wire.labels.len(), wire.demand_id.as_str()), (Some(600_000), 0, "web"));
         assert_eq!(TaskInfo::try_from(wire).ok(), keeping(600).ok());
         assert!(keeping(601).is_err());
+    }
+
+    #[test]
+    fn a_login_is_sent_only_as_a_field() {
+        for gid in [None, Some(200)] {
+            let login = crate::Login::new(1000, gid, 0o027);
+            let task = crate::task("t").cpus(1).shell("true").login(login).build().unwrap();
+            let wire = v1::TaskInfo::from(&task);
+            assert_eq!((wire.login, wire.labels.len()), (Some(v1::Login { uid: 1000, gid, umask: 0o027 }), 0));
+            assert_eq!(TaskInfo::try_from(wire), Ok(task));
+        }
     }
 
     #[test]

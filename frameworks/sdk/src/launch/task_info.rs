@@ -19,6 +19,8 @@ use std::time::Duration;
 pub(super) const KEEP_PLACE: &str = "proffer.keep_place_ms";
 /// The same for [`TaskInfo::demand_id`].
 pub(super) const DEMAND_ID: &str = "proffer.demand_id";
+/// The same for [`TaskInfo::login`], as `UID:GID:UMASK`.
+pub(super) const LOGIN: &str = "proffer.login";
 
 /// A task as its framework describes it.
 ///
@@ -88,6 +90,21 @@ impl TaskInfo {
 
     pub(crate) fn with_demand_id(mut self, id: Option<String>) -> Self {
         self.labels.extend(id.map(|id| (DEMAND_ID.to_owned(), id)));
+        self
+    }
+
+    /// The login from which the task was submitted.
+    #[must_use]
+    pub fn login(&self) -> Option<proto_types::Login> {
+        let mut numbers = self.labels.get(LOGIN)?.split(':').map(|number| number.parse().ok());
+        Some(proto_types::Login::new(numbers.next()??, numbers.next()?, numbers.next()??))
+    }
+
+    pub(crate) fn with_login(mut self, login: Option<proto_types::Login>) -> Self {
+        if let Some(proto_types::Login { uid, gid, umask, .. }) = login {
+            let gid = gid.map(|gid| gid.to_string()).unwrap_or_default();
+            self.labels.insert(LOGIN.to_owned(), format!("{uid}:{gid}:{umask}"));
+        }
         self
     }
 

@@ -78,7 +78,9 @@ impl Master {
         framework: &FrameworkId,
         demand: &str,
     ) -> Option<(Candidate, KeptParts)> {
-        let waiting = self.demands.get(framework, demand).filter(|waiting| waiting.demand.admits(id, &agent.info))?;
+        let waiting = self.demands.get(framework, demand).filter(|waiting| {
+            waiting.demand.admits(id, &agent.info) && self.budgets.closed_partition(framework, agent).is_none()
+        })?;
         let (role, time) = (&waiting.role, waiting.demand.time_limit?.saturating_add(ANSWER_TIME));
         let can_wait = |(id, earmark): &&(EarmarkId, &Earmark)| {
             !waiting.earmarks.contains(id)

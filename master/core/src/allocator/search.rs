@@ -109,6 +109,10 @@ impl Search<'_> {
                 continue;
             };
             let Some(framework) = master.frameworks.get_by(master.roles.framework_at(slot), id) else { continue };
+            if master.budgets.closed_partition(id, self.agent).is_some() {
+                self.refusals.slots.insert(slot);
+                continue;
+            }
             let budget = master.budgets.room_for_offers(framework);
             match offerable(self.agent, id, framework, role, (room, &budget)) {
                 Ok(resources) => return Some(Candidate { role: role.clone(), framework: id.clone(), slot, resources }),

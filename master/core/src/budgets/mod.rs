@@ -1,16 +1,19 @@
-//! One budget for each user, across all frameworks.
+//! The job policy for all frameworks: one budget for each user, the limits of their account, and closed partitions.
 //!
 //! Tasks and executors count, offers and kept room do not. An Accept cannot exceed a budget. A user's own frameworks are
 //! not even offered more, so they simply wait.
 
+mod job_accounts;
 pub(crate) mod usage;
 
 use crate::{
     Master,
+    agents::Agent,
     frameworks::Framework,
     offers::plan::{FieldPath, Plan},
 };
 use access::{Owner, budget::Budgets};
+use job_accounts::JobAccounts;
 use proto_types::{
     AgentId, FrameworkId, Principal, Rejection, RejectionKind, ReservationInfo, Resources, TaskInfo,
     demand::Demand,
@@ -30,6 +33,7 @@ pub(crate) struct Accounts {
     frameworks: BTreeMap<FrameworkId, (String, Quantities)>,
     /// The users who have a budget, and hold less than before.
     relieved: BTreeSet<String>,
+    job_accounts: JobAccounts,
     pub(crate) meter: Meter,
 }
 
@@ -64,7 +68,7 @@ impl Accounts {
             None => self.accounts.entry(payer.to_owned()).or_default(),
         };
         booking.apply(&mut account.held, amounts);
-        if booking == Booking::Subtract && !account.frameworks.is_empty() && !self.limits_of(payer).is_empty() {
+        if booking == Booking::Subtract && !account.frameworks.is_empty() && self.may_be_limited(payer) {
             self.relieved.insert(payer.to_owned());
         }
         // The batch framework bills its jobs itself, by their agents' times.
@@ -75,9 +79,20 @@ impl Accounts {
 
     /// Books a task that a service runs for an owner.
     pub(crate) fn book_task(&mut self, task: &TaskInfo, booking: Booking, now: Wall) {
-        if let Some(owner) = Owner::recorded(&task.options) {
-            self.book(&owner.payer(), task.job_id().is_some(), booking, &task.resources.quantities(), now);
+        let Some(owner) = Owner::recorded(&task.options) else { return };
+        let (is_job, amounts) = (task.job_id().is_some(), task.resources.quantities());
+        self.book(&owner.payer(), is_job, booking, &amounts, now);
+        let account = task.options.job_details.as_ref().and_then(|job| job.account.as_deref());
+        if let Owner::User(user) = owner
+            && is_job == account.is_some()
+        {
+            self.job_accounts.book(&self.policies, (user, account), booking, &amounts);
         }
+    }
+
+    fn book_own_work(&mut self, user: &str, booking: Booking, amounts: &Quantities, now: Wall) {
+        self.book(user, false, booking, amounts, now);
+        self.job_accounts.book(&self.policies, (user, None), booking, amounts);
     }
 
     /// Books tasks or an executor, if their framework is a user's.
@@ -85,7 +100,7 @@ impl Accounts {
         let Some((user, held)) = self.frameworks.get_mut(id) else { return };
         let (user, amounts) = (user.clone(), resources.quantities());
         booking.apply(held, &amounts);
-        self.book(&user, false, booking, &amounts, now);
+        self.book_own_work(&user, booking, &amounts, now);
     }
 
     /// Notes who owns a framework from now on, and moves what it holds to them.
@@ -95,11 +110,11 @@ impl Accounts {
             return;
         }
         if let Some((user, held)) = self.frameworks.remove(id) {
-            self.book(&user, false, Booking::Subtract, &held, now);
+            self.book_own_work(&user, Booking::Subtract, &held, now);
             self.accounts.entry(user).or_default().frameworks.remove(id);
         }
         if let Some((user, held)) = new {
-            self.book(user, false, Booking::Add, held, now);
+            self.book_own_work(user, Booking::Add, held, now);
             self.accounts.entry(user.to_owned()).or_default().frameworks.insert(id.clone());
             self.frameworks.insert(id.clone(), (user.to_owned(), held.clone()));
         }
@@ -109,8 +124,12 @@ impl Accounts {
         Budgets::limits_of(&self.policies, user)
     }
 
+    fn may_be_limited(&self, user: &str) -> bool {
+        !self.limits_of(user).is_empty() || self.policies.iter().any(|policy| policy.default_account(user).is_some())
+    }
+
     /// How much more a user may hold besides `claimed`.
-    pub(crate) fn room_of(&self, user: &str, claimed: &Quantities) -> Limits {
+    fn room_of(&self, user: &str, claimed: &Quantities) -> Limits {
         let limits = self.limits_of(user);
         let held = |name| self.accounts.get(user).map(|account| account.held.get(name)).unwrap_or_default();
         let left =
@@ -118,34 +137,83 @@ impl Accounts {
         left.collect()
     }
 
+    /// The same for work outside of jobs, which the limits of the user's default account bind too.
+    fn room_for_other_work(&self, user: &str, claimed: &Quantities) -> Limits {
+        let mut room = self.room_of(user, claimed);
+        for limit in self.job_accounts.limits_of(&self.policies, user) {
+            limit.room(claimed).iter().for_each(|(name, left)| room.tighten(name, *left));
+        }
+        room
+    }
+
+    /// The partition that keeps a user's own framework off the agent.
+    pub(crate) fn closed_partition(&self, framework: &FrameworkId, agent: &Agent) -> Option<&str> {
+        let policies = Some(&self.policies).filter(|all| all.iter().any(|policy| !policy.partitions.is_empty()))?;
+        Budgets::closed_partition(policies, &self.frameworks.get(framework)?.0, &agent.info)
+    }
+
     /// How much more a framework may be offered. Only those of users are limited: a service works for many.
     pub(crate) fn room_for_offers(&self, framework: &Framework) -> Limits {
         let user = framework.principal.user().filter(|_| !self.policies.is_empty());
-        user.map(|user| self.room_of(user, &framework.offered)).unwrap_or_default()
+        user.map(|user| self.room_for_other_work(user, &framework.offered)).unwrap_or_default()
+    }
+
+    /// Whether these amounts would exceed the budget of the user whose own framework this is.
+    pub(crate) fn forbids(&self, framework: &FrameworkId, amounts: &Quantities) -> bool {
+        let room = |(user, _): &(String, _)| self.room_for_other_work(user, &Quantities::default());
+        self.frameworks.get(framework).is_some_and(|owner| !room(owner).admit(amounts))
     }
 
     /// Whether these amounts for a demand would exceed the budget of its owner.
     pub(crate) fn is_exceeded(&self, by: &Principal, demand: &Demand, amounts: &Quantities) -> bool {
-        let user = by.user().or(demand.owner.as_deref().filter(|_| by.is_service()));
-        !self.policies.is_empty() && user.is_some_and(|user| !self.room_of(user, &Quantities::default()).admit(amounts))
+        let none = Quantities::default();
+        let room = match (by.user(), &demand.owner) {
+            _ if self.policies.is_empty() => return false,
+            (Some(user), _) => self.room_for_other_work(user, &none),
+            (None, Some(owner)) if by.is_service() => self.room_of(owner, &none),
+            (None, _) => return false,
+        };
+        !room.admit(amounts)
     }
 
-    /// A user's budget and its use, as a sentence.
-    pub(crate) fn explain(&self, user: &str) -> String {
+    /// The limits on a user's work and their use, as a sentence. Those of accounts only bind work outside of jobs here.
+    pub(crate) fn explain(&self, user: &str, is_job: bool) -> String {
         let (limits, room) = (self.limits_of(user), self.room_of(user, &Quantities::default()));
-        format!("{user} may hold {limits} in all frameworks together, and has {room} of that left")
+        let own = (!limits.is_empty())
+            .then(|| format!("{user} may hold {limits} in all frameworks together, and has {room} of that left"));
+        let of_accounts = if is_job { Vec::new() } else { self.job_accounts.limits_of(&self.policies, user) };
+        own.into_iter().chain(of_accounts.iter().map(|limit| limit.explain(user))).collect::<Vec<_>>().join("; ")
     }
+}
+
+/// Why an agent of this partition takes no work of the user, except for jobs.
+fn closed_to(partition: &str, user: &str) -> String {
+    format!("the agent is in the partition {partition}, which the job policy closes to {user}")
 }
 
 impl Master {
     /// Replaces all budgets. The shell stores them, and sets them again in each term.
     pub fn set_budgets(&mut self, policies: Vec<Budgets>) {
+        self.budgets.job_accounts.recount(&policies);
         self.budgets.policies = policies;
         self.budgets.relieved.extend(self.budgets.frameworks.values().map(|(user, _)| user.clone()));
     }
 
+    /// Whether the framework may get room on the agent.
+    pub(crate) fn may_use(&self, agent: &Agent, framework: &FrameworkId) -> bool {
+        agent.is_open_to(framework) && self.budgets.closed_partition(framework, agent).is_none()
+    }
+
     /// Has the next round look at the frameworks of users who have more room.
     pub(crate) fn wake_relieved_users(&mut self) {
+        let Accounts { policies, frameworks, relieved, job_accounts, .. } = &mut self.budgets;
+        let accounts = std::mem::take(&mut job_accounts.relieved);
+        let is_relieved = |user: &&String| {
+            let mut own = policies.iter().flat_map(|policy| policy.ancestors(policy.default_account(user)));
+            own.any(|(name, _)| accounts.contains(name))
+        };
+        let users = frameworks.values().take_while(|_| !accounts.is_empty()).map(|(user, _)| user);
+        relieved.extend(users.filter(is_relieved).cloned());
         for user in std::mem::take(&mut self.budgets.relieved) {
             let frameworks = self.budgets.accounts.get(&user).map(|account| account.frameworks.clone());
             for id in frameworks.into_iter().flatten() {
@@ -163,10 +231,17 @@ impl Master {
         (agent, new): (&AgentId, &ReservationInfo),
     ) -> Result<(), Refusal> {
         let principal = framework.and_then(|id| self.frameworks.get(id)).map(|framework| &framework.principal);
-        let limits = principal
-            .and_then(proto_types::Principal::user)
-            .map(|user| self.budgets.limits_of(user))
-            .unwrap_or_default();
+        let Some(user) = principal.and_then(Principal::user) else { return Ok(()) };
+        let policies = &self.budgets.policies;
+        if let Some(closed) =
+            self.agents.get(agent).and_then(|one| Budgets::closed_partition(policies, user, &one.info))
+        {
+            return Err(Refusal::Invalid { field: "agent_id".to_owned(), message: closed_to(closed, user) });
+        }
+        let mut limits = self.budgets.limits_of(user);
+        for limit in self.budgets.job_accounts.limits_of(policies, user) {
+            limit.budget.amounts().for_each(|(name, most)| limits.tighten(&name, most));
+        }
         if limits.is_empty() {
             return Ok(());
         }
@@ -184,25 +259,32 @@ impl Master {
         }
     }
 
-    /// Checks that a task's owner has room for `need`. Returns the user to whom the plan has to add it.
+    /// Checks that a task's owner may have `need` on the agent. Returns the user to whom the plan has to add it.
     pub(crate) fn check_budget<'a>(
         &'a self,
         plan: &Plan,
         at: FieldPath<'_>,
         (id, task): (&FrameworkId, &'a TaskInfo),
-        need: &Resources,
+        (agent, need): (&AgentId, &Resources),
     ) -> Result<Option<&'a str>, Rejection> {
         let framework = self.frameworks.get(id).filter(|_| !self.budgets.policies.is_empty());
         let principal = framework.map(|framework| &framework.principal).filter(|principal| principal.is_verified());
         let Some(Owner::User(user)) = principal.and_then(|by| Owner::of_task(by.as_str(), &task.options)) else {
             return Ok(None);
         };
-        let room = self.budgets.room_of(user, plan.by_user.get(user).unwrap_or(&Quantities::default()));
-        let need = need.quantities();
-        if room.admit(&need) {
-            return Ok(Some(user));
-        }
-        let message = format!("needs {need}, but {}", self.budgets.explain(user));
+        let (none, need) = (Quantities::default(), need.quantities());
+        let claimed = plan.by_user.get(user).unwrap_or(&none);
+        // The batch framework applies the rest of the policy to its jobs, which may name other accounts.
+        let is_job = task.job_id().is_some() && principal.is_some_and(Principal::is_service);
+        let room =
+            if is_job { self.budgets.room_of(user, claimed) } else { self.budgets.room_for_other_work(user, claimed) };
+        let agent = self.agents.get(agent).filter(|_| !is_job);
+        let message = match agent.and_then(|agent| Budgets::closed_partition(&self.budgets.policies, user, &agent.info))
+        {
+            Some(partition) => closed_to(partition, user),
+            None if room.admit(&need) => return Ok(Some(user)),
+            None => format!("needs {need}, but {}", self.budgets.explain(user, is_job)),
+        };
         Err(Rejection { kind: RejectionKind::Conflict, field: format!("{at}.resources"), message, free: None })
     }
 }

@@ -34,7 +34,7 @@ impl Master {
 
     fn fill_earmarks(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.get(id) else { return };
-        let is_closed = |earmark: &Earmark| !agent.is_open_to(&earmark.framework);
+        let is_closed = |earmark: &Earmark| !self.may_use(agent, &earmark.framework);
         let mut pool = agent.free_and_kept();
         self.remove_earmarks(self.earmarks_on(id).filter(|(_, one)| is_closed(one)).map(|(id, _)| id).collect());
         for earmark in self.earmarks_on(id).map(|(id, _)| id).collect::<Vec<_>>() {

@@ -168,7 +168,7 @@ impl Master {
         let all = self.agents.starting_at(pass.cursor).take_while(|_| demand.agents.is_empty());
         let candidate = |(id, agent): (&AgentId, &Agent)| {
             (pass.cursor, pass.steps) = (pass.cursor.wrapping_add(1), pass.steps + 1 + demand.constraints.len() / 16);
-            let is_open = agent.is_open_to(search.framework) && agent.earmarks.len() < EARMARKS_MAX as usize;
+            let is_open = self.may_use(agent, search.framework) && agent.earmarks.len() < EARMARKS_MAX as usize;
             (is_open && demand.admits(id, &agent.info)).then(|| self.candidate(pass, (id, agent), search))?
         };
         let others = listed.chain(all).filter(|(id, _)| !present.contains(id));

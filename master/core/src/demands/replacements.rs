@@ -120,7 +120,7 @@ impl Master {
         let may_grow = self.demands.lists[framework].paused_until <= self.now.monotonic;
         for id in own.iter().copied().chain(demand.agents.iter().filter(|id| demand.all_at_once && !own.contains(id))) {
             let Some(agent) =
-                self.agents.get(id).filter(|one| one.is_open_to(framework) && demand.admits(id, &one.info))
+                self.agents.get(id).filter(|one| self.may_use(one, framework) && demand.admits(id, &one.info))
             else {
                 continue;
             };

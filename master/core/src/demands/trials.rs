@@ -124,7 +124,7 @@ impl Master {
     fn wants_room_of(&self, id: &FrameworkId, role: &Role, worker: &Task) -> bool {
         let constraints = self.frameworks.get(id).and_then(|one| one.wants.constraints.get(role));
         self.agents.get(&worker.agent).is_some_and(|agent| {
-            agent.is_open_to(id)
+            self.may_use(agent, id)
                 && constraints.is_none_or(|all| all.admits_agent(&agent.info))
                 && !agent.keepable(&worker.resources(), role).is_empty()
         })

@@ -97,7 +97,7 @@ impl Master {
         let Some(agent) = self.agents.get(&offer.agent) else { return false };
         let could_start = |(id, PendingDemand { demand, role, .. }): &(&FrameworkId, &PendingDemand)| {
             **id != offer.framework
-                && agent.is_open_to(id)
+                && self.may_use(agent, id)
                 && demand.admits(&offer.agent, &agent.info)
                 && need_on(demand, &offer.agent, agent)
                     .fits_in(&self.usable_on(agent, &agent.unused, id, role).quantities())

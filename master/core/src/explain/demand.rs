@@ -222,7 +222,7 @@ impl Master {
         waiting: &'a PendingDemand,
     ) -> impl Iterator<Item = (&'a AgentId, &'a Agent)> {
         let PendingDemand { demand, role, .. } = waiting;
-        Wanted { master: self, framework: id, role, demand }.agents().filter(move |(_, agent)| agent.is_open_to(id))
+        Wanted { master: self, framework: id, role, demand }.agents().filter(move |(_, agent)| self.may_use(agent, id))
     }
 
     /// The frameworks with tasks in the demand's way, the largest first.

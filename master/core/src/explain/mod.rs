@@ -51,6 +51,8 @@ struct AgentCounts<'a> {
     offerable: u32,
     /// Those that another framework has reserved.
     reserved: Vec<&'a Agent>,
+    /// By the partition that the job policy closes to the framework's user.
+    closed: BTreeMap<&'a str, u32>,
 }
 
 impl Master {
@@ -117,7 +119,7 @@ impl Master {
         let counts = self.count_agents(id, framework, role);
         self.explain_limits(role, &counts, reasons);
         let user = framework.principal.user().filter(|_| !self.budgets.room_for_offers(framework).is_empty());
-        reasons.extend(user.map(|user| line("budget", self.budgets.explain(user), 0)));
+        reasons.extend(user.map(|user| line("budget", self.budgets.explain(user, false), 0)));
         let earmarks = self.demands.earmarks.values().filter(|earmark| earmark.framework != *id);
         reasons.extend(self.explain_kept(earmarks, audience));
         let holders = if counts.busy + counts.small > 0 { self.holders(id, audience) } else { None };
@@ -128,6 +130,11 @@ impl Master {
         };
         let reserved = self.explain_reserved(&counts.reserved, audience).unwrap_or_default();
         push(count(counts.reserved.iter()), "reserved", reserved);
+        for (partition, agents) in &counts.closed {
+            let message =
+                format!("{} in the partition {partition}, which the job policy closes to this user", count_of(*agents));
+            push(*agents, "closed", message);
+        }
         if counts.agents == 0 && counts.withdrawn == 0 {
             push(1, "no_agents", "no agent is connected".to_owned());
         }
@@ -234,6 +241,10 @@ impl Master {
             let kinds: BTreeSet<_> = agent.conditions.failing().map(|condition| condition.kind).collect();
             kinds.into_iter().for_each(|kind| counts.unfit.entry(kind).or_default().push(&agent.info.hostname));
             if !agent.may_be_offered() {
+                continue;
+            }
+            if let Some(partition) = self.budgets.closed_partition(id, agent) {
+                *counts.closed.entry(partition).or_default() += 1;
                 continue;
             }
             match offerable(agent, id, framework, role, (&room, &budget)) {

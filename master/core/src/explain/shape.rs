@@ -79,13 +79,23 @@ impl Master {
             count(self.agents.iter().filter(has_enough))
         };
         let usable = |agent: &Agent| self.usable_on(agent, &agent.free, id, role);
-        let open = |agent: &Agent| if agent.is_open_to(id) { usable(agent) } else { Resources::default() };
+        let open = |agent: &Agent| if self.may_use(agent, id) { usable(agent) } else { Resources::default() };
         let allowed = fitting(&|agent| room.beside_guarantees(agent, role, open(agent)));
+        if allowed > 0 && self.budgets.forbids(id, &need.amounts) {
+            return Some(line(
+                "budget",
+                format!("{wanted} are free on {}, but exceed a limit", count_of(allowed)),
+                allowed,
+            ));
+        }
         if allowed > 0 {
             return Some(line("fits", format!("{wanted} fit on {} now", count_of(allowed)), allowed));
         }
         let (agents, code, rule) = match (fitting(&open), fitting(&usable)) {
             (0, 0) => return None,
+            (0, agents) if self.agents.iter().any(|(_, one)| self.budgets.closed_partition(id, one).is_some()) => {
+                (agents, "closed", "the job policy closes that room to this user, or another framework has reserved it")
+            }
             (0, agents) => (
                 agents,
                 "reserved",

@@ -116,6 +116,10 @@ impl<'a> Wanted<'a> {
 impl<'a> Shortage<'a> {
     fn add(&mut self, id: &'a AgentId, agent: &'a Agent) {
         let wanted = self.wanted;
+        // The explanation of the framework names closed partitions.
+        if wanted.master.budgets.closed_partition(wanted.framework, agent).is_some() {
+            return;
+        }
         if !agent.is_open_to(wanted.framework) {
             return self.reserved.push(agent);
         }

@@ -276,7 +276,7 @@ impl Master {
             let message = format!("{volume} is only part of a volume; a task must use the whole volume");
             return Err(reject(RejectionKind::Invalid, field(), message));
         }
-        let user = self.check_budget(plan, at, (id, task), &need)?;
+        let user = self.check_budget(plan, at, (id, task), (&step.agent, &need))?;
         let pool = plan.pools.entry(step.agent.clone()).or_default();
         if let Err(insufficient) = pool.subtract(&need) {
             let message =

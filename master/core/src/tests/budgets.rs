@@ -2,9 +2,9 @@
 
 use super::harness::{Scheduler, World, launch, principal, task};
 use crate::{OperatorCall, OperatorReply};
-use access::budget::{Budget, Budgets};
+use access::budget::{AccountBudget, Budget, Budgets, PartitionAccess};
 use proto_types::{
-    RejectionKind, TaskInfo, TaskOptions, TaskState,
+    JobDetails, RejectionKind, TaskInfo, TaskOptions, TaskState,
     scheduling::{Call, Subject},
     time::Wall,
 };
@@ -80,6 +80,90 @@ fn the_tasks_of_services_count_for_their_owners() {
     let batch = scheduler(&mut world, "batch", "service:batch");
     let jobs = [job("a", "ann", "cpus:1"), job("b", "ann", "cpus:1"), job("c", "bob", "cpus:3")];
     assert_eq!(try_tasks(&mut world, &batch, &jobs), [None, Some(RejectionKind::Conflict), None]);
+}
+
+/// Ann's default account is `optics`, below Bob's `lab`.
+fn with_accounts(lab: AccountBudget) -> Budgets {
+    let optics = AccountBudget { parent: Some("lab".into()), ..AccountBudget::default() };
+    let accounts = [("lab".into(), lab), ("optics".into(), optics)].into();
+    let default_accounts = [("ann".into(), "optics".into()), ("bob".into(), "lab".into())].into();
+    Budgets { accounts, default_accounts, ..Budgets::default() }
+}
+
+#[test]
+fn the_jobs_and_the_other_work_of_an_account_share_its_limits() {
+    let mut world = World::new();
+    let agent = world.agent("cpus:16");
+    let batch = scheduler(&mut world, "batch", "service:batch");
+    let mut job = TaskInfo::clone(&job("a", "ann", "cpus:1"));
+    job.options.job_details = JobDetails { account: Some("optics".into()), ..JobDetails::default() }.unless_empty();
+    assert_eq!(try_tasks(&mut world, &batch, &[Arc::new(job)]), [None]);
+    world.call(&batch, Call::Suppress(Vec::new())).unwrap();
+    let [limits, per_user] = [4000, 3000].map(|cpus| Budget([Some(cpus), None, None]));
+    let budgets = with_accounts(AccountBudget { parent: None, limits, per_user });
+    world.operate(OperatorCall::SetBudgets(vec![budgets])).unwrap();
+
+    let pool = scheduler(&mut world, "pool", "user:ann");
+    assert_eq!(try_tasks(&mut world, &pool, &[task("large", "cpus:3")]), [Some(RejectionKind::Conflict)]);
+    let worker = world.run(&pool, "worker", "cpus:2");
+    world.call(&pool, Call::Suppress(Vec::new())).unwrap();
+    let run = scheduler(&mut world, "run", "user:bob");
+    world.run(&run, "last", "cpus:1");
+    world.allocate();
+    assert_eq!(world.offered(&run), [""; 0]);
+    let why = world.explain(&run, Subject::Framework);
+    assert!(why.contains("the account lab of bob may hold cpus:4, and has cpus:0 of that left"), "{why}");
+    let why = world.explain(&run, Subject::Shape { resources: "cpus:1".parse().unwrap(), role: None });
+    assert!(why.contains("cpus:1 are free on 1 agent, but exceed a limit"), "{why}");
+
+    world.update(&agent, &worker, TaskState::Finished, 1);
+    world.allocate();
+    assert_eq!(world.offered(&run), ["cpus:2"]);
+}
+
+#[test]
+fn a_user_without_the_required_account_gets_nothing() {
+    let mut world = World::new();
+    world.agent("cpus:4");
+    let budgets = Budgets { requires_account: true, ..with_accounts(AccountBudget::default()) };
+    world.operate(OperatorCall::SetBudgets(vec![budgets])).unwrap();
+    let [eve, ann] = ["eve", "ann"].map(|user| scheduler(&mut world, user, &format!("user:{user}")));
+    world.allocate();
+    assert_eq!([world.offered(&eve).len(), world.offered(&ann).len()], [0, 1]);
+    assert!(world.explain(&eve, Subject::Framework).contains("requires an account, and eve is in none"));
+}
+
+#[test]
+fn a_closed_partition_only_takes_the_jobs_of_a_user() {
+    let mut world = World::new();
+    world.agent("cpus:4");
+    let close = |world: &mut World, allowed: &[&str]| {
+        let partition = |account: &&str| {
+            let allowed_accounts = vec![(*account).to_owned()];
+            (
+                (*account).to_owned(),
+                PartitionAccess { hosts: Some("ALL".into()), allowed_accounts, ..Default::default() },
+            )
+        };
+        let budgets =
+            Budgets { partitions: allowed.iter().map(partition).collect(), ..with_accounts(Default::default()) };
+        world.operate(OperatorCall::SetBudgets(vec![budgets])).unwrap();
+    };
+    close(&mut world, &["optics"]);
+    let run = scheduler(&mut world, "run", "user:bob");
+    world.allocate();
+    assert_eq!(world.offered(&run), [""; 0]);
+    let why = world.explain(&run, Subject::Framework);
+    assert!(why.contains("1 agent in the partition optics, which the job policy closes"), "{why}");
+
+    let front = scheduler(&mut world, "front", "service:front");
+    let of = |user: &str| task_with(user, "cpus:1", TaskOptions { owner: Some(user.into()), ..TaskOptions::default() });
+    let verdicts = try_tasks(&mut world, &front, &[of("bob"), of("ann"), job("job", "bob", "cpus:1")]);
+    assert_eq!(verdicts, [Some(RejectionKind::Conflict), None, None]);
+    world.call(&front, Call::Suppress(Vec::new())).unwrap();
+    close(&mut world, &["optics", "lab"]);
+    world.allocate();
+    assert_eq!(world.offered(&run), ["cpus:2"]);
 }
 
 #[test]

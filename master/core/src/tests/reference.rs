@@ -113,6 +113,7 @@ impl Reference {
             || resources.scalar(&ResourceName::Mem).milli() >= 32_000;
         let credit = framework.expiry.credit(framework.wants.credit.offers) as usize;
         let wanted = framework.expiry.until().is_none()
+            && master.budgets.closed_partition(id, agent).is_none()
             && self.offers.iter().filter(|offer| offer.framework == *id).count() < credit
             && constraints.admits_agent(&agent.info)
             && constraints.admits_amounts(&resources)

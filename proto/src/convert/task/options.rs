@@ -11,7 +11,7 @@ use crate::{
 };
 use prost::Message;
 use proto_types::{
-    GpuDevice, JobDetails, JobStart, Labels, ResolvedImage, Scalar, TaskOptions,
+    GpuDevice, JobDetails, JobStart, Labels, Login, ResolvedImage, Scalar, TaskOptions,
     ipc::PrivateIpc,
     limits::{Limit, ResourceLimits},
     old_forms::{self, Contradiction},
@@ -76,6 +76,7 @@ fn take_fields(wire: &mut v1::TaskInfo, at: &FieldPath<'_>) -> Result<TaskOption
         volume_owners: by_volume(mem::take(&mut wire.volume_owners), &at.field("volume_owners"))?,
         demand_id: optional(filled(&mut wire.demand_id), &at.field("demand_id"), demand_id)?,
         on_every_agent: mem::take(&mut wire.on_every_agent),
+        login: optional(wire.login.take(), &at.field("login"), login)?,
     })
 }
 
@@ -122,8 +123,16 @@ pub(super) fn fields(options: &TaskOptions) -> v1::TaskInfo {
         volume_owners: options.volume_owners.iter().map(|(id, owner)| (id.to_string(), owner.to_string())).collect(),
         demand_id: options.demand_id.clone().unwrap_or_default(),
         on_every_agent: options.on_every_agent,
+        login: options.login.map(|Login { uid, gid, umask, .. }| v1::Login { uid, gid, umask }),
         ..v1::TaskInfo::default()
     }
+}
+
+fn login(v1::Login { uid, gid, umask }: v1::Login, at: &FieldPath<'_>) -> Result<Login, Invalid> {
+    if umask > Login::UMASK_MAX {
+        return Err(at.field("umask").invalid("must be at most 0777"));
+    }
+    Ok(Login::new(uid, gid, umask))
 }
 
 fn demand_id(id: String, at: &FieldPath<'_>) -> Result<String, Invalid> {

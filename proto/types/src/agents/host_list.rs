@@ -16,6 +16,14 @@ pub fn lists_host(list: &str, hostname: &str) -> bool {
         || entries.any(|entry| matches(entry, hostname) || short.is_some_and(|(short, _)| matches(entry, short)))
 }
 
+/// Whether a user's name means this host: the hostname in any case, or the hostname without its domain.
+#[must_use]
+pub fn matches_host(name: &str, hostname: &str) -> bool {
+    let short = hostname.split_once('.').map(|(short, _)| short);
+    let is_short = short.is_some_and(|short| short.eq_ignore_ascii_case(name));
+    name.eq_ignore_ascii_case(hostname) || (is_short && hostname.parse::<std::net::Ipv4Addr>().is_err())
+}
+
 fn matches(entry: &str, name: &str) -> bool {
     let Some((text, inside)) = entry.split_once('[') else { return entry.eq_ignore_ascii_case(name) };
     let (Some((ranges, after)), Some((start, rest))) = (inside.split_once(']'), name.split_at_checked(text.len()))

@@ -6,5 +6,6 @@ pub mod condition;
 pub mod drain;
 pub(crate) mod gpu;
 pub mod host_list;
+pub mod partition;
 pub(crate) mod reservation;
 pub(crate) mod volume;

@@ -7,6 +7,7 @@ pub(crate) mod image;
 pub mod ipc;
 pub(crate) mod kill;
 pub mod limits;
+pub(crate) mod login;
 pub mod metering;
 pub(crate) mod options;
 pub mod output;

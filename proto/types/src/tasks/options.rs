@@ -1,6 +1,6 @@
 //! The optional features of a task. A new feature gets a field here.
 
-use crate::{GpuDevice, Principal, ResolvedImage, VolumeId, ipc::PrivateIpc, limits::ResourceLimits};
+use crate::{GpuDevice, Login, Principal, ResolvedImage, VolumeId, ipc::PrivateIpc, limits::ResourceLimits};
 use std::{collections::BTreeMap, time::Duration};
 
 /// The optional features of a task. `TaskInfo` in `proto/v1/types.proto` describes each in full.
@@ -50,6 +50,8 @@ pub struct TaskOptions {
     pub demand_id: Option<String>,
     /// Whether the task's app runs on every agent.
     pub on_every_agent: bool,
+    /// The login from which the task was submitted.
+    pub login: Option<Login>,
 }
 
 /// What prologs and epilogs learn about a job. They never see a task's variables, which the job's owner chooses.

@@ -81,6 +81,44 @@ async fn unix_users_and_their_jobs_need_no_login() -> Result<()> {
     Ok(())
 }
 
+#[harness::test]
+async fn every_command_has_the_login_and_the_policy_of_its_user() -> Result<()> {
+    e2e::require!(Root);
+    let cluster = Cluster::start(ManualCluster::new()?, &[Role::Agent, Role::Batch], |_| String::new()).await?;
+    let (site, file) = (&cluster.site, cluster.site.home().join("node.token"));
+    site.run("slurm link bin").await?;
+    fs::write(&file, site.run("token create login-node --may developer --quiet").await?)?;
+    fs::set_permissions(&file, fs::Permissions::from_mode(0o600))?;
+    let node = start(site, "node")?;
+    says(&node, "Unix users are logged in").await?;
+
+    let (home, show) = (User::from_name("daemon")?.context("no user")?.dir, "sh -c 'echo $HOME $(umask)'");
+    for command in [
+        "$PROFFER run -- SHOW",
+        "$PROFFER map -- SHOW ::: 1",
+        "$PROFFER job logs $($PROFFER job submit --wait -- SHOW)",
+    ] {
+        let shown = run_as(site, "daemon", &format!("umask 027; {}", command.replace("SHOW", show))).await?;
+        assert_eq!(shown, format!("{} 0027", home.display()), "{command}");
+    }
+    // The user has this group only on the login node.
+    for command in ["$PROFFER run -- true", "srun true"] {
+        let line = format!("setpriv --reuid daemon --regid 4242 --clear-groups {command} 2>&1 || true");
+        let said = run_as(site, "root", &line).await?;
+        assert!(said.contains("daemon is not in the group 4242"), "{command}: {said}");
+    }
+
+    let policy = "accounts.staff.users = ['daemon']\npartitions.all = { agents = 'ALL', allowed_accounts = ['staff'] }";
+    fs::write(site.home().join("policy.toml"), policy)?;
+    site.run("job policy apply policy.toml").await?;
+    assert_eq!(run_as(site, "daemon", "$PROFFER run -- echo ran").await?, "ran");
+    let first_word =
+        "($PROFFER run -- echo ran >$$.log 2>&1 & until grep 'ran$\\|closes' $$.log; do sleep 0.1; done; kill $!)";
+    let said = run_as(site, "bin", first_word).await?;
+    assert!(said.contains("in the partition all, which the job policy closes"), "{said}");
+    Ok(())
+}
+
 /// Like `proffer login-node`, whose tokens last for a day.
 async fn give_short_tokens(listener: UnixListener, node: Token, addresses: Addresses) -> Result<()> {
     let key = secrets::hash(&node.secret);

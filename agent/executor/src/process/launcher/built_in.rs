@@ -139,7 +139,7 @@ impl<'a> Fork<'a> {
         if let Some(code) = (self.built_in.run)(self.start, self.line, &self.spec.environment, layout.root(), score) {
             return code;
         }
-        umask::set_default();
+        umask::set(self.spec.umask);
         let _ = proffer_os::signals::reset();
         let failure = match chdir(self.spec.directory.as_str()) {
             Ok(()) => spawn::execute(prepared),

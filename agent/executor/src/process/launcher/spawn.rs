@@ -4,6 +4,7 @@ use super::{StartError, built_in::Fork, output};
 use crate::{
     host::{
         procfs::{Stat, boot_ticks},
+        umask,
         users::Owner,
     },
     sandbox::{self, Access},
@@ -54,6 +55,7 @@ pub(super) struct Prepared {
     user: Option<(libc::uid_t, libc::gid_t, Vec<libc::gid_t>)>,
     mount_namespace: Option<File>,
     no_new_privileges: bool,
+    umask: Option<u32>,
     rlimits: Vec<(u32, libc::rlimit)>,
     affinity: Option<CpuSet>,
     /// None: it inherits its `oom_score_adj`.
@@ -185,6 +187,7 @@ fn prepare(spec: &ProcessSpec, [output, errors]: [File; 2]) -> Result<Prepared, 
         user: spec.user.as_ref().map(|user| (user.uid, user.gid, user.groups.clone())),
         mount_namespace: namespace.map(File::open).transpose().map_err(StartError::Namespace)?,
         no_new_privileges: spec.no_new_privileges,
+        umask: spec.umask,
         rlimits: spec
             .rlimits
             .iter()
@@ -230,6 +233,9 @@ pub(super) fn enter_task(prepared: &Prepared) -> Result<(), (Stage, i32)> {
     if let Some(affinity) = &prepared.affinity {
         // Also needed in a cpuset, which the inherited affinity would narrow. If its cores are gone, the task runs on others.
         let _ = sched_setaffinity(Pid::from_raw(0), affinity);
+    }
+    if prepared.umask.is_some() {
+        umask::set(prepared.umask);
     }
     // SAFETY: every pointer is into `prepared`, which lives until exec; every descriptor is open.
     unsafe {

@@ -100,7 +100,8 @@ impl JobOptions {
     }
 
     /// The value of an option as text.
-    pub(crate) fn text(&self, name: OptionName) -> Option<&str> {
+    #[must_use]
+    pub fn text(&self, name: OptionName) -> Option<&str> {
         self.last_of(&[name]).map(|given| given.value.as_str())
     }
 

@@ -92,6 +92,7 @@ impl Submission {
         }
         add_command(&mut spec, words);
         let mut notes = warnings::of_job(&spec, &options, is_wrapped)?;
+        notes.extend((is_for_slurm && spec.docker.is_some()).then(|| warnings::IN_CONTAINER.to_owned()));
         notes.extend(mail_note);
         spec.environment.remove(SECRET_VARIABLES);
         for name in own.get(SECRET_VARIABLES).into_iter().flat_map(|names| names.split(',')) {
@@ -117,7 +118,7 @@ impl Submission {
         let (user, mut body) = self.request(client, user).await?;
         let query = [("user", user)];
         let mut answer = client.ask(Method::POST, &["test"], &query, Some(&body)).await;
-        if remove_new_fields(&answer, &mut body).is_some() {
+        while remove_new_fields(&answer, &mut body, &mut Vec::new()) {
             answer = client.ask(Method::POST, &["test"], &query, Some(&body)).await;
         }
         let policy = client.policy().await?.policy;
@@ -169,7 +170,12 @@ impl Submission {
             CallerIdentity::Task => (user, serde_json::to_value(&self.spec)),
             _ => (user.or_else(whoami), serde_json::to_value(&self.spec)),
         };
-        Ok((user.unwrap_or_else(|| ANONYMOUS.to_owned()), body.unwrap_or_default()))
+        let mut body = body.unwrap_or_default();
+        // An owner's id and a container have no login.
+        if body["run_as"] != access::OWNER && self.spec.docker.is_none() {
+            body["login"] = serde_json::json!(batch_core::Login::from(proffer_framework::own_login()));
+        }
+        Ok((user.unwrap_or_else(|| ANONYMOUS.to_owned()), body))
     }
 
     /// Submits the job for a user, by default the current one, and prints the notes as `command`.
@@ -177,10 +183,13 @@ impl Submission {
         let unchecked = names::check(client, &self.hosts, &self.spec).await?;
         let (user, mut body) = self.request(client, user).await?;
         let mut answer = client.submit(user.clone(), &body).await;
-        let too_old = remove_new_fields(&answer, &mut body);
-        if too_old.is_some() {
-            answer = client.submit(user, &body).await;
+        let mut removed = Vec::new();
+        while remove_new_fields(&answer, &mut body, &mut removed) {
+            answer = client.submit(user.clone(), &body).await;
         }
+        let too_old = (!removed.is_empty()).then(|| {
+            format!("the batch framework is too old for these settings, so they have no effect: {}", removed.join(", "))
+        });
         let Submitted { id, warning, hosts } = answer?;
         let directory = self.spec.directory.as_deref().filter(|_| self.spec.slurm.is_some());
         let unshared = directory.and_then(|directory| files::warning(Path::new(directory), &hosts));
@@ -219,13 +228,19 @@ impl Submission {
     }
 }
 
-/// Removes the fields for which a framework of an earlier release has refused a job. Returns a note if there were any.
-fn remove_new_fields<T>(answer: &Result<T, Refusal>, body: &mut Value) -> Option<String> {
-    let Err(Refusal::Refused { status: 400, message }) = answer else { return None };
-    policy::NEW_FIELDS.iter().find(|name| message.contains(&format!("unknown field `{name}`")))?;
-    let fields = body.as_object_mut()?;
-    let removed: Vec<&str> = policy::NEW_FIELDS.into_iter().filter(|name| fields.remove(*name).is_some()).collect();
-    Some(format!("the batch framework is too old for these settings, so they have no effect: {}", removed.join(", ")))
+/// Removes the fields for which a framework of an earlier release has refused a job, and adds those to `removed` that
+/// the user has chosen. Returns whether the job is worth another try.
+fn remove_new_fields<T>(answer: &Result<T, Refusal>, body: &mut Value, removed: &mut Vec<&str>) -> bool {
+    let (Err(Refusal::Refused { status: 400, message }), Some(fields)) = (answer, body.as_object_mut()) else {
+        return false;
+    };
+    let (is_unknown, before) = (|name: &str| message.contains(&format!("unknown field `{name}`")), fields.len());
+    if is_unknown("login") {
+        removed.extend(fields.remove("login").filter(|login| login.get("gid").is_some()).map(|_| "your group"));
+    } else if policy::NEW_FIELDS.into_iter().any(is_unknown) {
+        removed.extend(policy::NEW_FIELDS.into_iter().filter(|name| fields.remove(*name).is_some()));
+    }
+    fields.len() < before
 }
 
 fn add_command(spec: &mut Spec, words: Vec<String>) {

@@ -51,6 +51,10 @@ const ONLY_FOR_JOBS: [OptionName; 23] = [
     OptionName::SocketsPerNode,
 ];
 
+/// The note for a job of Slurm's commands that runs in a container.
+pub(super) const IN_CONTAINER: &str = "a job with --docker cannot reach your files, and gets no slurm-JOB.out. What it \
+     writes stays in its container; read its output with `proffer job logs`";
+
 /// The notes about a job. `is_wrapped` says whether its script is that of `--wrap`.
 pub(super) fn of_job(spec: &Spec, options: &JobOptions, is_wrapped: bool) -> Result<Vec<String>, Failure> {
     let mut names: Vec<&str> = options.ignored().collect();

@@ -4,6 +4,7 @@
 
 mod admit;
 mod apply;
+mod budgets;
 mod check;
 mod effect;
 mod hosts;
@@ -16,7 +17,8 @@ pub use apply::{AffectedJob, PolicyChange, PolicyEffect, PolicyState};
 pub use check::{ENTRIES_MAX, HOSTS_MAX, InvalidPolicy, NAME_BYTES_MAX};
 pub use hosts::{ALL_AGENTS, lists_host};
 pub use limits::Limits;
-pub use partitions::{AgentPartitions, PARTITION_ATTRIBUTE};
+pub use partitions::AgentPartitions;
+pub use proto_types::partition::PARTITION_ATTRIBUTE;
 pub use qos::QosGrants;
 pub use time::{InvalidTime, Time, UtcTime};
 

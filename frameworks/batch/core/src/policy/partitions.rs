@@ -1,13 +1,13 @@
 //! Which agents a partition has.
 
-use super::{Policy, lists_host};
+use super::Policy;
 use crate::{Batch, View, slurm::PARTITION, store::Key};
-use proto_types::{AgentInfo, attributes::AttributeValue};
+use proto_types::{
+    AgentInfo,
+    partition::{has_agent, items, lists},
+};
 use serde::{Deserialize, Serialize};
-use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
-
-/// The attribute by which an agent names its partitions, with commas between them.
-pub const PARTITION_ATTRIBUTE: &str = "partition";
+use std::{collections::BTreeSet, sync::Arc};
 
 /// The partitions that agents define with their attribute. They are stored, because offers only show agents with room.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,16 +32,11 @@ impl Policy {
     /// to `main`.
     #[must_use]
     pub fn in_partition(&self, name: &str, agent: &AgentInfo) -> bool {
-        match self.partitions.get(name) {
-            Some(partition) if partition.agents.is_some() || !partition.constraints.is_empty() => {
-                partition.agents.as_ref().is_none_or(|list| lists_host(list, &agent.hostname))
-                    && partition.constraints.iter().all(|constraint| constraint.admits(agent))
-            }
-            _ => {
-                lists(agent).any(|list| items(&list).any(|one| one == name))
-                    || (name == PARTITION && self.partitions.is_empty() && lists(agent).next().is_none())
-            }
-        }
+        let partition = self.partitions.get(name);
+        let hosts = partition.and_then(|one| one.agents.as_deref());
+        let constraints = partition.map_or(&[][..], |one| &one.constraints);
+        has_agent(name, hosts, constraints.iter(), agent)
+            || (name == PARTITION && self.partitions.is_empty() && lists(agent).next().is_none())
     }
 
     /// The partitions of an agent, in alphabetical order.
@@ -57,18 +52,6 @@ impl Policy {
     pub fn default_partition(&self) -> Option<&str> {
         self.partitions.iter().find(|(_, partition)| partition.default).map(|(name, _)| name.as_str())
     }
-}
-
-/// The values of an agent's attribute, which it may have several times.
-fn lists(agent: &AgentInfo) -> impl Iterator<Item = Cow<'_, str>> {
-    agent.attributes.named(PARTITION_ATTRIBUTE).map(|value| match value {
-        AttributeValue::Text(text) => Cow::Borrowed(text.as_str()),
-        number => Cow::Owned(number.to_string()),
-    })
-}
-
-fn items(list: &str) -> impl Iterator<Item = &str> {
-    list.split([',', '{', '}']).map(str::trim).filter(|name| !name.is_empty())
 }
 
 fn named_by(agent: &AgentInfo) -> BTreeSet<String> {

@@ -93,6 +93,7 @@ impl Batch {
         (self.view.counts, self.charges) = (self.view.counts.without_jobs(), Charges::default());
         self.view.shares.regroup(&self.view.policy, self.now.wall.0);
         self.share_other_work(1);
+        self.count_other_work();
         let attempts: Vec<_> = self.attempts.iter().map(|(id, attempt)| (*id, attempt.chain.clone())).collect();
         let mut chains = BTreeMap::new();
         for (id, chain) in attempts {

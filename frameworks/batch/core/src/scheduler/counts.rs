@@ -6,13 +6,15 @@ use super::{
 };
 use crate::{JobId, OtherWork};
 use imbl::OrdMap;
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 /// Only what the policy limits is counted.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Counts {
     used: OrdMap<Counter, u64>,
     pub(crate) other_work: Arc<OtherWork>,
+    /// What that work takes of each limit.
+    pub(super) other_counts: Arc<BTreeMap<Counter, u64>>,
     pub(super) claims: OrdMap<Counter, Claim>,
     /// Jobs that fit their limits by their least size, but not with what they would have got on the offered agents.
     pub(crate) oversized: OrdMap<JobId, Need>,
@@ -42,7 +44,11 @@ impl Counts {
     }
 
     pub(crate) fn used(&self, counter: &Counter) -> u64 {
-        self.used.get(counter).copied().unwrap_or(0).saturating_add(self.other_work.counted_by(counter))
+        self.used.get(counter).copied().unwrap_or(0).saturating_add(self.of_other_work(counter))
+    }
+
+    pub(crate) fn of_other_work(&self, counter: &Counter) -> u64 {
+        self.other_counts.get(counter).copied().unwrap_or(0)
     }
 
     pub(crate) fn add(&mut self, needs: &[Need]) {

@@ -4,12 +4,7 @@ use super::{
     fair_share::{cost_of_amounts, key_in},
     limits::{Counter, Measure, Scope},
 };
-use crate::{
-    Batch,
-    policy::{Limits, Policy},
-    store::Key,
-};
-use access::budget::{Budget, Budgets};
+use crate::{Batch, policy::Policy, store::Key};
 use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
 
 /// The measures of a budget, in the order of its amounts.
@@ -33,15 +28,21 @@ pub struct UsagePeriod {
 }
 
 impl OtherWork {
-    /// How much of a limit this work takes.
-    pub(crate) fn counted_by(&self, counter: &Counter) -> u64 {
-        let held = (counter.scope == Scope::User).then(|| self.held.get(&counter.name)).flatten();
-        match (counter.measure, held) {
-            (Measure::Cpus, Some([cpus, ..])) => *cpus,
-            (Measure::Mem, Some([_, mem, _])) => mem.div_ceil(1000),
-            (Measure::Gpus, Some([.., gpus])) => gpus.div_ceil(1000),
-            _ => 0,
+    /// How much this work takes of the limits of its owners and of their default accounts.
+    fn counts(&self, policy: &Policy) -> BTreeMap<Counter, u64> {
+        let mut counts = BTreeMap::<Counter, u64>::new();
+        // Services belong to their group, which has no limits.
+        for (user, [cpus, mem, gpus]) in self.held.iter().filter(|(owner, _)| !owner.starts_with("group:")) {
+            let accounts = policy.default_account(user).into_iter().flat_map(|account| policy.ancestors(account));
+            let of_accounts = accounts.flat_map(|name| [None, Some(user)].map(|user| (Scope::Account, name, user)));
+            for (scope, name, user) in of_accounts.chain([(Scope::User, user.as_str(), None)]) {
+                for (measure, amount) in MEASURES.into_iter().zip([*cpus, mem.div_ceil(1000), gpus.div_ceil(1000)]) {
+                    let counter = Counter { measure, scope, name: name.to_owned(), user: user.cloned() };
+                    *counts.entry(counter).or_default() += amount;
+                }
+            }
         }
+        counts
     }
 }
 
@@ -57,16 +58,6 @@ fn is_name(owner: &str) -> bool {
 }
 
 impl Policy {
-    /// The users' limits that the master enforces for all frameworks.
-    #[must_use]
-    pub fn budgets(&self) -> Budgets {
-        let budget =
-            |Limits { cpus, mem, gpus, .. }| Budget([cpus, mem, gpus].map(|most| Some(u64::from(most?) * 1000)));
-        let others = budget(self.per_user);
-        let users = self.users.keys().map(|user| (user.clone(), budget(self.user_limits(user))));
-        Budgets { users: users.filter(|(_, own)| *own != others).collect(), others }
-    }
-
     /// Other work names no account, so it counts for its owner's default account.
     fn key_of_other_work<'a>(&self, owner: &'a str) -> Cow<'a, str> {
         key_in(self, self.default_account(owner), owner)
@@ -78,13 +69,17 @@ impl Batch {
         self.share_other_work(-1);
         let before = std::mem::replace(&mut self.view.counts.other_work, Arc::new(work));
         self.share_other_work(1);
-        let now = &self.view.counts.other_work.held;
-        for (user, _) in before.held.iter().filter(|(user, held)| now.get(*user) != Some(held)) {
-            for measure in MEASURES {
-                let counter = Counter { measure, scope: Scope::User, name: user.clone(), user: None };
-                self.has_changes |= self.queue.release(&counter);
-            }
-            self.has_changes |= !self.view.counts.oversized.is_empty();
+        if before.held != self.view.counts.other_work.held {
+            self.count_other_work();
+        }
+    }
+
+    /// Counts the work that goes on for the limits, and wakes the jobs that have waited for it.
+    pub(super) fn count_other_work(&mut self) {
+        let counts = &mut self.view.counts;
+        let before = std::mem::replace(&mut counts.other_counts, Arc::new(counts.other_work.counts(&self.view.policy)));
+        for (counter, _) in before.iter().filter(|(counter, amount)| counts.of_other_work(counter) < **amount) {
+            self.has_changes |= self.queue.release(counter) || !counts.oversized.is_empty();
         }
     }
 

@@ -1,5 +1,7 @@
 //! Lists of hosts, such as `n[1-3,07],x`.
 
+pub use proto_types::host_list::matches_host;
+
 /// The most hosts in one list.
 const HOSTS_MAX: usize = 100_000;
 
@@ -65,14 +67,6 @@ fn numbers(ranges: &str, most: usize) -> Option<Vec<String>> {
         numbers.extend((first..=last).map(|number| format!("{number:0width$}")));
     }
     Some(numbers)
-}
-
-/// Whether a user's name means this host: the hostname in any case, or the hostname without its domain.
-#[must_use]
-pub fn matches_host(name: &str, hostname: &str) -> bool {
-    let short = hostname.split_once('.').map(|(short, _)| short);
-    let is_short = short.is_some_and(|short| short.eq_ignore_ascii_case(name));
-    name.eq_ignore_ascii_case(hostname) || (is_short && hostname.parse::<std::net::Ipv4Addr>().is_err())
 }
 
 /// The short form of a list, in the same order.

@@ -22,6 +22,9 @@ impl Spec {
             return wrong("command", "is missing; an image's own command cannot have a directory or an output file");
         }
         self.check_script()?;
+        if self.login.is_some_and(|login| login.umask > proto_types::Login::UMASK_MAX) {
+            return wrong("login", "the umask must be at most 511, which is 0777");
+        }
         if self.environment.keys().any(|name| name.is_empty() || name.contains(['=', '\0'])) {
             return wrong("environment", "a name must not be empty or contain =");
         }

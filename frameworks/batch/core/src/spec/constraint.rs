@@ -1,10 +1,10 @@
 //! On which agents a job may run.
 
 use super::Spec;
-use crate::slurm::hostlist;
 use proto_types::{
     AgentInfo,
     constraints::{Constraint, Predicate, Selector},
+    partition,
 };
 use serde::{Deserialize, Serialize};
 use std::{fmt, str::FromStr};
@@ -25,11 +25,13 @@ impl NodeConstraint {
     /// Whether this agent is like that.
     #[must_use]
     pub fn admits(&self, agent: &AgentInfo) -> bool {
-        self.0.iter().any(|alternative| match (&alternative.selector, &alternative.predicate) {
-            (Selector::Hostname, Predicate::Equals(name)) => hostlist::matches_host(name, &agent.hostname),
-            (Selector::Hostname, Predicate::NotEquals(name)) => !hostlist::matches_host(name, &agent.hostname),
-            _ => alternative.admits(agent),
-        })
+        partition::meets_any(agent, &self.0)
+    }
+}
+
+impl AsRef<[Constraint]> for NodeConstraint {
+    fn as_ref(&self) -> &[Constraint] {
+        &self.0
     }
 }
 
@@ -45,44 +47,12 @@ impl Spec {
     }
 }
 
-fn selector(name: &str) -> Selector {
-    match name {
-        "hostname" => Selector::Hostname,
-        "region" => Selector::Region,
-        "zone" => Selector::Zone,
-        name => Selector::Attribute(name.to_owned()),
-    }
-}
-
 impl FromStr for NodeConstraint {
     type Err = InvalidConstraint;
 
     fn from_str(text: &str) -> Result<Self, InvalidConstraint> {
-        // In `name=a|b`, the bar has always been part of the value.
-        let is_one_value =
-            text.split_once('=').is_some_and(|(name, value)| !name.contains('|') && !value.contains('='));
-        let several = text.split('|').map(alternative).collect::<Result<_, _>>().ok().filter(|_| !is_one_value);
-        several.map_or_else(|| alternative(text).map(|one| vec![one]), Ok).map(Self)
+        partition::alternatives(text).map(Self).map_err(|wrong| InvalidConstraint(wrong.to_owned()))
     }
-}
-
-fn alternative(text: &str) -> Result<Constraint, InvalidConstraint> {
-    let text = text.trim();
-    let (name, predicate) = match text.split_once('=') {
-        Some((name, value)) => match name.strip_suffix('!') {
-            Some(name) => (name, Predicate::NotEquals(value.to_owned())),
-            None => (name, Predicate::Equals(value.to_owned())),
-        },
-        None => match text.strip_prefix('!') {
-            Some(name) => (name, Predicate::NotExists),
-            None => (text, Predicate::Exists),
-        },
-    };
-    let is_name = !name.is_empty() && !name.contains(|c: char| c.is_whitespace() || "!&|,:;()*".contains(c));
-    if !is_name {
-        return Err(InvalidConstraint(text.to_owned()));
-    }
-    Ok(Constraint { selector: selector(name), predicate })
 }
 
 string_conversions!(NodeConstraint);

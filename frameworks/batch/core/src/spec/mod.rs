@@ -6,6 +6,7 @@ mod constraint;
 mod dependency;
 mod environment;
 mod growth;
+mod login;
 mod mail;
 mod names;
 mod output;
@@ -20,6 +21,7 @@ pub use constraint::{InvalidConstraint, NodeConstraint};
 pub use dependency::{Condition, Dependencies, Dependency, InvalidDependency};
 pub use environment::Environment;
 pub use growth::RetryGrowth;
+pub use login::Login;
 pub use mail::{InvalidMail, Mail, MailType};
 pub use schedule::{InvalidSchedule, Schedule};
 pub(crate) use script::PLACEHOLDER;
@@ -84,6 +86,10 @@ pub struct Spec {
     /// The Unix user of the tasks. Default: the caller's Unix user on a secured cluster, otherwise the agent's user.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub run_as: Option<String>,
+    /// Gives a job that runs as an account that account's home, and the submitter's group and umask. Answers leave it
+    /// out, because earlier clients would refuse them. Default: none.
+    #[serde(skip_serializing)]
+    pub login: Option<Login>,
     /// The owner under whose own Unix id it runs. A job fills this in, because it decides which pilots suit it.
     #[serde(skip)]
     pub id_owner: Option<String>,
@@ -217,6 +223,7 @@ impl Default for Spec {
             error: None,
             docker: None,
             run_as: None,
+            login: None,
             id_owner: None,
             cpus: 1.0,
             mem: 512.0,

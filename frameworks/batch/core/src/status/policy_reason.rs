@@ -27,7 +27,7 @@ impl View {
                 let shortage = self.counts.shortage(job.id, level, &needs);
                 let shortage = shortage.or_else(|| self.counts.shortage_if_placed(job.id, level))?;
                 let (reason, why) = shortage.explain();
-                Some(match self.counts.other_work.counted_by(&shortage.need.counter) {
+                Some(match self.counts.of_other_work(&shortage.need.counter) {
                     0 => (reason, why),
                     _ => (reason, format!("{why}; pools, containers and other tasks count too, see `proffer tasks`")),
                 })

@@ -22,6 +22,9 @@ pub(super) struct StoredJob<'a> {
     /// Release 0.4 would run this description without its parts. It finds no `spec`, and so it refuses the store.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     shared: Option<(Spec, Vec<u64>)>,
+    /// It stands beside the description, where release 0.4 ignores it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    login: Option<crate::spec::Login>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     cancelled: Option<Cancelled>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -53,6 +56,7 @@ impl<'a> StoredJob<'a> {
             submitted_ms: job.submitted_ms,
             spec,
             shared,
+            login: job.spec.login,
             cancelled: job.cancelled.clone(),
             cancelled_by: job.cancelled_by,
             next_ms: job.next_ms,
@@ -71,7 +75,7 @@ impl<'a> StoredJob<'a> {
 
     /// The job without its elements. Call [`Job::count_cancelled`] once it has them.
     pub(super) fn into_job(self, id: JobId, spec: Spec) -> Result<Job, InvalidArray> {
-        let mut job = Job::new(id, self.user.into_owned(), self.submitted_ms, spec);
+        let mut job = Job::new(id, self.user.into_owned(), self.submitted_ms, Spec { login: self.login, ..spec });
         (job.cancelled, job.cancelled_by) = (self.cancelled, self.cancelled_by);
         (job.submitter, job.submission) = (self.submitter.map(Into::into), self.submission);
         (job.next_ms, job.last_run) = (self.next_ms, self.last_run);

@@ -121,6 +121,7 @@ impl Attempt<'_> {
             job_id: Some(job.id.0),
             job_details: job.prolog_details(self.id.index).unless_empty(),
             job_start,
+            login: job.spec.login.map(Into::into),
             exclusive_cores: is_on(metering::EXCLUSIVE_CORES),
             report_usage: is_on(metering::REPORT_USAGE),
             // The master needs longer to notice that an agent is gone, so this copy ends before the next one starts.

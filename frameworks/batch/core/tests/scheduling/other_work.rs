@@ -19,6 +19,23 @@ fn used_by_ann(world: &World) -> f64 {
 }
 
 #[test]
+fn a_job_waits_while_a_colleagues_pool_holds_the_limit_of_their_account() {
+    let mut world = World::new(&[("n1", "cpus:8;mem:4096")]);
+    hold(&mut world, 2, 0);
+    let lab = json!({"limits": {"cpus": 2}, "users": ["bob"]});
+    apply(&mut world, json!({"accounts": {"lab": lab, "optics": {"parent": "lab", "users": ["ann", "bob"]}}}));
+    let budgets = world.view().policy.budgets();
+    assert_eq!(["ann", "bob"].map(|user| budgets.default_account(user)), [Some("optics"), Some("lab")]);
+    let job = submit(&mut world, "bob", json!({}));
+    world.pass(2);
+    let why = world.view().why(job, world.now).unwrap();
+    assert!(world.running().is_empty() && why.contains("lab") && why.contains("pools"), "{why}");
+    hold(&mut world, 1, 0);
+    world.pass(2);
+    assert_eq!(world.running(), ["1.1.0"]);
+}
+
+#[test]
 fn a_job_waits_while_a_pool_holds_its_owners_budget() {
     let mut world = World::new(&[("n1", "cpus:8;mem:4096")]);
     hold(&mut world, 2, 0);

@@ -89,6 +89,7 @@ class Tasks:
             [*python_command(self.python, self.image), *arguments],
             resources=resources,
             env=env | self.project.variables(version=VERSION, image=self.image),
+            login=True,
             uris=uris,
             directories=[CACHE],
             container=self.image,

@@ -41,6 +41,7 @@ def worker_task(settings: Settings, worker: int) -> Task:
         [*python_command(settings.python, settings.image), *arguments],
         resources=resources,
         env=env,
+        login=True,
         directories=directories,
         container=settings.image,
         kill_grace=1,

@@ -5,6 +5,18 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
+class AccountBudget(_message.Message):
+    __slots__ = ["limits", "parent", "per_user", "users"]
+    LIMITS_FIELD_NUMBER: _ClassVar[int]
+    PARENT_FIELD_NUMBER: _ClassVar[int]
+    PER_USER_FIELD_NUMBER: _ClassVar[int]
+    USERS_FIELD_NUMBER: _ClassVar[int]
+    limits: Budget
+    parent: str
+    per_user: Budget
+    users: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, parent: _Optional[str] = ..., users: _Optional[_Iterable[str]] = ..., limits: _Optional[_Union[Budget, _Mapping]] = ..., per_user: _Optional[_Union[Budget, _Mapping]] = ...) -> None: ...
+
 class Amounts(_message.Message):
     __slots__ = ["cpus", "gpus", "mem"]
     CPUS_FIELD_NUMBER: _ClassVar[int]
@@ -35,6 +47,16 @@ class GetOtherWorkRequest(_message.Message):
     framework: str
     def __init__(self, after_ms: _Optional[int] = ..., framework: _Optional[str] = ..., ends_period: bool = ...) -> None: ...
 
+class ListBudgetsRequest(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
+
+class ListBudgetsResponse(_message.Message):
+    __slots__ = ["policies"]
+    POLICIES_FIELD_NUMBER: _ClassVar[int]
+    policies: _containers.RepeatedCompositeFieldContainer[SetBudgetsRequest]
+    def __init__(self, policies: _Optional[_Iterable[_Union[SetBudgetsRequest, _Mapping]]] = ...) -> None: ...
+
 class OtherWork(_message.Message):
     __slots__ = ["billed_elsewhere", "current", "epoch", "held", "periods"]
     class HeldEntry(_message.Message):
@@ -64,8 +86,34 @@ class OwnerRecord(_message.Message):
     unix_user: str
     def __init__(self, owner: _Optional[str] = ..., unix_user: _Optional[str] = ...) -> None: ...
 
+class PartitionAccess(_message.Message):
+    __slots__ = ["allowed_accounts", "constraints", "hosts", "is_closed"]
+    ALLOWED_ACCOUNTS_FIELD_NUMBER: _ClassVar[int]
+    CONSTRAINTS_FIELD_NUMBER: _ClassVar[int]
+    HOSTS_FIELD_NUMBER: _ClassVar[int]
+    IS_CLOSED_FIELD_NUMBER: _ClassVar[int]
+    allowed_accounts: _containers.RepeatedScalarFieldContainer[str]
+    constraints: _containers.RepeatedScalarFieldContainer[str]
+    hosts: str
+    is_closed: bool
+    def __init__(self, hosts: _Optional[str] = ..., constraints: _Optional[_Iterable[str]] = ..., allowed_accounts: _Optional[_Iterable[str]] = ..., is_closed: bool = ...) -> None: ...
+
 class SetBudgetsRequest(_message.Message):
-    __slots__ = ["framework", "others", "users"]
+    __slots__ = ["accounts", "framework", "others", "partitions", "requires_account", "users"]
+    class AccountsEntry(_message.Message):
+        __slots__ = ["key", "value"]
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: AccountBudget
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[_Union[AccountBudget, _Mapping]] = ...) -> None: ...
+    class PartitionsEntry(_message.Message):
+        __slots__ = ["key", "value"]
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: PartitionAccess
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[_Union[PartitionAccess, _Mapping]] = ...) -> None: ...
     class UsersEntry(_message.Message):
         __slots__ = ["key", "value"]
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -73,13 +121,19 @@ class SetBudgetsRequest(_message.Message):
         key: str
         value: Budget
         def __init__(self, key: _Optional[str] = ..., value: _Optional[_Union[Budget, _Mapping]] = ...) -> None: ...
+    ACCOUNTS_FIELD_NUMBER: _ClassVar[int]
     FRAMEWORK_FIELD_NUMBER: _ClassVar[int]
     OTHERS_FIELD_NUMBER: _ClassVar[int]
+    PARTITIONS_FIELD_NUMBER: _ClassVar[int]
+    REQUIRES_ACCOUNT_FIELD_NUMBER: _ClassVar[int]
     USERS_FIELD_NUMBER: _ClassVar[int]
+    accounts: _containers.MessageMap[str, AccountBudget]
     framework: str
     others: Budget
+    partitions: _containers.MessageMap[str, PartitionAccess]
+    requires_account: bool
     users: _containers.MessageMap[str, Budget]
-    def __init__(self, framework: _Optional[str] = ..., others: _Optional[_Union[Budget, _Mapping]] = ..., users: _Optional[_Mapping[str, Budget]] = ...) -> None: ...
+    def __init__(self, framework: _Optional[str] = ..., others: _Optional[_Union[Budget, _Mapping]] = ..., users: _Optional[_Mapping[str, Budget]] = ..., accounts: _Optional[_Mapping[str, AccountBudget]] = ..., requires_account: bool = ..., partitions: _Optional[_Mapping[str, PartitionAccess]] = ...) -> None: ...
 
 class SetBudgetsResponse(_message.Message):
     __slots__ = []

@@ -30,6 +30,11 @@ class OwnerServiceStub(object):
                 request_serializer=proffer_dot_v1_dot_owners__pb2.SetBudgetsRequest.SerializeToString,
                 response_deserializer=proffer_dot_v1_dot_owners__pb2.SetBudgetsResponse.FromString,
                 )
+        self.ListBudgets = channel.unary_unary(
+                '/proffer.v1.OwnerService/ListBudgets',
+                request_serializer=proffer_dot_v1_dot_owners__pb2.ListBudgetsRequest.SerializeToString,
+                response_deserializer=proffer_dot_v1_dot_owners__pb2.ListBudgetsResponse.FromString,
+                )
         self.GetOtherWork = channel.unary_unary(
                 '/proffer.v1.OwnerService/GetOtherWork',
                 request_serializer=proffer_dot_v1_dot_owners__pb2.GetOtherWorkRequest.SerializeToString,
@@ -62,6 +67,13 @@ class OwnerServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def ListBudgets(self, request, context):
+        """Lists the budgets of all frameworks. Only for the cluster's own frameworks and operators. Servers before 0.5 lack it.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def GetOtherWork(self, request, context):
         """Lists what owners hold and have held outside of batch jobs.
         """
@@ -86,6 +98,11 @@ def add_OwnerServiceServicer_to_server(servicer, server):
                     servicer.SetBudgets,
                     request_deserializer=proffer_dot_v1_dot_owners__pb2.SetBudgetsRequest.FromString,
                     response_serializer=proffer_dot_v1_dot_owners__pb2.SetBudgetsResponse.SerializeToString,
+            ),
+            'ListBudgets': grpc.unary_unary_rpc_method_handler(
+                    servicer.ListBudgets,
+                    request_deserializer=proffer_dot_v1_dot_owners__pb2.ListBudgetsRequest.FromString,
+                    response_serializer=proffer_dot_v1_dot_owners__pb2.ListBudgetsResponse.SerializeToString,
             ),
             'GetOtherWork': grpc.unary_unary_rpc_method_handler(
                     servicer.GetOtherWork,

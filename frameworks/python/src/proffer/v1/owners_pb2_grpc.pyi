@@ -41,6 +41,12 @@ class OwnerServiceStub:
     ]
     """Replaces the budgets that a framework's policy states. The master stores them, and enforces them for all frameworks."""
 
+    ListBudgets: grpc.UnaryUnaryMultiCallable[
+        proffer.v1.owners_pb2.ListBudgetsRequest,
+        proffer.v1.owners_pb2.ListBudgetsResponse,
+    ]
+    """Lists the budgets of all frameworks. Only for the cluster's own frameworks and operators. Servers before 0.5 lack it."""
+
     GetOtherWork: grpc.UnaryUnaryMultiCallable[
         proffer.v1.owners_pb2.GetOtherWorkRequest,
         proffer.v1.owners_pb2.OtherWork,
@@ -67,6 +73,12 @@ class OwnerServiceAsyncStub:
         proffer.v1.owners_pb2.SetBudgetsResponse,
     ]
     """Replaces the budgets that a framework's policy states. The master stores them, and enforces them for all frameworks."""
+
+    ListBudgets: grpc.aio.UnaryUnaryMultiCallable[
+        proffer.v1.owners_pb2.ListBudgetsRequest,
+        proffer.v1.owners_pb2.ListBudgetsResponse,
+    ]
+    """Lists the budgets of all frameworks. Only for the cluster's own frameworks and operators. Servers before 0.5 lack it."""
 
     GetOtherWork: grpc.aio.UnaryUnaryMultiCallable[
         proffer.v1.owners_pb2.GetOtherWorkRequest,
@@ -100,6 +112,14 @@ class OwnerServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[proffer.v1.owners_pb2.SetBudgetsResponse, collections.abc.Awaitable[proffer.v1.owners_pb2.SetBudgetsResponse]]:
         """Replaces the budgets that a framework's policy states. The master stores them, and enforces them for all frameworks."""
+
+    @abc.abstractmethod
+    def ListBudgets(
+        self,
+        request: proffer.v1.owners_pb2.ListBudgetsRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[proffer.v1.owners_pb2.ListBudgetsResponse, collections.abc.Awaitable[proffer.v1.owners_pb2.ListBudgetsResponse]]:
+        """Lists the budgets of all frameworks. Only for the cluster's own frameworks and operators. Servers before 0.5 lack it."""
 
     @abc.abstractmethod
     def GetOtherWork(

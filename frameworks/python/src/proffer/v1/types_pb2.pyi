@@ -474,6 +474,16 @@ class KeptRoom(_message.Message):
     task_id: str
     def __init__(self, demand_id: _Optional[str] = ..., task_id: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ...) -> None: ...
 
+class Login(_message.Message):
+    __slots__ = ["gid", "uid", "umask"]
+    GID_FIELD_NUMBER: _ClassVar[int]
+    UID_FIELD_NUMBER: _ClassVar[int]
+    UMASK_FIELD_NUMBER: _ClassVar[int]
+    gid: int
+    uid: int
+    umask: int
+    def __init__(self, uid: _Optional[int] = ..., gid: _Optional[int] = ..., umask: _Optional[int] = ...) -> None: ...
+
 class Mount(_message.Message):
     __slots__ = ["container_path", "read_only", "source"]
     CONTAINER_PATH_FIELD_NUMBER: _ClassVar[int]
@@ -673,7 +683,7 @@ class TaskControl(_message.Message):
     def __init__(self, task_id: _Optional[str] = ..., number: _Optional[int] = ..., time_limit_seconds: _Optional[int] = ..., suspended: bool = ..., preemption: _Optional[_Union[PreemptionSignal, _Mapping]] = ..., drop_successors: bool = ...) -> None: ...
 
 class TaskInfo(_message.Message):
-    __slots__ = ["app_id", "avoided_gpus", "command", "container", "data", "demand_id", "discovery", "exclusive_cores", "health_check", "id", "job_details", "job_id", "job_start", "keep_output_mib", "keep_place_ms", "kept_image_digests", "kill_drain_ms", "kill_grace_ms", "labels", "limits", "max_completion_time_ms", "name", "on_every_agent", "owner", "pinned_gpus", "pinned_image", "private_ipc", "report_output", "report_usage", "resources", "stop_without_agent_ms", "successor_of", "volume_owners", "volume_paths"]
+    __slots__ = ["app_id", "avoided_gpus", "command", "container", "data", "demand_id", "discovery", "exclusive_cores", "health_check", "id", "job_details", "job_id", "job_start", "keep_output_mib", "keep_place_ms", "kept_image_digests", "kill_drain_ms", "kill_grace_ms", "labels", "limits", "login", "max_completion_time_ms", "name", "on_every_agent", "owner", "pinned_gpus", "pinned_image", "private_ipc", "report_output", "report_usage", "resources", "stop_without_agent_ms", "successor_of", "volume_owners", "volume_paths"]
     class LabelsEntry(_message.Message):
         __slots__ = ["key", "value"]
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -715,6 +725,7 @@ class TaskInfo(_message.Message):
     KILL_GRACE_MS_FIELD_NUMBER: _ClassVar[int]
     LABELS_FIELD_NUMBER: _ClassVar[int]
     LIMITS_FIELD_NUMBER: _ClassVar[int]
+    LOGIN_FIELD_NUMBER: _ClassVar[int]
     MAX_COMPLETION_TIME_MS_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     ON_EVERY_AGENT_FIELD_NUMBER: _ClassVar[int]
@@ -749,6 +760,7 @@ class TaskInfo(_message.Message):
     kill_grace_ms: int
     labels: _containers.ScalarMap[str, str]
     limits: ResourceLimits
+    login: Login
     max_completion_time_ms: int
     name: str
     on_every_agent: bool
@@ -763,7 +775,7 @@ class TaskInfo(_message.Message):
     successor_of: str
     volume_owners: _containers.ScalarMap[str, str]
     volume_paths: _containers.ScalarMap[str, str]
-    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., command: _Optional[_Union[Command, _Mapping]] = ..., container: _Optional[_Union[Container, _Mapping]] = ..., health_check: _Optional[_Union[HealthCheck, _Mapping]] = ..., kill_grace_ms: _Optional[int] = ..., max_completion_time_ms: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., data: _Optional[bytes] = ..., discovery: _Optional[_Union[Discovery, _Mapping]] = ..., kill_drain_ms: _Optional[int] = ..., successor_of: _Optional[str] = ..., exclusive_cores: bool = ..., report_usage: bool = ..., private_ipc: _Optional[_Union[PrivateIpc, _Mapping]] = ..., keep_output_mib: _Optional[int] = ..., owner: _Optional[str] = ..., app_id: _Optional[str] = ..., job_id: _Optional[int] = ..., report_output: bool = ..., limits: _Optional[_Union[ResourceLimits, _Mapping]] = ..., job_details: _Optional[_Union[JobDetails, _Mapping]] = ..., job_start: _Optional[_Union[JobStart, str]] = ..., keep_place_ms: _Optional[int] = ..., pinned_image: _Optional[_Union[ResolvedImage, _Mapping]] = ..., pinned_gpus: _Optional[_Iterable[str]] = ..., avoided_gpus: _Optional[_Union[AvoidedGpus, _Mapping]] = ..., stop_without_agent_ms: _Optional[int] = ..., kept_image_digests: _Optional[_Iterable[str]] = ..., volume_paths: _Optional[_Mapping[str, str]] = ..., volume_owners: _Optional[_Mapping[str, str]] = ..., demand_id: _Optional[str] = ..., on_every_agent: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., command: _Optional[_Union[Command, _Mapping]] = ..., container: _Optional[_Union[Container, _Mapping]] = ..., health_check: _Optional[_Union[HealthCheck, _Mapping]] = ..., kill_grace_ms: _Optional[int] = ..., max_completion_time_ms: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., data: _Optional[bytes] = ..., discovery: _Optional[_Union[Discovery, _Mapping]] = ..., kill_drain_ms: _Optional[int] = ..., successor_of: _Optional[str] = ..., exclusive_cores: bool = ..., report_usage: bool = ..., private_ipc: _Optional[_Union[PrivateIpc, _Mapping]] = ..., keep_output_mib: _Optional[int] = ..., owner: _Optional[str] = ..., app_id: _Optional[str] = ..., job_id: _Optional[int] = ..., report_output: bool = ..., limits: _Optional[_Union[ResourceLimits, _Mapping]] = ..., job_details: _Optional[_Union[JobDetails, _Mapping]] = ..., job_start: _Optional[_Union[JobStart, str]] = ..., keep_place_ms: _Optional[int] = ..., pinned_image: _Optional[_Union[ResolvedImage, _Mapping]] = ..., pinned_gpus: _Optional[_Iterable[str]] = ..., avoided_gpus: _Optional[_Union[AvoidedGpus, _Mapping]] = ..., stop_without_agent_ms: _Optional[int] = ..., kept_image_digests: _Optional[_Iterable[str]] = ..., volume_paths: _Optional[_Mapping[str, str]] = ..., volume_owners: _Optional[_Mapping[str, str]] = ..., demand_id: _Optional[str] = ..., on_every_agent: bool = ..., login: _Optional[_Union[Login, _Mapping]] = ...) -> None: ...
 
 class TaskOutput(_message.Message):
     __slots__ = ["stderr", "stdout"]

@@ -19,7 +19,7 @@ const SCANNED_BYTES_MIN: usize = 16 << 10;
 
 /// A decoded message may take this much memory, and more for each of its bytes.
 /// It must grow with the fields of a task, so that the requests of earlier releases still pass.
-const MEMORY_BYTES: usize = 35 << 20;
+const MEMORY_BYTES: usize = 37 << 20;
 const MEMORY_PER_BYTE: usize = 8;
 
 /// An agent must be able to register with all of its tasks, however many they are.

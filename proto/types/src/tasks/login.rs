@@ -1,0 +1,24 @@
+//! What a task takes over from the login of its submitter.
+
+/// The login from which a task was submitted. `Login` in `proto/v1/types.proto` describes its effect.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Login {
+    /// The submitter's Unix id.
+    pub uid: u32,
+    /// The group that the submitter has chosen instead of the account's own.
+    pub gid: Option<u32>,
+    /// The submitter's umask.
+    pub umask: u32,
+}
+
+impl Login {
+    /// The highest [`Self::umask`].
+    pub const UMASK_MAX: u32 = 0o777;
+
+    /// The login with these values.
+    #[must_use]
+    pub const fn new(uid: u32, gid: Option<u32>, umask: u32) -> Self {
+        Self { uid, gid, umask }
+    }
+}
