@@ -1,5 +1,6 @@
 //! Lets Docker's clients reach the Docker front.
 
+pub(crate) mod api;
 pub(crate) mod connect;
 mod copies;
 mod early_answer;

@@ -31,6 +31,9 @@ pub(super) async fn run(options: Options) -> Result<ExitCode> {
     let describe = |job| Submission::of_proffer(job, options.command.clone(), script.clone()).map_err(wrong);
     let job = describe(options.job.clone())?;
     let client = options.batch.client()?;
+    if let Some((image, masters)) = job.options.text(OptionName::Docker).zip(options.batch.masters().ok()) {
+        crate::docker::api::warn_of_own_image(&proffer_framework::operator::Operator::of(masters), image).await;
+    }
     if job.options.has(OptionName::TestOnly) {
         let can_start = job.test(&client, options.user, "proffer").await?;
         return Ok(if can_start { ExitCode::SUCCESS } else { ExitCode::FAILURE });

@@ -68,6 +68,9 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     if !job.inputs.is_empty() {
         options.master.await_leader().await?;
     }
+    if let Some(image) = &job.docker {
+        crate::docker::api::warn_of_own_image(&options.master.operator(), image).await;
+    }
     job.role = crate::security::role_or_own(options.role, &options.master).await;
     let mut shown = ProgressDisplay::new(job.inputs.len());
     let masters = options.master.masters;

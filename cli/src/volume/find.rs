@@ -2,6 +2,7 @@
 
 use super::{
     apps::AppVolume,
+    docker,
     list::{Volume, is_on, with_apps},
 };
 use crate::{master_option::MasterOption, services::client::Marathon};
@@ -30,7 +31,14 @@ impl Named {
             true => records.into_iter().map(|record| Volume { record, ..Volume::default() }).collect(),
             false => with_apps(records, &Marathon::of_cluster(&operator)).await,
         };
-        Ok(self.choose(self.without_former(volumes))?.record)
+        match self.choose(self.without_former(volumes)) {
+            Err(_) if docker::list(&operator).await.iter().any(|volume| volume.record.id == self.name) => bail!(
+                "{0} is a volume of Docker, which this command cannot reach; mount it with `docker create -v {0}:/data`, \
+                 and use `docker cp`",
+                self.name
+            ),
+            chosen => Ok(chosen?.record),
+        }
     }
 
     /// An app's id means the volumes that it has now, and not those that a move has left behind.

@@ -47,7 +47,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     options.confirmation.before_destroying(std::slice::from_ref(record))?;
     match (&volume.of_app, &volume.of_docker) {
         (Some(_), _) => apps::remove(&marathon, &record.id, &record.agent_id).await?,
-        (None, Some(_)) => Box::pin(docker::remove(&operator, &record.id)).await?,
+        (None, Some(_)) => Box::pin(docker::remove(&operator, record)).await?,
         (None, None) => operator.remove_volume(&record.agent_id, &record.id).await?,
     }
     if is_lost {

@@ -1,33 +1,67 @@
 //! Asks the master about agents that are away. Without a task there, the front would not hear that one is gone.
 
 use crate::{driver::Message, term::Term};
-use docker_front_core::{Input, Node, NodeState};
+use docker_front_core::{Input, NodeState};
 use proffer_proto::v1::AgentState;
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
-use tokio::time::{sleep, timeout};
+use proto_types::AgentId;
+use std::{collections::BTreeMap, mem, sync::Arc, time::Duration};
+use tokio::time::{Instant, sleep, timeout};
 
 const INTERVAL: Duration = Duration::from_secs(5);
 /// The master forgets gone agents in the end. But after a restore, it also lacks agents that are about to return.
-const UNKNOWN_FOR_MS: u64 = 3_600_000;
+const UNKNOWN_FOR: Duration = Duration::from_secs(3600);
 
 pub(crate) async fn watch(term: Arc<Term>) {
+    let mut unknown = Unknown::default();
     loop {
         sleep(INTERVAL).await;
         let view = term.view();
         let away = view.nodes.values().filter(|node| matches!(node.state, NodeState::Away(_)));
-        let away: Vec<_> = away.filter(|node| !view.gone.contains(&node.id)).collect();
-        if away.is_empty() {
-            continue;
+        let away: Vec<_> = away.map(|node| &node.id).filter(|id| !view.gone.contains(*id)).collect();
+        let mut agents = Vec::new();
+        if !away.is_empty() {
+            let Ok(Ok(listed)) = timeout(INTERVAL, term.operator.clone().agents()).await else { continue };
+            agents = listed;
         }
-        let Ok(Ok(agents)) = timeout(INTERVAL, term.operator.clone().agents()).await else { continue };
-        let states: BTreeMap<&str, AgentState> =
-            agents.iter().map(|agent| (agent.id.as_str(), agent.state())).collect();
-        let is_gone = |node: &&Arc<Node>| match states.get(node.id.as_str()) {
+        let states = agents.iter().map(|agent| (agent.id.as_str(), agent.state())).collect();
+        for agent in unknown.gone_among(&away, &states, Instant::now()) {
+            term.inbox().put(Message::Input(Box::new(Input::AgentGone(agent)))).await;
+        }
+    }
+}
+
+/// Since when the master has not known each agent that is away.
+#[derive(Default)]
+struct Unknown(BTreeMap<AgentId, Instant>);
+
+impl Unknown {
+    fn gone_among(&mut self, away: &[&AgentId], states: &BTreeMap<&str, AgentState>, now: Instant) -> Vec<AgentId> {
+        let before = mem::take(&mut self.0);
+        let is_gone = |agent: &&AgentId| match states.get(agent.as_str()) {
             Some(state) => *state == AgentState::Gone,
-            None => framework_durable::now().wall.0 >= node.since.0.saturating_add(UNKNOWN_FOR_MS),
+            None => {
+                let since = before.get(*agent).copied().unwrap_or(now);
+                self.0.insert((*agent).clone(), since);
+                now >= since + UNKNOWN_FOR
+            }
         };
-        for node in away.into_iter().filter(is_gone) {
-            term.inbox().put(Message::Input(Box::new(Input::AgentGone(node.id.clone())))).await;
-        }
+        away.iter().copied().filter(is_gone).cloned().collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_agent_is_gone_when_the_master_has_not_known_it_for_an_hour() {
+        let (agent, begin, mut unknown) = ("A1".parse::<AgentId>().unwrap(), Instant::now(), Unknown::default());
+        let mut is_gone = |hours: u32, state: Option<AgentState>| {
+            let states = state.map(|state| ("A1", state)).into_iter().collect();
+            !unknown.gone_among(&[&agent], &states, begin + UNKNOWN_FOR * hours).is_empty()
+        };
+        assert!(!is_gone(0, None) && !is_gone(1, Some(AgentState::Unreachable)));
+        assert!(!is_gone(5, None), "a backup was just restored");
+        assert!(is_gone(6, None) && is_gone(6, Some(AgentState::Gone)));
     }
 }

@@ -78,6 +78,7 @@ impl LeaderFactory for DockerLeaderFactory {
         let owners = Box::pin(crate::owners::watch(Arc::clone(&term), instance.member.clone()));
         tokio::spawn(term.over().run_until_cancelled_owned(owners));
         tokio::spawn(term.over().run_until_cancelled_owned(Box::pin(crate::gone_agents::watch(Arc::clone(&term)))));
+        tokio::spawn(term.over().run_until_cancelled_owned(Box::pin(crate::policies::watch(Arc::clone(&term)))));
         Ok((NewTerm { shell: DockerShell::new(Arc::clone(&term)), durable, term, messages }, framework))
     }
 }

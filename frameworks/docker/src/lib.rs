@@ -15,6 +15,7 @@ mod metrics;
 pub mod node;
 mod options;
 mod owners;
+mod policies;
 mod ports;
 pub mod relay;
 mod term;

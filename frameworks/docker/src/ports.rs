@@ -168,7 +168,11 @@ fn addresses(container: &Container, ip: IpAddr) -> BTreeSet<SocketAddr> {
 
 fn refusal(address: SocketAddr, error: &listen::Error) -> Failure {
     let why = match error {
-        listen::Error::Taken(_) => "port is already allocated".to_owned(),
+        listen::Error::Taken(_) => {
+            "port is already allocated. Ports are published on the machine of the Docker front, where another program has \
+             this one. Proffer's own servers use 5050 and 8080 to 8082 by default, so choose another number"
+                .to_owned()
+        }
         listen::Error::Forbidden(_) => "the Docker front needs CAP_NET_BIND_SERVICE for ports below 1024".to_owned(),
         other => std::error::Error::source(other).map_or_else(|| other.to_string(), ToString::to_string),
     };

@@ -96,6 +96,9 @@ pub(crate) async fn run(options: Box<Options>) -> Result<ExitCode> {
         builder = builder.master(master.as_str());
     }
     options.master.await_leader().await?;
+    if let Some(image) = &options.docker {
+        crate::docker::api::warn_of_own_image(&options.master.operator(), image).await;
+    }
     if let Some(role) = crate::security::role_or_own(options.role.clone(), &options.master).await {
         builder = builder.roles([role]);
     }

@@ -131,8 +131,10 @@ impl Pool {
     }
 
     fn abandon(&mut self, key: &Key) {
-        let is_unused =
-            |container: &Arc<Container>| container.state == ContainerState::Created && !container.is_starting;
+        // A build starts without an id.
+        let is_unused = |container: &Arc<Container>| {
+            container.state == ContainerState::Created && (!container.is_starting || container.id.is_empty())
+        };
         let Some(container) = self.container(key).ok().filter(is_unused) else { return };
         self.release_claim(key);
         self.forget_removed(key);

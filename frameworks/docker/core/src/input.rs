@@ -26,6 +26,8 @@ pub enum Input {
     Agents(Vec<(AgentId, AgentInfo)>),
     /// An operator has marked the agent as gone, or the master no longer knows it.
     AgentGone(AgentId),
+    /// The job policies, which may close agents to a user.
+    Policies(Vec<::access::budget::Budgets>),
     Tick,
 }
 
@@ -47,7 +49,7 @@ pub enum Command {
     },
     /// The container was placed, but not created. Frees its name and its claim.
     Abandon(Key),
-    /// Comes before the engine's `start` or `restart`. Waits until the container has a claim on its agent.
+    /// Comes before the engine's `start`, `restart` or `build`. Waits until the container has a claim on its agent.
     Start(Key),
     /// The engine did not start the container. Frees its ports and its claim, unless it runs.
     StartFailed(Key),

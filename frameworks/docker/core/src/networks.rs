@@ -21,7 +21,14 @@ impl Pool {
     ) -> Result<Arc<Network>, Refusal> {
         names::check("network", &name)?;
         check_size("network", &body, self.view.networks.len())?;
-        if names::BUILT_IN_NETWORKS.contains(&name.as_str()) || self.view.network_names.contains_key(&name) {
+        let holder = self.view.network_names.get(&name).and_then(|id| self.view.networks.get(id));
+        // Compose takes a conflict to mean that it can use the network.
+        if holder.is_some_and(|holder| holder.owner != owner) {
+            return Err(Refusal::Invalid(format!(
+                "the network name {name} is already in use by another user; choose another one, in Compose with --project-name"
+            )));
+        }
+        if names::BUILT_IN_NETWORKS.contains(&name.as_str()) || holder.is_some() {
             return Err(Refusal::Conflict(format!("network with name {name} already exists")));
         }
         let (id, created_ms) = (self.ids.digits(64), self.now.wall.0);

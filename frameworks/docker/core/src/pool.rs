@@ -31,6 +31,7 @@ pub struct Pool {
     pub(crate) queue: Queue,
     pub(crate) offers: Offers,
     pub(crate) demands: Demands,
+    pub(crate) policies: Vec<::access::budget::Budgets>,
     pub(crate) postponed: Vec<Postponed>,
     pub(crate) unsaved: Unsaved,
     pub(crate) outbox: Outbox<Action>,
@@ -66,6 +67,7 @@ impl Machine for Pool {
             }
             Input::Agents(agents) => self.expect_engines(agents),
             Input::AgentGone(agent) => self.on_agent_gone(&agent),
+            Input::Policies(policies) => self.policies = policies,
             Input::Tick => self.on_tick(),
         }
         self.review_containers();
@@ -101,6 +103,7 @@ impl Pool {
             queue: Queue::default(),
             offers: Offers::default(),
             demands: Demands::default(),
+            policies: Vec::new(),
             postponed: Vec::new(),
             unsaved: Unsaved::default(),
             outbox: Outbox::default(),

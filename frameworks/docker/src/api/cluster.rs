@@ -1,11 +1,11 @@
-//! The routes for Proffer's own commands: the volumes that lie on agents, and what a drain would do.
+//! The routes for Proffer's own commands: the volumes that lie on agents, a user's own images, and what a drain would do.
 
-use super::{Api, Failure, volumes};
+use super::{Api, Failure, images, volumes};
 use crate::term::Term;
 use access::Permission;
 use axum::{
     Extension, Json, Router,
-    extract::Path,
+    extract::{Path, Query},
     http::{Extensions, StatusCode},
     routing::{delete, get, post},
 };
@@ -17,11 +17,14 @@ use std::sync::Arc;
 
 pub const VOLUMES_PATH: &str = "/proffer/volumes";
 const VOLUME_PATH: &str = "/proffer/volumes/{name}";
+/// Answers `true` if the caller has a private tag with the parameter `name`, and otherwise `false`.
+pub const OWN_IMAGE_PATH: &str = "/proffer/own-image";
 
 /// The handlers for volumes check the permission: owners reach their own, and operators all.
-pub(super) const ROUTES: [Route; 3] = [
+pub(super) const ROUTES: [Route; 4] = [
     Route::new("GET", VOLUMES_PATH, Need::Caller),
     Route::new("DELETE", VOLUME_PATH, Need::Caller).changes("remove volume"),
+    Route::new("GET", OWN_IMAGE_PATH, Need::Caller),
     Route::new("POST", dry_run::OLD_PATH, Need::View),
 ];
 
@@ -52,6 +55,7 @@ pub(super) fn router() -> Router<Api> {
     Router::new()
         .route(VOLUMES_PATH, get(list))
         .route(VOLUME_PATH, delete(remove))
+        .route(OWN_IMAGE_PATH, get(has_own_image))
         .route(dry_run::OLD_PATH, post(drain))
 }
 
@@ -92,6 +96,20 @@ async fn remove(
     let removal = tokio::spawn(async move { volumes::remove::delete(&term, &volume, false).await });
     removal.await.map_err(|error| Failure::internal(format!("the request failed: {error}")))??;
     Ok(StatusCode::NO_CONTENT)
+}
+
+#[derive(Deserialize)]
+struct ImageName {
+    #[serde(default)]
+    name: String,
+}
+
+async fn has_own_image(
+    Extension(term): Extension<Arc<Term>>,
+    Query(ImageName { name }): Query<ImageName>,
+    extensions: Extensions,
+) -> Json<bool> {
+    Json(images::is_own_tag(&term.view(), Caller::of(&extensions).principal.as_str(), &name))
 }
 
 async fn drain(Extension(term): Extension<Arc<Term>>, Json(request): Json<DryRunRequest>) -> Json<DryRunResponse> {

@@ -217,6 +217,13 @@ impl Discovery {
         .ok()
     }
 
+    /// The names of the frameworks of a role, such as `docker`, whose instances the masters have listed last.
+    #[must_use]
+    pub fn framework_names(&self, role: &str) -> Vec<String> {
+        let frameworks = self.known().into_iter().flat_map(|known| known.frameworks);
+        frameworks.filter(|one| one.role == role && !one.instances.is_empty()).map(|one| one.name).collect()
+    }
+
     /// The stored addresses of this client's cluster.
     pub(super) fn known(&self) -> Option<KnownCluster> {
         let cluster = lock(&self.state).cluster.clone();

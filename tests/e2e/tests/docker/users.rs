@@ -80,10 +80,14 @@ async fn users_prune_only_their_own_volumes_and_use_only_the_memory_that_they_cl
 async fn containers_count_for_the_budget(pool: &Pool, joe: &Client) -> Result<()> {
     // As the batch framework does for its policy.
     let users = [("joe".to_owned(), Budget { mem_milli: Some(300_000), ..Budget::default() })].into();
-    let request = SetBudgetsRequest { framework: "batch".to_owned(), others: None, users };
+    let request = SetBudgetsRequest { framework: "batch".to_owned(), users, ..SetBudgetsRequest::default() };
     OwnerServiceClient::new(pool.cluster.auth.channel(&pool.cluster.address).await?).set_budgets(request).await?;
+    let warning = "proffer run --docker own -- true 2>&1 | grep -c 'tasks do not get the image own' || true";
+    joe.prints(warning, "0").await?;
+    joe.prints(&format!("echo FROM $IMAGE | docker build -q -t own - >&2; {warning}"), "1").await?;
     joe.run("docker run -d --memory 200m $IMAGE sleep 600").await?;
     let why = "joe may hold mem:300 in all frameworks together, and has mem:100 of that left";
+    joe.fails("echo FROM $IMAGE | docker build --memory 200m -", 1, why).await?;
     joe.fails("docker run --memory 200m $IMAGE true", 125, why).await.map(drop)
 }
 

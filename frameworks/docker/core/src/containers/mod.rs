@@ -65,6 +65,8 @@ pub(crate) struct Progress {
     pub(crate) starting_until: Monotonic,
     /// Until then it keeps its claim although it does not run.
     pub(crate) hold_until: Monotonic,
+    /// A build is never reported as running, so its start does not shorten that time.
+    is_build: bool,
     /// Its place in the queue, while it waits for room.
     pub(crate) queued: Option<Order>,
     /// Its last claim, and until when that room waits for a replacement.
@@ -88,7 +90,7 @@ impl Progress {
     }
 
     pub(crate) fn of_build(now: Monotonic) -> Self {
-        Self { hold_until: now + BUILD_WITHIN, ..Self::default() }
+        Self { hold_until: now + BUILD_WITHIN, is_build: true, ..Self::default() }
     }
 }
 

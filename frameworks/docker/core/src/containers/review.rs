@@ -133,7 +133,10 @@ impl Pool {
         } else if is_held || (container.state.runs() && container.claim.is_some()) {
             let until = deadlines.now + START_WITHIN;
             let progress = self.progress(key);
-            (progress.starting_until, progress.hold_until) = (until, until);
+            progress.starting_until = until;
+            if !progress.is_build {
+                progress.hold_until = until;
+            }
             for (request, _) in std::mem::take(&mut progress.starts) {
                 self.reply(request, Ok(Answer::Done));
             }

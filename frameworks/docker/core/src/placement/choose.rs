@@ -2,6 +2,7 @@
 
 use super::{Order, pins::Pins, queue::NewContainer, room::Room};
 use crate::{Node, Placement, Pool, Port, conditions::Condition};
+use ::access::{Owner, budget::Budgets};
 use framework_core::{
     Packing,
     placement::{Candidate, Strategy},
@@ -42,6 +43,17 @@ struct Drawbacks {
 
 impl Pool {
     pub(super) fn allowed_agents(&self, placement: &Placement, pins: &Pins) -> Vec<Allowed<'_>> {
+        let mut agents = self.matching_agents(placement, pins);
+        agents.retain(|one| self.closed_partition(placement, one.node).is_none());
+        agents
+    }
+
+    /// The partition that keeps the container's owner off the agent.
+    pub(super) fn closed_partition(&self, placement: &Placement, node: &Node) -> Option<&str> {
+        Budgets::closed_partition(&self.policies, Owner::user(&placement.owner)?, &node.info)
+    }
+
+    pub(super) fn matching_agents(&self, placement: &Placement, pins: &Pins) -> Vec<Allowed<'_>> {
         let (conditions, needs_swarm) = (&placement.conditions, pins.overlay().is_some());
         let matching = |affinity| (affinity, self.agents_matching(&placement.owner, affinity));
         let affinities: Vec<(&Condition, BTreeSet<AgentId>)> = conditions.affinities.iter().map(matching).collect();

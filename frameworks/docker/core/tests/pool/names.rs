@@ -44,6 +44,14 @@ fn references_find_only_what_the_caller_owns() {
     let wanted = "409 the volume name data is already in use by another user";
     assert_eq!(refused(Placement { volumes: vec!["data".to_owned()], ..foreign.clone() }), wanted);
     assert!(refused(Placement { name: Some("web".to_owned()), ..foreign }).contains("by a container of another user."));
+    for (owner, wanted) in
+        [("ann", "409 network with name shop"), ("bob", "400 the network name shop is already in use by")]
+    {
+        let (owner, name, body) = (owner.to_owned(), "shop".to_owned(), serde_json::Value::Null);
+        let refused =
+            refusal(world.ask(docker_front_core::Command::CreateNetwork { owner, name, is_overlay: false, body }));
+        assert!(refused.starts_with(wanted), "{refused}");
+    }
 }
 
 #[test]

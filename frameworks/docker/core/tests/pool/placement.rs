@@ -179,12 +179,28 @@ fn a_build_claims_room_at_the_cache_unless_that_agent_offers_none() {
     let near = Some(world.agents[1].id.clone());
     let build = |name| Placement { is_build: true, near: near.clone(), ..container(name, 100) };
     let first = world.place(build("first")).unwrap().container;
+    world.ask(Command::Start(first.key.clone())).unwrap();
     world.pass(700);
     assert!(first.agent.as_str() == "A2" && world.claim(&first).is_some());
     world.ask(Command::Abandon(first.key.clone())).unwrap();
     assert_eq!(world.claim(&first), None);
     world.occupy(1, "cpus:4");
     assert_eq!(world.place(build("second")).unwrap().container.agent.as_str(), "A1");
+}
+
+#[test]
+fn a_container_stays_out_of_partitions_that_are_closed_to_its_owner() {
+    use access::budget::{Budgets, PartitionAccess};
+    let mut world = World::new();
+    let mut place = |name, hosts: &str| {
+        let closed = PartitionAccess { hosts: Some(hosts.into()), is_closed: true, ..PartitionAccess::default() };
+        let policy = Budgets { partitions: [("gpu".to_owned(), closed)].into(), ..Budgets::default() };
+        world.input(docker_front_core::Input::Policies(vec![policy]));
+        world.place(Placement { owner: "user:ann".to_owned(), ..container(name, 100) })
+    };
+    let agents = ["a", "b", "c"].map(|name| place(name, "node1").unwrap().container.agent.to_string());
+    assert_eq!(agents, ["A2"; 3]);
+    assert!(refusal(place("d", "ALL")).contains("closes all possible agents to you, such as the partition gpu"));
 }
 
 #[test]

@@ -203,6 +203,7 @@ async fn create_at_engine(
 
     let (url, mut notes) = (call.url(&["containers", "create"]), Vec::new());
     notes.extend(container.lacks_gpus().then(|| Value::from(UNKNOWN_GPUS)));
+    notes.extend(ports::loopback_warning(&container.ports, call.caller.address()).map(Value::from));
     let created = loop {
         match success(engines.call(agent, Method::POST, &url, Some(&body)).await?) {
             Ok(created) => break created,

@@ -4,7 +4,7 @@ use super::text;
 use crate::api::Failure;
 use docker_front_core::{Port, PortRequest, Protocol};
 use serde_json::{Map, Value, json};
-use std::{collections::BTreeMap, ops::RangeInclusive};
+use std::{collections::BTreeMap, net::IpAddr, ops::RangeInclusive};
 
 /// Reads `PortBindings`. With `PublishAllPorts`, it adds the other exposed ports of the body and of the image.
 pub(super) fn requested(body: &Value, image: &Value) -> Result<Vec<PortRequest>, Failure> {
@@ -51,6 +51,19 @@ pub(super) fn bind(host_config: &mut Value, ports: &[Port]) {
     if !bindings.is_empty() {
         host_config["PortBindings"] = json!(bindings);
     }
+}
+
+/// The warning for a client on another machine, which cannot reach a port on a loopback address.
+pub(super) fn loopback_warning(ports: &[Port], client: &str) -> Option<String> {
+    let is_loopback = |text: &str| text.parse().ok().map(|ip: IpAddr| ip.to_canonical().is_loopback());
+    let port = ports.iter().find(|port| is_loopback(&port.host_ip) == Some(true))?;
+    (is_loopback(client) == Some(false)).then(|| {
+        format!(
+            "port {} is published on {} of a machine of the cluster, so it does not answer on yours. Leave out the \
+             address to open it to the network, or reach it with `ssh -L`",
+            port.host_port, port.host_ip
+        )
+    })
 }
 
 fn entries<'a>(path: &str, object: &'a Value) -> Result<Vec<(&'a String, &'a Value)>, Failure> {
@@ -130,5 +143,15 @@ mod tests {
                 prop_assert!(!range.is_empty() && *range.start() > 0);
             }
         }
+    }
+
+    #[test]
+    fn only_a_client_on_another_machine_is_warned_of_a_loopback_port() {
+        let is_warned = |(ip, client): (&str, &str)| {
+            let port = Port { container_port: 80, protocol: Protocol::Tcp, host_ip: ip.to_owned(), host_port: 8000 };
+            loopback_warning(&[port], client).is_some()
+        };
+        let cases = [("127.0.0.1", "10.0.0.9"), ("127.0.0.1", "127.0.0.1"), ("127.0.0.1", "uid 0"), ("", "10.0.0.9")];
+        assert_eq!(cases.map(is_warned), [true, false, false, false]);
     }
 }

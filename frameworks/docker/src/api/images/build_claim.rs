@@ -49,6 +49,8 @@ impl BuildClaim {
             return Err(Failure::internal("the build was not placed"));
         };
         let claim = Self { term: Arc::clone(&call.term), placed: *placed };
+        // The master rejects a claim beyond its owner's budget.
+        call.term.ask(Command::Start(claim.placed.container.key.clone())).await?;
         if let Some((_, network)) = claim.placed.networks.first() {
             networks::ensure(call, network, claim.agent()).await?;
             call.set_param("networkmode", Some(network.name.clone()));

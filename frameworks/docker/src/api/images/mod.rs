@@ -51,6 +51,12 @@ fn namespace(call: &Call) -> Option<Namespace> {
     (!call.is_privileged()).then(|| Namespace::of(call.owner().as_str()))
 }
 
+/// Whether this name means a private image to its owner at the front.
+pub(super) fn is_own_tag(view: &docker_front_core::View, owner: &str, name: &str) -> bool {
+    let Some(name) = Name::parse(name).ok().filter(|name| name.digest.is_none()) else { return false };
+    view.tags.get(&Namespace::of(owner).stored(&name).tagged()).is_some_and(|tag| tag.image.is_some())
+}
+
 /// What the caller calls an image that an engine has named.
 pub(crate) fn shown_name(call: &Call, stored: &str) -> String {
     Namespace::of(call.owner().as_str())
