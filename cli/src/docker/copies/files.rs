@@ -55,6 +55,11 @@ impl LocalState {
         self.is_like(copied) && (self.modified_ns % NANOSECONDS == 0 || copied.nanoseconds == 0)
     }
 
+    /// Whether `docker cp` has sent this file. One that it has fetched would lack the fraction here.
+    pub(super) fn was_copied_to(&self, copied: &FileState) -> bool {
+        self.is_like(copied) && self.modified_ns % NANOSECONDS != 0 && copied.nanoseconds == 0
+    }
+
     /// Archives keep the size and the whole seconds.
     pub(super) fn is_like(&self, copied: &FileState) -> bool {
         let has_same_kind = self.is_directory() == copied.is_directory;

@@ -154,7 +154,7 @@ impl Copies {
         };
         let (url, is_file) =
             (format!("{container}/copies?volume={volume}"), copies::kind_of(volume) == Some(copies::FILE));
-        Ok(Some(Update { url, is_file, root, file, before, expected }))
+        Ok(Some(Update { url, volume: volume.to_owned(), is_file, root, file, before, expected }))
     }
 
     fn directory(&self) -> Result<&Path> {

@@ -64,6 +64,8 @@ impl Bind {
             Err(error) if error.kind() == ErrorKind::NotFound && !self.may_be_new => {
                 bail!("bind source path does not exist: {}", self.source)
             }
+            // The user has moved the file away to keep the container's version.
+            Err(_) if finder.exists(&finder.volume(FILE, &source)?) => FILE,
             _ => DIRECTORY,
         };
         // A copy that is too large is refused before anything is created.

@@ -94,6 +94,8 @@ impl Plan {
                 }
                 self.send.push(name.to_owned());
             }
+            // The user has replaced the container's version, so later edits are sent again.
+            Some(copied) if own.was_copied_to(copied) => {}
             Some(copied) if own.is_copied_with(copied) || own.is_directory() && copied.is_directory => {
                 self.not_sent.insert(name.to_owned());
             }
@@ -188,6 +190,13 @@ mod tests {
     fn what_version_04_has_sent_from_another_machine_can_be_assumed() {
         let mut record = Record::default();
         record.assume_sent(&[("f".to_owned(), own(2))].into(), &[("f".to_owned(), written(1, 0))].into());
+        assert_eq!(update(&mut record, Some(own(2)), Some(written(1, 0))), "send");
+    }
+
+    #[test]
+    fn edits_are_sent_again_after_docker_cp_has_replaced_the_containers_version() {
+        let mut record = Record::default();
+        assert_eq!(update(&mut record, Some(own(1)), Some(written(1, 0))), "");
         assert_eq!(update(&mut record, Some(own(2)), Some(written(1, 0))), "send");
     }
 

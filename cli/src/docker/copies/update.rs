@@ -36,6 +36,7 @@ pub(super) enum Expected {
 pub(super) struct Update {
     /// The copy's route at the front.
     pub(super) url: String,
+    pub(super) volume: String,
     pub(super) is_file: bool,
     pub(super) root: PathBuf,
     /// The file that has the record.
@@ -67,13 +68,19 @@ impl Update {
             let plan = Plan { not_sent: before.not_sent, ..Plan::default() };
             return Ok(PlannedUpdate { update: self, now: before.files, plan });
         }
-        let states = self.states(front, &before.files, &now, &deleted).await?;
+        let states = match self.all_states(front, &now, &deleted).await? {
+            Some(states) => {
+                notes.extend(missing_note(&self.root, &before.files, &now, &states));
+                states
+            }
+            None => self.changed_states(front, &before.files, &now, &deleted).await?,
+        };
         if self.before.is_none() && self.expected == (Expected::Anything { is_read_only: true }) {
             before.assume_sent(&now, &states);
         }
         let plan = Plan::new(&before, &now, &deleted, &states);
         if !plan.conflicts.is_empty() {
-            return Err(Refusal(StatusCode::CONFLICT, conflict(&self.root, &plan.conflicts)).into());
+            return Err(Refusal(StatusCode::CONFLICT, self.conflict(&plan.conflicts)).into());
         }
         if plan.keeps_deleted {
             notes.push(self.keeps_deleted("a container has changed some of them"));
@@ -81,19 +88,43 @@ impl Update {
         Ok(PlannedUpdate { update: self, now, plan })
     }
 
+    /// The remedies also work after `compose down`, when there is no container for `docker cp`.
+    fn conflict(&self, names: &[String]) -> String {
+        let (paths, volume) = (some_paths(&self.root, names), &self.volume);
+        let remedy = match self.is_file {
+            true => format!("To replace it, remove the containers that use it, and run `docker volume rm {volume}`"),
+            false => format!(
+                "Instead of moving it, you can list it in {}. To replace it, take one of these steps, start the container, \
+                 and send yours with `docker cp`",
+                self.root.join(".profferignore").display()
+            ),
+        };
+        format!(
+            "nothing was sent, because a container has changed its copy of {paths}. To keep the container's data, move yours \
+             away. {remedy}"
+        )
+    }
+
     fn keeps_deleted(&self, why: &str) -> String {
         format!("the copy of {} keeps files that you have deleted: {why}", self.root.display())
     }
 
-    async fn states(&self, front: &mut Front, before: &Listing, now: &Listing, deleted: &[String]) -> Result<States> {
-        if self.expected == Expected::Empty {
-            return Ok(States::new());
+    /// None: they are not needed, or would take long.
+    async fn all_states(&self, front: &mut Front, now: &Listing, deleted: &[String]) -> Result<Option<States>> {
+        match self.expected {
+            Expected::Empty => Ok(Some(States::new())),
+            Expected::AsRecorded => Ok(None),
+            Expected::Anything { .. } => self.describe(front, now.keys().chain(deleted).collect(), "&quick=1").await,
         }
-        if self.expected != Expected::AsRecorded
-            && let Some(states) = self.describe(front, now.keys().chain(deleted).collect(), "&quick=1").await?
-        {
-            return Ok(states);
-        }
+    }
+
+    async fn changed_states(
+        &self,
+        front: &mut Front,
+        before: &Listing,
+        now: &Listing,
+        deleted: &[String],
+    ) -> Result<States> {
         let changed = now.iter().filter(|(name, own)| before.get(*name) != Some(own)).map(|(name, _)| name);
         let too_old =
             "the Docker front is older than 0.5, and would overwrite what containers have written; upgrade it";
@@ -123,7 +154,13 @@ impl PlannedUpdate {
         let Self { update, mut now, plan } = self;
         // A refusal must not stop the start, because a node executor without root can never delete.
         if let Err(error) = delete(front, &update.url, plan.delete.iter().rev().collect()).await {
-            notes.push(update.keeps_deleted(&error.downcast::<Refusal>()?.1));
+            let why = error.downcast::<Refusal>()?.1;
+            if let Some(name) = plan.send.iter().find(|name| plan.delete.contains(*name)) {
+                return Err(
+                    Refusal(StatusCode::CONFLICT, cannot_replace(&files::path_of(&update.root, name), &why)).into()
+                );
+            }
+            notes.push(update.keeps_deleted(&why));
             // The next start tries again.
             let earlier = |name: &String| Some((name.clone(), *update.before.as_ref()?.files.get(name)?));
             now.extend(plan.delete.iter().filter_map(earlier));
@@ -150,12 +187,47 @@ async fn delete(front: &mut Front, url: &str, paths: Vec<&String>) -> Result<()>
     Ok(())
 }
 
-fn conflict(root: &Path, names: &[String]) -> String {
+fn some_paths(root: &Path, names: &[String]) -> String {
     let first = names.iter().take(NAMED_MAX).map(|name| files::path_of(root, name).display().to_string());
     let more = (names.len() > NAMED_MAX).then(|| format!("{} more", names.len() - NAMED_MAX));
+    first.chain(more).collect::<Vec<_>>().join(", ")
+}
+
+fn cannot_replace(path: &Path, why: &str) -> String {
     format!(
-        "nothing was sent, because a container has changed its copy of {}. To keep the container's data, move yours away \
-         or list it in .profferignore. To replace it, use `docker cp`",
-        first.chain(more).collect::<Vec<_>>().join(", ")
+        "{} has changed between a file and a folder, and the old one cannot be deleted in the copy: {why}. Delete it \
+         from inside a container, or remove the copy's volume",
+        path.display()
     )
+}
+
+/// Names the unchanged files that the copy no longer has. They are not sent again, because they may be a database's.
+fn missing_note(root: &Path, before: &Listing, now: &Listing, states: &States) -> Option<String> {
+    let unchanged = now.iter().filter(|(name, own)| !own.is_directory() && before.get(*name) == Some(own));
+    let names: Vec<String> =
+        unchanged.map(|(name, _)| name).filter(|name| !states.contains_key(*name)).cloned().collect();
+    (!names.is_empty()).then(|| {
+        let paths = some_paths(root, &names);
+        format!("a container or another machine has deleted the copy of {paths}; `touch` a file to send it again")
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{files::LocalState, *};
+
+    #[test]
+    fn files_that_others_have_deleted_in_the_copy_are_named() {
+        let listing = |names: &[&str]| -> Listing {
+            names
+                .iter()
+                .map(|name| ((*name).to_owned(), LocalState { size: 1, modified_ns: 1, mode: 0o100_644 }))
+                .collect()
+        };
+        let kept = FileState { is_directory: false, size: 1, seconds: 0, nanoseconds: 1 };
+        let (now, states) = (listing(&["deleted", "kept", "new"]), [("kept".to_owned(), kept)].into());
+        let note = |before| missing_note(Path::new("/shop"), &listing(before), &now, &states);
+        assert!(note(&["deleted", "kept"]).unwrap().contains("the copy of /shop/deleted;"));
+        assert_eq!(note(&["kept"]), None);
+    }
 }

@@ -128,6 +128,10 @@ conflicts() {
     docker cp app:/single single
     docker restart app
 
+    # The remedy for a single file also holds for a new container.
+    mv single moved
+    prints inner docker run --rm -v "$PWD/single:/single" "$IMAGE" cat /single
+
     # Only a copy that no container could write to is pruned.
     docker run --rm -v "$PWD:/work:ro" "$IMAGE" true
     docker rm -f app
