@@ -28,7 +28,7 @@ def agents_of(client):
     return sorted(client.run(lambda: __import__("os").environ["PROFFER_HOSTNAME"]).values())
 
 
-def test_a_developer_joins_tables_over_tls_on_two_agents(secured_cluster, tmp_path):
+def test_a_developer_joins_tables_over_tls_on_two_agents(secured_cluster, tmp_path, caplog):
     token = secured_cluster.run("user", "add", "analyst", "--may", "developer", "--quiet").strip()
     settings = {"master": secured_cluster.master, "token": token, "project": write_files(tmp_path, {"rate": "19"})}
     with proffer.dask.Cluster(2, cpus=4.5, **SMALL, **settings) as cluster, cluster.get_client() as client:
@@ -37,6 +37,9 @@ def test_a_developer_joins_tables_over_tls_on_two_agents(secured_cluster, tmp_pa
         table = dask.dataframe.from_pandas(pandas.DataFrame({"key": range(4000), "value": 1}), npartitions=8)
         assert len(table.merge(table.rename(columns={"value": "other"}), on="key").compute()) == 4000
         assert client.submit(lambda: __import__("pathlib").Path("rate").read_text()).result() == "19"
+        assert f"workers get copies of {settings['project']}" in caplog.text
+        write_files(tmp_path, {"rate": "20"})
+        until("the edit is named", lambda: "but this has changed: rate" in caplog.text)
 
         stranger = ssl.create_default_context()
         stranger.check_hostname, stranger.verify_mode = False, ssl.CERT_NONE

@@ -26,6 +26,7 @@ from proffer.dask.framework import Framework, log
 from proffer.dask.tasks import Tasks
 from proffer.errors import ProfferError
 from proffer.pool.errors import PoolError
+from proffer.pool.project_copies import ProjectCopies
 from proffer.pool.role import own_roles
 from proffer.pool.settings import optional_text, whole_number
 from proffer.project import Project
@@ -38,6 +39,12 @@ REVIEW_SECONDS = 0.5
 EXPLAIN_SECONDS = 2.0
 WARN_SECONDS = 20.0
 TEARDOWN_TIMEOUT = 10
+
+# Unlike a pool, this program sees neither the calls nor the workers, so it cannot tell whether they are affected.
+_COPIES = (
+    "workers get copies of %s. Absolute paths into that folder do not lead to them, and files that tasks write there "
+    "never arrive here"
+)
 
 
 class Cluster(DaskCluster):  # type: ignore[misc]
@@ -85,6 +92,9 @@ class Cluster(DaskCluster):  # type: ignore[misc]
         self._first_workers = whole_number("workers", workers, 0)
         same_dask = [f"{one.__name__}=={one.__version__}" for one in (dask, distributed)]
         own = Project(project, requirements, env=text_map("env", env), further=same_dask)
+        self._copies = own.root and ProjectCopies(own.root, own.entries, log.warning, "the Dask cluster")
+        if own.root:
+            log.warning(_COPIES, own.root)
         self._cluster = connection.Cluster(master, token, ca)
         leader = self._cluster.leader()
         is_secured = leader.target.roots is not None
@@ -278,6 +288,8 @@ class Cluster(DaskCluster):  # type: ignore[misc]
         while not self._framework.has_ended:
             await asyncio.sleep(EXPLAIN_SECONDS)
             self._framework.check_scheduler()
+            if self._copies:
+                await asyncio.to_thread(self._copies.check_edits)
             with contextlib.suppress(ProfferError):
                 await self._framework.explain()
 

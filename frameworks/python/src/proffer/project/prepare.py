@@ -177,8 +177,15 @@ def install(
     for command in installer(os.path.join(path, "bin", "python"), arguments):
         if code := subprocess.call(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=variables, cwd=path):
             log.write("The installer was killed. It may need more memory\n" if code < 0 else "")
+            if index and requirements["is_resolved"] and command[1] == "-m" and has_failed_to_build(log.name):
+                log.write("pip seeks build tools only in the package's index. Install uv here, or publish a wheel\n")
             return False
     return True
+
+
+def has_failed_to_build(log: str) -> bool:
+    with open(log, errors="replace") as file:
+        return "build dependencies" in file.read()
 
 
 def installer(python: str, arguments: "list[str]") -> "list[list[str]]":
