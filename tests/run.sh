@@ -56,12 +56,6 @@ build() {
     export PROFFER_TEST_BINARY=$scratch/proffer
 }
 
-# A build for one whole run is faster and half as large without the data for incremental builds.
-build_all() {
-    export CARGO_INCREMENTAL=${CARGO_INCREMENTAL:-0}
-    build
-}
-
 install_nextest() {
     command -v cargo-nextest >/dev/null && return
     say "cargo-nextest is missing. Building it once, into $target/tools"
@@ -100,7 +94,7 @@ download() {
 prepare() {
     step installation tests/install.sh
     install_nextest
-    build_all
+    build
     step downloads "$1"
 }
 
@@ -153,7 +147,7 @@ doc_tests() {
 
 run_basic() {
     unset PROFFER_TEST_REQUIRE_ALL
-    build_all
+    build
     PROFFER_TEST_BASIC=1 rust_tests basic
     step "doc tests" doc_tests
     step "proffer demo" "$PROFFER_TEST_BINARY" demo

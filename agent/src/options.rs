@@ -185,7 +185,7 @@ pub struct Options {
     #[arg(long, hide = true, value_delimiter = ' ')]
     pub executor_program: Vec<String>,
     /// The rules that it breaks on purpose.
-    #[cfg(feature = "sabotage")]
+    #[cfg(debug_assertions)]
     #[arg(long, hide = true, value_delimiter = ',')]
     pub sabotage: Vec<agent_core::Switch>,
 }

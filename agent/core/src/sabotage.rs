@@ -1,5 +1,5 @@
-//! Rules that the simulator breaks on purpose, to see that it finds out. Without the feature `sabotage` none of this
-//! is compiled in: [`Sabotage::breaks`] is then a constant.
+//! Rules that an agent breaks on purpose, to show that the tests notice it. Only debug builds can do so: in a release
+//! build, [`Sabotage::breaks`] is a constant.
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Switch {
@@ -48,25 +48,25 @@ impl std::str::FromStr for Switch {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Sabotage {
-    #[cfg(feature = "sabotage")]
+    #[cfg(debug_assertions)]
     broken: std::collections::BTreeSet<Switch>,
 }
 
 impl Sabotage {
-    #[cfg(feature = "sabotage")]
+    #[cfg(debug_assertions)]
     #[must_use]
     pub fn new(switches: impl IntoIterator<Item = Switch>) -> Self {
         Self { broken: switches.into_iter().collect() }
     }
 
-    #[cfg(feature = "sabotage")]
+    #[cfg(debug_assertions)]
     #[must_use]
     pub fn breaks(&self, switch: Switch) -> bool {
         self.broken.contains(&switch)
     }
 
     /// Whether this rule is broken: it is not.
-    #[cfg(not(feature = "sabotage"))]
+    #[cfg(not(debug_assertions))]
     #[must_use]
     #[inline]
     pub const fn breaks(&self, _: Switch) -> bool {

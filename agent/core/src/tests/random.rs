@@ -115,7 +115,7 @@ proptest! {
 }
 
 /// The random walk above is worth something only if it finds rules that are broken.
-#[cfg(feature = "sabotage")]
+#[cfg(debug_assertions)]
 #[test]
 fn broken_rules_are_found() {
     use crate::{Sabotage, Switch};

@@ -8,6 +8,7 @@ mod metrics;
 mod openapi;
 mod paths;
 mod program;
+mod readme;
 mod sdk;
 mod shell;
 mod variables;
