@@ -45,6 +45,7 @@ enum Action {
         json: bool,
     },
     /// Remove a control machine that will not return, and print the command for its replacement. Run it on another one.
+    #[command(visible_alias = "rm")]
     Remove {
         /// Its address, as `proffer control list` shows it.
         address: IpAddr,

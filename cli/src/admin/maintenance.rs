@@ -34,6 +34,7 @@ enum Action {
     #[command(name = "list", alias = "show")]
     Show(Show),
     /// Cancel scheduled maintenance, or end it early.
+    #[command(aliases = ["rm", "remove"])]
     Cancel(Cancel),
 }
 

@@ -25,6 +25,7 @@ pub(crate) enum Action {
         json: bool,
     },
     /// Remove servers that will not return, so that `proffer status` no longer reports them as down.
+    #[command(visible_alias = "rm")]
     Remove {
         /// Addresses, as `proffer server list` shows them.
         #[arg(value_name = "ADDRESS", required = true)]

@@ -256,6 +256,21 @@ mod tests {
     }
 
     #[test]
+    fn rm_and_remove_both_work_on_every_noun() {
+        let calls = calls(&command(), &[]);
+        let nouns = |verb: &str| -> Vec<_> {
+            calls
+                .iter()
+                .filter_map(|call| call.split_last())
+                .filter(|(last, _)| *last == verb)
+                .map(|(_, noun)| noun)
+                .collect()
+        };
+        assert_eq!(nouns("rm"), nouns("remove"));
+        assert!(nouns("rm").len() > 10, "{:?}", nouns("rm"));
+    }
+
+    #[test]
     fn help_and_errors_are_those_of_the_whole_command_line() {
         let whole = command();
         for call in calls(&whole, &["proffer"]) {

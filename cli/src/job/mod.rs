@@ -40,7 +40,8 @@ enum Action {
     /// Wait until a job has ended, and exit with its exit code.
     Wait(Lazy<wait::Options>),
     /// Cancel jobs or parts of them.
-    Cancel(Lazy<change::Targets>),
+    #[command(aliases = ["rm", "remove"])]
+    Cancel(change::Targets),
     /// Hold jobs: start no more of their tasks.
     Hold(Lazy<change::Targets>),
     /// Release held jobs.
@@ -71,7 +72,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         Action::Show(Lazy(options)) => show::run(options).await,
         Action::Logs(Lazy(options)) => logs::run(options).await,
         Action::Wait(Lazy(options)) => wait::run(options).await,
-        Action::Cancel(Lazy(targets)) => change::cancel(targets).await,
+        Action::Cancel(targets) => change::cancel(targets).await,
         Action::Hold(Lazy(targets)) => change::hold(targets).await,
         Action::Release(Lazy(targets)) => change::release(targets).await,
         Action::Requeue(Lazy(targets)) => change::requeue(targets).await,

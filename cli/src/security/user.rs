@@ -55,6 +55,7 @@ pub(crate) enum Action {
     },
     /// Remove a user and their tokens, and list the work that they leave. Nothing new starts for them. Run it again to
     /// remove that work, or to hand it over.
+    #[command(visible_alias = "rm")]
     Remove(removal::Options),
     /// List the users.
     List {

@@ -39,6 +39,7 @@ enum Action {
     /// Scale all apps of a group by a factor.
     Scale(Scale),
     /// Remove a group with everything in it.
+    #[command(visible_alias = "remove")]
     Rm(Named),
     /// List a group's versions and their changes.
     Versions(versions::Options),

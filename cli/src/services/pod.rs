@@ -32,6 +32,7 @@ enum Action {
     /// Undo the last release, and keep the number of instances.
     Rollback(versions::Rollback),
     /// Remove a pod and stop its instances.
+    #[command(visible_alias = "remove")]
     Rm(Named),
 }
 

@@ -34,7 +34,7 @@ pub(crate) enum Action {
     },
     /// Withdraw a token or a single machine. Withdrawing a token revokes the certificates of all machines that joined
     /// with it, unless you add --keep-machines.
-    #[command(alias = "revoke")]
+    #[command(aliases = ["revoke", "rm", "remove"])]
     Withdraw(withdraw::Options),
 }
 

@@ -44,6 +44,7 @@ enum Action {
     /// Replace all instances without downtime.
     Restart(Named),
     /// Remove apps and stop their instances.
+    #[command(visible_alias = "remove")]
     Rm(Several),
     /// List an app's versions and their changes.
     Versions(versions::Options),

@@ -107,6 +107,7 @@ enum Action {
         to: Option<u32>,
     },
     /// Remove a path with all its versions, unless an app, a pod, a job or a schedule uses it.
+    #[command(visible_alias = "remove")]
     Rm {
         #[command(flatten)]
         marathon: MarathonOption,
