@@ -5,11 +5,11 @@ use crate::output::{Listed, resources};
 use anyhow::Result;
 use proffer_framework::operator::v1;
 use serde_json::{Value, json};
-use std::process::ExitCode;
+use std::{process::ExitCode, time::Duration};
 
 impl Listed for v1::RoleRecord {
     const COLUMNS: &'static [&'static str] =
-        &["role", "#weight", "guarantee", "limit", "allocated", "#share", "#frameworks"];
+        &["role", "#weight", "guarantee", "limit", "allocated", "#share", "#frameworks", "reclaimable"];
 
     fn cells(&self) -> Vec<String> {
         vec![
@@ -20,6 +20,7 @@ impl Listed for v1::RoleRecord {
             resources(&self.allocated),
             format!("{:.1}%", self.share_milli as f64 / 10.0),
             self.frameworks.len().to_string(),
+            self.reclaimable_ms.map_or_else(|| "-".to_owned(), notice),
         ]
     }
 
@@ -31,6 +32,11 @@ impl Listed for v1::RoleRecord {
             "frameworks": self.frameworks, "reclaimable_ms": self.reclaimable_ms,
         })
     }
+}
+
+/// The time as `role set --reclaimable` takes it.
+fn notice(ms: u64) -> String {
+    humantime::format_duration(Duration::from_millis(ms)).to_string()
 }
 
 pub(crate) async fn run(options: ListOptions) -> Result<ExitCode> {
