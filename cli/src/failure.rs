@@ -1,7 +1,7 @@
 //! How commands fail: one line on standard error, and the exit code.
 
 use crate::{job, services::refusal::Refusal};
-use proffer_client::exit::Usage;
+use proffer_client::exit::{Usage, chain};
 use proffer_framework::{
     Error,
     operator::{OperatorError, OperatorError::Refused},
@@ -45,7 +45,7 @@ pub(crate) fn report(error: &anyhow::Error, only_prints: bool) -> ExitCode {
         return ExitCode::from(if only_prints { 0 } else { BROKEN_PIPE });
     }
     // A refusal that concerns no single field begins with an empty one.
-    let message = proffer_client::passwords::hide(&one_line(format!("{error:#}").trim_start_matches(": ")));
+    let message = proffer_client::passwords::hide(&one_line(chain(error.as_ref()).trim_start_matches(": ")));
     eprintln!("proffer: {}", proffer_client::printable::line(&message, MESSAGE_CHARACTERS_MAX));
     ExitCode::from(code(error))
 }

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use futures::StreamExt;
 use std::{
     collections::BTreeSet,
-    env, fs,
+    env, fs, io,
     path::{Path, PathBuf},
     process::{Command, Stdio},
     time::Duration,
@@ -36,7 +36,7 @@ impl Image {
     pub(super) async fn prepare() -> Self {
         match make().await {
             Ok(image) => image,
-            Err(error) => Self::Missing(format!("{error:#}")),
+            Err(error) => Self::Missing(explain(&error)),
         }
     }
 
@@ -48,6 +48,14 @@ impl Image {
             say(&format!("the image {name} could not be removed: {error}"));
         }
     }
+}
+
+fn explain(error: &anyhow::Error) -> String {
+    let is_denied = |cause: &io::Error| cause.kind() == io::ErrorKind::PermissionDenied;
+    if error.is::<bollard::errors::Error>() && error.root_cause().downcast_ref().is_some_and(is_denied) {
+        return "you may not open the engine's socket, which usually belongs to the group docker".to_owned();
+    }
+    proffer_client::exit::chain(error.as_ref())
 }
 
 async fn make() -> Result<Image> {

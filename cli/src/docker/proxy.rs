@@ -132,5 +132,5 @@ impl hyper::body::Body for Reported {
 
 fn failure(error: &anyhow::Error) -> Response<Body> {
     let status = error.downcast_ref().map_or(StatusCode::SERVICE_UNAVAILABLE, |Refusal(status, _)| *status);
-    (status, Json(serde_json::json!({"message": format!("{error:#}")}))).into_response()
+    (status, Json(serde_json::json!({"message": proffer_client::exit::chain(error.as_ref())}))).into_response()
 }

@@ -12,6 +12,10 @@ pub const USAGE: u8 = 2;
 /// It has ended for good by an operator's word: started again as it is, it would only end again.
 pub const FINAL: u8 = 3;
 
+/// How the errors of bollard, hyper and tonic begin that say nothing themselves.
+const LAYERS: [&str; 4] =
+    ["Error in the hyper legacy client", "client error (", "tcp connect error", "transport error"];
+
 /// An error after which a command exits with [`USAGE`].
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
@@ -38,9 +42,38 @@ pub fn ended(error: &dyn std::error::Error) -> ExitCode {
     ExitCode::from(FINAL)
 }
 
-/// An error and what caused it, in one line.
+/// An error and what caused it, in one line. It leaves out repetitions, and the layers of libraries that only pass on a
+/// cause.
 #[must_use]
 pub fn chain(error: &dyn std::error::Error) -> String {
-    let causes = std::iter::successors(error.source(), |cause| cause.source());
-    causes.fold(error.to_string(), |text, cause| format!("{text}: {cause}"))
+    let mut parts: Vec<String> = Vec::new();
+    for cause in std::iter::successors(Some(error), |cause| cause.source()) {
+        let text = cause.to_string();
+        let is_layer = cause.source().is_some() && LAYERS.iter().any(|layer| text.starts_with(layer));
+        if !is_layer && !parts.last().is_some_and(|last| last.ends_with(&format!(": {text}")) || *last == text) {
+            parts.push(text);
+        }
+    }
+    parts.join(": ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[derive(Debug, thiserror::Error)]
+    #[error("{0}")]
+    struct Layer(&'static str, #[source] Option<Box<Self>>);
+
+    fn chain_of(texts: &[&'static str]) -> String {
+        chain(&texts.iter().rev().fold(None, |cause, text| Some(Box::new(Layer(text, cause)))).unwrap())
+    }
+
+    #[test]
+    fn a_message_has_the_cause_without_the_layers_of_libraries() {
+        let hyper = ["Error in the hyper legacy client: client error (Connect)", "client error (Connect)"];
+        assert_eq!(chain_of(&["no engine answers", hyper[0], hyper[1], "denied"]), "no engine answers: denied");
+        assert_eq!(chain_of(&["cannot read: no file", "no file", "no file"]), "cannot read: no file");
+        assert_eq!(chain_of(&["cannot ask", "transport error"]), "cannot ask: transport error");
+    }
 }
