@@ -28,7 +28,7 @@ packaging/manuals.sh "$prefix/bin/proffer" "$prefix/share"
 
 cp "$prefix/bin/proffer" "$dist/$name"
 cat LICENSE "$prefix/share/doc/proffer/third-party-licenses.txt" >"$dist/proffer-$version-licenses.txt"
-tar -I "gzip -${PROFFER_COMPRESSION:-6}" -cf "$dist/$name.tar.gz" --sort=name --owner=0 --group=0 --numeric-owner -C "$work" "$name"
+packaging/archive.sh "$prefix" "$dist/$name.tar.gz"
 packaging/debian/build.sh "$prefix" "$version" "$dist/proffer_${version}_amd64.deb"
 if docker version >/dev/null 2>&1; then
     packaging/image/build.sh "$prefix" "$version" "$dist/proffer-$version-image.tar.gz"

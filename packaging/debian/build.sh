@@ -27,11 +27,7 @@ install -D -m 644 -t "$root/etc/proffer" "$here"/../config/*.toml
 chmod 600 "$root/etc/proffer/agent.toml"
 install -d "$root/var/lib/proffer"
 
-units=$root/lib/systemd/system
-install -D -m 644 -t "$units" "$here"/../systemd/*.service
-for unit in "$units"/*.service; do
-    [ "$unit" = "$units/proffer-agent.service" ] || install -D -m 644 -t "$unit.d" "$here/../systemd/10-hardening.conf"
-done
+"$here/../units.sh" /usr/bin "$root/lib/systemd/system"
 
 size=$(du -sk "$root" | cut -f 1)
 install -D -m 755 -t "$root/DEBIAN" "$here"/{postinst,prerm,postrm}

@@ -12,6 +12,7 @@ check "every file has a checksum" diff <(printf '%s\n' proffer*) <(cut -d ' ' -f
 tar -xzf proffer-*-linux.tar.gz --strip-components 1 -C "$work"
 check "the tarball's binary runs" prints "^proffer $(dpkg-deb --field ./*.deb Version)$" "$work/bin/proffer" --version
 check "the tarball has completions" test -s "$work/share/bash-completion/completions/proffer"
+check "the tarball's units run its binary" grep '^ExecStart=/usr/local/bin/proffer ' "$work/lib/systemd/system/proffer-control.service"
 
 root=$work/package
 dpkg-deb --raw-extract ./*.deb "$root"

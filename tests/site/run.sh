@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Starts a cluster on separate machines, and opens a shell beside it. Everything ends with that shell. Needs root.
 #
-#   tests/site/run.sh PROFFER [COMMAND...]   PROFFER is a binary or a .deb. A command replaces the shell
+#   tests/site/run.sh PROFFER [COMMAND...]   PROFFER is a binary, a .deb or a .tar.gz. A command replaces the shell
 #
 # CONTROLS and AGENTS set the numbers of control machines and agents. Default: 1 and 2.
 set -euo pipefail

@@ -55,13 +55,22 @@ build_package() {
     rm -r "$prefix"
 }
 
-# dpkg installs the package once, into a layer below every machine's disk.
+# The package or the archive is installed once, into a layer below every machine's disk.
 install_package() {
-    local package=$SITE/installed/proffer.deb
-    if [[ $1 = *.deb ]]; then cp "$1" "$package"; else build_package "$1" "$package"; fi
+    local package=$SITE/installed/package install='dpkg --install /package'
+    case $1 in
+    *.deb) cp "$1" "$package" ;;
+    *.tar.gz)
+        cp "$1" "$package"
+        install='tar -xzf /package --strip-components 1 --no-overwrite-dir -C /usr/local && systemd-sysusers proffer.conf'
+        # systemd-tmpfiles needs /proc.
+        install+=' && mount -t proc proc /proc && systemd-tmpfiles --create proffer.conf'
+        ;;
+    *) build_package "$1" "$package" ;;
+    esac
     mkdir "$SITE"/{root,work}
     # With `volatile`, the unmount does not wait for all writes of the real machine.
     unshare --mount --wd "$SITE" sh -ec 'mount -t overlay overlay -o volatile,lowerdir=image/system,upperdir=installed,workdir=work root
-        env -i PATH=/usr/sbin:/usr/bin chroot root dpkg --install /proffer.deb' >/dev/null
+        env -i PATH=/usr/sbin:/usr/bin chroot root sh -c "$1"' sh "$install" >/dev/null
     rm -r "$package" "${SITE:?}"/{root,work}
 }

@@ -24,7 +24,7 @@ impl Unit {
         let name = unit_name(role);
         let config = installed_config_file(&name).await.ok_or_else(|| {
             usage(format!(
-                "systemd does not run here, or has no {name}; install Proffer's package, or run `{foreground}` in the \
+                "systemd does not run here, or has no {name}; install Proffer's package or archive, or run `{foreground}` in the \
                  foreground, with the same flags"
             ))
         })?;
