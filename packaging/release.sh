@@ -1,0 +1,72 @@
+#!/usr/bin/env bash
+# Runs every check of a release, and builds its files into target/packages. It needs root on Debian 12 for x86-64.
+#
+#   packaging/release.sh            all steps, which take many hours
+#   packaging/release.sh STEP...    only these, for example those that have failed
+#   packaging/release.sh --list     the steps in their order
+#
+# Each step writes its output to target/release-checks/STEP.log. The run continues after a failure.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+steps=(lint tests packages mixed_versions docker_engines soak operations long_run systemd slurm crates cargo_install fresh_debian)
+target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
+logs=$target/release-checks
+commit=$(git rev-parse HEAD)
+export PROFFER_TEST_REQUIRE_ALL=1
+
+say() {
+    echo "packaging/release.sh: $1" >&2
+}
+
+# The checks after `packages` run the binary that users get.
+packaged() {
+    [ "$(cat "$logs/packaged-commit")" = "$commit" ] || { say "the packages are not of this commit; add the step packages" && return 1; }
+    realpath -e target/packages/proffer-*-x86_64-linux
+}
+
+# suite FILTER [CARGO'S ARGUMENTS]
+suite() {
+    local binary
+    binary=$(packaged)
+    PROFFER_TEST_BINARY=$binary cargo test --locked --workspace "${@:2}" --test suites "$1" -- --nocapture
+}
+
+step_lint() { tests/install.sh && tests/lint.sh; }
+step_tests() { tests/run.sh && tests/run.sh --all; }
+step_packages() { packaging/build.sh && echo "$commit" >"$logs/packaged-commit" && tests/packaging/run.sh; }
+step_mixed_versions() { suite faults::versions --features e2e/past-releases; }
+step_docker_engines() { PROFFER_TEST_DOCKER_ENGINES=containerd,classic tests/run.sh --all docker::images; }
+step_soak() { cargo run --locked --release -p sim -- soak --minutes 10; }
+step_operations() { PROFFER_OPERATIONS_MINUTES=30 suite operations::services; }
+step_long_run() { PROFFER_OPERATIONS_MINUTES=90 suite long_run; }
+step_systemd() { binary=$(packaged) && tests/systemd/run.sh "$binary"; }
+step_slurm() { binary=$(packaged) && tests/slurm/run.sh "$binary"; }
+step_crates() { tests/packaging/crates.sh; }
+step_cargo_install() { tests/packaging/cargo-install.sh; }
+step_fresh_debian() { tests/fresh-debian.sh user && tests/fresh-debian.sh packages; }
+
+case ${1:-} in
+-h | --help) exec sed -n '2,/^set /s/^# \?//p' packaging/release.sh ;;
+--list) exec printf '%s\n' "${steps[@]}" ;;
+esac
+for step; do
+    declare -F "step_$step" >/dev/null || { say "unknown step $step; see packaging/release.sh --list" && exit 2; }
+done
+[ -z "$(git status --porcelain)" ] || { say "the checkout has changes, so others could not check the result; commit them" && exit 2; }
+[ $# -gt 0 ] || set -- "${steps[@]}"
+
+mkdir -p "$logs"
+failed=()
+for step; do
+    start=$SECONDS
+    # In a condition, a shell would go on after a failed command of the step.
+    set +e
+    (set -e; "step_$step") >"$logs/$step.log" 2>&1
+    status=$?
+    set -e
+    [ $status = 0 ] || failed+=("$step")
+    say "$step ended with $status after $((SECONDS - start)) s"
+done
+[ ${#failed[@]} = 0 ] || { say "FAILED: ${failed[*]}. The logs are in $logs" && exit 1; }
+say "commit $commit has passed: $*"
