@@ -285,6 +285,14 @@ impl Spec {
         self.slurm.is_some() || (self.starts() == Starts::First && self.tasks() > 1)
     }
 
+    /// Whether its HOME is the sandbox when it runs on several agents. On the other agents, Open MPI starts the ranks in
+    /// HOME, because these lack the first agent's sandbox.
+    #[must_use]
+    pub fn has_sandbox_as_home(&self) -> bool {
+        let is_in_sandbox = self.slurm.is_none() && self.docker.is_none() && self.directory.is_none();
+        is_in_sandbox && self.has_launcher() && !self.environment.contains_key("HOME")
+    }
+
     /// A text of [`Slurm::labels`].
     #[must_use]
     pub fn label(&self, name: &str) -> Option<&str> {

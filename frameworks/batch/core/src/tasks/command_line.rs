@@ -101,6 +101,9 @@ pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> (Command, Option<JobS
     if let Some(directory) = &spec.directory {
         let _ = writeln!(line, "cd {} || exit {NO_DIRECTORY}", quoted(directory));
     }
+    if spec.has_sandbox_as_home() && attempt.placements.iter().any(|placement| placement.node > 0) {
+        line.push_str("export HOME=\"$PROFFER_SANDBOX\"\n");
+    }
     if serves {
         // It is asked to start processes, whose output goes to whoever asks.
         line.push_str("exec \"$PROFFER_PROGRAM\" step-server");
