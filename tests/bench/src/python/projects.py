@@ -7,9 +7,12 @@ import getpass
 import json
 import re
 import sys
+import tempfile
 import time
 from pathlib import Path
 from typing import Any
+
+PACKAGE_TESTS = Path(__file__).resolve().parents[4] / "frameworks/python/tests"
 
 WORKERS = 2
 
@@ -28,9 +31,15 @@ def pool_start(**settings: Any) -> float:
 
 
 def second_pool() -> dict[str, float]:
-    # Each pool resolves the requirements again, so they must name a package.
-    pool_start(requirements=["toolz"])
-    return {"plain_pool": pool_start(), "second_pool": pool_start(requirements=["toolz"])}
+    """Each pool resolves its requirements again. The benchmark's network has only loopback, so it serves the index."""
+    sys.path.append(str(PACKAGE_TESTS))
+    from wheels import serve, write_wheel
+
+    with tempfile.TemporaryDirectory() as indexes, serve(indexes) as address:
+        write_wheel(Path(indexes, "public", "prices"), "prices", "1.0")
+        requirements = [f"--index-url http://{address}/public", "prices"]
+        pool_start(requirements=requirements)
+        return {"plain_pool": pool_start(), "second_pool": pool_start(requirements=requirements)}
 
 
 def part(number: int, prefix: str) -> Any:
