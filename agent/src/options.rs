@@ -185,7 +185,7 @@ pub struct Options {
     #[arg(long, hide = true, value_delimiter = ' ')]
     pub executor_program: Vec<String>,
     /// The rules that it breaks on purpose.
-    #[cfg(debug_assertions)]
+    #[cfg(any(debug_assertions, feature = "sabotage"))]
     #[arg(long, hide = true, value_delimiter = ',')]
     pub sabotage: Vec<agent_core::Switch>,
 }

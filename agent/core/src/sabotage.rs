@@ -1,5 +1,5 @@
-//! Rules that an agent breaks on purpose, to show that the tests notice it. Only debug builds can do so: in a release
-//! build, [`Sabotage::breaks`] is a constant.
+//! Rules that an agent breaks on purpose, to show that the tests notice it. In a release build without the feature
+//! `sabotage`, [`Sabotage::breaks`] is a constant.
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Switch {
@@ -48,25 +48,25 @@ impl std::str::FromStr for Switch {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Sabotage {
-    #[cfg(debug_assertions)]
+    #[cfg(any(debug_assertions, feature = "sabotage"))]
     broken: std::collections::BTreeSet<Switch>,
 }
 
 impl Sabotage {
-    #[cfg(debug_assertions)]
+    #[cfg(any(debug_assertions, feature = "sabotage"))]
     #[must_use]
     pub fn new(switches: impl IntoIterator<Item = Switch>) -> Self {
         Self { broken: switches.into_iter().collect() }
     }
 
-    #[cfg(debug_assertions)]
+    #[cfg(any(debug_assertions, feature = "sabotage"))]
     #[must_use]
     pub fn breaks(&self, switch: Switch) -> bool {
         self.broken.contains(&switch)
     }
 
     /// Whether this rule is broken: it is not.
-    #[cfg(not(debug_assertions))]
+    #[cfg(not(any(debug_assertions, feature = "sabotage")))]
     #[must_use]
     #[inline]
     pub const fn breaks(&self, _: Switch) -> bool {

@@ -115,7 +115,7 @@ proptest! {
 }
 
 /// The random walk above is worth something only if it finds rules that are broken.
-#[cfg(debug_assertions)]
+#[cfg(any(debug_assertions, feature = "sabotage"))]
 #[test]
 fn broken_rules_are_found() {
     use crate::{Sabotage, Switch};
