@@ -112,6 +112,8 @@ fn unzip(archive: &Path, sandbox: &mut Sandbox) -> io::Result<()> {
         let path = PathBuf::from(entry.name().map_err(io::Error::other)?.as_ref());
         let mut attributes = Attributes::default();
         let member = if entry.is_dir() {
+            // Some programs give directories the mode of a file, which would lock the task out.
+            attributes.mode = entry.unix_mode().filter(|mode| mode & 0o100 != 0).map(|mode| mode & PERMISSIONS);
             Member::Directory
         } else if entry.is_symlink() {
             Member::Symlink(io::read_to_string(entry.by_ref().take(LINK_BYTES_MAX))?.into())

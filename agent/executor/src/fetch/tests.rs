@@ -109,7 +109,8 @@ fn zip(entries: &[Entry<'_>]) -> Vec<u8> {
                 zip.write_all(bytes).unwrap();
             }
             Symlink(name, link) => zip.add_symlink(*name, *link, options).unwrap(),
-            Directory(..) | Hardlink(..) | Device(_) => panic!("no such entry in these tests"),
+            Directory(name, mode) => zip.add_directory(*name, options.unix_permissions(*mode)).unwrap(),
+            Hardlink(..) | Device(_) => panic!("no such entry in these tests"),
         }
     }
     zip.finish().unwrap().into_inner()
@@ -246,6 +247,14 @@ async fn a_directory_gets_its_mode_also_if_another_file_was_fetched_into_it() {
     get(Uri { output_file: Some("data/seed".to_owned()), ..uri(file(&place, "seed", b"1")) }, &place).await.unwrap();
     get(uri(file(&place, "data.tar", &tar(&[Directory("data/", 0o770)]))), &place).await.unwrap();
     assert_eq!(mode(&place, "data"), 0o770);
+}
+
+#[tokio::test]
+async fn the_directories_of_a_zip_archive_keep_modes_that_let_their_owner_in() {
+    let place = tempfile::tempdir().unwrap();
+    let archive = zip(&[Directory("shared", 0o770), Directory("locked", 0o644)]);
+    get(uri(file(&place, "modes.zip", &archive)), &place).await.unwrap();
+    assert_eq!((mode(&place, "shared"), mode(&place, "locked") & 0o700), (0o770, 0o700));
 }
 
 #[tokio::test]

@@ -16,7 +16,7 @@ use std::{
 };
 
 /// Directories inside each other. Each needs a descriptor.
-pub(crate) const DEPTH_MAX: usize = 256;
+const DEPTH_MAX: usize = 256;
 
 /// The bits of a mode without setuid and setgid, which would give an archive's author the rights of another user.
 pub(crate) const PERMISSIONS: u32 = 0o1777;
