@@ -1,6 +1,7 @@
 """A client for the batch framework's jobs."""
 
 import builtins
+import logging
 import secrets
 import time
 from collections.abc import Sequence
@@ -14,6 +15,8 @@ from proffer.operator import Operator
 from proffer.resources import mebibytes
 
 Job = dict[str, Any]
+
+_log = logging.getLogger("proffer.jobs")
 
 # The framework holds a request for a job's progress for this long.
 _PROGRESS_TIME = 20.0
@@ -47,6 +50,8 @@ class Jobs:
                 # A framework of 0.4 has no logins.
                 if "unknown field `login`" not in str(error):
                     raise
+                if "gid" in fields:
+                    _log.warning("the batch framework is older than 0.5, so the job does not get your group")
         return int(self._api.request("POST", "/v1/jobs", query, spec)["id"])
 
     def get(self, job: int) -> Job:

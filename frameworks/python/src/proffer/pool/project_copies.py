@@ -21,10 +21,10 @@ _SEARCHED_BYTES_MAX = 1 << 20
 
 class ProjectCopies:
     def __init__(
-        self, root: Path, entries: Iterable[folder.Entry], say: Callable[[str], None], owner: str = "the pool"
+        self, root: Path, entries: Iterable[folder.Entry], say: Callable[[str], None], subject: str = "the pool"
     ) -> None:
-        """Any thread may call `say`. `owner` has started the workers."""
-        self._owner = owner
+        """Any thread may call `say`. `subject` names the pool or cluster in messages."""
+        self._subject = subject
         self._root = root
         self._entries = {entry.name: entry for entry in entries}
         self._root_modified_ns = root.stat().st_mtime_ns
@@ -49,7 +49,7 @@ class ProjectCopies:
             self._has_named_new_file |= not set(added).isdisjoint(changed)
         if changed:
             names = folder.summarize_names(changed)
-            self._say(f"workers have the project as it was when {self._owner} started, but this has changed: {names}")
+            self._say(f"workers have the project as it was when {self._subject} started, but this has changed: {names}")
 
     def check_paths(self, pickled: Pickled) -> None:
         if self._has_named_path:
