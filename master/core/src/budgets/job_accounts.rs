@@ -1,22 +1,27 @@
 //! What the accounts of job policies hold. A job counts for the account that it names, and other work for its owner's
-//! default account. The batch framework keeps its own jobs within the limits, and the master all other work.
+//! default account. Only the master sees all of that at once, so it checks every launch against the limits.
 
 use super::Booking;
 use access::budget::{Budget, Budgets};
 use proto_types::resources::{Limits, Quantities};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// A user, and the account of their job. None stands for their other work.
+pub(super) type Holder<'a> = (&'a str, Option<&'a str>);
+
+/// Amounts by user, and by the account as in [`Holder`].
+pub(super) type Holdings = BTreeMap<String, BTreeMap<Option<String>, Quantities>>;
+
 #[derive(Debug, Default)]
 pub(super) struct JobAccounts {
-    /// What each user holds, by the account of their jobs. None stands for their other work.
-    by_user: BTreeMap<String, BTreeMap<Option<String>, Quantities>>,
+    by_user: Holdings,
     /// For each policy: what each account holds with those below it.
     totals: Vec<BTreeMap<String, Quantities>>,
     /// The accounts with a limit on all their users that hold less than before.
     pub(super) relieved: BTreeSet<String>,
 }
 
-/// A limit on a user's work outside of jobs.
+/// A limit that an account puts on a user's work.
 pub(super) struct AccountLimit<'a> {
     /// None: the user needs an account, and has none.
     account: Option<&'a str>,
@@ -47,11 +52,10 @@ impl AccountLimit<'_> {
 }
 
 impl JobAccounts {
-    /// `account` is None for work outside of jobs.
     pub(super) fn book(
         &mut self,
         policies: &[Budgets],
-        (user, account): (&str, Option<&str>),
+        (user, account): Holder<'_>,
         booking: Booking,
         amounts: &Quantities,
     ) {
@@ -79,35 +83,42 @@ impl JobAccounts {
         }
     }
 
-    pub(super) fn limits_of<'a>(&self, policies: &'a [Budgets], user: &str) -> Vec<AccountLimit<'a>> {
+    /// The limits on a holder's work. What an Accept has `planned` counts as held.
+    pub(super) fn limits_of<'a>(
+        &self,
+        policies: &'a [Budgets],
+        (user, account): Holder<'_>,
+        planned: &Holdings,
+    ) -> Vec<AccountLimit<'a>> {
         let mut limits = Vec::new();
         for (policy, totals) in policies.iter().zip(&self.totals) {
-            let default = policy.default_account(user);
-            if policy.requires_account && default.is_none() {
+            let own = account.or_else(|| policy.default_account(user));
+            if policy.requires_account && own.is_none() {
                 let (budget, held) = (Budget([Some(0); 3]), Quantities::default());
                 limits.push(AccountLimit { account: None, is_per_user: true, budget, held });
             }
-            for (name, one) in policy.ancestors(default) {
+            for (name, one) in policy.ancestors(own) {
                 let account = Some(name.as_str());
                 if !one.limits.is_unlimited() {
-                    let held = totals.get(name).cloned().unwrap_or_default();
+                    let mut held = totals.get(name).cloned().unwrap_or_default();
+                    planned.keys().for_each(|user| held.join(&held_in(planned, policy, name, user)));
                     limits.push(AccountLimit { account, is_per_user: false, budget: one.limits, held });
                 }
                 if !one.per_user.is_unlimited() {
-                    let held = self.held_in(policy, name, user);
+                    let held = held_in(&self.by_user, policy, name, user).plus(&held_in(planned, policy, name, user));
                     limits.push(AccountLimit { account, is_per_user: true, budget: one.per_user, held });
                 }
             }
         }
         limits
     }
+}
 
-    /// What a user holds in an account and in those below it.
-    fn held_in(&self, policy: &Budgets, name: &str, user: &str) -> Quantities {
-        let is_within = |account: Option<&str>| {
-            policy.ancestors(account.or_else(|| policy.default_account(user))).any(|(above, _)| above == name)
-        };
-        let own = self.by_user.get(user).into_iter().flatten().filter(|(account, _)| is_within(account.as_deref()));
-        own.fold(Quantities::default(), |sum, (_, held)| sum.plus(held))
-    }
+/// What a user holds in an account and in those below it.
+fn held_in(holdings: &Holdings, policy: &Budgets, name: &str, user: &str) -> Quantities {
+    let is_within = |account: Option<&str>| {
+        policy.ancestors(account.or_else(|| policy.default_account(user))).any(|(above, _)| above == name)
+    };
+    let own = holdings.get(user).into_iter().flatten().filter(|(account, _)| is_within(account.as_deref()));
+    own.fold(Quantities::default(), |sum, (_, held)| sum.plus(held))
 }

@@ -13,7 +13,7 @@ use crate::{
     offers::plan::{FieldPath, Plan},
 };
 use access::{Owner, budget::Budgets};
-use job_accounts::JobAccounts;
+use job_accounts::{AccountLimit, Holder, Holdings, JobAccounts};
 use proto_types::{
     AgentId, FrameworkId, Principal, Rejection, RejectionKind, ReservationInfo, Resources, TaskInfo,
     demand::Demand,
@@ -43,6 +43,51 @@ struct Account {
     held: Quantities,
     /// The frameworks that have subscribed as this user.
     frameworks: BTreeSet<FrameworkId>,
+}
+
+/// Whose limits a task counts for.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Charge<'a> {
+    user: &'a str,
+    is_job: bool,
+    account: Option<&'a str>,
+}
+
+impl<'a> Charge<'a> {
+    fn other_work(user: &'a str) -> Self {
+        Self { user, is_job: false, account: None }
+    }
+
+    fn job(user: &'a str, task: &'a TaskInfo) -> Self {
+        let account = task.options.job_details.as_ref().and_then(|job| job.account.as_deref());
+        Self { user, is_job: true, account }
+    }
+
+    /// None for a job without an account, which no account limits.
+    fn holder(self) -> Option<Holder<'a>> {
+        (self.is_job == self.account.is_some()).then_some((self.user, self.account))
+    }
+}
+
+/// What the earlier tasks of an Accept count for.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Charges {
+    by_user: BTreeMap<String, Quantities>,
+    by_account: Holdings,
+}
+
+impl Charges {
+    pub(crate) fn add(&mut self, charge: Charge<'_>, need: &Resources) {
+        self.by_user.entry(charge.user.to_owned()).or_default().add(need);
+        if let Some((user, account)) = charge.holder() {
+            self.by_account
+                .entry(user.to_owned())
+                .or_default()
+                .entry(account.map(str::to_owned))
+                .or_default()
+                .add(need);
+        }
+    }
 }
 
 /// Whether resources are taken or given back.
@@ -82,11 +127,10 @@ impl Accounts {
         let Some(owner) = Owner::recorded(&task.options) else { return };
         let (is_job, amounts) = (task.job_id().is_some(), task.resources.quantities());
         self.book(&owner.payer(), is_job, booking, &amounts, now);
-        let account = task.options.job_details.as_ref().and_then(|job| job.account.as_deref());
-        if let Owner::User(user) = owner
-            && is_job == account.is_some()
-        {
-            self.job_accounts.book(&self.policies, (user, account), booking, &amounts);
+        let Owner::User(user) = owner else { return };
+        let charge = if is_job { Charge::job(user, task) } else { Charge::other_work(user) };
+        if let Some(holder) = charge.holder() {
+            self.job_accounts.book(&self.policies, holder, booking, &amounts);
         }
     }
 
@@ -140,10 +184,22 @@ impl Accounts {
     /// The same for work outside of jobs, which the limits of the user's default account bind too.
     fn room_for_other_work(&self, user: &str, claimed: &Quantities) -> Limits {
         let mut room = self.room_of(user, claimed);
-        for limit in self.job_accounts.limits_of(&self.policies, user) {
+        for limit in self.account_limits(Charge::other_work(user), &Charges::default()) {
             limit.room(claimed).iter().for_each(|(name, left)| room.tighten(name, *left));
         }
         room
+    }
+
+    fn account_limits(&self, charge: Charge<'_>, planned: &Charges) -> Vec<AccountLimit<'_>> {
+        let limits = |holder| self.job_accounts.limits_of(&self.policies, holder, &planned.by_account);
+        charge.holder().map(limits).unwrap_or_default()
+    }
+
+    /// Whether a task's `need` stays within all limits, beside the earlier tasks of its Accept.
+    fn admits(&self, charge: Charge<'_>, planned: &Charges, need: &Quantities) -> bool {
+        let none = Quantities::default();
+        self.room_of(charge.user, planned.by_user.get(charge.user).unwrap_or(&none)).admit(need)
+            && self.account_limits(charge, planned).iter().all(|limit| limit.room(&none).admit(need))
     }
 
     /// The partition that keeps a user's own framework off the agent.
@@ -176,12 +232,17 @@ impl Accounts {
         !room.admit(amounts)
     }
 
-    /// The limits on a user's work and their use, as a sentence. Those of accounts only bind work outside of jobs here.
-    pub(crate) fn explain(&self, user: &str, is_job: bool) -> String {
+    /// The limits on a user's work outside of jobs and their use, as a sentence.
+    pub(crate) fn explain(&self, user: &str) -> String {
+        self.explain_charge(Charge::other_work(user))
+    }
+
+    fn explain_charge(&self, charge: Charge<'_>) -> String {
+        let user = charge.user;
         let (limits, room) = (self.limits_of(user), self.room_of(user, &Quantities::default()));
         let own = (!limits.is_empty())
             .then(|| format!("{user} may hold {limits} in all frameworks together, and has {room} of that left"));
-        let of_accounts = if is_job { Vec::new() } else { self.job_accounts.limits_of(&self.policies, user) };
+        let of_accounts = self.account_limits(charge, &Charges::default());
         own.into_iter().chain(of_accounts.iter().map(|limit| limit.explain(user))).collect::<Vec<_>>().join("; ")
     }
 }
@@ -239,7 +300,7 @@ impl Master {
             return Err(Refusal::Invalid { field: "agent_id".to_owned(), message: closed_to(closed, user) });
         }
         let mut limits = self.budgets.limits_of(user);
-        for limit in self.budgets.job_accounts.limits_of(policies, user) {
+        for limit in self.budgets.account_limits(Charge::other_work(user), &Charges::default()) {
             limit.budget.amounts().for_each(|(name, most)| limits.tighten(&name, most));
         }
         if limits.is_empty() {
@@ -259,31 +320,29 @@ impl Master {
         }
     }
 
-    /// Checks that a task's owner may have `need` on the agent. Returns the user to whom the plan has to add it.
+    /// Checks that a task's owner may have `need` on the agent. Returns the charge that the plan has to add.
     pub(crate) fn check_budget<'a>(
         &'a self,
         plan: &Plan,
         at: FieldPath<'_>,
         (id, task): (&FrameworkId, &'a TaskInfo),
         (agent, need): (&AgentId, &Resources),
-    ) -> Result<Option<&'a str>, Rejection> {
+    ) -> Result<Option<Charge<'a>>, Rejection> {
         let framework = self.frameworks.get(id).filter(|_| !self.budgets.policies.is_empty());
         let principal = framework.map(|framework| &framework.principal).filter(|principal| principal.is_verified());
         let Some(Owner::User(user)) = principal.and_then(|by| Owner::of_task(by.as_str(), &task.options)) else {
             return Ok(None);
         };
-        let (none, need) = (Quantities::default(), need.quantities());
-        let claimed = plan.by_user.get(user).unwrap_or(&none);
-        // The batch framework applies the rest of the policy to its jobs, which may name other accounts.
+        let need = need.quantities();
         let is_job = task.job_id().is_some() && principal.is_some_and(Principal::is_service);
-        let room =
-            if is_job { self.budgets.room_of(user, claimed) } else { self.budgets.room_for_other_work(user, claimed) };
+        let charge = if is_job { Charge::job(user, task) } else { Charge::other_work(user) };
+        // The batch framework checks the partitions of its jobs.
         let agent = self.agents.get(agent).filter(|_| !is_job);
         let message = match agent.and_then(|agent| Budgets::closed_partition(&self.budgets.policies, user, &agent.info))
         {
             Some(partition) => closed_to(partition, user),
-            None if room.admit(&need) => return Ok(Some(user)),
-            None => format!("needs {need}, but {}", self.budgets.explain(user, is_job)),
+            None if self.budgets.admits(charge, &plan.charges, &need) => return Ok(Some(charge)),
+            None => format!("needs {need}, but {}", self.budgets.explain_charge(charge)),
         };
         Err(Rejection { kind: RejectionKind::Conflict, field: format!("{at}.resources"), message, free: None })
     }

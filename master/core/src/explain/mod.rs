@@ -119,7 +119,7 @@ impl Master {
         let counts = self.count_agents(id, framework, role);
         self.explain_limits(role, &counts, reasons);
         let user = framework.principal.user().filter(|_| !self.budgets.room_for_offers(framework).is_empty());
-        reasons.extend(user.map(|user| line("budget", self.budgets.explain(user, false), 0)));
+        reasons.extend(user.map(|user| line("budget", self.budgets.explain(user), 0)));
         let earmarks = self.demands.earmarks.values().filter(|earmark| earmark.framework != *id);
         reasons.extend(self.explain_kept(earmarks, audience));
         let holders = if counts.busy + counts.small > 0 { self.holders(id, audience) } else { None };

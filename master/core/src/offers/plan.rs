@@ -1,6 +1,6 @@
 //! The plan of an Accept, which is made before any state changes.
 
-use crate::roles::ancestors;
+use crate::{budgets::Charges, roles::ancestors};
 use proto_types::{
     AgentId, ExecutorId, Filters, OfferId, Resources, Role, TaskId,
     resources::Quantities,
@@ -34,8 +34,8 @@ pub(crate) struct Plan {
     pub(crate) beyond: BTreeMap<Role, Quantities>,
     /// What is taken beyond what was offered, by all of them.
     pub(crate) taken: Quantities,
-    /// What counts towards the budget of each user.
-    pub(crate) by_user: BTreeMap<String, Quantities>,
+    /// What counts towards the budget of each user and account.
+    pub(crate) charges: Charges,
     pub(crate) executors: BTreeMap<(AgentId, ExecutorId), ExecutorInfo>,
 }
 
@@ -68,7 +68,7 @@ pub(crate) struct Savepoint {
     pool: Resources,
     beyond: Vec<Quantities>,
     taken: Quantities,
-    by_user: BTreeMap<String, Quantities>,
+    charges: Charges,
     left: Resources,
 }
 
@@ -78,7 +78,7 @@ impl Savepoint {
             pool: plan.pools.get(&step.agent).cloned().unwrap_or_default(),
             beyond: ancestors(&step.role).map(|role| plan.beyond.get(&role).cloned().unwrap_or_default()).collect(),
             taken: plan.taken.clone(),
-            by_user: plan.by_user.clone(),
+            charges: plan.charges.clone(),
             left: step.left.clone(),
         }
     }
@@ -87,6 +87,6 @@ impl Savepoint {
     pub(crate) fn restore(self, plan: &mut Plan, step: &mut Step) {
         plan.pools.insert(step.agent.clone(), self.pool);
         plan.beyond.extend(ancestors(&step.role).zip(self.beyond));
-        (plan.taken, plan.by_user, step.left) = (self.taken, self.by_user, self.left);
+        (plan.taken, plan.charges, step.left) = (self.taken, self.charges, self.left);
     }
 }

@@ -28,6 +28,12 @@ fn job(id: &str, owner: &str, resources: &str) -> Arc<TaskInfo> {
     task_with(id, resources, TaskOptions { owner: Some(owner.into()), job_id: Some(1), ..TaskOptions::default() })
 }
 
+fn job_in(account: &str, id: &str, owner: &str, resources: &str) -> Arc<TaskInfo> {
+    let mut job = TaskInfo::clone(&job(id, owner, resources));
+    job.options.job_details = JobDetails { account: Some(account.into()), ..JobDetails::default() }.unless_empty();
+    Arc::new(job)
+}
+
 /// The verdicts for tasks on the first offer. What is left is offered again.
 fn try_tasks(world: &mut World, scheduler: &Scheduler, tasks: &[Arc<TaskInfo>]) -> Vec<Option<RejectionKind>> {
     world.allocate();
@@ -95,9 +101,7 @@ fn the_jobs_and_the_other_work_of_an_account_share_its_limits() {
     let mut world = World::new();
     let agent = world.agent("cpus:16");
     let batch = scheduler(&mut world, "batch", "service:batch");
-    let mut job = TaskInfo::clone(&job("a", "ann", "cpus:1"));
-    job.options.job_details = JobDetails { account: Some("optics".into()), ..JobDetails::default() }.unless_empty();
-    assert_eq!(try_tasks(&mut world, &batch, &[Arc::new(job)]), [None]);
+    assert_eq!(try_tasks(&mut world, &batch, &[job_in("optics", "a", "ann", "cpus:1")]), [None]);
     world.call(&batch, Call::Suppress(Vec::new())).unwrap();
     let [limits, per_user] = [4000, 3000].map(|cpus| Budget([Some(cpus), None, None]));
     let budgets = with_accounts(AccountBudget { parent: None, limits, per_user });
@@ -119,6 +123,27 @@ fn the_jobs_and_the_other_work_of_an_account_share_its_limits() {
     world.update(&agent, &worker, TaskState::Finished, 1);
     world.allocate();
     assert_eq!(world.offered(&run), ["cpus:2"]);
+}
+
+#[test]
+fn jobs_cannot_exceed_an_account_beside_work_that_their_framework_has_not_seen() {
+    let mut world = World::new();
+    world.agent("cpus:16");
+    let limits = Budget([Some(4000), None, None]);
+    let budgets = with_accounts(AccountBudget { limits, ..AccountBudget::default() });
+    world.operate(OperatorCall::SetBudgets(vec![budgets])).unwrap();
+    let pool = scheduler(&mut world, "pool", "user:ann");
+    world.run(&pool, "worker", "cpus:2");
+    world.call(&pool, Call::Suppress(Vec::new())).unwrap();
+
+    let batch = scheduler(&mut world, "batch", "service:batch");
+    let jobs = [
+        job_in("optics", "fits", "ann", "cpus:1"),
+        job_in("lab", "exceeds", "bob", "cpus:2"),
+        job_in("lab", "fills", "bob", "cpus:1"),
+        job("without-account", "ann", "cpus:1"),
+    ];
+    assert_eq!(try_tasks(&mut world, &batch, &jobs), [None, Some(RejectionKind::Conflict), None, None]);
 }
 
 #[test]
