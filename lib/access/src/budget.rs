@@ -86,6 +86,13 @@ impl Budgets {
         self.default_accounts.get(user).map(String::as_str)
     }
 
+    /// Why the user gets nothing outside of jobs, if a policy requires an account that they lack.
+    #[must_use]
+    pub fn missing_account(&self, user: &str) -> Option<String> {
+        (self.requires_account && self.default_account(user).is_none())
+            .then(|| format!("the job policy requires an account, and {user} is in none"))
+    }
+
     /// An account, and then those above it.
     pub fn ancestors<'a>(
         &'a self,

@@ -2,6 +2,7 @@
 
 use super::{offers::covers, ports::PortShortage, queue::NewContainer, room::Room};
 use crate::{Amounts, ClaimState, Container, Node, Pool, Refusal, amounts::describe};
+use access::Owner;
 use framework_core::Packing;
 use proto_types::{AgentId, Scalar, wording::count};
 
@@ -27,6 +28,10 @@ impl Pool {
         self.view.engines().next().ok_or_else(|| self.view.no_engine())?;
         if !self.view.subscribed {
             return Err(Refusal::Unavailable(NO_MASTER.to_owned()));
+        }
+        let user = Owner::user(&placement.owner);
+        if let Some(why) = self.policies.iter().find_map(|policy| policy.missing_account(user?)) {
+            return Err(Refusal::Unavailable(why));
         }
         let pinned = (pins.agent.as_ref())
             .map_or_else(String::new, |(agent, what)| format!("{what} is on {}; ", self.view.hostname(agent)));

@@ -204,6 +204,18 @@ fn a_container_stays_out_of_partitions_that_are_closed_to_its_owner() {
 }
 
 #[test]
+fn a_missing_account_is_named_before_the_partitions_that_it_closes() {
+    use access::budget::{Budgets, PartitionAccess};
+    let mut world = World::new();
+    let all = PartitionAccess { hosts: Some("ALL".into()), allowed_accounts: vec!["lab".into()], ..Default::default() };
+    let policy =
+        Budgets { partitions: [("main".to_owned(), all)].into(), requires_account: true, ..Budgets::default() };
+    world.input(docker_front_core::Input::Policies(vec![policy]));
+    let refused = world.place(Placement { owner: "user:ann".to_owned(), ..container("a", 100) });
+    assert_eq!(refusal(refused), "503 the job policy requires an account, and ann is in none");
+}
+
+#[test]
 fn an_overlay_network_spans_the_engines_of_a_swarm() {
     let mut world = World::new();
     create_network(&mut world, "wide", true);
