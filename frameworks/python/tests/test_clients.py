@@ -48,6 +48,36 @@ def test_a_job_is_submitted_awaited_and_read(jobs):
     assert [one["id"] for one in jobs.list(name="echo", ended=True)] == [job]
 
 
+def test_the_frameworks_warnings_about_a_job_are_logged(jobs, caplog):
+    jobs.cancel(jobs.submit(script="#!/bin/sh\ntrue\n", nodes=2, held=True))
+    assert "HOME is its sandbox" in caplog.text
+
+
+def test_a_warning_about_options_does_not_pose_as_the_reason_for_a_wait(jobs):
+    first = jobs.submit(["sleep", "1000"], nodes=2, cpus=8)
+    until("the first job runs", lambda: jobs.get(first)["state"] == "RUNNING")
+    second = jobs.submit(["true"], kill_grace_seconds=9999)
+    why = str(jobs.get(second)["why"])
+    jobs.cancel(first)
+    assert "kill-grace" not in why
+    assert jobs.wait(second)["state"] == "COMPLETED"
+
+
+def test_a_framework_without_logins_gets_the_job_without_the_group(jobs, caplog, monkeypatch):
+    def as_in_0_4(method, path, query, body):
+        if "login" in body:
+            raise errors.InvalidArgument("job: unknown field `login`", "400")
+        return request(method, path, query, body)
+
+    request = jobs._api.request
+    with monkeypatch.context() as patch:
+        patch.setattr("proffer.jobs.own_login", lambda: types_pb2.Login(uid=1000, gid=2000, umask=0o22))
+        patch.setattr(jobs._api, "request", as_in_0_4)
+        job = jobs.submit(["true"])
+    assert jobs.wait(job)["state"] == "COMPLETED"
+    assert "does not get your group" in caplog.text
+
+
 @pytest.mark.slow
 def test_the_output_of_a_job_outlasts_the_masters_memory_of_its_task(jobs):
     job = jobs.submit("echo old")

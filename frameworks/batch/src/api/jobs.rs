@@ -1,6 +1,10 @@
 //! Jobs: listed, shown, submitted and changed.
 
-use super::{Failure, audit, body, caller::Identified, progress::submit_reply};
+use super::{
+    Failure, audit, body,
+    caller::Identified,
+    progress::{check_agents, submit_reply},
+};
 use crate::term::Term;
 use access::Identity;
 use axum::{
@@ -252,7 +256,7 @@ async fn explain(term: &Term, view: &View, id: JobId) -> Option<MasterExplanatio
     let reason = explanation.reasons.into_iter().next();
     // The master only judges one task, without the job's constraints.
     if reason.as_ref().is_none_or(|reason| reason.code != IMPOSSIBLE)
-        && let Some(warning) = submit_reply(term, job).await.warning
+        && let Some(warning) = check_agents(term, job).await.warning
     {
         return Some(MasterExplanation { text: warning.rsplit(": ").next()?.to_owned(), code: IMPOSSIBLE.to_owned() });
     }

@@ -76,22 +76,28 @@ pub(crate) async fn wait(
     }
 }
 
-/// The reply to the submission of a waiting job. Its warning and hosts stay empty until a master has listed the agents.
+/// The reply to the submission of a waiting job, with all that its submitter should know.
 pub(super) async fn submit_reply(term: &Term, job: &Job) -> Submitted {
-    let mut submit_reply = Submitted { id: job.id, warning: None, hosts: Vec::new() };
+    let (view, spec, fit) = (term.view(), &job.spec, check_agents(term, job).await);
+    let warnings = [view.unused_options(spec), view.shortened_grace(spec), spec.home_warning(), fit.warning];
+    let warning = warnings.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"));
+    Submitted { warning, ..fit }
+}
+
+/// The hosts that a job may get, and a warning if it can never start. Both stay empty until a master has listed the agents.
+pub(super) async fn check_agents(term: &Term, job: &Job) -> Submitted {
+    let mut fit = Submitted { id: job.id, warning: None, hosts: Vec::new() };
     let view = term.view();
     for age in AGES {
         let Some(agents) = term.known_agents(age, MASTER_TIMEOUT).await else { break };
         let agents = agents.iter().map(|agent| &agent.info);
-        submit_reply.warning = view.unsatisfiable(job, agents.clone());
+        fit.warning = view.unsatisfiable(job, agents.clone());
         let admitted = agents.filter(|agent| job.spec.constraints.iter().all(|constraint| constraint.admits(agent)));
         let wanted = if job.spec.slurm.is_some() { HOSTS_MAX } else { 0 };
-        submit_reply.hosts = admitted.take(wanted).map(|agent| agent.hostname.clone()).collect();
-        if submit_reply.warning.is_none() {
+        fit.hosts = admitted.take(wanted).map(|agent| agent.hostname.clone()).collect();
+        if fit.warning.is_none() {
             break;
         }
     }
-    let warnings = view.unused_options(&job.spec).into_iter().chain(view.shortened_grace(&job.spec));
-    let warnings = warnings.chain(submit_reply.warning);
-    Submitted { warning: warnings.reduce(|first, second| format!("{first}; {second}")), ..submit_reply }
+    fit
 }

@@ -37,7 +37,8 @@ class Jobs:
         """Submits a job, exactly once, and returns its number.
 
         A command is a list of arguments or a line for the shell. The other arguments are fields of the API's Spec, such
-        as `cpus`, `array` or `script`. `mem` and `disk` also take texts such as "2GiB".
+        as `cpus`, `array` or `script`. `mem` and `disk` also take texts such as "2GiB". The framework's warnings
+        are logged, such as that the job fits no agent.
         """
         spec["command"] = ["/bin/sh", "-c", command] if isinstance(command, str) else builtins.list(command)
         spec.update({name: mebibytes(spec[name]) for name in ("mem", "disk") if isinstance(spec.get(name), str)})
@@ -45,14 +46,20 @@ class Jobs:
         if login is not None:
             fields = {"uid": login.uid, "umask": login.umask} | ({"gid": login.gid} if login.HasField("gid") else {})
             try:
-                return int(self._api.request("POST", "/v1/jobs", query, {"login": fields, **spec})["id"])
+                return self._submit(query, {"login": fields, **spec})
             except InvalidArgument as error:
                 # A framework of 0.4 has no logins.
                 if "unknown field `login`" not in str(error):
                     raise
                 if "gid" in fields:
                     _log.warning("the batch framework is older than 0.5, so the job does not get your group")
-        return int(self._api.request("POST", "/v1/jobs", query, spec)["id"])
+        return self._submit(query, spec)
+
+    def _submit(self, query: dict[str, str], spec: dict[str, Any]) -> int:
+        answer = self._api.request("POST", "/v1/jobs", query, spec)
+        if answer.get("warning"):
+            _log.warning("job %d: %s", answer["id"], answer["warning"])
+        return int(answer["id"])
 
     def get(self, job: int) -> Job:
         """A job with its state and its elements."""

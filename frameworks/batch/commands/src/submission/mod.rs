@@ -164,9 +164,6 @@ impl Submission {
                 if let Some(note) = self.other_user_note(&owner, unix_user.as_deref()) {
                     eprintln!("proffer: {note}");
                 }
-                if unix_user.is_some() && self.spec.has_sandbox_as_home() {
-                    eprintln!("proffer: {}", warnings::SANDBOX_AS_HOME);
-                }
                 (user.or(Some(owner)), serde_json::to_value(self.mapped_to(unix_user)))
             }
             // The framework knows the owner of the job that submits.

@@ -55,9 +55,6 @@ const ONLY_FOR_JOBS: [OptionName; 23] = [
 pub(super) const IN_CONTAINER: &str = "a job with --docker cannot reach your files, and gets no slurm-JOB.out. What it \
      writes stays in its container; read its output with `proffer job logs`";
 
-pub(super) const SANDBOX_AS_HOME: &str =
-    "if this script runs on several agents, HOME is its sandbox on each of them. With --chdir, it gets your own home";
-
 /// The notes about a job. `is_wrapped` says whether its script is that of `--wrap`.
 pub(super) fn of_job(spec: &Spec, options: &JobOptions, is_wrapped: bool) -> Result<Vec<String>, Failure> {
     let mut names: Vec<&str> = options.ignored().collect();

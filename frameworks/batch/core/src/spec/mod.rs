@@ -287,10 +287,17 @@ impl Spec {
 
     /// Whether its HOME is the sandbox when it runs on several agents. On the other agents, Open MPI starts the ranks in
     /// HOME, because these lack the first agent's sandbox.
-    #[must_use]
-    pub fn has_sandbox_as_home(&self) -> bool {
+    pub(crate) fn has_sandbox_as_home(&self) -> bool {
         let is_in_sandbox = self.slurm.is_none() && self.docker.is_none() && self.directory.is_none();
         is_in_sandbox && self.has_launcher() && !self.environment.contains_key("HOME")
+    }
+
+    /// Tells the submitter of a job with a Unix user if it may lack that user's home.
+    #[must_use]
+    pub fn home_warning(&self) -> Option<String> {
+        let warning = "if this script runs on several agents, HOME is its sandbox on each of them. With a working \
+                       directory (--chdir), it gets your own home";
+        (self.run_as.is_some() && self.has_sandbox_as_home()).then(|| warning.to_owned())
     }
 
     /// A text of [`Slurm::labels`].
