@@ -95,7 +95,7 @@ impl Leadership {
         };
         tracing::info!(cluster = %term.cluster, epoch = %term.epoch, address = %self.address, "leading");
         self.metrics.terms.inc();
-        let (metrics, budgets) = (Arc::clone(&self.metrics), access.directory().budgets.values().cloned().collect());
+        let (metrics, budgets) = (Arc::clone(&self.metrics), access.directory().budgets.clone().into_iter().collect());
         let (driver, inputs) = Driver::new(&self.options, term, Arc::clone(&model), metrics, budgets);
         self.security.lead(Some(Arc::clone(&access)));
         self.handle.lead(inputs, model);

@@ -52,7 +52,7 @@ async fn keep_publishing(term: Arc<Term>, member: Member, framework: String) {
             }
         };
         if let Some(why) = &failure {
-            tracing::warn!(why, "the master has not taken the users' limits, so they only hold for jobs");
+            tracing::warn!(why, "the master has not taken the users' limits, so it keeps the earlier ones");
         }
         term.budgets_sent.send_replace(Sent { version, failure });
         drop(timeout(REPEAT, views.wait_for(|view| view.policy_version != version || !view.subscribed)).await);

@@ -142,7 +142,7 @@ pub enum OperatorCall {
     StoreAccess(Vec<(String, Option<Arc<[u8]>>)>),
     StoreServers(Vec<ServerChange>),
     /// Replaces the budgets of all policies. They are stored among the records about users.
-    SetBudgets(Vec<access::budget::Budgets>),
+    SetBudgets(Vec<(String, access::budget::Budgets)>),
     /// Reads the usage outside of batch jobs, without the periods that had ended by this time.
     ReadOtherWork(proto_types::time::Wall),
     /// The same for a batch framework that wants to bill it.

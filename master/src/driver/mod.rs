@@ -136,7 +136,7 @@ impl Driver {
         term: Term,
         model: Arc<ReadModel>,
         metrics: Arc<Metrics>,
-        budgets: Vec<access::budget::Budgets>,
+        budgets: Vec<(String, access::budget::Budgets)>,
     ) -> (Self, mpsc::Sender<Message>) {
         let (sender, inputs) = mpsc::channel(INPUTS_MAX);
         let start = Instant::now();

@@ -219,7 +219,7 @@ impl AccessStore {
             let has_budgets = changes.iter().any(|change| matches!(change, Change::Addition(Addition::Budgets(..))));
             access.apply(sealed, changes);
             if has_budgets {
-                let budgets = access.directory().budgets.values().cloned().collect();
+                let budgets = access.directory().budgets.clone().into_iter().collect();
                 access.handle.operate(by, OperatorCall::SetBudgets(budgets)).await?;
             }
             Ok(turn)

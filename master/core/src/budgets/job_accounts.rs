@@ -3,22 +3,48 @@
 
 use super::Booking;
 use access::budget::{Budget, Budgets};
-use proto_types::resources::{Limits, Quantities};
+use proto_types::{
+    FrameworkId, TaskInfo,
+    resources::{Limits, Quantities},
+};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A user, and the account of their job. None stands for their other work.
-pub(super) type Holder<'a> = (&'a str, Option<&'a str>);
+/// What decides the account of a user's task.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Work {
+    /// It only counts in the policy of its own framework, which has checked that the user may use the account.
+    Job { framework: FrameworkId, account: Option<String> },
+    /// It counts in every policy.
+    Other,
+}
 
-/// Amounts by user, and by the account as in [`Holder`].
-pub(super) type Holdings = BTreeMap<String, BTreeMap<Option<String>, Quantities>>;
+impl Work {
+    pub(super) fn job(framework: &FrameworkId, task: &TaskInfo) -> Self {
+        let account = task.options.job_details.as_ref().and_then(|job| job.account.clone());
+        Self::Job { framework: framework.clone(), account }
+    }
+}
+
+/// Amounts by user.
+pub(super) type Holdings = BTreeMap<String, BTreeMap<Work, Quantities>>;
 
 #[derive(Debug, Default)]
 pub(super) struct JobAccounts {
     by_user: Holdings,
-    /// For each policy: what each account holds with those below it.
-    totals: Vec<BTreeMap<String, Quantities>>,
+    /// The names of the frameworks that are services.
+    names: BTreeMap<FrameworkId, String>,
+    /// In the order of the policies.
+    totals: Vec<Totals>,
     /// The accounts with a limit on all their users that hold less than before.
     pub(super) relieved: BTreeSet<String>,
+}
+
+/// What each account of one policy holds, with those below it.
+#[derive(Debug)]
+struct Totals {
+    /// The name of the framework whose policy it is.
+    framework: String,
+    by_account: BTreeMap<String, Quantities>,
 }
 
 /// A limit that an account puts on a user's work.
@@ -52,22 +78,32 @@ impl AccountLimit<'_> {
 }
 
 impl JobAccounts {
+    /// The account for which work counts in the policy with this index.
+    fn account_of<'a>(&self, (index, policy): (usize, &'a Budgets), user: &str, work: &'a Work) -> Option<&'a str> {
+        match work {
+            Work::Job { framework, account } => {
+                account.as_deref().filter(|_| self.names.get(framework) == Some(&self.totals[index].framework))
+            }
+            Work::Other => policy.default_account(user),
+        }
+    }
+
     pub(super) fn book(
         &mut self,
         policies: &[Budgets],
-        (user, account): Holder<'_>,
+        (user, work): (&str, &Work),
         booking: Booking,
         amounts: &Quantities,
     ) {
-        let (own, key) = (self.by_user.entry(user.to_owned()).or_default(), account.map(str::to_owned));
-        booking.apply(own.entry(key).or_default(), amounts);
+        let own = self.by_user.entry(user.to_owned()).or_default();
+        booking.apply(own.entry(work.clone()).or_default(), amounts);
         own.retain(|_, held| !held.is_empty());
         if own.is_empty() {
             self.by_user.remove(user);
         }
-        for (policy, totals) in policies.iter().zip(&mut self.totals) {
-            for (name, one) in policy.ancestors(account.or_else(|| policy.default_account(user))) {
-                booking.apply(totals.entry(name.clone()).or_default(), amounts);
+        for (index, policy) in policies.iter().enumerate() {
+            for (name, one) in policy.ancestors(self.account_of((index, policy), user, work)) {
+                booking.apply(self.totals[index].by_account.entry(name.clone()).or_default(), amounts);
                 if booking == Booking::Subtract && !one.limits.is_unlimited() {
                     self.relieved.insert(name.clone());
                 }
@@ -75,50 +111,65 @@ impl JobAccounts {
         }
     }
 
-    /// Counts everything again, because the accounts or their users have changed.
-    pub(super) fn recount(&mut self, policies: &[Budgets]) {
-        self.totals = vec![BTreeMap::new(); policies.len()];
-        for (user, own) in std::mem::take(&mut self.by_user) {
-            own.iter().for_each(|(account, held)| self.book(policies, (&user, account.as_deref()), Booking::Add, held));
+    /// `frameworks` are the names of the policies' frameworks, in the same order.
+    pub(super) fn set_policies(&mut self, policies: &[Budgets], frameworks: Vec<String>) {
+        self.totals =
+            frameworks.into_iter().map(|framework| Totals { framework, by_account: BTreeMap::new() }).collect();
+        self.recount(policies);
+    }
+
+    /// None: the framework is gone, or is no service.
+    pub(super) fn set_name(&mut self, policies: &[Budgets], id: &FrameworkId, name: Option<&String>) {
+        if self.names.get(id) != name {
+            self.names.remove(id);
+            self.names.extend(name.map(|name| (id.clone(), name.clone())));
+            self.recount(policies);
         }
     }
 
-    /// The limits on a holder's work. What an Accept has `planned` counts as held.
+    fn recount(&mut self, policies: &[Budgets]) {
+        self.totals.iter_mut().for_each(|totals| totals.by_account.clear());
+        for (user, own) in std::mem::take(&mut self.by_user) {
+            own.iter().for_each(|(work, held)| self.book(policies, (&user, work), Booking::Add, held));
+        }
+    }
+
+    /// The limits on a user's work. What an Accept has `planned` counts as held.
     pub(super) fn limits_of<'a>(
         &self,
         policies: &'a [Budgets],
-        (user, account): Holder<'_>,
+        (user, work): (&str, &Work),
         planned: &Holdings,
     ) -> Vec<AccountLimit<'a>> {
         let mut limits = Vec::new();
-        for (policy, totals) in policies.iter().zip(&self.totals) {
-            let own = account.or_else(|| policy.default_account(user));
-            if policy.requires_account && own.is_none() {
+        for (index, policy) in policies.iter().enumerate() {
+            let own = self.account_of((index, policy), user, work);
+            if policy.requires_account && own.is_none() && *work == Work::Other {
                 let (budget, held) = (Budget([Some(0); 3]), Quantities::default());
                 limits.push(AccountLimit { account: None, is_per_user: true, budget, held });
             }
             for (name, one) in policy.ancestors(own) {
                 let account = Some(name.as_str());
+                let held_by = |holdings, user| self.held_in(holdings, (index, policy), name, user);
                 if !one.limits.is_unlimited() {
-                    let mut held = totals.get(name).cloned().unwrap_or_default();
-                    planned.keys().for_each(|user| held.join(&held_in(planned, policy, name, user)));
+                    let mut held = self.totals[index].by_account.get(name).cloned().unwrap_or_default();
+                    planned.keys().for_each(|anybody| held.join(&held_by(planned, anybody.as_str())));
                     limits.push(AccountLimit { account, is_per_user: false, budget: one.limits, held });
                 }
                 if !one.per_user.is_unlimited() {
-                    let held = held_in(&self.by_user, policy, name, user).plus(&held_in(planned, policy, name, user));
+                    let held = held_by(&self.by_user, user).plus(&held_by(planned, user));
                     limits.push(AccountLimit { account, is_per_user: true, budget: one.per_user, held });
                 }
             }
         }
         limits
     }
-}
 
-/// What a user holds in an account and in those below it.
-fn held_in(holdings: &Holdings, policy: &Budgets, name: &str, user: &str) -> Quantities {
-    let is_within = |account: Option<&str>| {
-        policy.ancestors(account.or_else(|| policy.default_account(user))).any(|(above, _)| above == name)
-    };
-    let own = holdings.get(user).into_iter().flatten().filter(|(account, _)| is_within(account.as_deref()));
-    own.fold(Quantities::default(), |sum, (_, held)| sum.plus(held))
+    /// What a user holds in an account and in those below it.
+    fn held_in(&self, holdings: &Holdings, (index, policy): (usize, &Budgets), name: &str, user: &str) -> Quantities {
+        let is_within =
+            |work| policy.ancestors(self.account_of((index, policy), user, work)).any(|(above, _)| above == name);
+        let own = holdings.get(user).into_iter().flatten().filter(|(work, _)| is_within(*work));
+        own.fold(Quantities::default(), |sum, (_, held)| sum.plus(held))
+    }
 }

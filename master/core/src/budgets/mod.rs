@@ -13,7 +13,7 @@ use crate::{
     offers::plan::{FieldPath, Plan},
 };
 use access::{Owner, budget::Budgets};
-use job_accounts::{AccountLimit, Holder, Holdings, JobAccounts};
+use job_accounts::{AccountLimit, Holdings, JobAccounts, Work};
 use proto_types::{
     AgentId, FrameworkId, Principal, Rejection, RejectionKind, ReservationInfo, Resources, TaskInfo,
     demand::Demand,
@@ -45,48 +45,24 @@ struct Account {
     frameworks: BTreeSet<FrameworkId>,
 }
 
-/// Whose limits a task counts for.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Charge<'a> {
+/// The user whose limits a task counts for.
+#[derive(Debug)]
+pub(crate) struct Payer<'a> {
     user: &'a str,
-    is_job: bool,
-    account: Option<&'a str>,
+    work: Work,
 }
 
-impl<'a> Charge<'a> {
-    fn other_work(user: &'a str) -> Self {
-        Self { user, is_job: false, account: None }
-    }
-
-    fn job(user: &'a str, task: &'a TaskInfo) -> Self {
-        let account = task.options.job_details.as_ref().and_then(|job| job.account.as_deref());
-        Self { user, is_job: true, account }
-    }
-
-    /// None for a job without an account, which no account limits.
-    fn holder(self) -> Option<Holder<'a>> {
-        (self.is_job == self.account.is_some()).then_some((self.user, self.account))
-    }
-}
-
-/// What the earlier tasks of an Accept count for.
+/// What the earlier tasks of an Accept take from the limits.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Charges {
-    by_user: BTreeMap<String, Quantities>,
-    by_account: Holdings,
-}
+pub(crate) struct PlannedUse(Holdings);
 
-impl Charges {
-    pub(crate) fn add(&mut self, charge: Charge<'_>, need: &Resources) {
-        self.by_user.entry(charge.user.to_owned()).or_default().add(need);
-        if let Some((user, account)) = charge.holder() {
-            self.by_account
-                .entry(user.to_owned())
-                .or_default()
-                .entry(account.map(str::to_owned))
-                .or_default()
-                .add(need);
-        }
+impl PlannedUse {
+    pub(crate) fn add(&mut self, payer: Payer<'_>, need: &Resources) {
+        self.0.entry(payer.user.to_owned()).or_default().entry(payer.work).or_default().add(need);
+    }
+
+    fn of(&self, user: &str) -> Quantities {
+        self.0.get(user).into_iter().flat_map(BTreeMap::values).fold(Quantities::default(), |sum, one| sum.plus(one))
     }
 }
 
@@ -123,20 +99,18 @@ impl Accounts {
     }
 
     /// Books a task that a service runs for an owner.
-    pub(crate) fn book_task(&mut self, task: &TaskInfo, booking: Booking, now: Wall) {
+    pub(crate) fn book_task(&mut self, service: &FrameworkId, task: &TaskInfo, booking: Booking, now: Wall) {
         let Some(owner) = Owner::recorded(&task.options) else { return };
         let (is_job, amounts) = (task.job_id().is_some(), task.resources.quantities());
         self.book(&owner.payer(), is_job, booking, &amounts, now);
         let Owner::User(user) = owner else { return };
-        let charge = if is_job { Charge::job(user, task) } else { Charge::other_work(user) };
-        if let Some(holder) = charge.holder() {
-            self.job_accounts.book(&self.policies, holder, booking, &amounts);
-        }
+        let work = if is_job { Work::job(service, task) } else { Work::Other };
+        self.job_accounts.book(&self.policies, (user, &work), booking, &amounts);
     }
 
     fn book_own_work(&mut self, user: &str, booking: Booking, amounts: &Quantities, now: Wall) {
         self.book(user, false, booking, amounts, now);
-        self.job_accounts.book(&self.policies, (user, None), booking, amounts);
+        self.job_accounts.book(&self.policies, (user, &Work::Other), booking, amounts);
     }
 
     /// Books tasks or an executor, if their framework is a user's.
@@ -149,6 +123,8 @@ impl Accounts {
 
     /// Notes who owns a framework from now on, and moves what it holds to them.
     pub(crate) fn set_owner(&mut self, id: &FrameworkId, framework: Option<&Framework>, now: Wall) {
+        let service = framework.filter(|framework| framework.principal.is_service());
+        self.job_accounts.set_name(&self.policies, id, service.map(|service| &service.info.name));
         let new = framework.and_then(|framework| Some((framework.principal.user()?, &framework.used)));
         if self.frameworks.get(id).map(|(user, _)| user.as_str()) == new.map(|(user, _)| user) {
             return;
@@ -184,22 +160,21 @@ impl Accounts {
     /// The same for work outside of jobs, which the limits of the user's default account bind too.
     fn room_for_other_work(&self, user: &str, claimed: &Quantities) -> Limits {
         let mut room = self.room_of(user, claimed);
-        for limit in self.account_limits(Charge::other_work(user), &Charges::default()) {
+        for limit in self.limits_on_other_work(user) {
             limit.room(claimed).iter().for_each(|(name, left)| room.tighten(name, *left));
         }
         room
     }
 
-    fn account_limits(&self, charge: Charge<'_>, planned: &Charges) -> Vec<AccountLimit<'_>> {
-        let limits = |holder| self.job_accounts.limits_of(&self.policies, holder, &planned.by_account);
-        charge.holder().map(limits).unwrap_or_default()
+    fn limits_on_other_work(&self, user: &str) -> Vec<AccountLimit<'_>> {
+        self.job_accounts.limits_of(&self.policies, (user, &Work::Other), &Holdings::new())
     }
 
     /// Whether a task's `need` stays within all limits, beside the earlier tasks of its Accept.
-    fn admits(&self, charge: Charge<'_>, planned: &Charges, need: &Quantities) -> bool {
-        let none = Quantities::default();
-        self.room_of(charge.user, planned.by_user.get(charge.user).unwrap_or(&none)).admit(need)
-            && self.account_limits(charge, planned).iter().all(|limit| limit.room(&none).admit(need))
+    fn admits(&self, Payer { user, work }: &Payer<'_>, planned: &PlannedUse, need: &Quantities) -> bool {
+        let of_accounts = self.job_accounts.limits_of(&self.policies, (user, work), &planned.0);
+        self.room_of(user, &planned.of(user)).admit(need)
+            && of_accounts.iter().all(|limit| limit.room(&Quantities::default()).admit(need))
     }
 
     /// The partition that keeps a user's own framework off the agent.
@@ -234,15 +209,14 @@ impl Accounts {
 
     /// The limits on a user's work outside of jobs and their use, as a sentence.
     pub(crate) fn explain(&self, user: &str) -> String {
-        self.explain_charge(Charge::other_work(user))
+        self.explain_for(&Payer { user, work: Work::Other })
     }
 
-    fn explain_charge(&self, charge: Charge<'_>) -> String {
-        let user = charge.user;
+    fn explain_for(&self, Payer { user, work }: &Payer<'_>) -> String {
         let (limits, room) = (self.limits_of(user), self.room_of(user, &Quantities::default()));
         let own = (!limits.is_empty())
             .then(|| format!("{user} may hold {limits} in all frameworks together, and has {room} of that left"));
-        let of_accounts = self.account_limits(charge, &Charges::default());
+        let of_accounts = self.job_accounts.limits_of(&self.policies, (user, work), &Holdings::new());
         own.into_iter().chain(of_accounts.iter().map(|limit| limit.explain(user))).collect::<Vec<_>>().join("; ")
     }
 }
@@ -253,9 +227,10 @@ fn closed_to(partition: &str, user: &str) -> String {
 }
 
 impl Master {
-    /// Replaces all budgets. The shell stores them, and sets them again in each term.
-    pub fn set_budgets(&mut self, policies: Vec<Budgets>) {
-        self.budgets.job_accounts.recount(&policies);
+    /// Replaces all budgets, each with the name of its framework. The shell stores them, and sets them again in each term.
+    pub fn set_budgets(&mut self, by_framework: Vec<(String, Budgets)>) {
+        let (frameworks, policies): (_, Vec<_>) = by_framework.into_iter().unzip();
+        self.budgets.job_accounts.set_policies(&policies, frameworks);
         self.budgets.policies = policies;
         self.budgets.relieved.extend(self.budgets.frameworks.values().map(|(user, _)| user.clone()));
     }
@@ -300,7 +275,7 @@ impl Master {
             return Err(Refusal::Invalid { field: "agent_id".to_owned(), message: closed_to(closed, user) });
         }
         let mut limits = self.budgets.limits_of(user);
-        for limit in self.budgets.account_limits(Charge::other_work(user), &Charges::default()) {
+        for limit in self.budgets.limits_on_other_work(user) {
             limit.budget.amounts().for_each(|(name, most)| limits.tighten(&name, most));
         }
         if limits.is_empty() {
@@ -320,14 +295,14 @@ impl Master {
         }
     }
 
-    /// Checks that a task's owner may have `need` on the agent. Returns the charge that the plan has to add.
+    /// Checks that a task's owner may have `need` on the agent. Returns the payer to whom the plan has to add it.
     pub(crate) fn check_budget<'a>(
         &'a self,
         plan: &Plan,
         at: FieldPath<'_>,
         (id, task): (&FrameworkId, &'a TaskInfo),
         (agent, need): (&AgentId, &Resources),
-    ) -> Result<Option<Charge<'a>>, Rejection> {
+    ) -> Result<Option<Payer<'a>>, Rejection> {
         let framework = self.frameworks.get(id).filter(|_| !self.budgets.policies.is_empty());
         let principal = framework.map(|framework| &framework.principal).filter(|principal| principal.is_verified());
         let Some(Owner::User(user)) = principal.and_then(|by| Owner::of_task(by.as_str(), &task.options)) else {
@@ -335,14 +310,14 @@ impl Master {
         };
         let need = need.quantities();
         let is_job = task.job_id().is_some() && principal.is_some_and(Principal::is_service);
-        let charge = if is_job { Charge::job(user, task) } else { Charge::other_work(user) };
+        let payer = Payer { user, work: if is_job { Work::job(id, task) } else { Work::Other } };
         // The batch framework checks the partitions of its jobs.
         let agent = self.agents.get(agent).filter(|_| !is_job);
         let message = match agent.and_then(|agent| Budgets::closed_partition(&self.budgets.policies, user, &agent.info))
         {
             Some(partition) => closed_to(partition, user),
-            None if self.budgets.admits(charge, &plan.charges, &need) => return Ok(Some(charge)),
-            None => format!("needs {need}, but {}", self.budgets.explain_charge(charge)),
+            None if self.budgets.admits(&payer, &plan.of_budgets, &need) => return Ok(Some(payer)),
+            None => format!("needs {need}, but {}", self.budgets.explain_for(&payer)),
         };
         Err(Rejection { kind: RejectionKind::Conflict, field: format!("{at}.resources"), message, free: None })
     }

@@ -276,7 +276,7 @@ impl Master {
             let message = format!("{volume} is only part of a volume; a task must use the whole volume");
             return Err(reject(RejectionKind::Invalid, field(), message));
         }
-        let charge = self.check_budget(plan, at, (id, task), (&step.agent, &need))?;
+        let payer = self.check_budget(plan, at, (id, task), (&step.agent, &need))?;
         let pool = plan.pools.entry(step.agent.clone()).or_default();
         if let Err(insufficient) = pool.subtract(&need) {
             let message =
@@ -287,8 +287,8 @@ impl Master {
             ancestors(&step.role).for_each(|role| plan.beyond.entry(role).or_default().join(&beyond));
             plan.taken.join(&beyond);
         }
-        if let Some(charge) = charge {
-            plan.charges.add(charge, &need);
+        if let Some(payer) = payer {
+            plan.of_budgets.add(payer, &need);
         }
         step.left.saturating_subtract(&need);
         Ok(())

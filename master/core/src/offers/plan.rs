@@ -1,6 +1,6 @@
 //! The plan of an Accept, which is made before any state changes.
 
-use crate::{budgets::Charges, roles::ancestors};
+use crate::{budgets::PlannedUse, roles::ancestors};
 use proto_types::{
     AgentId, ExecutorId, Filters, OfferId, Resources, Role, TaskId,
     resources::Quantities,
@@ -35,7 +35,7 @@ pub(crate) struct Plan {
     /// What is taken beyond what was offered, by all of them.
     pub(crate) taken: Quantities,
     /// What counts towards the budget of each user and account.
-    pub(crate) charges: Charges,
+    pub(crate) of_budgets: PlannedUse,
     pub(crate) executors: BTreeMap<(AgentId, ExecutorId), ExecutorInfo>,
 }
 
@@ -68,7 +68,7 @@ pub(crate) struct Savepoint {
     pool: Resources,
     beyond: Vec<Quantities>,
     taken: Quantities,
-    charges: Charges,
+    of_budgets: PlannedUse,
     left: Resources,
 }
 
@@ -78,7 +78,7 @@ impl Savepoint {
             pool: plan.pools.get(&step.agent).cloned().unwrap_or_default(),
             beyond: ancestors(&step.role).map(|role| plan.beyond.get(&role).cloned().unwrap_or_default()).collect(),
             taken: plan.taken.clone(),
-            charges: plan.charges.clone(),
+            of_budgets: plan.of_budgets.clone(),
             left: step.left.clone(),
         }
     }
@@ -87,6 +87,6 @@ impl Savepoint {
     pub(crate) fn restore(self, plan: &mut Plan, step: &mut Step) {
         plan.pools.insert(step.agent.clone(), self.pool);
         plan.beyond.extend(ancestors(&step.role).zip(self.beyond));
-        (plan.taken, plan.charges, step.left) = (self.taken, self.charges, self.left);
+        (plan.taken, plan.of_budgets, step.left) = (self.taken, self.of_budgets, self.left);
     }
 }

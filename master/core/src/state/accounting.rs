@@ -114,7 +114,7 @@ impl Master {
     ) {
         let change = if booking == Booking::Add { Quantities::add } else { Quantities::subtract };
         for task in tasks {
-            self.budgets.book_task(task, booking, self.now.wall);
+            self.budgets.book_task(service, task, booking, self.now.wall);
             if let Some(owner) = task.owner() {
                 self.roles.count_for_owner(role, service, owner, |amounts| change(amounts, &task.resources));
             }

@@ -12,7 +12,7 @@ use std::{sync::Arc, time::Duration};
 
 fn limit_to(world: &mut World, cpus: u64) {
     let budgets = Budgets { others: Budget([Some(cpus * 1000), None, None]), ..Budgets::default() };
-    world.operate(OperatorCall::SetBudgets(vec![budgets])).unwrap();
+    world.operate(OperatorCall::SetBudgets(vec![("batch".into(), budgets)])).unwrap();
 }
 
 fn scheduler(world: &mut World, name: &str, by: &str) -> Scheduler {
@@ -105,7 +105,7 @@ fn the_jobs_and_the_other_work_of_an_account_share_its_limits() {
     world.call(&batch, Call::Suppress(Vec::new())).unwrap();
     let [limits, per_user] = [4000, 3000].map(|cpus| Budget([Some(cpus), None, None]));
     let budgets = with_accounts(AccountBudget { parent: None, limits, per_user });
-    world.operate(OperatorCall::SetBudgets(vec![budgets])).unwrap();
+    world.operate(OperatorCall::SetBudgets(vec![("batch".into(), budgets)])).unwrap();
 
     let pool = scheduler(&mut world, "pool", "user:ann");
     assert_eq!(try_tasks(&mut world, &pool, &[task("large", "cpus:3")]), [Some(RejectionKind::Conflict)]);
@@ -131,7 +131,7 @@ fn jobs_cannot_exceed_an_account_beside_work_that_their_framework_has_not_seen()
     world.agent("cpus:16");
     let limits = Budget([Some(4000), None, None]);
     let budgets = with_accounts(AccountBudget { limits, ..AccountBudget::default() });
-    world.operate(OperatorCall::SetBudgets(vec![budgets])).unwrap();
+    world.operate(OperatorCall::SetBudgets(vec![("batch".into(), budgets)])).unwrap();
     let pool = scheduler(&mut world, "pool", "user:ann");
     world.run(&pool, "worker", "cpus:2");
     world.call(&pool, Call::Suppress(Vec::new())).unwrap();
@@ -147,11 +147,27 @@ fn jobs_cannot_exceed_an_account_beside_work_that_their_framework_has_not_seen()
 }
 
 #[test]
+fn a_job_only_counts_for_the_accounts_of_its_own_framework() {
+    let mut world = World::new();
+    world.agent("cpus:16");
+    let policy = |cpus| with_accounts(AccountBudget { limits: Budget([Some(cpus), None, None]), ..Default::default() });
+    let policies = vec![("large".into(), policy(8000)), ("small".into(), policy(1000))];
+    world.operate(OperatorCall::SetBudgets(policies)).unwrap();
+    let large = scheduler(&mut world, "large", "service:large");
+    assert_eq!(try_tasks(&mut world, &large, &[job_in("lab", "a", "bob", "cpus:4")]), [None]);
+    world.call(&large, Call::Suppress(Vec::new())).unwrap();
+
+    let small = scheduler(&mut world, "small", "service:small");
+    let jobs = [job_in("lab", "b", "bob", "cpus:1"), job_in("lab", "c", "bob", "cpus:1")];
+    assert_eq!(try_tasks(&mut world, &small, &jobs), [None, Some(RejectionKind::Conflict)]);
+}
+
+#[test]
 fn a_user_without_the_required_account_gets_nothing() {
     let mut world = World::new();
     world.agent("cpus:4");
     let budgets = Budgets { requires_account: true, ..with_accounts(AccountBudget::default()) };
-    world.operate(OperatorCall::SetBudgets(vec![budgets])).unwrap();
+    world.operate(OperatorCall::SetBudgets(vec![("batch".into(), budgets)])).unwrap();
     let [eve, ann] = ["eve", "ann"].map(|user| scheduler(&mut world, user, &format!("user:{user}")));
     world.allocate();
     assert_eq!([world.offered(&eve).len(), world.offered(&ann).len()], [0, 1]);
@@ -172,7 +188,7 @@ fn a_closed_partition_only_takes_the_jobs_of_a_user() {
         };
         let budgets =
             Budgets { partitions: allowed.iter().map(partition).collect(), ..with_accounts(Default::default()) };
-        world.operate(OperatorCall::SetBudgets(vec![budgets])).unwrap();
+        world.operate(OperatorCall::SetBudgets(vec![("batch".into(), budgets)])).unwrap();
     };
     close(&mut world, &["optics"]);
     let run = scheduler(&mut world, "run", "user:bob");

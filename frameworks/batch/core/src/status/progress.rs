@@ -12,7 +12,7 @@ use utoipa::ToSchema;
 pub struct Submitted {
     /// The new job's number.
     pub id: JobId,
-    /// Why it will never start on the present agents.
+    /// What the submitter should know, such as options without effect, or that it can never start on the present agents.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
     /// For a job with Slurm's conventions: some of the agents on which it may run.
