@@ -3,7 +3,6 @@
 use crate::{
     output::{self, Listed, Output},
     security::token::join_commands::{self, Start},
-    setup::{checks::Checks, control as setup_control, owner::AsOwner},
     usage,
 };
 use anyhow::{Context, Result};
@@ -12,6 +11,7 @@ use control::{Cluster, Removed, State};
 use proffer_client::exit::chain;
 use proffer_server::telemetry::LogOptions;
 use serde_json::{Value, json};
+use setup::{AsOwner, Checks};
 use std::{
     net::IpAddr,
     path::{Path, PathBuf},
@@ -108,8 +108,8 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
 
 async fn welcome(machine: control::Options, state: State) {
     let welcomed = async {
-        setup_control::wait_for_roles(&machine.dir, machine.load_balancer, 0).await?;
-        setup_control::welcome(&state, Start::Foreground).await
+        setup::wait_for_roles(&machine.dir, machine.load_balancer, 0).await?;
+        anyhow::Ok(join_commands::print_as(&setup::welcome(&state).await?, Start::Foreground)?)
     };
     if let Err(error) = Box::pin(welcomed).await {
         tracing::warn!("cannot print the commands for further machines: {error:#}");
@@ -161,7 +161,7 @@ async fn reset(directory: &Path, address: Option<IpAddr>, is_confirmed: bool) ->
         let _owner = AsOwner::of(&directory.join("control"))?;
         control::reset::request(&state, plan)?;
     }
-    let waited = setup_control::wait_for_roles(directory, false, plan.map_or(0, |_| since_ms)).await;
+    let waited = setup::wait_for_roles(directory, false, plan.map_or(0, |_| since_ms)).await;
     waited
         .context("the cluster does not work yet; start proffer-control if it is stopped, and run this command again")?;
     let state = State::read(directory)?;

@@ -22,7 +22,6 @@ mod master_option;
 mod output;
 mod security;
 mod services;
-mod setup;
 mod task;
 mod test_world;
 mod up;
@@ -122,7 +121,7 @@ fn on_half_of_the_cores() -> tokio::runtime::Builder {
 async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
     match cli.command {
         Command::Control(Lazy(options)) => Box::pin(control_machine::run(*options)).await,
-        Command::Setup(Lazy(action)) => Box::pin(setup::run(*action)).await,
+        Command::Setup(Lazy(action)) => Box::pin(admin::setup::run(*action)).await,
         Command::Master(Lazy(options)) => daemons::master(options).await,
         Command::Agent(Lazy(role)) => daemons::agent(role).await,
         Command::Marathon(Lazy(role)) => daemons::marathon(role).await,

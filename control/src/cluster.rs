@@ -4,10 +4,7 @@ use crate::{Error, Options, State, roles::Role};
 use proffer_client::credentials::Credential;
 use proffer_framework::{
     MasterAddress,
-    operator::{
-        Operator,
-        v1::{self, status_service_client::StatusServiceClient},
-    },
+    operator::{Operator, v1},
 };
 use std::path::Path;
 
@@ -15,9 +12,6 @@ pub const BALANCER_PERMISSIONS: &str = "view,tls-keys";
 
 /// How long the token of a role on this machine is valid, in milliseconds. The role uses it at once.
 const VALID_MS: u64 = 5 * 60 * 1000;
-
-/// The largest status that is accepted, in bytes.
-const STATUS_BYTES_MAX: usize = 64 << 20;
 
 /// The cluster, as its administrator sees it.
 #[derive(Debug)]
@@ -45,11 +39,7 @@ impl Cluster {
     }
 
     pub async fn status(&mut self) -> Result<v1::ClusterStatus, Error> {
-        let asked = self.operator.call(|channel| async move {
-            let mut client = StatusServiceClient::new(channel).max_decoding_message_size(STATUS_BYTES_MAX);
-            client.get_status(v1::GetStatusRequest {}).await
-        });
-        Ok(asked.await?)
+        Ok(self.operator.status().await?)
     }
 
     /// A token for other machines, with the usual lifetime.

@@ -6,4 +6,5 @@ pub(crate) mod maintenance;
 mod reservation;
 pub(crate) mod role;
 pub(crate) mod server;
+pub(crate) mod setup;
 pub(crate) mod teardown;

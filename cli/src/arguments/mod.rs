@@ -11,7 +11,7 @@ use crate::{
     generate::{self, completions},
     inspect::{history, lists, status, top, why},
     job::{self, slurm},
-    security, services, setup,
+    security, services,
     task::{cp, exec, files, kill, logs, map, run},
     up, volume,
 };

@@ -1,6 +1,5 @@
 //! `proffer docker connect`.
 
-use super::socket::Socket;
 use crate::{
     interrupts::Interrupts,
     output,
@@ -9,6 +8,7 @@ use crate::{
 };
 use anyhow::{Context, Result, anyhow, bail};
 use clap::Args;
+use docker_connect::Socket;
 use proffer_client::{
     api_address::ApiAddress,
     credentials::is_loopback,

@@ -1,6 +1,5 @@
 //! Asks frameworks where they would replace their tasks.
 
-use crate::lookup::trust::is_trusted;
 use anyhow::{Context, Result, bail, ensure};
 use framework_durable::dry_run::{Decision, DryRunRequest, DryRunResponse, OLD_PATH};
 use proffer_client::{api_address::ApiAddress, framework_api::Servers};
@@ -101,7 +100,7 @@ async fn decisions(
     ensure!(framework.connected, "the framework is not connected");
     let address: ApiAddress = url.parse().ok().context("the framework does not support dry runs")?;
     ensure!(
-        is_trusted(&framework.principal),
+        access::may_redirect(&framework.principal),
         "it runs as {}, and dry runs only ask frameworks that run as a service",
         framework.principal
     );
@@ -140,6 +139,6 @@ mod tests {
         let error = decisions(&framework, &url, &DryRunRequest::default()).await.unwrap_err();
         assert_eq!(error.to_string(), "it runs as user:ann, and dry runs only ask frameworks that run as a service");
         assert_eq!(listener.accept().unwrap_err().kind(), ErrorKind::WouldBlock);
-        assert_eq!(["service:batch", "anonymous", "task:f:t"].map(is_trusted), [true, true, false]);
+        assert_eq!(["service:batch", "anonymous", "task:f:t"].map(access::may_redirect), [true, true, false]);
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::{
     job::describe as describe_job,
-    lookup::{Object, Owner, Scope, Tasks, agent_name, look_up, search_tasks, trust::is_trusted},
+    lookup::{Object, Owner, Scope, Tasks, agent_name, look_up, search_tasks},
     master_option::MasterOption,
     output,
     services::{app::describe as describe_app, client::Marathon},
@@ -130,7 +130,8 @@ async fn explain_served(operator: &mut Operator, subject: &str, only: Option<&st
 
 /// The addresses of the connected frameworks that may receive the caller's credential.
 fn trusted_urls(frameworks: Vec<v1::FrameworkRecord>) -> Vec<String> {
-    let trusted = frameworks.into_iter().filter(|framework| framework.connected && is_trusted(&framework.principal));
+    let trusted =
+        frameworks.into_iter().filter(|framework| framework.connected && access::may_redirect(&framework.principal));
     trusted.filter_map(|framework| framework.info).map(|info| info.webui_url).collect()
 }
 

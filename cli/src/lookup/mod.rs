@@ -3,7 +3,6 @@
 pub(crate) mod history;
 mod names;
 mod tasks;
-pub(crate) mod trust;
 
 pub(crate) use tasks::{Owner, Tasks, path_of};
 

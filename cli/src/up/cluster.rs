@@ -8,8 +8,9 @@ use super::{
     start::{log_tail, logged},
     tokens::{Tokens, credential},
 };
-use crate::{docker::socket::Socket, inspect::status::has_server, interrupts::Interrupts, usage};
+use crate::{inspect::status::has_server, interrupts::Interrupts, usage};
 use anyhow::{Context, Result, bail};
+use docker_connect::Socket;
 use nix::sys::signal::Signal;
 use proffer_client::discovery::Instances;
 use proffer_framework::operator::{Operator, OperatorError};

@@ -9,11 +9,12 @@ use super::{
     start::this_program,
     zookeeper::Ensemble,
 };
-use crate::{security::login::LOGIN, setup::control::Acme, usage};
+use crate::{security::login::LOGIN, usage};
 use agent::network::STABLE_ADDRESSES;
 use anyhow::{Context, Result};
 use nix::unistd::Uid;
 use proffer_framework::MasterAddress;
+use setup::Acme;
 use std::{net::IpAddr, ops::RangeInclusive, path::PathBuf};
 use tempfile::TempDir;
 

@@ -12,11 +12,12 @@ mod start;
 mod tokens;
 mod zookeeper;
 
-use crate::{interrupts::Interrupts, security::token::join_commands::quoted, setup::control::Acme, usage};
+use crate::{interrupts::Interrupts, security::token::join_commands::quoted, usage};
 use anyhow::{Context, Result};
 use clap::Args;
 use cluster::Cluster;
 use layout::{BATCH_PORT, Layout, MARATHON_PORT, Plan, Sites, ZooKeeper};
+use setup::Acme;
 use std::{fmt::Write, net::IpAddr, ops::RangeInclusive, path::PathBuf, process::ExitCode};
 
 /// What `up` takes.

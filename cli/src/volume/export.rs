@@ -1,12 +1,9 @@
 //! `proffer volume export`.
 
 use super::{find::Named, transfer};
-use crate::{
-    admin::backup::destination::{Destination, directory_of},
-    interrupts::Interrupts,
-    master_option::MasterOption,
-};
+use crate::{interrupts::Interrupts, master_option::MasterOption};
 use anyhow::{Context, Result, anyhow, bail};
+use backup::{Destination, directory_of};
 use clap::Args;
 use nix::{
     fcntl::{AT_FDCWD, AtFlags},

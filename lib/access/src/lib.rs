@@ -21,3 +21,10 @@ pub use permission::{InvalidPermission, InvalidScope, Permission};
 pub use permissions::Permissions;
 pub use proto_types::{principal::Kind, unix_id::OWNER};
 pub use rate_limits::Limits;
+
+/// Whether the owner of a framework may choose where a command sends its requests. A user could name another server, or
+/// redirect to one that trusts the caller's machine. Principals have no kind on a cluster without credentials.
+#[must_use]
+pub fn may_redirect(principal: &str) -> bool {
+    matches!(Kind::of(principal), Kind::Anonymous | Kind::Service)
+}

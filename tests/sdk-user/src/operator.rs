@@ -17,6 +17,7 @@ pub async fn read(operator: &mut Operator, filter: &TaskFilter, file: &FileWante
     let _: (Vec<v1::TaskRecord>, Vec<v1::Offer>) = (operator.tasks(filter).await?, operator.offers().await?);
     let _: (Vec<v1::RoleRecord>, Vec<v1::VolumeRecord>) = (operator.roles().await?, operator.volumes().await?);
     let _: (v1::Cluster, Option<v1::ListVolumesResponse>) = (operator.cluster().await?, operator.volume_list().await?);
+    let _: v1::ClusterStatus = operator.status().await?;
     let _: Streaming<v1::WatchEvent> = operator.watch(&[]).await?;
     let _: [Explanation; 2] = [operator.explain_framework("f").await?, operator.explain_task("t").await?];
     let _: [Explanation; 2] = [operator.explain_role("r").await?, operator.explain_agent("a").await?];

@@ -1,14 +1,11 @@
 //! `proffer backup`: backs up a running cluster, restores it, and lets it go on afterwards.
 
 mod create;
-pub(crate) mod destination;
-mod file;
-mod frameworks;
 mod release;
-mod restore;
-mod stores;
 
+use crate::output;
 use anyhow::Result;
+use backup::restore;
 use clap::Subcommand;
 use std::process::ExitCode;
 
@@ -26,7 +23,7 @@ pub(crate) enum Action {
 pub(crate) async fn run(action: Action) -> Result<ExitCode> {
     match action {
         Action::Create(options) => Box::pin(create::run(options)).await,
-        Action::Restore(options) => Box::pin(restore::run(*options)).await,
+        Action::Restore(options) => Box::pin(restore::run(*options, output::text)).await.map(|()| ExitCode::SUCCESS),
         Action::Release(options) => Box::pin(release::run(options)).await,
     }
 }

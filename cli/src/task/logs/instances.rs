@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     job,
-    lookup::{Owner, Tasks, history::Place, is_over, trust::is_trusted},
+    lookup::{Owner, Tasks, history::Place, is_over},
     master_option::MasterOption,
     output::polling::RetryableError,
     services::{client::Marathon, refusal::Refusal},
@@ -201,7 +201,7 @@ async fn may_start_more(operator: &mut Operator, tasks: &Tasks) -> bool {
     if framework.removed || !framework.connected {
         return !framework.removed;
     }
-    let url = framework.info.filter(|_| is_trusted(&framework.principal)).map(|info| info.webui_url);
+    let url = framework.info.filter(|_| access::may_redirect(&framework.principal)).map(|info| info.webui_url);
     let Some(url) = url else { return is_app };
     match &tasks.owner {
         Owner::App(path) => match Marathon::at(&url) {

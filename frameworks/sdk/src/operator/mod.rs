@@ -18,7 +18,10 @@ use crate::{
 use proffer_client::discovery::{Discovery, FAILOVER_TIME, NotFound, RESTART_TIME, Retry};
 use proffer_proto::{
     convert::status::{Problem, read},
-    v1::{access_service_client::AccessServiceClient, operator_service_client::OperatorServiceClient},
+    v1::{
+        access_service_client::AccessServiceClient, operator_service_client::OperatorServiceClient,
+        status_service_client::StatusServiceClient,
+    },
 };
 use proto_types::{
     scheduling::{Explanation, Refusal},
@@ -150,7 +153,7 @@ impl Operator {
     /// does not end by itself for half a minute, so wait for this beside it.
     pub async fn leader_changed(&self) {
         match self.discovery.connected() {
-            Some(leader) => drop(Box::pin(self.discovery.replaced(&leader)).await),
+            Some(leader) => drop(self.discovery.replaced(&leader).await),
             None => std::future::pending().await,
         }
     }
@@ -161,6 +164,18 @@ impl Operator {
     /// The call failed.
     pub async fn cluster(&mut self) -> Result<v1::Cluster, OperatorError> {
         self.ask(|mut client| async move { client.get_cluster(v1::GetClusterRequest {}).await }).await
+    }
+
+    /// Returns the cluster's servers and problems, as `proffer status` shows them.
+    ///
+    /// # Errors
+    /// The call failed.
+    pub async fn status(&mut self) -> Result<v1::ClusterStatus, OperatorError> {
+        self.ask_over(|channel| async move {
+            let mut client = StatusServiceClient::new(channel).max_decoding_message_size(usize::MAX);
+            client.get_status(v1::GetStatusRequest {}).await
+        })
+        .await
     }
 
     /// Watches changes of these kinds. An empty list means all kinds.

@@ -34,7 +34,7 @@ const LISTEN: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 5051
 
 /// What `setup agent` takes.
 #[derive(Debug, Args)]
-pub(crate) struct Options {
+pub struct Options {
     #[command(flatten)]
     joining: Joining,
     /// Also run a load balancer. It needs its own token, from `proffer token create load-balancer`, because it gets the

@@ -29,13 +29,13 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 const UNUSED_DNS_ADDRESS: (Ipv4Addr, u16) = (Ipv4Addr::new(127, 198, 18, 1), 53);
 
 #[derive(Debug, Default)]
-pub(crate) struct Checks {
+pub struct Checks {
     findings: Vec<String>,
 }
 
 impl Checks {
     /// For the first start.
-    pub(crate) async fn of_control_machine(options: &control::Options) -> Result<Self> {
+    pub async fn of_control_machine(options: &control::Options) -> Result<Self> {
         options.own_address()?;
         let runs_zookeeper = options.zk.is_none() && !has_external_zookeeper(options.master.as_ref()).await;
         let mut checks = Self::default();
@@ -119,7 +119,7 @@ impl Checks {
     }
 
     /// Fails if there are findings, unless the operator ignores them.
-    pub(crate) fn report(self, is_ignored: bool) -> Result<()> {
+    pub fn report(self, is_ignored: bool) -> Result<()> {
         self.findings.iter().for_each(|finding| eprintln!("proffer: {finding}"));
         match self.findings.is_empty() || is_ignored {
             true => Ok(()),

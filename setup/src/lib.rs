@@ -3,15 +3,18 @@
 //! Nothing changes before the checks have passed, and each later step can be repeated.
 
 mod agent;
-pub(crate) mod checks;
-pub(crate) mod control;
+mod checks;
+mod control;
 mod load_balancer;
-pub(crate) mod owner;
+mod owner;
 mod settings;
 mod shared_ports;
 mod unit;
 
-use crate::usage;
+pub use checks::Checks;
+pub use control::{Acme, wait_for_roles, welcome};
+pub use owner::AsOwner;
+
 use access::{Kind, token::Token};
 use anyhow::{Result, anyhow};
 use clap::{Args, Subcommand};
@@ -21,7 +24,8 @@ use nix::{
     unistd::Uid,
 };
 use proffer_client::discovery::Store;
-use std::{collections::BTreeSet, net::IpAddr, path::Path, process::ExitCode, time::Duration};
+use proffer_framework::operator::v1::CreatedToken;
+use std::{collections::BTreeSet, net::IpAddr, path::Path, time::Duration};
 use tokio::time::{sleep, timeout};
 
 /// How long a unit's roles may take to appear in the cluster.
@@ -30,7 +34,7 @@ const POLL: Duration = Duration::from_millis(250);
 
 /// What `setup` does.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Action {
+pub enum Action {
     /// Run a master, the frameworks and ZooKeeper here. Without --join, this starts a new cluster.
     Control(control::Options),
     /// Run tasks here, with a resolver and a proxy for stable addresses.
@@ -41,7 +45,7 @@ pub(crate) enum Action {
 
 /// The flags of a machine that joins a cluster.
 #[derive(Debug, Clone, Args)]
-pub(crate) struct Joining {
+pub struct Joining {
     /// Token from `proffer token create`. It is not stored.
     #[arg(long, value_name = "TOKEN", env = "PROFFER_SETUP_JOIN", hide_env_values = true)]
     join: Token,
@@ -76,18 +80,24 @@ struct Machine {
     ignore_checks: bool,
 }
 
-pub(crate) async fn run(action: Action) -> Result<ExitCode> {
+/// Returns the tokens for further machines, if it has started a new cluster.
+pub async fn run(action: Action) -> Result<Vec<CreatedToken>> {
     if !Uid::effective().is_root() {
         return Err(usage("`proffer setup` starts a system service; run it as root"));
     }
     // Tasks of other users must be able to enter the new directories.
     umask(Mode::S_IWGRP | Mode::S_IWOTH);
     match action {
-        Action::Control(options) => Box::pin(control::run(options)).await?,
+        Action::Control(options) => return Box::pin(control::run(options)).await,
         Action::Agent(options) => Box::pin(agent::run(options)).await?,
         Action::LoadBalancer(joining) => Box::pin(load_balancer::run(joining)).await?,
     }
-    Ok(ExitCode::SUCCESS)
+    Ok(Vec::new())
+}
+
+/// What was asked for wrongly.
+fn usage(message: impl Into<String>) -> anyhow::Error {
+    proffer_client::exit::Usage(message.into()).into()
 }
 
 /// Refuses a token of another kind, or of another cluster than the role in `directory` belongs to. `name` is the word

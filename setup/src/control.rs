@@ -9,16 +9,14 @@ use super::{
     unit::Unit,
     wait,
 };
-use crate::{
-    security::token::join_commands::{self, Start},
-    usage,
-};
+use crate::usage;
 use access::{Kind, token::Token};
 use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
 use control::{Cluster, Health, Listed, Prepared, Role, State};
 use coordination::{Address, Masters};
 use proffer_client::credentials::logins::{self, Addresses, Login};
+use proffer_framework::operator::v1::CreatedToken;
 use proto_types::{server::FRAMEWORK_ROLES, wording::count};
 use std::{
     fs,
@@ -28,7 +26,7 @@ use std::{
 
 /// What `setup control` takes.
 #[derive(Debug, Args)]
-pub(crate) struct Options {
+pub struct Options {
     /// Token from `proffer token create control`. It is not stored. Default: start a new cluster.
     #[arg(long, value_name = "TOKEN", env = "PROFFER_SETUP_JOIN", hide_env_values = true, requires = "master")]
     join: Option<Token>,
@@ -57,22 +55,22 @@ pub(crate) struct Options {
 
 /// marathon-lite's flags for ACME, for commands that start it.
 #[derive(Debug, Clone, Default, Args)]
-pub(crate) struct Acme {
+pub struct Acme {
     /// Directory URL of the ACME server that issues certificates for apps with the label HAPROXY_0_ACME. Default: none.
     #[arg(long, value_name = "URL", requires = "acme_accept_terms", value_parser = marathon_lite::acme_url)]
-    pub(crate) acme_server: Option<reqwest::Url>,
+    pub acme_server: Option<reqwest::Url>,
     /// Accept the terms of service of --acme-server.
     #[arg(long, requires = "acme_server")]
     acme_accept_terms: bool,
     /// Certificate of the CA that signed the HTTPS certificate of --acme-server, as PEM. Default: the system's CAs.
     #[arg(long, value_name = "FILE", requires = "acme_server")]
-    pub(crate) acme_ca: Option<PathBuf>,
+    pub acme_ca: Option<PathBuf>,
     /// Contact address of the account at --acme-server. Some CAs require one. Default: none.
     #[arg(long, value_name = "ADDRESS", requires = "acme_server", value_parser = marathon_lite::acme_email)]
-    pub(crate) acme_email: Option<String>,
+    pub acme_email: Option<String>,
 }
 
-pub(super) async fn run(options: Options) -> Result<()> {
+pub(super) async fn run(options: Options) -> Result<Vec<CreatedToken>> {
     let mut unit = Unit::find("control", "proffer control").await?;
     let had_balancer = unit.settings.get("load-balancer") == Some(true.into());
     let machine = machine_options(&options, had_balancer, &mut unit.settings)?;
@@ -131,9 +129,9 @@ pub(super) async fn run(options: Options) -> Result<()> {
     };
     let is_alone = async || anyhow::Ok(control::health(&state).await?.machines.members.len() == 1);
     if options.join.is_none() && (is_new || !logins::all().iter().any(is_of_cluster) && is_alone().await?) {
-        welcome(&state, Start::Unit).await?;
+        return welcome(&state).await;
     }
-    Ok(())
+    Ok(Vec::new())
 }
 
 /// Refuses the flags that cannot apply to a machine which is a control machine already.
@@ -210,7 +208,7 @@ fn set_acme(acme: &Acme, ca: Option<String>, machine: &control::Options, unit: &
 
 /// Waits until all roles of this machine work. Those that started before `since_ms` do not count. Returns a sentence
 /// about the failures that the cluster survives.
-pub(crate) async fn wait_for_roles(directory: &Path, has_balancer: bool, since_ms: u64) -> Result<String> {
+pub async fn wait_for_roles(directory: &Path, has_balancer: bool, since_ms: u64) -> Result<String> {
     wait(move || async move {
         ensure!(!control::reset::is_requested(directory), "the reset has not begun");
         let state = State::read(directory)?;
@@ -273,11 +271,11 @@ async fn check_servers(state: &State, has_balancer: bool, since_ms: u64) -> Resu
     Ok(())
 }
 
-/// Logs the administrator in, and prints the commands for further machines.
-pub(crate) async fn welcome(state: &State, start: Start) -> Result<()> {
+/// Logs the administrator in, and returns the tokens for further machines.
+pub async fn welcome(state: &State) -> Result<Vec<CreatedToken>> {
     if State::read(&state.directory)?.is_paused() {
         eprintln!("# Next, run: proffer backup restore FILE --control");
-        return Ok(());
+        return Ok(Vec::new());
     }
     let mut cluster = Cluster::of(state)?;
     let tokens = [cluster.token_for_machines("master").await?, cluster.token_for_machines("agent").await?];
@@ -287,5 +285,5 @@ pub(crate) async fn welcome(state: &State, start: Start) -> Result<()> {
         Login { token, addresses }.save().context("cannot store the administrator's login")?;
         eprintln!("# You are logged in as the administrator. The token is also in {}.", file.display());
     }
-    Ok(join_commands::print_as(&tokens, start)?)
+    Ok(tokens.into())
 }

@@ -1,4 +1,4 @@
-//! `proffer backup restore`.
+//! Restores a backup.
 //!
 //! It checks the whole file and takes every store from its servers before it replaces anything. Each store is then
 //! replaced in one step, so an interrupted restore can simply be repeated.
@@ -7,7 +7,7 @@ use super::{
     file::Reader,
     stores::{StoreOptions, show},
 };
-use crate::{output, setup::owner::AsOwner, usage};
+use crate::usage;
 use anyhow::{Context, Result, anyhow, ensure};
 use clap::Args;
 use framework_durable::{FrameworkRestore, backup::StoreLocation};
@@ -18,12 +18,12 @@ use proffer_proto::{
 };
 use proto_types::release::{Release, VERSION};
 use proto_types::server::FRAMEWORK_ROLES;
+use setup::AsOwner;
 use std::{
     collections::BTreeSet,
     fs::File,
     io::{BufReader, Seek},
     path::PathBuf,
-    process::ExitCode,
     time::Duration,
 };
 use tokio::time::timeout;
@@ -36,7 +36,7 @@ const NOTICE_DELAY: Duration = Duration::from_secs(2);
 
 /// What `backup restore` takes.
 #[derive(Debug, Args)]
-pub(crate) struct Options {
+pub struct Options {
     /// A file from `proffer backup create`, or - for standard input.
     #[arg(value_name = "FILE")]
     file: PathBuf,
@@ -46,6 +46,9 @@ pub(crate) struct Options {
     #[arg(long, value_name = "NAME")]
     framework: Vec<String>,
 }
+
+/// Tells the operator what was done.
+type Report = fn(&str) -> std::io::Result<()>;
 
 /// A backup without its history and accounting, which may be too large for memory.
 struct Backup {
@@ -75,7 +78,7 @@ fn open(path: &std::path::Path) -> std::io::Result<File> {
     file.rewind().map(|()| file)
 }
 
-pub(super) async fn run(mut options: Options) -> Result<ExitCode> {
+pub async fn run(mut options: Options, report: Report) -> Result<()> {
     let machine = options.places.control_directory().as_deref().map(control::State::read).transpose()?;
     machine.iter().for_each(|machine| options.places.use_control_machine(machine));
     options.places.check()?;
@@ -90,7 +93,7 @@ pub(super) async fn run(mut options: Options) -> Result<ExitCode> {
     let was_paused = set_paused(machine.as_ref(), true).await?;
     let mut stores = Stores::default();
     let taken = stores.take(backup, frameworks, &options.places).await.context("nothing was restored");
-    let replaced = if taken.is_ok() { stores.replace(&file).await } else { Ok(()) };
+    let replaced = if taken.is_ok() { stores.replace(&file, report).await } else { Ok(()) };
     stores.close().await;
     replaced.context("the restore is incomplete; remove the cause and run it again")?;
     set_paused(machine.as_ref().filter(|_| taken.is_ok() || !was_paused), false).await?;
@@ -100,10 +103,10 @@ pub(super) async fn run(mut options: Options) -> Result<ExitCode> {
     } else {
         "Start the masters and the frameworks, read"
     };
-    output::text(&format!(
+    report(&format!(
         "This is the state of cluster {cluster} at {created}. {first} `proffer status`, and then run `proffer backup release`."
     ))?;
-    Ok(ExitCode::SUCCESS)
+    Ok(())
 }
 
 async fn set_paused(machine: Option<&control::State>, is_paused: bool) -> Result<bool> {
@@ -205,7 +208,7 @@ impl Stores {
         Ok(())
     }
 
-    async fn replace(&mut self, file: &File) -> Result<()> {
+    async fn replace(&mut self, file: &File, report: Report) -> Result<()> {
         for (framework, part) in &mut self.frameworks {
             framework.replace().await.context(part.clone())?;
         }
@@ -226,13 +229,13 @@ impl Stores {
         }
         let parts = self.master.iter().map(|(_, part)| part).chain(self.frameworks.iter().map(|(_, part)| part));
         for part in parts {
-            output::text(&format!("restored {part}"))?;
+            report(&format!("restored {part}"))?;
         }
         if let Some((_, name)) = &self.accounting {
-            output::text(&format!("restored the accounting of {name}"))?;
+            report(&format!("restored the accounting of {name}"))?;
         }
         for agent in self.master.iter().flat_map(|(master, _)| &master.deactivated) {
-            output::text(&format!("agent {agent} was draining or in maintenance, and is now only deactivated"))?;
+            report(&format!("agent {agent} was draining or in maintenance, and is now only deactivated"))?;
         }
         Ok(())
     }

@@ -28,7 +28,7 @@ const OPEN_FILES: u64 = 8192;
 
 /// It passes connections on until it is dropped. That closes them, and removes its file.
 #[derive(Debug)]
-pub(crate) struct Socket {
+pub struct Socket {
     path: PathBuf,
     serving: AbortHandle,
     _directory: Option<TempDir>,
@@ -37,7 +37,7 @@ pub(crate) struct Socket {
 impl Socket {
     /// Opens it at this path. It replaces a socket that nobody listens on, and nothing else. With `copies_always`,
     /// users with `privileged` get copies of their files too.
-    pub(crate) async fn at(path: &Path, front: Instances, copies_always: bool) -> Result<Self> {
+    pub async fn at(path: &Path, front: Instances, copies_always: bool) -> Result<Self> {
         let path = std::path::absolute(path)?;
         let listener = listen(&path).await.with_context(|| format!("cannot listen on {}", path.display()))?;
         proffer_os::rlimits::raise_open_files_to(OPEN_FILES);
@@ -49,7 +49,7 @@ impl Socket {
     }
 
     /// Opens it in this directory, or in a temporary one if there is none or its path is too long for a socket.
-    pub(crate) async fn within(directory: Option<&Path>, front: Instances, copies_always: bool) -> Result<Self> {
+    pub async fn within(directory: Option<&Path>, front: Instances, copies_always: bool) -> Result<Self> {
         let named = |directory: &Path| directory.join("docker.sock");
         if let Some(path) = directory.map(named).filter(|path| path.as_os_str().len() <= PATH_BYTES_MAX) {
             return Self::at(&path, front, copies_always).await;
@@ -62,7 +62,7 @@ impl Socket {
     }
 
     /// The value for `DOCKER_HOST`.
-    pub(crate) fn host(&self) -> String {
+    pub fn host(&self) -> String {
         format!("unix://{}", self.path.display())
     }
 }

@@ -11,7 +11,7 @@ use std::{
 use tempfile::NamedTempFile;
 
 /// The place that the user has named. A link is never replaced.
-pub(crate) enum Destination {
+pub enum Destination {
     /// A regular file, which is replaced in one step.
     File(PathBuf),
     /// Standard output, a pipe or a device.
@@ -20,7 +20,7 @@ pub(crate) enum Destination {
 
 impl Destination {
     /// Opening a pipe blocks until it has a reader.
-    pub(crate) fn open(path: &Path) -> Result<Self> {
+    pub fn open(path: &Path) -> Result<Self> {
         let refused = |why: &dyn std::fmt::Display| usage(format!("cannot write {}: {why}", path.display()));
         let stdout = File::from(io::stdout().as_fd().try_clone_to_owned()?);
         let is_stdout =
@@ -45,7 +45,7 @@ impl Destination {
     }
 
     /// A file for the backup until it is complete. Only this user can read it.
-    pub(super) fn draft(&self) -> io::Result<NamedTempFile> {
+    pub fn draft(&self) -> io::Result<NamedTempFile> {
         let directory = match self {
             Self::File(path) => directory_of(path).to_owned(),
             Self::Stream(_) => std::env::temp_dir(),
@@ -54,7 +54,7 @@ impl Destination {
     }
 
     /// Delivers the complete draft, and returns its size.
-    pub(super) fn deliver(self, draft: NamedTempFile) -> io::Result<u64> {
+    pub fn deliver(self, draft: NamedTempFile) -> io::Result<u64> {
         match self {
             Self::File(path) => {
                 draft.as_file().sync_all()?;
@@ -72,7 +72,7 @@ impl Destination {
     }
 }
 
-pub(crate) fn directory_of(path: &Path) -> &Path {
+pub fn directory_of(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 

@@ -8,7 +8,6 @@ use super::{
     unit::Unit,
     wait,
 };
-use crate::inspect::status::fetch;
 use access::Kind;
 use anyhow::{Context, Result, ensure};
 use proffer_framework::{MasterAddress, operator::Operator};
@@ -119,7 +118,7 @@ impl LoadBalancer {
         let credential = membership::credential_in(&self.directory)?.context("haproxy-gen has no certificate")?;
         let mut operator =
             Operator::of(MasterAddress::list(&self.joining.master.reveal())?).with_credential(credential);
-        let mut servers = fetch::status(&mut operator).await?.servers.into_iter();
+        let mut servers = operator.status().await?.servers.into_iter();
         let is_own = |server: proffer_framework::operator::v1::ServerRecord| {
             server.down.is_empty()
                 && server.machine.parse() == Ok(self.address)

@@ -12,11 +12,11 @@ use std::{
 const USER: &str = "proffer";
 
 /// While this lives, the process acts as a directory's owner.
-pub(crate) struct AsOwner(Option<(Uid, Gid)>);
+pub struct AsOwner(Option<(Uid, Gid)>);
 
 impl AsOwner {
     /// Only root can act as another user. Everybody else stays who they are.
-    pub(crate) fn of(directory: &Path) -> Result<Self> {
+    pub fn of(directory: &Path) -> Result<Self> {
         let owner = fs::metadata(directory).with_context(|| directory.display().to_string())?;
         let acting = Self(Uid::effective().is_root().then(|| (Uid::effective(), Gid::effective())));
         if acting.0.is_some() {

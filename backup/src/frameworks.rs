@@ -1,39 +1,36 @@
 //! Finds the instances of marathon-lite and the batch framework through the master, and sends them requests.
 
-use crate::lookup::trust::is_trusted;
 use anyhow::{Context, Result, bail};
 use bytes::Bytes;
+use framework_durable::backup::{RELEASE_PATH, Released};
 use proffer_client::{
     api_address::ApiAddress,
     discovery::{Instances, Wanted},
     framework_api::Servers,
 };
 use proffer_framework::operator::{Operator, v1};
-use proffer_proto::v1::status_service_client::StatusServiceClient;
 use proto_types::server::FRAMEWORK_ROLES;
 use reqwest::{Method, StatusCode};
 use std::collections::BTreeSet;
 
 /// A registered framework that has stored state.
-pub(super) struct Framework {
-    pub(super) name: String,
+pub struct Framework {
+    pub name: String,
     pub(super) role: &'static str,
     servers: Servers,
 }
 
 /// All such frameworks, also those that are down.
-pub(super) async fn find(operator: &mut Operator) -> Result<Vec<Framework>> {
-    let status = operator.call(|channel| async move {
-        let mut client = StatusServiceClient::new(channel).max_decoding_message_size(usize::MAX);
-        client.get_status(v1::GetStatusRequest {}).await
-    });
-    let servers: Vec<_> = status.await?.servers.into_iter().filter_map(|server| server.announcement).collect();
+pub async fn find(operator: &mut Operator) -> Result<Vec<Framework>> {
+    let servers: Vec<_> =
+        operator.status().await?.servers.into_iter().filter_map(|server| server.announcement).collect();
     let role_of = |info: &v1::FrameworkInfo| {
         let server = servers.iter().find(|one| one.framework_id == info.id || one.framework_name == info.name);
         let role = server.map_or(&info.name, |server| &server.role);
         FRAMEWORK_ROLES.into_iter().find(|known| known == role)
     };
-    let records = operator.frameworks().await?.into_iter().filter(|one| !one.removed && is_trusted(&one.principal));
+    let records =
+        operator.frameworks().await?.into_iter().filter(|one| !one.removed && access::may_redirect(&one.principal));
     let infos = records.filter_map(|record| record.info);
     let named: BTreeSet<_> = infos.filter_map(|info| role_of(&info).map(|role| (info.name, role))).collect();
     let framework = |(name, role): (String, &'static str)| {
@@ -45,6 +42,11 @@ pub(super) async fn find(operator: &mut Operator) -> Result<Vec<Framework>> {
 }
 
 impl Framework {
+    /// Lets it go on after a restore. Returns its report of that restore, if there was one.
+    pub async fn release(&self) -> Result<Option<String>> {
+        Ok(serde_json::from_slice::<Released>(&self.ask(&Method::POST, RELEASE_PATH).await?)?.report)
+    }
+
     /// The body of its answer. It waits for a restart or a failover.
     pub(super) async fn ask(&self, method: &Method, path: &str) -> Result<Bytes> {
         self.ask_if_known(method, path, None).await?.context("it runs a release without backups; upgrade it")

@@ -5,7 +5,7 @@ use super::{
     invalid,
     plan::{Plan, Record, States},
 };
-use crate::docker::front::{self, Front, Refusal};
+use crate::front::{self, Front, Refusal};
 use anyhow::{Context, Result};
 use axum::{
     body::Body,

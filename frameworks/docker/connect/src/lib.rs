@@ -1,0 +1,11 @@
+//! The user's side of the Docker front: a socket for Docker's clients, which adds the user's login, sends copies of
+//! files for bind mounts, and pushes the user's own images.
+
+mod copies;
+mod early_answer;
+mod front;
+mod proxy;
+mod push;
+mod socket;
+
+pub use socket::Socket;
