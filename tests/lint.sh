@@ -45,6 +45,7 @@ compare_protos() {
 # Users may install any commit on main, so the one that this work began from counts as a release too.
 lint_protos() {
     local release base status=0
+    cargo run --locked --quiet -p proto-generate -- --check || return
     require buf || return
     if [ "$(git rev-parse --is-shallow-repository)" = true ]; then
         say "skipping the protos, because a shallow clone lacks the earlier releases. Run: git fetch --unshallow"

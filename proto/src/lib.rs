@@ -12,7 +12,7 @@ pub mod json_schema;
 /// The conversations: `proffer.v1`.
 #[expect(clippy::all, clippy::allow_attributes, reason = "generated; the protos document every field")]
 pub mod v1 {
-    tonic::include_proto!("proffer.v1");
+    include!("../generated/proffer.v1.rs.in");
 }
 
 /// What is stored: `proffer.storage.v1`.
@@ -20,10 +20,10 @@ pub mod storage {
     /// Version 1 of it.
     #[expect(clippy::large_enum_variant, reason = "generated")]
     pub mod v1 {
-        tonic::include_proto!("proffer.storage.v1");
+        include!("../generated/proffer.storage.v1.rs.in");
     }
 }
 
 /// The descriptors of all protos, encoded, for gRPC reflection.
 #[cfg(feature = "compile")]
-pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));
+pub const DESCRIPTORS: &[u8] = include_bytes!("../generated/descriptors.bin");

@@ -1,6 +1,5 @@
-//! The generated code, and the conversion between its messages and the types of the cores.
+//! The conversion between the generated messages and the types of the cores.
 
-mod generated;
 mod old_forms;
 mod refusals;
 mod round_trips;

@@ -5,7 +5,7 @@ use protox::prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor};
 use std::{fmt, sync::LazyLock};
 
 static PROTOS: LazyLock<DescriptorPool> =
-    LazyLock::new(|| DescriptorPool::decode(proffer_proto::DESCRIPTORS).expect("the build wrote valid descriptors"));
+    LazyLock::new(|| DescriptorPool::decode(proffer_proto::DESCRIPTORS).expect("the committed descriptors are valid"));
 
 /// Words, and the text after the colon.
 pub(super) struct Line {
