@@ -41,6 +41,7 @@ use agent_executor::{
     isolation::{self, Isolation},
     scripts::{self, Scripts},
 };
+use futures::future::BoxFuture;
 use membership::Member;
 use proffer_server::{origin_check::OriginCheck, shutdown::CancellationToken};
 use proto_types::{
@@ -135,7 +136,14 @@ pub struct Running {
     directory: WorkDirectory,
 }
 
-pub async fn run(options: Options, shutdown: CancellationToken) -> Result<(), AgentError> {
+/// Runs an agent until it is asked to stop.
+///
+/// The future is boxed, so that its code is compiled here for speed, and not in the binary's crate for size.
+pub fn run(options: Options, shutdown: CancellationToken) -> BoxFuture<'static, Result<(), AgentError>> {
+    Box::pin(run_until(options, shutdown))
+}
+
+async fn run_until(options: Options, shutdown: CancellationToken) -> Result<(), AgentError> {
     agent_executor::host::umask::set_default();
     proffer_os::rlimits::raise_open_files_to(OPEN_FILES);
     let Some(prepared) = shutdown.run_until_cancelled(prepare(&options)).await else { return Ok(()) };

@@ -140,7 +140,7 @@ pub(crate) async fn master(role: Box<MasterRole>) -> Result<ExitCode> {
     }
     proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
     let stop = proffer_server::shutdown::on_signal()?;
-    match Box::pin(master::run(role.options, stop, |address| tracing::info!(%address, "the master listens"))).await {
+    match master::run(role.options, stop, |address| tracing::info!(%address, "the master listens")).await {
         Ok(()) => Ok(ExitCode::SUCCESS),
         Err(error) if error.is_usage() => Ok(proffer_client::exit::usage(&error)),
         Err(error) => Ok(proffer_client::exit::failed(&error)),
@@ -154,7 +154,7 @@ pub(crate) async fn agent(role: Box<AgentRole>) -> Result<ExitCode> {
     }
     proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
     let stop = proffer_server::shutdown::on_signal()?;
-    match Box::pin(agent::run(role.options, stop)).await {
+    match agent::run(role.options, stop).await {
         Ok(()) => Ok(ExitCode::SUCCESS),
         Err(error) if error.is_final() => Ok(proffer_client::exit::ended(&error)),
         Err(error) if error.is_misuse() => Ok(proffer_client::exit::usage(&error)),
@@ -187,7 +187,7 @@ pub(crate) async fn batch(role: Box<BatchRole>) -> Result<ExitCode> {
     proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
     let stop = proffer_server::shutdown::on_signal()?;
     let ready = |address| tracing::info!(%address, "the batch framework listens");
-    match Box::pin(batch::run(role.options, stop, ready)).await {
+    match batch::run(role.options, stop, ready).await {
         Ok(()) => Ok(ExitCode::SUCCESS),
         Err(error) if error.is_usage() => Ok(proffer_client::exit::usage(&error)),
         Err(error) => Ok(proffer_client::exit::failed(&error)),
@@ -261,7 +261,7 @@ pub(crate) async fn executor(role: ExecutorRole) -> Result<ExitCode> {
         Ok(options) => options,
         Err(error) => return Ok(proffer_client::exit::usage(&error)),
     };
-    match Box::pin(agent_executor::run(options)).await {
+    match agent_executor::run(options).await {
         Ok(()) => Ok(ExitCode::SUCCESS),
         Err(error) => Ok(proffer_client::exit::failed(&error)),
     }

@@ -42,6 +42,7 @@ pub use security::Error as SecurityError;
 
 use coordination::{Address, Embedded, IdFile, Masters, Store, ZooKeeper};
 use driver::{handle::Handle, metrics::Metrics};
+use futures::future::LocalBoxFuture;
 use leadership::Leadership;
 use membership::{Member, Setup};
 use proffer_server::{origin_check::OriginCheck, shutdown::CancellationToken};
@@ -51,7 +52,17 @@ use std::{net::SocketAddr, sync::Arc};
 
 /// Runs a master until it is asked to stop: on the registry in its directory, or, if a ZooKeeper is named, in turn with
 /// others on the registry there. `ready` hears the address once it serves.
-pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(SocketAddr)) -> Result<(), Error> {
+///
+/// The future is boxed, so that its code is compiled here for speed, and not in the binary's crate for size.
+pub fn run(
+    options: Options,
+    stop: CancellationToken,
+    ready: fn(SocketAddr),
+) -> LocalBoxFuture<'static, Result<(), Error>> {
+    Box::pin(choose_store(options, stop, ready))
+}
+
+async fn choose_store(options: Options, stop: CancellationToken, ready: fn(SocketAddr)) -> Result<(), Error> {
     let id_file = IdFile::of_master(&options.dir);
     match options.zk.clone() {
         None => run_on(&Embedded::new(options.dir.clone()).with_id_file(id_file), options, stop, ready).await,

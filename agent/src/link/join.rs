@@ -80,7 +80,7 @@ async fn retry_join(member: &Member, mut refusal: Error) {
             proffer_client::exit::chain(&refusal)
         );
         tokio::time::sleep(REFUSED_PAUSE).await;
-        match Box::pin(member.join()).await {
+        match member.join().await {
             Ok(()) => return,
             Err(why) => refusal = why,
         }

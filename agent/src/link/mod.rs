@@ -148,7 +148,7 @@ impl Connector {
             };
         }
         let address = named.unwrap_or_default();
-        match Box::pin(proffer_client::channel::to_master(&address, &self.member.credential())).await {
+        match proffer_client::channel::to_master(&address, &self.member.credential()).await {
             Ok(channel) => Ok((address, channel, None)),
             Err(error) => {
                 Err((address, failed(proffer_client::tls::is_rejection(&error), proffer_client::exit::chain(&error))))
@@ -169,7 +169,7 @@ impl Connector {
     async fn leader_change(&self, address: &str, connection: Option<&Leader>) -> String {
         match (&self.finder, connection) {
             (LeaderFinder::Election(detector), _) => detector.replaced(address).await.address,
-            (LeaderFinder::Masters(discovery), Some(leader)) => Box::pin(discovery.replaced(leader)).await.address,
+            (LeaderFinder::Masters(discovery), Some(leader)) => discovery.replaced(leader).await.address,
             (LeaderFinder::Masters(_), None) => std::future::pending().await,
         }
     }
@@ -177,7 +177,7 @@ impl Connector {
     /// Learns the standbys for tasks, because ZooKeeper only names the leader. It never returns.
     async fn follow_masters(&self, address: &str, channel: Channel, wait: Duration) {
         tokio::time::sleep(wait).await;
-        Box::pin(self.cluster.discovery.follow_at(address, channel)).await;
+        self.cluster.discovery.follow_at(address, channel).await;
         std::future::pending().await
     }
 

@@ -42,10 +42,20 @@ use leader_factory::BatchLeaderFactory;
 use metrics::Metrics;
 use problem_detector::ProblemDetector;
 use proffer_server::shutdown::CancellationToken;
-use std::{net::SocketAddr, sync::Arc};
+use std::{net::SocketAddr, pin::Pin, sync::Arc};
 
 /// Runs the framework until it is asked to stop. `ready` receives the address once it leads, or at once if others may lead.
-pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(SocketAddr)) -> Result<(), Error> {
+///
+/// The future is boxed, so that its code is compiled here for speed, and not in the binary's crate for size.
+pub fn run(
+    options: Options,
+    stop: CancellationToken,
+    ready: fn(SocketAddr),
+) -> Pin<Box<dyn Future<Output = Result<(), Error>>>> {
+    Box::pin(serve(options, stop, ready))
+}
+
+async fn serve(options: Options, stop: CancellationToken, ready: fn(SocketAddr)) -> Result<(), Error> {
     let Some((instance, listener)) = Instance::start(&options.instance, stop.clone()).await? else { return Ok(()) };
     let socket = proffer_server::listen::beside(instance.bound).inspect_err(|error| {
         tracing::warn!(%error, "cannot listen on the Unix socket, so local users cannot be identified");

@@ -218,7 +218,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
                     tokio::select! {
                         () = Box::pin(transport::follow(client, stream, *subscribe, inputs.clone())) => return,
                         // A leader that froze or is cut off does not end its streams.
-                        next = Box::pin(discovery.replaced(&leader)) => StreamEnd::NotLeader(Some(next.address)),
+                        next = discovery.replaced(&leader) => StreamEnd::NotLeader(Some(next.address)),
                     }
                 }
             };

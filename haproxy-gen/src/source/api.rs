@@ -189,7 +189,7 @@ impl Api {
         tokio::select! {
             biased;
             answer = answer => Ok(answer),
-            () = Box::pin(self.instances.replaced(address)) => Err(Error::Replaced { address: address.clone() }),
+            () = self.instances.replaced(address) => Err(Error::Replaced { address: address.clone() }),
         }
     }
 

@@ -1,10 +1,13 @@
 //! Channels to other processes.
+//!
+//! The futures are boxed, because each crate that awaits an `async fn` compiles it again, here with HTTP/2 and TLS.
 
 use crate::{
     credentials::{AuthMethods, Credential},
     tls::{self, Expected},
     unix_stream,
 };
+use futures_util::future::BoxFuture;
 use hyper_util::rt::TokioIo;
 use std::{io, path::PathBuf, time::Duration};
 use tokio::net::TcpStream;
@@ -51,9 +54,11 @@ pub fn endpoint(address: &str) -> Result<Endpoint, Error> {
         .tcp_nodelay(true))
 }
 
-pub async fn tcp(address: &str) -> Result<Channel, Error> {
-    let failed = |source| Error::Connect { address: address.to_owned(), source };
-    endpoint(address)?.connect().await.map_err(failed)
+pub fn tcp(address: &str) -> BoxFuture<'_, Result<Channel, Error>> {
+    Box::pin(async move {
+        let failed = |source| Error::Connect { address: address.to_owned(), source };
+        endpoint(address)?.connect().await.map_err(failed)
+    })
 }
 
 /// A channel to a master that is opened when it is first used. Without a credential, it takes that of the process: see
@@ -63,11 +68,13 @@ pub fn lazy_to_master(endpoint: &Endpoint, credential: Option<Credential>) -> Ch
     endpoint.connect_with_connector_lazy(tower::service_fn(move |address| open(address, credential.clone())))
 }
 
-pub async fn to_master(address: &str, credential: &Credential) -> Result<Channel, Error> {
-    let failed = |source| Error::Connect { address: address.to_owned(), source };
-    let credential = credential.clone();
-    let connector = tower::service_fn(move |address| open(address, Some(credential.clone())));
-    endpoint(address)?.connect_with_connector(connector).await.map_err(failed)
+pub fn to_master<'a>(address: &'a str, credential: &'a Credential) -> BoxFuture<'a, Result<Channel, Error>> {
+    Box::pin(async move {
+        let failed = |source| Error::Connect { address: address.to_owned(), source };
+        let credential = credential.clone();
+        let connector = tower::service_fn(move |address| open(address, Some(credential.clone())));
+        endpoint(address)?.connect_with_connector(connector).await.map_err(failed)
+    })
 }
 
 /// Fetches session tickets from the leader, for ever. A connection only gets tickets when it opens, and may be weeks old
@@ -98,35 +105,44 @@ async fn open(address: http::Uri, credential: Option<Credential>) -> io::Result<
 
 /// Connects to a server of the cluster, for HTTP/1.1 or HTTP/2. The credential counts for all requests on the
 /// connection. Without one, it takes that of the process: see [`AuthMethods::for_host`]. There is no time limit.
-pub async fn stream(host: &str, port: u16, credential: Option<Credential>, expected: Expected) -> io::Result<Stream> {
-    let auth_methods = credential
-        .map_or_else(|| AuthMethods::for_host(host), |credential| Ok(credential.auth_methods()))
-        .map_err(io::Error::other)?;
-    let connect = async || {
-        let stream = TcpStream::connect((host.trim_matches(['[', ']']), port)).await?;
-        stream.set_nodelay(true).map(|()| stream)
-    };
-    let mut first_error = None;
-    for credential in &auth_methods.credentials {
-        match Box::pin(tls::connect(connect().await?, host, credential, expected)).await {
-            Ok(stream) => return Ok(Either::Right(tls::QuietEof(Box::new(stream)))),
-            Err(error) => drop(first_error.get_or_insert(error)),
+pub fn stream(
+    host: &str,
+    port: u16,
+    credential: Option<Credential>,
+    expected: Expected,
+) -> BoxFuture<'_, io::Result<Stream>> {
+    Box::pin(async move {
+        let auth_methods = credential
+            .map_or_else(|| AuthMethods::for_host(host), |credential| Ok(credential.auth_methods()))
+            .map_err(io::Error::other)?;
+        let connect = async || {
+            let stream = TcpStream::connect((host.trim_matches(['[', ']']), port)).await?;
+            stream.set_nodelay(true).map(|()| stream)
+        };
+        let mut first_error = None;
+        for credential in &auth_methods.credentials {
+            match Box::pin(tls::connect(connect().await?, host, credential, expected)).await {
+                Ok(stream) => return Ok(Either::Right(tls::QuietEof(Box::new(stream)))),
+                Err(error) => drop(first_error.get_or_insert(error)),
+            }
         }
-    }
-    match first_error.filter(|_| !auth_methods.may_be_plain) {
-        Some(error) => Err(error),
-        None => Ok(Either::Left(connect().await?)),
-    }
+        match first_error.filter(|_| !auth_methods.may_be_plain) {
+            Some(error) => Err(error),
+            None => Ok(Either::Left(connect().await?)),
+        }
+    })
 }
 
-pub async fn unix(path: PathBuf) -> Result<Channel, Error> {
-    let failed = |source| Error::Connect { address: path.display().to_string(), source };
-    let connector = tower::service_fn({
-        let path = path.clone();
-        move |_: http::Uri| {
+pub fn unix(path: PathBuf) -> BoxFuture<'static, Result<Channel, Error>> {
+    Box::pin(async move {
+        let failed = |source| Error::Connect { address: path.display().to_string(), source };
+        let connector = tower::service_fn({
             let path = path.clone();
-            async move { tokio::net::UnixStream::connect(path).await.and_then(unix_stream::wrap).map(TokioIo::new) }
-        }
-    });
-    endpoint("localhost")?.connect_with_connector(connector).await.map_err(failed)
+            move |_: http::Uri| {
+                let path = path.clone();
+                async move { tokio::net::UnixStream::connect(path).await.and_then(unix_stream::wrap).map(TokioIo::new) }
+            }
+        });
+        endpoint("localhost")?.connect_with_connector(connector).await.map_err(failed)
+    })
 }

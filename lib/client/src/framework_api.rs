@@ -7,6 +7,7 @@ use crate::{
     requests::{Failure, Sender, last_cause},
 };
 use access::Kind;
+use futures_util::future::BoxFuture;
 use reqwest::{
     Client, ClientBuilder, Method, RequestBuilder, Response, StatusCode, Url,
     header::{self, HeaderMap},
@@ -213,35 +214,42 @@ impl Servers {
     }
 
     /// Sends a request to one instance. An idempotent one is abandoned when another instance has taken over.
-    async fn attempt(
-        &self,
-        server: &ApiAddress,
-        method: &Method,
-        url: &Url,
-        body: Option<&Value>,
+    fn attempt<'a>(
+        &'a self,
+        server: &'a ApiAddress,
+        method: &'a Method,
+        url: &'a Url,
+        body: Option<&'a Value>,
         is_idempotent: bool,
-    ) -> Result<Answer, Unanswered> {
-        let complete = |request: RequestBuilder| match body {
-            Some(body) => request.header("content-type", "application/json").body(body.to_string()),
-            None => request,
-        };
-        let answer = async {
-            let response = Box::pin(self.send(server, method, url, complete)).await?;
-            let (status, headers) = (response.status(), response.headers().clone());
-            Ok(Answer { status, headers, body: response.bytes().await.map_err(Failure::Broken)?, is_repeated: false })
-        };
-        let answer = tokio::select! {
-            answer = answer => answer,
-            () = Box::pin(self.instances.replaced(server)), if is_idempotent => {
-                return Err(Unanswered::Broken(format!("{server} stopped answering")));
-            }
-        };
-        answer.map_err(|failure| match failure {
-            Failure::Unsent(why) => Unanswered::Unreachable { addresses: server.to_string(), why },
-            Failure::Broken(error) => {
-                self.instances.give_up();
-                Unanswered::Broken(last_cause(&error))
-            }
+    ) -> BoxFuture<'a, Result<Answer, Unanswered>> {
+        Box::pin(async move {
+            let complete = |request: RequestBuilder| match body {
+                Some(body) => request.header("content-type", "application/json").body(body.to_string()),
+                None => request,
+            };
+            let answer = async {
+                let response = Box::pin(self.send(server, method, url, complete)).await?;
+                let (status, headers) = (response.status(), response.headers().clone());
+                Ok(Answer {
+                    status,
+                    headers,
+                    body: response.bytes().await.map_err(Failure::Broken)?,
+                    is_repeated: false,
+                })
+            };
+            let answer = tokio::select! {
+                answer = answer => answer,
+                () = self.instances.replaced(server), if is_idempotent => {
+                    return Err(Unanswered::Broken(format!("{server} stopped answering")));
+                }
+            };
+            answer.map_err(|failure| match failure {
+                Failure::Unsent(why) => Unanswered::Unreachable { addresses: server.to_string(), why },
+                Failure::Broken(error) => {
+                    self.instances.give_up();
+                    Unanswered::Broken(last_cause(&error))
+                }
+            })
         })
     }
 

@@ -14,6 +14,7 @@ use crate::{
 };
 use access::Kind;
 use coordination::Masters;
+use futures::future::BoxFuture;
 use history::{AuditLog, EventLog};
 use proffer_client::{
     credentials::Credential,
@@ -122,7 +123,7 @@ impl Member {
             member.credential().adopt();
             member.0.addresses.clone().adopt();
         }
-        Box::pin(member.join()).await?;
+        member.join().await?;
         tokio::spawn(stop.clone().run_until_cancelled_owned(member.clone().run()));
         tokio::spawn(stop.clone().run_until_cancelled_owned(member.clone().reload()));
         Ok(member)
@@ -177,14 +178,16 @@ impl Member {
     }
 
     /// Renews the certificate, follows the cluster and hands the audit log and events over, for ever.
-    pub async fn run(self) {
-        tokio::join!(
-            Box::pin(self.keep_renewing()),
-            Box::pin(self.follow()),
-            Box::pin(self.follow_addresses()),
-            Box::pin(self.exchange_audit_log()),
-            Box::pin(self.exchange_events())
-        );
+    pub fn run(self) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            tokio::join!(
+                Box::pin(self.keep_renewing()),
+                Box::pin(self.follow()),
+                Box::pin(self.follow_addresses()),
+                Box::pin(self.exchange_audit_log()),
+                Box::pin(self.exchange_events())
+            );
+        })
     }
 
     /// Keeps the stored addresses current. An agent does that over its link.

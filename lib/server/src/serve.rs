@@ -11,6 +11,7 @@ use crate::{
     unix_authority::AuthorityRewriter,
 };
 use axum::{Extension, Router, extract::Request, middleware};
+use futures::future::BoxFuture;
 use hyper_util::{
     rt::{TokioExecutor, TokioIo, TokioTimer},
     server::conn::auto::Builder,
@@ -75,40 +76,47 @@ pub fn guarded(origin_check: OriginCheck, router: Router) -> Router {
 /// Serves the router until the token is cancelled, then lets connections finish for a short while. The origin check refuses
 /// requests that a web page of another site sends, and its gate those of callers who lack a permission. With a gate,
 /// clients may speak TLS on the same port.
-pub async fn serve(listener: Listener, origin_check: OriginCheck, router: Router, stop: CancellationToken) {
-    let acceptor = origin_check.gate().map(gate::Gate::acceptor);
-    let router = guarded(origin_check, router);
-    let connections = TaskTracker::new();
-    loop {
-        let accepted = tokio::select! {
-            () = stop.cancelled() => break,
-            accepted = listener.accept() => accepted,
-        };
-        match accepted {
-            Ok(Connection::Tcp(stream)) => {
-                connections.spawn(serve_tcp(stream, acceptor.clone(), router.clone(), stop.clone()));
-            }
-            Ok(Connection::Unix(stream)) => {
-                if let Ok(peer) = stream.peer_cred()
-                    && let Ok(stream) = proffer_client::unix_stream::wrap(stream)
-                {
-                    let endpoints = Endpoints::Unix(PeerUser(peer.uid()));
-                    connections.spawn(serve_connection(
-                        AuthorityRewriter::new(stream),
-                        endpoints,
-                        router.clone(),
-                        stop.clone(),
-                    ));
+pub fn serve(
+    listener: Listener,
+    origin_check: OriginCheck,
+    router: Router,
+    stop: CancellationToken,
+) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let acceptor = origin_check.gate().map(gate::Gate::acceptor);
+        let router = guarded(origin_check, router);
+        let connections = TaskTracker::new();
+        loop {
+            let accepted = tokio::select! {
+                () = stop.cancelled() => break,
+                accepted = listener.accept() => accepted,
+            };
+            match accepted {
+                Ok(Connection::Tcp(stream)) => {
+                    connections.spawn(serve_tcp(stream, acceptor.clone(), router.clone(), stop.clone()));
+                }
+                Ok(Connection::Unix(stream)) => {
+                    if let Ok(peer) = stream.peer_cred()
+                        && let Ok(stream) = proffer_client::unix_stream::wrap(stream)
+                    {
+                        let endpoints = Endpoints::Unix(PeerUser(peer.uid()));
+                        connections.spawn(serve_connection(
+                            AuthorityRewriter::new(stream),
+                            endpoints,
+                            router.clone(),
+                            stop.clone(),
+                        ));
+                    }
+                }
+                Err(error) => {
+                    tracing::warn!(%error, "cannot accept a connection");
+                    tokio::time::sleep(ACCEPT_PAUSE).await;
                 }
             }
-            Err(error) => {
-                tracing::warn!(%error, "cannot accept a connection");
-                tokio::time::sleep(ACCEPT_PAUSE).await;
-            }
         }
-    }
-    connections.close();
-    let _ = timeout(SHUTDOWN_TIMEOUT, connections.wait()).await;
+        connections.close();
+        let _ = timeout(SHUTDOWN_TIMEOUT, connections.wait()).await;
+    })
 }
 
 /// Serves a TCP connection, with TLS if it begins so.

@@ -13,6 +13,7 @@ use crate::{
     process::keep_mounted,
 };
 use executor_core::{Adoption, Effect, Executor, Input};
+use futures::future::LocalBoxFuture;
 use oom_watch::OomWatch;
 use proffer_proto::v1::ExecutorCall;
 use proto_types::{
@@ -45,7 +46,13 @@ struct Driver {
 }
 
 /// Runs the built-in executor until its agent shuts it down or the agent's directory is removed.
-pub async fn run(options: Options) -> Result<(), Error> {
+///
+/// The future is boxed, so that its code is compiled here for speed, and not in the binary's crate for size.
+pub fn run(options: Options) -> LocalBoxFuture<'static, Result<(), Error>> {
+    Box::pin(run_until_shutdown(options))
+}
+
+async fn run_until_shutdown(options: Options) -> Result<(), Error> {
     crate::host::umask::set_default();
     let failed = |source| Error::Directory { path: options.directory.clone(), source };
     std::env::set_current_dir(&options.directory).map_err(failed)?;

@@ -7,6 +7,7 @@ use super::{
     race::{Race, STAGGER_DELAY},
 };
 use crate::api_address::ApiAddress;
+use futures_util::future::BoxFuture;
 use futures_util::{
     FutureExt,
     future::{join_all, maybe_done},
@@ -143,7 +144,7 @@ impl Instances {
         if let Some(address) = current.or_else(|| self.only().cloned()) {
             return Ok(address);
         }
-        let found = Box::pin(self.search()).await?;
+        let found = self.search().await?;
         lock(&self.state).current = Some(found.clone());
         Ok(found)
     }
@@ -159,32 +160,35 @@ impl Instances {
 
     /// Waits until this instance is silent and another one leads, which is then the one in use. An instance that is
     /// only slow is not given up.
-    pub async fn replaced(&self, silent: &ApiAddress) {
-        if self.only().is_some() {
-            return std::future::pending().await;
-        }
-        loop {
-            sleep(CHECK_INTERVAL).await;
-            if let Ok(Ok(_)) = timeout(CHECK_INTERVAL, Description::ask(silent)).await {
-                continue;
+    pub fn replaced<'a>(&'a self, silent: &'a ApiAddress) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            if self.only().is_some() {
+                return std::future::pending().await;
             }
-            let masters = self.masters();
-            if let Some(masters) = &masters {
-                let _ = timeout(MASTERS_TIMEOUT, masters.connect()).await;
-            }
-            let listing = self.listing(masters.as_ref());
-            let mut others = self.candidates(&listing);
-            others.retain(|other| other.authority() != silent.authority());
-            let answers = join_all(others.iter().map(|other| timeout(CHECK_INTERVAL, Description::ask(other)))).await;
-            for (other, answer) in others.into_iter().zip(answers) {
-                if let Ok(Ok(Some(description @ Description { is_leader: true, .. }))) = answer
-                    && self.check(&other, Some(&description), &listing).is_ok()
-                {
-                    lock(&self.state).current = Some(other);
-                    return;
+            loop {
+                sleep(CHECK_INTERVAL).await;
+                if let Ok(Ok(_)) = timeout(CHECK_INTERVAL, Description::ask(silent)).await {
+                    continue;
+                }
+                let masters = self.masters();
+                if let Some(masters) = &masters {
+                    let _ = timeout(MASTERS_TIMEOUT, masters.connect()).await;
+                }
+                let listing = self.listing(masters.as_ref());
+                let mut others = self.candidates(&listing);
+                others.retain(|other| other.authority() != silent.authority());
+                let answers =
+                    join_all(others.iter().map(|other| timeout(CHECK_INTERVAL, Description::ask(other)))).await;
+                for (other, answer) in others.into_iter().zip(answers) {
+                    if let Ok(Ok(Some(description @ Description { is_leader: true, .. }))) = answer
+                        && self.check(&other, Some(&description), &listing).is_ok()
+                    {
+                        lock(&self.state).current = Some(other);
+                        return;
+                    }
                 }
             }
-        }
+        })
     }
 
     /// The given address, if there can be no other.
@@ -203,62 +207,64 @@ impl Instances {
         addresses.iter().find_map(|address| known.framework_at(self.wanted.role, &address.authority()))
     }
 
-    async fn search(&self) -> Result<ApiAddress, NotFound> {
-        let Some(masters) = self.masters() else { return self.race(&Listing::default()).await };
-        let mut asking = pin!(maybe_done(masters.connect()));
-        let stored = self.listing(Some(&masters));
-        self.remember_listed(&stored);
-        let can_begin =
-            !(self.wanted.given.is_empty() && self.wanted.of_login.is_empty() && stored.instances.is_empty());
-        if can_begin && timeout(MASTERS_TIMEOUT, &mut asking).await.is_err() {
-            tokio::select! {
-                Ok(found) = self.race(&stored) => return Ok(found),
-                () = &mut asking => {}
+    fn search(&self) -> BoxFuture<'_, Result<ApiAddress, NotFound>> {
+        Box::pin(async move {
+            let Some(masters) = self.masters() else { return self.race(&Listing::default()).await };
+            let mut asking = pin!(maybe_done(masters.connect()));
+            let stored = self.listing(Some(&masters));
+            self.remember_listed(&stored);
+            let can_begin =
+                !(self.wanted.given.is_empty() && self.wanted.of_login.is_empty() && stored.instances.is_empty());
+            if can_begin && timeout(MASTERS_TIMEOUT, &mut asking).await.is_err() {
+                tokio::select! {
+                    Ok(found) = self.race(&stored) => return Ok(found),
+                    () = &mut asking => {}
+                }
             }
-        }
-        (&mut asking).await;
-        let leader = asking.take_output().expect("it was awaited");
-        leader.iter().for_each(|leader| masters.learn(leader, &leader.reported));
-        let reported =
-            leader.as_ref().ok().map(|leader| &leader.reported).filter(|reported| !reported.masters.is_empty());
-        let mut listing = Listing { is_fresh: reported.is_some(), ..self.listing(Some(&masters)) };
-        let is_incomplete = reported.is_some_and(|reported| !reported.is_complete);
-        if let ([only], None, false) = (&listing.names[..], &listing.name, is_incomplete)
-            && self.wanted.given.is_empty()
-            && self.wanted.name == self.wanted.role
-        {
-            lock(&self.state).name = Some(only.clone());
-            listing = Listing { is_fresh: listing.is_fresh, ..self.listing(Some(&masters)) };
-        }
-        let mut missing = match self.race(&listing).await {
-            Ok(found) => return Ok(found),
-            Err(missing) => missing,
-        };
-        let is_meant = listing.name.is_some() || self.wanted.given.is_empty();
-        if let Ok(leader) = &leader
-            && is_meant
-            && let Ok(Some(why)) = timeout(CHECK_INTERVAL, Box::pin(leader.refusal())).await
-        {
-            return Err(NotFound {
-                failures: vec![(leader.address.clone(), why)],
-                is_rejection: true,
-                ..NotFound::default()
-            });
-        }
-        missing.retry_for = match &leader {
-            Ok(_) if listing.name.is_some() || is_meant && is_incomplete => FAILOVER_TIME,
-            Err(masters) if listing.name.is_some() => masters.retry_for.max(RESTART_TIME),
-            Err(masters) if is_meant => masters.retry_for,
-            _ => Duration::ZERO,
-        };
-        match leader {
-            Err(masters) if is_meant => missing.failures.extend(masters.failures),
-            Ok(leader) if is_meant && listing.instances.is_empty() => {
-                missing.failures.push((leader.address, listing.explain()));
+            (&mut asking).await;
+            let leader = asking.take_output().expect("it was awaited");
+            leader.iter().for_each(|leader| masters.learn(leader, &leader.reported));
+            let reported =
+                leader.as_ref().ok().map(|leader| &leader.reported).filter(|reported| !reported.masters.is_empty());
+            let mut listing = Listing { is_fresh: reported.is_some(), ..self.listing(Some(&masters)) };
+            let is_incomplete = reported.is_some_and(|reported| !reported.is_complete);
+            if let ([only], None, false) = (&listing.names[..], &listing.name, is_incomplete)
+                && self.wanted.given.is_empty()
+                && self.wanted.name == self.wanted.role
+            {
+                lock(&self.state).name = Some(only.clone());
+                listing = Listing { is_fresh: listing.is_fresh, ..self.listing(Some(&masters)) };
             }
-            _ => {}
-        }
-        Err(missing)
+            let mut missing = match self.race(&listing).await {
+                Ok(found) => return Ok(found),
+                Err(missing) => missing,
+            };
+            let is_meant = listing.name.is_some() || self.wanted.given.is_empty();
+            if let Ok(leader) = &leader
+                && is_meant
+                && let Ok(Some(why)) = timeout(CHECK_INTERVAL, Box::pin(leader.refusal())).await
+            {
+                return Err(NotFound {
+                    failures: vec![(leader.address.clone(), why)],
+                    is_rejection: true,
+                    ..NotFound::default()
+                });
+            }
+            missing.retry_for = match &leader {
+                Ok(_) if listing.name.is_some() || is_meant && is_incomplete => FAILOVER_TIME,
+                Err(masters) if listing.name.is_some() => masters.retry_for.max(RESTART_TIME),
+                Err(masters) if is_meant => masters.retry_for,
+                _ => Duration::ZERO,
+            };
+            match leader {
+                Err(masters) if is_meant => missing.failures.extend(masters.failures),
+                Ok(leader) if is_meant && listing.instances.is_empty() => {
+                    missing.failures.push((leader.address, listing.explain()));
+                }
+                _ => {}
+            }
+            Err(missing)
+        })
     }
 
     fn listing(&self, masters: Option<&Discovery>) -> Listing {

@@ -108,52 +108,56 @@ impl Discovery {
     }
 
     /// Opens a new connection to the leader, and stores the addresses that it lists.
-    pub async fn connect(&self) -> Result<Leader, NotFound> {
-        let search = Search::new(self);
-        let leader = Box::pin(search.run()).await?;
-        // A server forgets its cluster only once it works with the new one: see `replaced`.
-        if !search.is_foreign(&leader.reported) {
-            self.learn(&leader, &leader.reported);
-        }
-        let mut state = lock(&self.state);
-        (state.leader, state.first) = (Some(leader.clone()), Some((leader.address.clone(), false)));
-        Ok(leader)
+    pub fn connect(&self) -> BoxFuture<'_, Result<Leader, NotFound>> {
+        Box::pin(async move {
+            let search = Search::new(self);
+            let leader = search.run().await?;
+            // A server forgets its cluster only once it works with the new one: see `replaced`.
+            if !search.is_foreign(&leader.reported) {
+                self.learn(&leader, &leader.reported);
+            }
+            let mut state = lock(&self.state);
+            (state.leader, state.first) = (Some(leader.clone()), Some((leader.address.clone(), false)));
+            Ok(leader)
+        })
     }
 
     /// Keeps the stored addresses current until another term has begun, and returns its leader. A leader that is only
     /// slow or cut off is not given up while no other one leads.
-    pub async fn replaced(&self, leader: &Leader) -> Leader {
-        let (mut watched, mut times_late) = (leader.clone(), 0_u32);
-        loop {
-            let begun = Instant::now();
-            Box::pin(self.listen(&watched)).await;
-            // New connections would only add to the load of a leader that is late again and again.
-            if begun.elapsed() > (heartbeat(&watched.reported) + LATENESS_MAX) * 3 {
-                times_late = 0;
-            }
-            if let Some(failures) = times_late.checked_sub(1) {
-                sleep(Backoff::new(self.pause(), self.pause() * 8).pause_after(failures)).await;
-            }
-            times_late = times_late.saturating_add(1);
-            watched = loop {
-                sleep(self.pause().mul_f64(f64::from(crate::secrets::random::<1>()[0]) / 128.0)).await;
-                if let Ok(found) = self.connect().await {
-                    break found;
+    pub fn replaced<'a>(&'a self, leader: &'a Leader) -> BoxFuture<'a, Leader> {
+        Box::pin(async move {
+            let (mut watched, mut times_late) = (leader.clone(), 0_u32);
+            loop {
+                let begun = Instant::now();
+                Box::pin(self.listen(&watched)).await;
+                // New connections would only add to the load of a leader that is late again and again.
+                if begun.elapsed() > (heartbeat(&watched.reported) + LATENESS_MAX) * 3 {
+                    times_late = 0;
                 }
-            };
-            let term = |reported: &ClusterAddresses| (reported.cluster_id.clone(), reported.epoch);
-            let is_same_address = watched.address == leader.address;
-            if term(&watched.reported) != term(&leader.reported) || leader.reported.epoch == 0 && !is_same_address {
-                return watched;
+                if let Some(failures) = times_late.checked_sub(1) {
+                    sleep(Backoff::new(self.pause(), self.pause() * 8).pause_after(failures)).await;
+                }
+                times_late = times_late.saturating_add(1);
+                watched = loop {
+                    sleep(self.pause().mul_f64(f64::from(crate::secrets::random::<1>()[0]) / 128.0)).await;
+                    if let Ok(found) = self.connect().await {
+                        break found;
+                    }
+                };
+                let term = |reported: &ClusterAddresses| (reported.cluster_id.clone(), reported.epoch);
+                let is_same_address = watched.address == leader.address;
+                if term(&watched.reported) != term(&leader.reported) || leader.reported.epoch == 0 && !is_same_address {
+                    return watched;
+                }
             }
-        }
+        })
     }
 
     /// Waits for the answer to a call at this leader. None: another master has taken over meanwhile.
     pub async fn unless_replaced<T>(&self, leader: &Leader, call: impl Future<Output = T>) -> Option<T> {
         let replaced = async {
             sleep(LATENESS_MAX).await;
-            Box::pin(self.replaced(leader)).await
+            self.replaced(leader).await
         };
         tokio::select! {
             biased;
@@ -174,21 +178,23 @@ impl Discovery {
 
     /// Keeps the stored addresses current over a connection that the caller has opened. Returns if the master is of an
     /// earlier release and lists none.
-    pub async fn follow_at(&self, address: &str, channel: tonic::transport::Channel) {
-        let leader = Leader { address: address.to_owned(), channel, contact: None, reported: Default::default() };
-        let mut pauses = Backoff::new(LATENESS_MAX, Duration::from_secs(60));
-        loop {
-            match discover(&leader.channel, true).await {
-                Ok(mut stream) => {
-                    while let Ok(Some(reported)) = stream.message().await {
-                        self.learn(&leader, &reported);
+    pub fn follow_at<'a>(&'a self, address: &'a str, channel: tonic::transport::Channel) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let leader = Leader { address: address.to_owned(), channel, contact: None, reported: Default::default() };
+            let mut pauses = Backoff::new(LATENESS_MAX, Duration::from_secs(60));
+            loop {
+                match discover(&leader.channel, true).await {
+                    Ok(mut stream) => {
+                        while let Ok(Some(reported)) = stream.message().await {
+                            self.learn(&leader, &reported);
+                        }
                     }
+                    Err(status) if proffer_proto::convert::status::is_unknown_call(&status) => return,
+                    Err(_) => {}
                 }
-                Err(status) if proffer_proto::convert::status::is_unknown_call(&status) => return,
-                Err(_) => {}
+                sleep(pauses.next_pause()).await;
             }
-            sleep(pauses.next_pause()).await;
-        }
+        })
     }
 
     /// The id of the cluster that this client has reached, or that is stored for its addresses.

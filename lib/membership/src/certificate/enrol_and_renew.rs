@@ -3,6 +3,7 @@
 use super::{files::State, operator::OperatorCertificate};
 use crate::{Error, Member};
 use access::{Kind, token::Token};
+use futures::future::BoxFuture;
 use proffer_client::{
     credentials::Credential,
     datetime,
@@ -82,22 +83,24 @@ impl Member {
     ///
     /// # Errors
     /// The role has not joined yet, and the cluster refuses.
-    pub async fn join(&self) -> Result<(), Error> {
-        let mut retry = Retry::new();
-        while self.is_due() {
-            if !self.0.leader.is_named() {
-                return Err(Error::Refused("no master address was given; add --master".to_owned()));
+    pub fn join(&self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let mut retry = Retry::new();
+            while self.is_due() {
+                if !self.0.leader.is_named() {
+                    return Err(Error::Refused("no master address was given; add --master".to_owned()));
+                }
+                let is_expired = self.0.kind == Kind::Service && self.current().state.expires_ms <= datetime::now();
+                let is_needed = !self.has_joined() || is_expired;
+                let time_limit = if is_needed { Duration::MAX } else { START_TIMEOUT };
+                match timeout(time_limit, self.renew()).await {
+                    Ok(Err(Failure::Final(error))) if !self.has_joined() => return Err(error),
+                    Ok(Err(failure)) if is_needed => retry.pause("waiting for a certificate", failure.to_text()).await,
+                    _ => break,
+                }
             }
-            let is_expired = self.0.kind == Kind::Service && self.current().state.expires_ms <= datetime::now();
-            let is_needed = !self.has_joined() || is_expired;
-            let time_limit = if is_needed { Duration::MAX } else { START_TIMEOUT };
-            match timeout(time_limit, self.renew()).await {
-                Ok(Err(Failure::Final(error))) if !self.has_joined() => return Err(error),
-                Ok(Err(failure)) if is_needed => retry.pause("waiting for a certificate", failure.to_text()).await,
-                _ => break,
-            }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     pub(crate) async fn keep_renewing(&self) {
@@ -267,27 +270,29 @@ impl Member {
 
     /// Reads the operator's files again and again, for ever. Files that do not fit together leave the last good
     /// certificate in use.
-    pub async fn reload(self) {
-        let mut logged = String::new();
-        while self.0.options.certificate.is_some() {
-            sleep(RELOAD_INTERVAL).await;
-            let chain =
-                |given: &Option<OperatorCertificate>| given.as_ref().map(|given| given.certificate.cert.clone());
-            match OperatorCertificate::read(&self.0.options, self.0.kind) {
-                Ok(given) if chain(&given) == chain(&self.current().given) => logged.clear(),
-                Ok(given) => {
-                    info!("--certificate has changed, and is used for new connections");
-                    self.change(|current| current.given = given);
-                    self.0.reloaded.notify_one();
-                    self.0.renewal.notify_one();
-                }
-                Err(error) if error.to_string() == logged => {}
-                Err(error) => {
-                    logged = error.to_string();
-                    warn!("the previous certificate stays in use: {logged}");
+    pub fn reload(self) -> BoxFuture<'static, ()> {
+        Box::pin(async move {
+            let mut logged = String::new();
+            while self.0.options.certificate.is_some() {
+                sleep(RELOAD_INTERVAL).await;
+                let chain =
+                    |given: &Option<OperatorCertificate>| given.as_ref().map(|given| given.certificate.cert.clone());
+                match OperatorCertificate::read(&self.0.options, self.0.kind) {
+                    Ok(given) if chain(&given) == chain(&self.current().given) => logged.clear(),
+                    Ok(given) => {
+                        info!("--certificate has changed, and is used for new connections");
+                        self.change(|current| current.given = given);
+                        self.0.reloaded.notify_one();
+                        self.0.renewal.notify_one();
+                    }
+                    Err(error) if error.to_string() == logged => {}
+                    Err(error) => {
+                        logged = error.to_string();
+                        warn!("the previous certificate stays in use: {logged}");
+                    }
                 }
             }
-        }
+        })
     }
 }
 
