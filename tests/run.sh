@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Runs the tests.
 #
-#   tests/run.sh                    the tests that need neither root nor outside programs, and `proffer demo`
+#   tests/run.sh                    the quick tests that need neither root nor outside programs, and `proffer demo`
 #   tests/run.sh --all [FILTER]     all tests. As root on Debian, it first installs the programs that they need
-#   tests/run.sh --main             a fixed selection of those: each main use on separate machines, and the Python package
+#   tests/run.sh --main             a fixed selection of those: each main use on separate machines, doc tests and Python
 #   tests/run.sh PART [FILTER]      one crate, by name or directory
 #   tests/run.sh frameworks/python  the Python package. Further arguments go to pytest
 #   tests/run.sh FILTER             the Rust tests whose names contain FILTER
@@ -146,16 +146,18 @@ doc_tests() {
 }
 
 run_basic() {
+    local slow
     unset PROFFER_TEST_REQUIRE_ALL
     build
-    PROFFER_TEST_BASIC=1 rust_tests basic
-    step "doc tests" doc_tests
+    mapfile -t slow < <(sed -n 's/^[a-z]/--skip\n&/p' tests/slow.txt)
+    PROFFER_TEST_BASIC=1 rust_tests basic -- "${slow[@]}"
     step "proffer demo" "$PROFFER_TEST_BINARY" demo
 }
 
 run_main() {
     prepare download_for_main
     NEXTEST_PROFILE=main rust_tests main
+    step "doc tests" doc_tests
     step "Python's tests" tests/python.sh newest -m "not slow"
 }
 
@@ -192,7 +194,7 @@ summarise() {
     skipped=$(wc -l <"$scratch/skipped-rust")
     [ $# = 0 ] || sort -u "$scratch"/skipped* | sed 's/^/skipped: /' >&2
     [ "$total" = 0 ] || say "$((total - failed - skipped)) Rust tests passed, $failed failed and $skipped were skipped, after $SECONDS s"
-    [ $# -gt 0 ] || say "the skipped tests and those of the Python package need root or outside programs. Run them with: tests/run.sh --all"
+    [ $# -gt 0 ] || say "the skipped tests need root or outside programs. To run them, the slow tests and Python's: tests/run.sh --all"
     [ ${#failed_steps[@]} -gt 0 ] || return 0
     cat "$scratch/errors" >&2
     printf 'tests/run.sh: FAILED: %s\n' "${failed_steps[@]}" >&2
