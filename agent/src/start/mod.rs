@@ -1,5 +1,10 @@
 //! From options to a running agent, and to its end.
 
+mod configuration;
+mod error;
+
+pub use error::AgentError;
+
 use crate::{
     clock::Clock,
     completed_tasks::CompletedTasks,
@@ -18,37 +23,28 @@ use crate::{
         sandboxes::{self, Policy},
     },
     http::{self, console},
-    journal::JournalError,
     link::{Connector, data::DataStreams, gone::Gone, join::Joining},
     machine_files,
     network::{self, Network},
     options::Options,
     read_model::Model,
-    resources::{
-        cores::{self, Claim},
-        cpu_shares, detect,
-        gpus::{self, Gpus},
-        missing_limits,
-    },
+    resources::{cores::Claim, cpu_shares, detect, gpus::Gpus, missing_limits},
     usage::{Sources, Usages},
     volume_transfers::{Locks, VolumeTransfers},
-    work_directory::{WorkDirectory, WorkDirectoryError},
+    work_directory::WorkDirectory,
 };
 use agent_core::Config;
 use agent_executor::{
     docker::{Engine, Settings},
     host::procfs,
-    isolation::{self, Isolation},
-    scripts::{self, Scripts},
+    isolation::Isolation,
+    scripts::Scripts,
 };
+use configuration::{check, claim_cores, config};
 use futures::future::BoxFuture;
 use membership::Member;
 use proffer_server::{origin_check::OriginCheck, shutdown::CancellationToken};
-use proto_types::{
-    AgentInfo, ResourceName,
-    resources::{InvalidText, parse_attributes},
-};
-use std::{io, net::SocketAddr, ops::RangeInclusive, path::PathBuf, time::Duration};
+use std::{net::SocketAddr, time::Duration};
 use tokio::{
     sync::{mpsc, oneshot, watch},
     task::JoinHandle,
@@ -67,56 +63,6 @@ const END_ALL_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// How long it may take to write down which tasks ended last.
 const COLLECTOR_STOP_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// The bounds of the interval between measurements of usage.
-const USAGE_INTERVALS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(180);
-
-#[derive(Debug, thiserror::Error)]
-pub enum AgentError {
-    #[error(transparent)]
-    WorkDirectory(#[from] WorkDirectoryError),
-    #[error("--resources")]
-    Resources(#[source] InvalidText),
-    #[error("--resources")]
-    GpuCount(#[source] gpus::GpuListError),
-    #[error("--gpu-devices")]
-    GpuDevices(#[source] gpus::GpuListError),
-    #[error("--cores")]
-    Cores(#[source] cores::CoreListError),
-    #[error("--attributes")]
-    Attributes(#[source] InvalidText),
-    #[error("--isolation")]
-    Isolation(#[source] isolation::Error),
-    #[error("{option}: {problem}")]
-    Option { option: &'static str, problem: String },
-    #[error("the journal cannot be used")]
-    Journal(#[from] JournalError),
-    #[error("cannot open the socket for executors")]
-    Socket(#[source] io::Error),
-    #[error(transparent)]
-    Membership(#[from] membership::Error),
-    #[error(transparent)]
-    Listen(#[from] proffer_server::listen::Error),
-    #[error(
-        "{why}; its tasks have ended, and it does not join the cluster again. To run a new agent on this machine, \
-         start the agent with --join-anew, which keeps the persistent volumes in its work directory {}", .directory.display()
-    )]
-    Gone { why: String, directory: PathBuf },
-}
-
-impl AgentError {
-    /// Whether the operator asked for something that cannot be: the program exits with 2.
-    #[must_use]
-    pub fn is_misuse(&self) -> bool {
-        !matches!(self, Self::Journal(_) | Self::Gone { .. })
-    }
-
-    /// Whether an operator decided that it ends: started again as it is, it would only end again.
-    #[must_use]
-    pub fn is_final(&self) -> bool {
-        matches!(self, Self::Gone { .. })
-    }
-}
 
 pub struct Running {
     pub address: SocketAddr,
@@ -369,85 +315,6 @@ async fn link(joining: Joining, connector: Connector, stop: CancellationToken, g
         _ = gone.wait() => {}
         () = linking => {}
     }
-}
-
-fn check(options: &Options) -> Result<(), AgentError> {
-    if !(0.0..1.0).contains(&options.gc_disk_headroom) {
-        let problem = format!("must be at least 0 and below 1, not {}", options.gc_disk_headroom);
-        return Err(AgentError::Option { option: "--gc-disk-headroom", problem });
-    }
-    for (option, time) in
-        [("--disk-watch-interval", options.disk_watch_interval), ("--prolog-timeout", options.prolog_timeout)]
-    {
-        if time.is_zero() {
-            return Err(AgentError::Option { option, problem: "must not be 0".to_owned() });
-        }
-    }
-    for (option, path) in [("--prolog", &options.prolog), ("--epilog", &options.epilog)] {
-        path.as_deref()
-            .map_or(Ok(()), scripts::check)
-            .map_err(|error| AgentError::Option { option, problem: error.to_string() })?;
-    }
-    if !USAGE_INTERVALS.contains(&options.usage_interval) {
-        let problem = "must be between 1s and 3min".to_owned();
-        return Err(AgentError::Option { option: "--usage-interval", problem });
-    }
-    Ok(())
-}
-
-/// Chooses one core for each whole cpu that the agent offers.
-fn claim_cores(options: &Options, agent: &AgentInfo) -> Result<Claim, AgentError> {
-    let candidates = options.cores.as_deref().map_or_else(|| Ok(cores::detected()), cores::named);
-    let candidates = candidates.map_err(AgentError::Cores)?;
-    let cpus = agent.resources.scalar(&ResourceName::Cpus).milli() / 1000;
-    let claim = Claim::take(candidates, usize::try_from(cpus).unwrap_or(usize::MAX));
-    info!(cores = ?claim.cores, "cores that tasks may be pinned to");
-    Ok(claim)
-}
-
-fn config(
-    options: &Options,
-    isolation: &Isolation,
-    found: &Gpus,
-    address: SocketAddr,
-    directory: &std::path::Path,
-) -> Result<Config, AgentError> {
-    let (detected, named) = (found.detected.usable(), found.named.as_deref());
-    let count = named.unwrap_or(&detected).len();
-    let resources = detect::resources_with(options.resources.as_deref(), directory, count);
-    let resources = resources.map_err(AgentError::Resources)?;
-    for name in resources.iter().map(|resource| &resource.kind.name) {
-        if let Some(usual) = name.probably_meant() {
-            warn!("--resources: {name} is a custom resource, not {usual}; write {usual} if you mean the standard one");
-        }
-    }
-    let gpus = gpus::of_agent(&resources, named, &detected).map_err(AgentError::GpuCount)?;
-    if let Some(gpus) = gpus.as_ref().filter(|gpus| !gpus.is_empty()) {
-        info!(?gpus, "GPUs that tasks may use");
-    }
-    let info = AgentInfo {
-        hostname: options.hostname.clone().unwrap_or_else(detect::hostname),
-        address: address.to_string(),
-        resources,
-        attributes: parse_attributes(&options.attributes).map_err(AgentError::Attributes)?,
-        region: options.region.clone(),
-        zone: options.zone.clone(),
-        version: env!("CARGO_PKG_VERSION").to_owned(),
-        isolation: isolation.to_string(),
-    };
-    Ok(Config {
-        info,
-        gpus,
-        gpu_indexes: found.detected.indexes(),
-        has_amd_gpus: found.detected.is_amd,
-        kill_grace: options.kill_grace,
-        registration_timeout: options.executor_registration_timeout,
-        reconnect_timeout: options.executor_reconnect_timeout,
-        idle_timeout: options.executor_idle_timeout,
-        #[cfg(any(debug_assertions, feature = "sabotage"))]
-        sabotage: agent_core::Sabotage::new(options.sabotage.iter().copied()),
-        ..Config::default()
-    })
 }
 
 #[cfg(test)]
