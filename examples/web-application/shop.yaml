@@ -38,7 +38,7 @@ cpus: 0.1
 instances: 2
 cmd: exec python3 web.py
 dependencies: [/shop/migrate]
-labels: {HAPROXY_0_VHOST: shop.example.com, HAPROXY_0_ACME: "true"}
+labels: {HAPROXY_0_VHOST: shop.localhost}
 secrets:
   password: {source: "secret:/shop/db-password"}
   program: {source: "config:/shop/web.py"}

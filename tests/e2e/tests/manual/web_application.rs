@@ -37,7 +37,7 @@ fn read_page(work: &Path) -> Result<Vec<Line>> {
     Ok(lines)
 }
 
-/// Follows the page. `run` is a shell in the directory `home`, and `balancer` the address for HTTPS.
+/// Follows the page. `run` is a shell in the directory `home`, and `balancer` the load balancer's IP address.
 pub(crate) async fn follow(
     home: &Path,
     pebble: &Pebble,
@@ -45,7 +45,8 @@ pub(crate) async fn follow(
     run: impl AsyncFn(&str) -> Result<String>,
 ) -> Result<()> {
     fs::copy(pebble.root(), home.join("roots.pem"))?;
-    fs::write(home.join(".curlrc"), format!("fail\nnoproxy *\ncacert roots.pem\nconnect-to {HOST}:443:{balancer}\n"))?;
+    let routes = format!("connect-to shop.localhost:8000:{balancer}:80\nconnect-to {HOST}:443:{balancer}:443\n");
+    fs::write(home.join(".curlrc"), format!("fail\nnoproxy *\ncacert roots.pem\n{routes}"))?;
     let tasks = async |app: &str, field: &str| {
         let shown: Value = serde_json::from_str(&run(&format!("proffer app show /shop/{app} --json")).await?)?;
         anyhow::Ok(
@@ -69,10 +70,12 @@ pub(crate) async fn follow(
             run(&line.code).await?;
         }
     }
-    let [first, second] = visits.as_slice() else { anyhow::bail!("the page must have two requests: {visits:?}") };
-    assert_eq!((first.0.as_str(), second.0.as_str()), ("visit 1", "visit 2"));
-    assert_ne!(first.1, second.1, "the database has another port");
-    assert_eq!(first.2, second.2, "the web tier has kept running");
+    let [before, after, secure] = visits.as_slice() else {
+        anyhow::bail!("the page must have three requests: {visits:?}")
+    };
+    assert_eq!([&before.0, &after.0, &secure.0], ["visit 1", "visit 2", "visit 3"]);
+    assert_ne!(before.1, after.1, "the database has another port");
+    assert_eq!(before.2, after.2, "the web tier has kept running");
     Ok(())
 }
 
@@ -102,7 +105,7 @@ async fn the_web_application_runs_on_one_machine() -> Result<()> {
         ensure!(ended.status.success(), "{line}: {output}{errors}");
         Ok(output.trim().to_owned())
     };
-    Box::pin(follow(home, &pebble, "127.0.0.1:443", &run)).await?;
+    Box::pin(follow(home, &pebble, "127.0.0.1", &run)).await?;
     expect_required_port_to_stay_free(run).await
 }
 

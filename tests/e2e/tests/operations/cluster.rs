@@ -97,8 +97,8 @@ impl Cluster {
         };
         eventually(async || cluster.expect_all_servers().await).await?;
         Box::pin(cluster.check_joining()).await?;
-        let (user, balancer) = (&cluster.user, format!("{BALANCER}:443"));
-        Box::pin(web_application::follow(&user.home(), &cluster.pebble, &balancer, async |line| user.run(line).await))
+        let user = &cluster.user;
+        Box::pin(web_application::follow(&user.home(), &cluster.pebble, BALANCER, async |line| user.run(line).await))
             .await?;
         let second = "curl -q --fail --cacert roots.pem --connect-to ::10.0.0.6:";
         eventually(async || cluster.user.run(&format!("{second} https://{}/", web_application::HOST)).await).await?;
