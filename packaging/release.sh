@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Runs every check of a release, and builds its files into target/packages. It needs root on Debian 12 for x86-64.
+# Runs every check of a release, and builds its files into target/packages. It needs root on Debian 12 for x86-64,
+# with rustup and micromamba.
 #
 #   packaging/release.sh            all steps, which take many hours
 #   packaging/release.sh STEP...    only these, for example those that have failed
@@ -9,7 +10,10 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-steps=(lint tests packages mixed_versions docker_engines soak operations long_run systemd slurm crates cargo_install fresh_debian)
+steps=(
+    lint tests packages oldest_python mixed_versions docker_engines soak operations long_run systemd slurm crates
+    cargo_install fresh_debian
+)
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 logs=$target/release-checks
 commit=$(git rev-parse HEAD)
@@ -21,7 +25,7 @@ say() {
 
 # The checks after `packages` run the binary that users get.
 packaged() {
-    [ "$(cat "$logs/packaged-commit")" = "$commit" ] || { say "the packages are not of this commit; add the step packages" && return 1; }
+    [ "$(cat target/packages/.commit)" = "$commit" ] || { say "the packages are not of this commit; add the step packages" && return 1; }
     realpath -e target/packages/proffer-*-x86_64-linux
 }
 
@@ -32,16 +36,18 @@ suite() {
     PROFFER_TEST_BINARY=$binary cargo test --locked --workspace "${@:2}" --test suites "$1" -- --nocapture
 }
 
-step_lint() { tests/install.sh && tests/lint.sh; }
+step_lint() { tests/lint.sh; }
 step_tests() { tests/run.sh && tests/run.sh --all; }
-step_packages() { packaging/build.sh && echo "$commit" >"$logs/packaged-commit" && tests/packaging/run.sh; }
+# Each build empties target/packages, so the packages of another build never have this mark.
+step_packages() { packaging/build.sh && echo "$commit" >target/packages/.commit && tests/packaging/run.sh; }
+step_oldest_python() { binary=$(packaged) && PROFFER_TEST_BINARY=$binary tests/python.sh oldest; }
 step_mixed_versions() { suite faults::versions --features e2e/past-releases; }
 step_docker_engines() { PROFFER_TEST_DOCKER_ENGINES=containerd,classic tests/run.sh --all docker::images; }
 step_soak() { cargo run --locked --release -p sim -- soak --minutes 10; }
-step_operations() { PROFFER_OPERATIONS_MINUTES=30 suite operations::services; }
+step_operations() { PROFFER_OPERATIONS_MINUTES=30 PROFFER_OPERATIONS_SEED=2 suite operations::services; }
 step_long_run() { PROFFER_OPERATIONS_MINUTES=90 suite long_run; }
 step_systemd() { binary=$(packaged) && tests/systemd/run.sh "$binary"; }
-step_slurm() { binary=$(packaged) && tests/slurm/run.sh "$binary"; }
+step_slurm() { binary=$(packaged) && tests/slurm/run.sh "$binary" && RELEASE=forky tests/slurm/run.sh "$binary"; }
 step_crates() { tests/packaging/crates.sh; }
 step_cargo_install() { tests/packaging/cargo-install.sh; }
 step_fresh_debian() { tests/fresh-debian.sh user && tests/fresh-debian.sh packages; }
@@ -56,6 +62,7 @@ done
 [ -z "$(git status --porcelain)" ] || { say "the checkout has changes, so others could not check the result; commit them" && exit 2; }
 [ $# -gt 0 ] || set -- "${steps[@]}"
 
+tests/install.sh --release
 mkdir -p "$logs"
 failed=()
 for step; do

@@ -53,7 +53,7 @@ inside() {
 }
 
 time_as_user() {
-    local TIMEFORMAT="$* took %0lR"
+    local TIMEFORMAT="$* took %0lR, with %0lU of CPU time in programs and %0lS in the kernel"
     time inside setpriv --reuid tester --regid tester --init-groups env HOME=/home/tester USER=tester PATH=/rust/bin:/usr/bin "$@"
 }
 
@@ -85,8 +85,8 @@ user)
     inside useradd --create-home tester
     copy_crates /home/tester
     inside chown -R tester: /home/tester /proffer
-    time_as_user tests/run.sh
     time_as_user cargo run -- demo
+    time_as_user tests/run.sh
     ;;
 packages)
     create_system

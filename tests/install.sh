@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Installs the missing packages for `tests/run.sh --all`, as root on Debian 12 or 13. Otherwise it only lists them.
+# With --release, it adds those that the other checks of packaging/release.sh need.
 # Of the new servers, only the Docker engine is started and enabled, because the tests start their own.
 # The tests with the current Docker Compose and buildx also need micromamba, which this script does not install.
 set -euo pipefail
@@ -58,6 +59,7 @@ packages=(
     "util-linux:/usr/bin/nsenter"
     "zookeeper:/usr/share/java/zookeeper.jar"
 )
+[ "${1:-}" != --release ] || packages+=("debootstrap:/usr/sbin/debootstrap" "qemu-system-x86:/usr/bin/qemu-system-x86_64")
 policy=/usr/sbin/policy-rc.d
 
 say() {

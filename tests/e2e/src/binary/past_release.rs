@@ -35,7 +35,13 @@ pub fn proffer(commit: &str) -> Result<PathBuf> {
         let add = ["worktree", "add", "--detach", "--quiet"];
         succeed(Command::new("git").current_dir(&repository).args(add).arg(&source).arg(commit))?;
     }
-    succeed(Command::new("cargo").current_dir(&source).args(["build", "--package", "proffer"]))?;
+    succeed(Command::new("cargo").current_dir(&source).args([
+        "build",
+        "--package",
+        "proffer",
+        "--target-dir",
+        "target",
+    ]))?;
     fs::copy(source.join("target/debug/proffer"), built.with_extension("new")).context("copy the binary")?;
     fs::rename(built.with_extension("new"), &built).context("put the binary in place")?;
     succeed(Command::new("git").current_dir(&repository).args(["worktree", "remove", "--force"]).arg(&source))?;
