@@ -20,6 +20,7 @@ for file in "$here"/config/*.toml; do
     [ "$role" != vip-proxy ] || continue
     "$proffer" generate config "$role" >"$share/doc/proffer/examples/$role.toml"
 done
+install -m 644 "$here"/prometheus/{prometheus,alerts}.yml "$share/doc/proffer/examples/"
 install -m 644 "$here/../LICENSE" "$share/doc/proffer/"
 "$here/licenses.sh" >"$share/doc/proffer/third-party-licenses.txt"
 gzip -9n <"$here/../CHANGELOG.md" >"$share/doc/proffer/NEWS.gz"

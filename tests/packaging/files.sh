@@ -19,6 +19,7 @@ dpkg-deb --raw-extract ./*.deb "$root"
 check "the package has the same binary" cmp "$root/usr/bin/proffer" proffer-*-linux
 check "the maintainer has an address" prints '<.*@.*>$' dpkg-deb --field ./*.deb Maintainer
 check "the package has a changelog" prints '^proffer (' zcat "$root/usr/share/doc/proffer/changelog.gz"
+check "the package has the alerts" test -s "$root/usr/share/doc/proffer/examples/alerts.yml"
 check "prerm leaves stopping to Debian's tools" fails grep systemctl "$root/DEBIAN/prerm"
 for licenses in proffer-*-licenses.txt {"$work","$root/usr"}/share/doc/proffer/third-party-licenses.txt; do
     for text in '^tokio [0-9.]*: MIT$' 'Copyright.* Tokio Contributors' '^Mozilla Public License Version 2.0'; do
