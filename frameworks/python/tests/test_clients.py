@@ -49,7 +49,7 @@ def test_a_job_is_submitted_awaited_and_read(jobs):
 
 
 def test_the_frameworks_warnings_about_a_job_are_logged(jobs, caplog):
-    jobs.cancel(jobs.submit(script="#!/bin/sh\ntrue\n", nodes=2, held=True))
+    jobs.cancel(jobs.submit(script="#!/bin/sh\ntrue\n", nodes=2, held=True, run_as="root"))
     assert "HOME is its sandbox" in caplog.text
 
 

@@ -292,12 +292,13 @@ impl Spec {
         is_in_sandbox && self.has_launcher() && !self.environment.contains_key("HOME")
     }
 
-    /// Tells the submitter of a job with a Unix user if it may lack that user's home.
+    /// Tells the submitter of a job with a Unix user if it may lack that user's home. An owner's id has no other home.
     #[must_use]
     pub fn home_warning(&self) -> Option<String> {
         let warning = "if this script runs on several agents, HOME is its sandbox on each of them. With a working \
                        directory (--chdir), it gets your own home";
-        (self.run_as.is_some() && self.has_sandbox_as_home()).then(|| warning.to_owned())
+        let has_account = self.run_as.as_ref().is_some_and(|user| user != access::OWNER);
+        (has_account && self.has_sandbox_as_home()).then(|| warning.to_owned())
     }
 
     /// A text of [`Slurm::labels`].
@@ -371,6 +372,14 @@ mod tests {
 
     fn read(text: &str) -> Spec {
         serde_json::from_str(text).unwrap()
+    }
+
+    #[test]
+    fn only_an_account_is_told_how_to_get_its_home() {
+        let warning =
+            |user| read(&format!(r##"{{"script": "#!/bin/sh", "run_as": "{user}", "tasks": 2}}"##)).home_warning();
+        assert!(warning("ann").is_some_and(|text| text.contains("--chdir")));
+        assert_eq!(warning(access::OWNER), None);
     }
 
     #[test]
