@@ -4,7 +4,7 @@
 use crate::leader::term::Term;
 use marathon_lite_core::scheduler::Input;
 use proffer_framework::{MasterAddress, operator::Operator};
-use proffer_proto::v1::{self, status_service_client::StatusServiceClient};
+use proffer_proto::v1;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::{sleep, timeout};
 
@@ -27,9 +27,8 @@ async fn keep_asking(mut operator: Operator, term: Arc<Term>) {
         if term.view().root.apps().all(|app| app.autoscale.is_none()) {
             continue;
         }
-        let call = |channel| async move { StatusServiceClient::new(channel).get_status(v1::GetStatusRequest {}).await };
         // Without an answer, the previous one stays valid.
-        match timeout(TIMEOUT, Box::pin(operator.call(call))).await {
+        match timeout(TIMEOUT, Box::pin(operator.status())).await {
             Ok(Ok(status)) => {
                 term.inbox().put(Input::Balancers(balancers(&status))).await;
             }
