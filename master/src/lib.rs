@@ -53,16 +53,16 @@ use std::{net::SocketAddr, sync::Arc};
 /// Runs a master until it is asked to stop: on the registry in its directory, or, if a ZooKeeper is named, in turn with
 /// others on the registry there. `ready` hears the address once it serves.
 ///
-/// The future is boxed, so that its code is compiled here for speed, and not in the binary's crate for size.
+/// The future is boxed, so that this crate compiles it. The binary's crate is optimised for size instead of speed.
 pub fn run(
     options: Options,
     stop: CancellationToken,
     ready: fn(SocketAddr),
 ) -> LocalBoxFuture<'static, Result<(), Error>> {
-    Box::pin(choose_store(options, stop, ready))
+    Box::pin(run_until_shutdown(options, stop, ready))
 }
 
-async fn choose_store(options: Options, stop: CancellationToken, ready: fn(SocketAddr)) -> Result<(), Error> {
+async fn run_until_shutdown(options: Options, stop: CancellationToken, ready: fn(SocketAddr)) -> Result<(), Error> {
     let id_file = IdFile::of_master(&options.dir);
     match options.zk.clone() {
         None => run_on(&Embedded::new(options.dir.clone()).with_id_file(id_file), options, stop, ready).await,

@@ -84,12 +84,12 @@ pub struct Running {
 
 /// Runs an agent until it is asked to stop.
 ///
-/// The future is boxed, so that its code is compiled here for speed, and not in the binary's crate for size.
+/// The future is boxed, so that this crate compiles it. The binary's crate is optimised for size instead of speed.
 pub fn run(options: Options, shutdown: CancellationToken) -> BoxFuture<'static, Result<(), AgentError>> {
-    Box::pin(run_until(options, shutdown))
+    Box::pin(run_until_shutdown(options, shutdown))
 }
 
-async fn run_until(options: Options, shutdown: CancellationToken) -> Result<(), AgentError> {
+async fn run_until_shutdown(options: Options, shutdown: CancellationToken) -> Result<(), AgentError> {
     agent_executor::host::umask::set_default();
     proffer_os::rlimits::raise_open_files_to(OPEN_FILES);
     let Some(prepared) = shutdown.run_until_cancelled(prepare(&options)).await else { return Ok(()) };

@@ -46,7 +46,7 @@ use std::{net::SocketAddr, pin::Pin, sync::Arc};
 
 /// Runs the framework until it is asked to stop. `ready` receives the address once it leads, or at once if others may lead.
 ///
-/// The future is boxed, so that its code is compiled here for speed, and not in the binary's crate for size.
+/// The future is boxed, so that this crate compiles it. The binary's crate is optimised for size instead of speed.
 pub fn run(
     options: Options,
     stop: CancellationToken,

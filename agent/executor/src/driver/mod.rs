@@ -47,7 +47,7 @@ struct Driver {
 
 /// Runs the built-in executor until its agent shuts it down or the agent's directory is removed.
 ///
-/// The future is boxed, so that its code is compiled here for speed, and not in the binary's crate for size.
+/// The future is boxed, so that this crate compiles it. The binary's crate is optimised for size instead of speed.
 pub fn run(options: Options) -> LocalBoxFuture<'static, Result<(), Error>> {
     Box::pin(run_until_shutdown(options))
 }

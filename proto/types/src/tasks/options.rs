@@ -55,6 +55,7 @@ pub struct TaskOptions {
 }
 
 /// What prologs and epilogs learn about a job. They never see a task's variables, which the job's owner chooses.
+/// The master also counts the task for this account.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct JobDetails {
     /// The number of the array element, if it differs from the job's.
