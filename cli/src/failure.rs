@@ -30,7 +30,9 @@ pub(crate) fn of_arguments(error: &clap::Error) -> ExitCode {
         eprint!("{rendered}");
         return ExitCode::from(proffer_client::exit::USAGE);
     }
-    eprintln!("proffer: {}", proffer_client::passwords::hide(&one_line(&rendered)));
+    let is_unknown = error.kind() == clap::error::ErrorKind::InvalidSubcommand;
+    let advice = if is_unknown { "; --help lists the commands" } else { "" };
+    eprintln!("proffer: {}{advice}", proffer_client::passwords::hide(&one_line(&rendered)));
     ExitCode::from(proffer_client::exit::USAGE)
 }
 

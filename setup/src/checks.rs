@@ -112,8 +112,10 @@ impl Checks {
     pub(super) async fn clock(&mut self, masters: &Masters) -> Result<()> {
         let Masters::Listed(addresses) = masters else { return Ok(()) };
         let answered = select_ok(addresses.iter().map(|address| Box::pin(seconds_ahead_of(address)))).await;
-        let why =
-            |error| usage(format!("no master answers at {masters}: {error:#}; check the address, and the firewall"));
+        let why = |error: anyhow::Error| {
+            let cause = proffer_client::exit::chain(&*error);
+            usage(format!("no master answers at {masters}: {cause}; check the address, and the firewall"))
+        };
         self.findings.extend(answered.map_err(why)?.0.and_then(clock_finding));
         Ok(())
     }

@@ -56,7 +56,7 @@ pub(crate) async fn warn(operator: &mut Operator, agents: &[v1::AgentRecord], le
     let unknown = |why: &str| vec![format!("cannot check whether the tasks have a place to go: {why}")];
     let warnings = match timeout(WARNING_TIMEOUT, Box::pin(report(operator, agents, let_jobs_finish))).await {
         Ok(Ok(report)) => report.warnings(when),
-        Ok(Err(error)) => unknown(&format!("{error:#}")),
+        Ok(Err(error)) => unknown(&proffer_client::exit::chain(&*error)),
         Err(_) => unknown(&format!("no answer within {}", span(WARNING_TIMEOUT))),
     };
     warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));

@@ -15,8 +15,8 @@ const NOT_ALLOWED: &str = "error.unknown.enum.literal";
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Refusal {
     #[error(
-        "no marathon-lite answers at {addresses} ({why}); start it with `proffer up` or `proffer marathon`, or give \
-         a master's address with --master, or its own with --marathon"
+        "no marathon-lite answers at {addresses} ({why}). Check the network and `proffer status`. For another \
+         cluster, set --master or --marathon. `proffer up` starts one on this machine"
     )]
     Unreachable {
         /// Where it was looked for.

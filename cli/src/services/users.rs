@@ -146,7 +146,7 @@ impl Plan {
                 Ok(code) if code == ExitCode::SUCCESS => continue,
                 Ok(code) if code == ExitCode::from(INTERRUPTED) => return Ok(code),
                 Ok(_) => {}
-                Err(error) => eprintln!("proffer: {id}: {error:#}"),
+                Err(error) => eprintln!("proffer: {id}: {}", proffer_client::exit::chain(&*error)),
             }
             failed.push(id);
         }

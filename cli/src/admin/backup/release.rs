@@ -24,7 +24,7 @@ pub(super) async fn run(options: Options) -> Result<ExitCode> {
             Ok(Some(report)) => output::text(&format!("{name}: released. {report}"))?,
             Ok(None) => output::text(&format!("{name}: nothing to release"))?,
             Err(error) => {
-                eprintln!("proffer: cannot release the framework {name}: {error:#}");
+                eprintln!("proffer: cannot release the framework {name}: {}", proffer_client::exit::chain(&*error));
                 code = ExitCode::from(proffer_client::exit::FAILED);
             }
         }

@@ -57,7 +57,7 @@ pub(crate) async fn show<T: Listed>(
             Ok(StreamEnd::TooSlow) => None,
             Ok(StreamEnd::MasterLost) => Some(String::new()),
             // Who has seen the list once waits for a master that is away.
-            Err(error) if seen && is_passing(&error) => Some(format!(" ({error:#})")),
+            Err(error) if seen && is_passing(&error) => Some(format!(" ({})", proffer_client::exit::chain(&*error))),
             Err(error) => return Err(error),
         };
         if let Some(cause) = loss {

@@ -58,8 +58,8 @@ pub struct BatchClient {
 pub enum Refusal {
     /// Nobody accepts a connection.
     #[error(
-        "no batch framework answers at {addresses} ({why}). Start one with `proffer up` or `proffer batch`, or name \
-         a master with --master or PROFFER_MASTER, or the framework with --batch or PROFFER_BATCH"
+        "no batch framework answers at {addresses} ({why}). Check the network and `proffer status`. For another \
+         cluster, set --master or PROFFER_MASTER, or --batch or PROFFER_BATCH. `proffer up` starts one on this machine"
     )]
     Unreachable {
         /// Where it was looked for.

@@ -81,7 +81,7 @@ impl Supervisor {
             match checked {
                 Ok(true) => break,
                 Ok(false) => {}
-                Err(error) => drop(notes.insert(format!("{error:#}; trying again"))),
+                Err(error) => drop(notes.insert(format!("{}; trying again", proffer_client::exit::chain(&*error)))),
             }
             notes.difference(&self.notes).for_each(|note| say(note));
             self.notes = notes;

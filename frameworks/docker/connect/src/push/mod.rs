@@ -41,7 +41,7 @@ pub(super) fn answer(mut front: Front, name: &str, request: &Request<Body>) -> R
         tokio::select! {
             () = messages.closed() => {}
             pushed = Box::pin(push(&mut front, &name, login, &messages)) => if let Err(error) = pushed {
-                let why = format!("{error:#}");
+                let why = proffer_client::exit::chain(&*error);
                 let _ = messages.send(json!({"errorDetail": {"message": why}, "error": why})).await;
             }
         }
