@@ -23,7 +23,9 @@ const EXAMPLES_MAX: usize = 3;
 
 pub(super) fn add_to(root: Command) -> Command {
     let template = template(&root);
-    root.help_template(template).mut_subcommands(|command| with_examples(command, "proffer"))
+    // Every start of the program does this, so the text is split only once.
+    let examples: Vec<&str> = EXAMPLES.lines().collect();
+    root.help_template(template).mut_subcommands(|command| with_examples(command, "proffer", &examples))
 }
 
 fn template(root: &Command) -> StyledStr {
@@ -40,10 +42,10 @@ fn template(root: &Command) -> StyledStr {
     text
 }
 
-fn with_examples(command: Command, parent: &str) -> Command {
+fn with_examples(command: Command, parent: &str, all: &[&str]) -> Command {
     let name = format!("{parent} {}", command.get_name());
     let calls_it = |line: &&str| line.strip_prefix(&name).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '));
-    let lines: Vec<&str> = EXAMPLES.lines().filter(calls_it).take(EXAMPLES_MAX).collect();
+    let lines: Vec<&str> = all.iter().copied().filter(calls_it).take(EXAMPLES_MAX).collect();
     if lines.is_empty() {
         return command;
     }
@@ -55,7 +57,7 @@ fn with_examples(command: Command, parent: &str) -> Command {
         Some(long) => command.after_long_help(long),
         None => command,
     };
-    command.after_help(short).mut_subcommands(|child| with_examples(child, &name))
+    command.after_help(short).mut_subcommands(|child| with_examples(child, &name, all))
 }
 
 #[cfg(test)]
