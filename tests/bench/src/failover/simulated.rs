@@ -11,7 +11,7 @@ use coordination::Detector;
 use futures::future::{join_all, try_join_all};
 use proffer_proto::v1::{AgentTask, Command, Resource, TaskInfo, TaskState, TaskStatus, resource};
 use std::{sync::Arc, time::Duration};
-use tokio::task::JoinSet;
+use tokio::{task::JoinSet, time::timeout};
 
 /// The word after which this program is the agents.
 pub(crate) const WORD: &str = "agents";
@@ -24,6 +24,9 @@ const START_PAUSE: Duration = Duration::from_micros(500);
 
 /// Until an agent that got no link tries again, at most.
 const RETRY: Duration = Duration::from_secs(1);
+
+/// A leader that has not been replaced by then has only closed the link. An election takes at most 12 s.
+const ELECTION_MAX: Duration = Duration::from_secs(15);
 
 /// A process may be unable to open more files, so further agents share these connections.
 const CONNECTIONS_MAX: usize = 12_500;
@@ -71,7 +74,12 @@ pub(crate) async fn run(arguments: &[String]) -> Result<()> {
 async fn live(mut agents: Vec<Agent>, detector: Arc<Detector>) {
     let mut home = String::new();
     loop {
-        let leader = detector.other_than(&home).await.address;
+        let Ok(leader) = timeout(ELECTION_MAX, detector.other_than(&home)).await else {
+            eprintln!("the link to {home} has ended, and no other master was elected; registering there again");
+            home.clear();
+            continue;
+        };
+        let leader = leader.address;
         tokio::time::sleep(agents[0].reconnect_within.mul_f64(rand::random())).await;
         match link(&mut agents, &leader).await {
             Ok(links) => {
