@@ -170,6 +170,8 @@ fn a_task_that_a_wake_up_pushes_is_stored_without_an_offer() {
 fn a_task_that_fits_no_agent_and_a_missing_id_file_are_each_reported_once() {
     let directory = tempfile::tempdir().unwrap();
     let log = directory.path().join("log");
+    // With only one subscriber in the process, another test that reaches a warning first would turn it off for all.
+    let _second = tracing::Dispatch::new(tracing::subscriber::NoSubscriber::new());
     let _logging = tracing::subscriber::set_default(
         tracing_subscriber::fmt().with_writer(fs::File::create(&log).unwrap()).finish(),
     );
