@@ -70,6 +70,14 @@ fn record_of(view: &View, name: &Name) -> Option<v1::SecretRecord> {
     Some(v1::SecretRecord { name, current: entry.current, last: entry.last, versions: versions.collect(), taken_by })
 }
 
+/// A new marathon-lite answers requests before its first subscription has given it an id.
+async fn framework_id(term: &Term) -> Result<String, Failure> {
+    let mut views = term.views();
+    let _ = timeout(TIMEOUT, views.wait_for(|view| view.framework.is_some())).await.map(drop);
+    let id = term.view().framework.as_ref().map(ToString::to_string);
+    id.ok_or_else(|| Failure::unavailable("cannot reach the cluster's secrets: marathon-lite has not subscribed yet"))
+}
+
 fn failure(status: &Status) -> Failure {
     match status.code() {
         Code::NotFound => Failure::not_found(status.message()),
@@ -143,7 +151,7 @@ impl ClusterSecrets {
 
     /// Takes a name with all its values, if the masters have it.
     pub(crate) async fn take(&self, term: &Term, user: Arc<Identity>, name: &Name) -> Result<(), Failure> {
-        let Some(framework_id) = term.view().framework.as_ref().map(ToString::to_string) else { return Ok(()) };
+        let framework_id = framework_id(term).await?;
         let request =
             &v1::TakeSecretRequest { name: name.to_string(), on_behalf_of: user.principal.to_string(), framework_id };
         let taken = match self.ask(|mut client| async move { client.take_secret(request.clone()).await }).await {
