@@ -1,4 +1,5 @@
-//! Injects faults: full disks and broken connections.
+//! Injects faults: wrong clocks, full disks and broken connections.
 
+pub mod clock;
 pub mod disk;
 pub mod proxy;

@@ -20,7 +20,11 @@ pub struct Batch {
 impl Batch {
     /// Starts it on a free port, and waits until it answers.
     pub async fn start(cluster: &Cluster) -> Result<Self> {
-        let batch = Self::start_without_links(cluster).await?;
+        Self::start_with_environment(cluster, &[]).await
+    }
+
+    pub async fn start_with_environment(cluster: &Cluster, environment: &[(String, String)]) -> Result<Self> {
+        let batch = Self::launch(cluster, &[], environment).await?;
         let linked = Command::new(cluster.binary()).args(["slurm", "link"]).arg(&batch.links).output()?;
         ensure!(linked.status.success(), "{linked:?}");
         Ok(batch)
@@ -33,6 +37,10 @@ impl Batch {
 
     /// Starts it with further flags, and without Slurm's commands.
     pub async fn start_with_flags(cluster: &Cluster, flags: &[&str]) -> Result<Self> {
+        Self::launch(cluster, flags, &[]).await
+    }
+
+    async fn launch(cluster: &Cluster, flags: &[&str], environment: &[(String, String)]) -> Result<Self> {
         let (address, links) = (format!("127.0.0.1:{}", free_port()?), cluster.home().join("bin"));
         let home = cluster.home().join("batch").display().to_string();
         let mut arguments =
@@ -40,7 +48,8 @@ impl Batch {
         arguments.extend(cluster.auth.flags(Role::Framework));
         arguments.extend(flags.iter().map(|flag| (*flag).to_owned()));
         cluster.auth.note(&address);
-        let process = Process::start("batch", cluster.home(), cluster.binary(), &arguments)?.watched();
+        let process =
+            Process::start_with("batch", cluster.home(), cluster.binary(), &arguments, environment)?.watched();
         let api = Api::new(&address);
         until("the batch framework answers", async || api.get("/v1/jobs").await.ok()).await?;
         Ok(Self { api, links, process })

@@ -4,61 +4,15 @@ use crate::faults::plans::{World, plan, start};
 use anyhow::{Context, Result};
 use e2e::{
     cluster::{manual::ManualCluster, running::Running},
+    faults::clock::Clock,
     history,
     process::Process,
     wait::until,
 };
 use nix::sys::signal::Signal::SIGKILL;
 use proffer_proto::v1::{AgentState, FrameworkInfo, SubscribeRequest, TaskState};
-use std::{
-    collections::BTreeSet,
-    path::{Path, PathBuf},
-};
-use tempfile::TempDir;
+use std::collections::BTreeSet;
 use tokio::process::Command;
-
-/// Where Debian's faketime keeps its library.
-const LIBRARIES: [&str; 2] =
-    ["/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1", "/usr/lib/aarch64-linux-gnu/faketime/libfaketimeMT.so.1"];
-
-/// A wall clock that can be set.
-struct Clock {
-    directory: TempDir,
-}
-
-impl Clock {
-    fn new() -> Result<Self> {
-        let clock = Self { directory: harness::directory("files")? };
-        clock.set("+0")?;
-        Ok(clock)
-    }
-
-    fn file(&self) -> PathBuf {
-        self.directory.path().join("clock")
-    }
-
-    /// So far from the true time, such as `+2h`.
-    fn set(&self, offset: &str) -> Result<()> {
-        let draft = self.directory.path().join("draft");
-        std::fs::write(&draft, format!("{offset}\n"))?;
-        std::fs::rename(&draft, self.file()).context("set a clock")
-    }
-
-    /// What a process has in its environment to go by it. Its other clocks stay, as they do when a real clock is set.
-    fn environment(&self) -> Result<Vec<(String, String)>> {
-        harness::require!(Program("faketime"));
-        let library = LIBRARIES.iter().find(|path| Path::new(path).exists());
-        let library = library.context("faketime is missing: apt-get install faketime")?;
-        let file = self.file().display().to_string();
-        let set = [
-            ("LD_PRELOAD", *library),
-            ("FAKETIME_TIMESTAMP_FILE", &file),
-            ("FAKETIME_NO_CACHE", "1"),
-            ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
-        ];
-        Ok(set.map(|(name, value)| (name.to_owned(), value.to_owned())).into())
-    }
-}
 
 #[harness::test]
 async fn a_master_whose_clock_jumps_removes_nothing() -> Result<()> {

@@ -57,6 +57,11 @@ impl Site {
 
     /// One with further flags for each agent.
     fn with_flags(security: Security, further: [&[&str]; 3]) -> Self {
+        Self::with_environment(security, further, &[])
+    }
+
+    /// One with further variables for the batch framework.
+    fn with_environment(security: Security, further: [&[&str]; 3], environment: &[(String, String)]) -> Self {
         let ports = Ports::claim().unwrap();
         let resources = format!("cpus:8;mem:16000;ports:[{}]", ports.range());
         let mut plan = Plan { security, ..Plan::agents(3, &resources) };
@@ -67,7 +72,7 @@ impl Site {
         }
         let runtime = Runtime::new().unwrap();
         let cluster = runtime.block_on(plan.start()).unwrap();
-        let batch = runtime.block_on(Batch::start(&cluster)).unwrap();
+        let batch = runtime.block_on(Batch::start_with_environment(&cluster, environment)).unwrap();
         Self { batch, cluster, directory: harness::directory("files").unwrap(), _runtime: runtime, _ports: ports }
     }
 
