@@ -8,7 +8,7 @@ pub(crate) mod update;
 use crate::{
     Answer, Batch, Caller, Cancelled, Command, ElementId, Ending, Job, JobId, Phase, Refused, Spec,
     slurm::is_credential,
-    spec::{Array, Dependencies, Dependency, InvalidSpec},
+    spec::{Array, Condition, Dependencies, Dependency, InvalidSpec},
 };
 use hold::HoldChange;
 use std::sync::Arc;
@@ -95,7 +95,7 @@ impl Batch {
         }
         spec.environment.retain(|name, _| !is_credential(name));
         spec.admit_further_hosts();
-        self.check_dependencies(user, &mut spec.dependency)?;
+        self.check_dependencies(user, &mut spec.dependency, spec.array.is_some())?;
         self.admit(user, &mut spec)?;
         // The defaults of the policy have become a part of it.
         spec.check()?;
@@ -108,15 +108,20 @@ impl Batch {
     }
 
     /// Checks that the jobs of dependencies exist, and resolves the numbers of elements.
-    pub(crate) fn check_dependencies(&self, user: &str, dependencies: &mut Dependencies) -> Result<(), Refused> {
+    pub(crate) fn check_dependencies(
+        &self,
+        user: &str,
+        dependencies: &mut Dependencies,
+        is_array: bool,
+    ) -> Result<(), Refused> {
         for dependency in &mut dependencies.jobs {
-            *dependency = self.checked(*dependency)?;
+            *dependency = self.checked(*dependency, is_array)?;
         }
         self.require_room_again(user, dependencies.jobs.iter().map(|dependency| dependency.job))
     }
 
     /// A dependency with the number of an element replaced by its job and index.
-    fn checked(&self, dependency: Dependency) -> Result<Dependency, Refused> {
+    fn checked(&self, dependency: Dependency, is_array: bool) -> Result<Dependency, Refused> {
         let missing = |hint: &str| invalid("dependency", format!("there is no job {}{hint}", dependency.target()));
         if dependency.job > self.last {
             return Err(missing(" yet; jobs can only depend on earlier ones, to prevent cycles"));
@@ -124,7 +129,10 @@ impl Batch {
         let found =
             self.view.resolve(dependency.job).filter(|(job, _)| dependency.index.is_none_or(|index| job.has(index)));
         let (job, index) = found.ok_or_else(|| missing(""))?;
-        Ok(Dependency { job: job.id, index: index.or(dependency.index), ..dependency })
+        // As in Slurm, only two arrays have corresponding elements.
+        let is_whole = dependency.condition == Condition::AfterCorr && !(is_array && job.spec.array.is_some());
+        let condition = if is_whole { Condition::AfterOk } else { dependency.condition };
+        Ok(Dependency { job: job.id, index: index.or(dependency.index), condition, ..dependency })
     }
 
     /// The job and elements that a request means, whose number may be that of one element.
@@ -277,6 +285,9 @@ impl Batch {
             Some(elements) => self.chosen(&job, elements)?,
             None => job.elements.keys().copied().collect(),
         };
+        if let Some((index, why)) = chosen.iter().find_map(|index| Some((index, self.unmet_aftercorr(&job, *index)?))) {
+            return Err(Refused::Conflict(format!("{id}_{index} cannot be requeued: {why}")));
+        }
         let mut again = 0;
         for index in chosen {
             let element = ElementId { job: id, index };
@@ -285,6 +296,7 @@ impl Batch {
                 Some(known) if known.phase == Phase::Over => {
                     let fresh = crate::Element { failures: 0, ..known };
                     self.retry_at(element, fresh, self.now.wall.0);
+                    self.await_aftercorr_again(&job, index);
                 }
                 Some(_) | None => continue,
             }

@@ -177,7 +177,7 @@ impl Batch {
             return Err(Refused::Conflict(why));
         }
         if let Some(dependencies) = &mut update.dependency {
-            self.check_dependencies(&job.user, dependencies)?;
+            self.check_dependencies(&job.user, dependencies, job.spec.array.is_some())?;
             if self.leads_to(dependencies, id) {
                 return Err(invalid("dependency", "Circular job dependency"));
             }
@@ -269,7 +269,7 @@ impl Batch {
         }
         self.change_job(id, |job| {
             if !job.spec.dependency.aftercorr_jobs().is_empty() && job.cancelled.is_none() {
-                let unstarted = before.indices().filter(|index| !before.elements.contains_key(index));
+                let unstarted = before.indices().filter(|index| before.awaits_first_start(*index));
                 unstarted.for_each(|index| job.set_ready(index, true));
             }
             (job.dependencies, job.predecessor) = Default::default();

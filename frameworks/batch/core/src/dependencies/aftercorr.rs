@@ -36,25 +36,44 @@ impl Batch {
     /// Holds back the elements of a job until their corresponding elements have succeeded.
     pub(super) fn await_aftercorr(&mut self, job: &Job) {
         let others = job.spec.dependency.aftercorr_jobs();
-        if others.is_empty() || job.cancelled.is_some() {
-            return;
+        if !others.is_empty() {
+            job.indices().for_each(|index| self.await_counterparts(job, index, &others));
         }
-        for index in job.indices().filter(|index| !job.elements.contains_key(index)) {
-            let id = ElementId { job: job.id, index };
-            for counterpart in others.iter().map(|other| ElementId { job: *other, index }) {
-                match self.success_of(counterpart) {
-                    DependencyState::Met => {}
-                    DependencyState::Never if !job.survives_invalid_dependency() => {
-                        self.cancel_dependent(id, counterpart)
-                    }
-                    DependencyState::Open | DependencyState::Never => {
-                        self.dependencies.aftercorr.awaited.insert((counterpart, job.id));
+    }
+
+    /// The same for an element that has been requeued. A job that had ended enters all indexes later.
+    pub(crate) fn await_aftercorr_again(&mut self, job: &Job, index: u32) {
+        if self.dependencies.indexed.contains(&job.id) {
+            self.await_counterparts(job, index, &job.spec.dependency.aftercorr_jobs());
+        }
+    }
+
+    fn await_counterparts(&mut self, job: &Job, index: u32, others: &BTreeSet<JobId>) {
+        let id = ElementId { job: job.id, index };
+        for counterpart in others.iter().map(|other| ElementId { job: *other, index }) {
+            match self.success_of(counterpart) {
+                _ if !self.awaits_first_start(id) => return,
+                DependencyState::Met => {}
+                DependencyState::Never if !job.survives_invalid_dependency() => self.cancel_dependent(id, counterpart),
+                DependencyState::Open | DependencyState::Never => {
+                    if self.dependencies.aftercorr.awaited.insert((counterpart, job.id)) {
                         *self.dependencies.aftercorr.missing.entry(id).or_default() += 1;
-                        self.set_ready(id, false);
                     }
+                    self.set_ready(id, false);
                 }
             }
         }
+    }
+
+    pub(crate) fn awaits_counterpart(&self, id: ElementId) -> bool {
+        self.dependencies.aftercorr.missing.contains_key(&id)
+    }
+
+    /// Why a requeue of this element would only cancel it again.
+    pub(crate) fn unmet_aftercorr(&self, job: &Job, index: u32) -> Option<String> {
+        job.elements.get(&index).filter(|element| element.attempt == 0 && !job.survives_invalid_dependency())?;
+        let mut all = job.spec.dependency.aftercorr_jobs().into_iter().map(|job| ElementId { job, index });
+        all.find(|one| self.success_of(*one) == DependencyState::Never).map(|one| self.never_corresponds(one))
     }
 
     /// Releases or cancels the elements that wait for this one, if it has ended.
@@ -80,24 +99,26 @@ impl Batch {
             }
             if state == DependencyState::Never {
                 self.cancel_dependent(id, ended);
-            } else if missing == 0 && self.is_untouched(id) {
+            } else if missing == 0 && self.awaits_first_start(id) {
                 self.set_ready(id, true);
             }
         }
     }
 
-    fn cancel_dependent(&mut self, id: ElementId, ElementId { job, index }: ElementId) {
-        if self.is_untouched(id) {
-            self.cancel_element(
-                id,
-                &format!("aftercorr:{job} can never be met, because {job}_{index} did not succeed"),
-            );
+    fn cancel_dependent(&mut self, id: ElementId, counterpart: ElementId) {
+        if self.awaits_first_start(id) {
+            self.cancel_element(id, &self.never_corresponds(counterpart));
         }
     }
 
-    /// Whether an element has neither started nor been cancelled.
-    fn is_untouched(&self, id: ElementId) -> bool {
-        self.job(id.job).is_some_and(|job| job.cancelled.is_none() && !job.elements.contains_key(&id.index))
+    fn never_corresponds(&self, ElementId { job, index }: ElementId) -> String {
+        let fault = if self.job(job).is_some_and(|job| !job.has(index)) { "does not exist" } else { "did not succeed" };
+        format!("aftercorr:{job} can never be met, because {job}_{index} {fault}")
+    }
+
+    /// Whether an element waits, and has never started. It may have been cancelled and requeued.
+    fn awaits_first_start(&self, id: ElementId) -> bool {
+        self.job(id.job).is_some_and(|job| job.cancelled.is_none() && job.awaits_first_start(id.index))
     }
 
     fn success_of(&self, id: ElementId) -> DependencyState {

@@ -212,6 +212,11 @@ impl Job {
         self.spec.array.as_ref().map_or(index == 0, |array| array.has(index))
     }
 
+    /// Whether an element has never started, and is not over by itself.
+    pub(crate) fn awaits_first_start(&self, index: u32) -> bool {
+        self.elements.get(&index).is_none_or(|element| element.attempt == 0 && element.phase != Phase::Over)
+    }
+
     /// An element is this from now on. One that waits is made ready by whoever knows the time.
     pub(crate) fn put(&mut self, index: u32, element: Element) {
         if let Some(before) = self.elements.get(&index)

@@ -179,7 +179,7 @@ impl Reason {
             Some(_) => Self::Dependency,
             None if job.next_ms.is_some() || job.spec.begin_ms.max(retry_ms) > Some(now_ms) => Self::BeginTime,
             None if job.free_array_slots() == 0 => Self::JobArrayTaskLimit,
-            None if job.ready.is_empty() && element.is_none() => Self::Dependency,
+            None if job.ready.is_empty() && job.awaits_first_start(index) => Self::Dependency,
             None => return None,
         })
     }

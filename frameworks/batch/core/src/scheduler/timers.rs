@@ -19,7 +19,7 @@ impl Batch {
         let now = self.now.wall.0;
         let is_due =
             |element: &Element| matches!(element.phase, Phase::Waiting { not_before_ms } if not_before_ms <= now);
-        if self.element(id).is_some_and(is_due) {
+        if self.element(id).is_some_and(is_due) && !self.awaits_counterpart(id) {
             self.set_ready(id, true);
         }
         self.submit_again(id.job);

@@ -229,7 +229,7 @@ fn needs(job: &Job) -> String {
 
 fn retried(job: &Job, now: Now) -> String {
     let waiting = job.elements.values().filter_map(|element| match element.phase {
-        crate::Phase::Waiting { not_before_ms } => Some((not_before_ms, element)),
+        crate::Phase::Waiting { not_before_ms } if element.attempt > 0 => Some((not_before_ms, element)),
         _ => None,
     });
     let Some((at, element)) = waiting.min_by_key(|(at, _)| *at) else {

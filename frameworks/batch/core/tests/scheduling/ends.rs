@@ -72,6 +72,46 @@ fn arrays_follow_also_what_ended_before_or_never_began() {
 }
 
 #[test]
+fn a_requeued_element_that_never_started_waits_for_its_counterpart_again() {
+    for array in ["1", "1-2"] {
+        let mut world = World::new(&AGENTS);
+        let first = world.submit("ann", &format!(r#"{{"command": ["x"], "array": "{array}"}}"#));
+        let second =
+            world.submit("ann", &format!(r#"{{"command": ["x"], "array": "{array}", "dependency": "aftercorr:1"}}"#));
+        world.end("1_1.1.0", TaskState::Failed, None);
+        world.settle();
+        let requeue = |job| Command::Requeue { job, elements: Some(1.into()) };
+        let refusal = world.ask(requeue(second)).unwrap_err().to_string();
+        assert!(refusal.contains("1_1 did not succeed"), "{refusal}");
+        for job in [first, second] {
+            world.ask(requeue(job)).unwrap();
+        }
+        for _ in 0..2 {
+            world.pass(1);
+            assert!(world.running().iter().all(|task| task.starts_with("1_")), "{:?}", world.running());
+            world.crash();
+        }
+        world.finish_all();
+        world.finish_all();
+        assert_eq!(world.outcome(second), "COMPLETED");
+    }
+}
+
+#[test]
+fn aftercorr_means_afterok_unless_both_jobs_are_arrays() {
+    let (plain, array) = (r#""command": ["x"]"#, r#""command": ["x"], "array": "0-1""#);
+    for (first, second) in [(plain, array), (array, plain)] {
+        let mut world = World::new(&AGENTS);
+        world.submit("ann", &format!("{{{first}}}"));
+        let second = world.submit("ann", &format!(r#"{{{second}, "dependency": "aftercorr:1"}}"#));
+        assert_eq!(world.job(second).spec.dependency.to_string(), "afterok:1");
+        world.finish_all();
+        world.finish_all();
+        assert_eq!(world.outcome(second), "COMPLETED");
+    }
+}
+
+#[test]
 fn what_a_job_waited_for_may_be_run_again() {
     let mut world = World::new(&AGENTS);
     let first = world.submit("ann", r#"{"command": ["x"]}"#);
