@@ -43,9 +43,13 @@ pub(crate) fn selected(lists: &[String], me: bool) -> BTreeSet<String> {
     items(lists).into_iter().map(|word| by_uid(&word).map_or(word, |user| user.name)).collect()
 }
 
-/// The owners that a command means if it names none: the caller, or everybody for root where no credential is needed.
+/// The owners that a command means if it names none: the caller, or everybody for root who may change all jobs.
 pub(crate) async fn usual(client: &BatchClient) -> Result<BTreeSet<String>, Refusal> {
-    let is_root = Uid::current().is_root() && client.caller_identity().await? == CallerIdentity::Unchecked;
+    let is_root = Uid::current().is_root()
+        && matches!(
+            client.caller_identity().await?,
+            CallerIdentity::Unchecked | CallerIdentity::Known { all_jobs: true, .. }
+        );
     Ok(selected(&[], !is_root))
 }
 

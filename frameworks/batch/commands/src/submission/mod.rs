@@ -160,7 +160,7 @@ impl Submission {
     /// The job's owner and description as the framework gets them.
     async fn request(&self, client: &BatchClient, user: Option<String>) -> Result<(String, Value), Refusal> {
         let (user, body) = match client.caller_identity().await? {
-            CallerIdentity::Known { owner, unix_user } => {
+            CallerIdentity::Known { owner, unix_user, .. } => {
                 if let Some(note) = self.other_user_note(&owner, unix_user.as_deref()) {
                     eprintln!("proffer: {note}");
                 }

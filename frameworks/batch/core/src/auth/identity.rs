@@ -22,6 +22,9 @@ pub enum CallerIdentity {
         owner: String,
         /// The Unix user of its jobs that name none.
         unix_user: Option<String>,
+        /// Whether it may change the jobs of all users.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        all_jobs: bool,
     },
 }
 
@@ -31,7 +34,11 @@ impl From<&Identity> for CallerIdentity {
             Kind::Anonymous if identity.is_unchecked() => Self::Unchecked,
             Kind::Anonymous => Self::Unauthenticated,
             Kind::Task => Self::Task,
-            _ => Self::Known { owner: owner(identity).to_owned(), unix_user: identity.unix_user.clone() },
+            _ => Self::Known {
+                owner: owner(identity).to_owned(),
+                unix_user: identity.unix_user.clone(),
+                all_jobs: identity.may(&access::Permission::AllJobs),
+            },
         }
     }
 }
