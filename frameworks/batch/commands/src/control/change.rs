@@ -11,7 +11,7 @@ use crate::{
 };
 use batch_core::{
     Update,
-    listing::{Selection, State},
+    listing::{Period, Selection, State},
 };
 use proffer_client::printable;
 use reqwest::Method;
@@ -91,8 +91,20 @@ fn refusal_reason(id: &Id, parts: &[Entry], change: &Change) -> Option<&'static 
     obstacles.into_iter().find_map(|(applies, why)| applies.then_some(why))
 }
 
+/// The lists of elements that a requeue means. None stands for the whole job.
+async fn requeued(client: &BatchClient, id: &Id, parts: &[Entry]) -> Result<Vec<Option<String>>, Failure> {
+    let ended = parts.iter().filter(|part| part.row.end_ms.is_some()).count();
+    if id.target.elements.is_some() || ended == 0 || ended == parts.len() {
+        return Ok(vec![id.target.elements.as_ref().map(ToString::to_string)]);
+    }
+    // Slurm forgets the finished part of an array after a few minutes, so its users do not expect that to run again.
+    let selection = Selection { jobs: vec![id.target.clone()], period: Period::Recent, ..Selection::default() };
+    let mut recent = entry::fetch(client, &selection).await?;
+    recent.retain(|part| part.row.state != State::Pending);
+    Ok(entry::index_lists(&recent).into_iter().map(Some).collect())
+}
+
 async fn send(client: &BatchClient, id: &Id, parts: &[Entry], change: &Change) -> Result<(), Failure> {
-    let requeue = ("requeue", id.target.elements.as_ref().map(|elements| ("elements", elements.to_string())));
     let priority = |value: i32| ("priority", Some(("value", value.to_string())));
     let is_held = parts.iter().any(|part| part.row.reason.is_hold());
     let body = match change {
@@ -108,7 +120,10 @@ async fn send(client: &BatchClient, id: &Id, parts: &[Entry], change: &Change) -
         Change::Settings(_) | Change::Suspend(_) => vec![("update", None)],
         Change::UserHold => return Ok(client.hold_for_owner(id.target.number, id.target.elements.as_ref()).await?),
         Change::Hold | Change::Release => Vec::new(),
-        Change::Requeue | Change::RequeueHold => vec![requeue],
+        Change::Requeue | Change::RequeueHold => {
+            let lists = requeued(client, id, parts).await?;
+            lists.into_iter().map(|list| ("requeue", list.map(|list| ("elements", list)))).collect()
+        }
         Change::Priority(value) if is_held => vec![priority(value), ("release", None)],
         Change::Priority(value) => vec![priority(value)],
         Change::Nice(value) => vec![priority(value.saturating_neg())],

@@ -11,8 +11,7 @@ use crate::{
 };
 use batch_core::{
     JobId, Update,
-    listing::{Part, Selection, State, ranges},
-    spec::Array,
+    listing::{Part, Selection, State},
 };
 use batch_steps::protocol::messages::SignalScope;
 use clap::Parser;
@@ -26,9 +25,6 @@ const KILL: i32 = Signal::SIGKILL as i32;
 
 /// Requests that are sent at a time, so that the framework stores them together.
 const REQUESTS_MAX: usize = 32;
-
-/// The most indices in one request, which keeps its address short enough.
-const INDICES_MAX: usize = 2000;
 
 /// Cancel or signal jobs and steps. A job must match all filters
 #[derive(Debug, Parser)]
@@ -123,7 +119,7 @@ impl Options {
             if parts[0].row.part == Part::Whole || (!splits_arrays && (ids.is_empty() || named.contains(&job))) {
                 requests.push((job, None));
             } else {
-                requests.extend(indices(parts).rchunks(INDICES_MAX).map(|some| (job, Some(ranges(some)))));
+                requests.extend(entry::index_lists(parts).into_iter().map(|some| (job, Some(some))));
             }
         }
         if self.verbose {
@@ -175,14 +171,6 @@ impl Options {
         allocation.signal(signal, scope).await?;
         Ok(true)
     }
-}
-
-/// The indices of parts of one array, in ascending order.
-fn indices(parts: &[Entry]) -> Vec<u32> {
-    let arrays: Vec<Array> = parts.iter().filter_map(|part| part.indices()?.parse().ok()).collect();
-    let mut indices: Vec<u32> = arrays.iter().flat_map(Array::indices).collect();
-    indices.sort_unstable();
-    indices
 }
 
 async fn delete(client: BatchClient, job: JobId, elements: Option<String>, at_once: bool) -> Result<(), Refusal> {

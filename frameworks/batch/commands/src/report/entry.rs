@@ -7,8 +7,9 @@ use super::{
 use crate::{BatchClient, Failure, Refusal};
 use batch_core::{
     JobId, Outcome, Progress, ResourceUsage,
-    listing::{Amounts, Details, Listing, Part, Reason, Request, Row, Selection, State, Target},
+    listing::{Amounts, Details, Listing, Part, Reason, Request, Row, Selection, State, Target, ranges},
     slurm::{PARTITION, STEP_KEY, hostlist},
+    spec::Array,
 };
 use batch_steps::Allocation;
 use reqwest::Method;
@@ -19,6 +20,9 @@ pub(crate) const INVALID_JOB: &str = "Invalid job id specified";
 
 /// The signal number by which Slurm reports a lack of memory.
 const OUT_OF_MEMORY: i32 = 125;
+
+/// The most indices in one request, which keeps its address short enough.
+const INDICES_MAX: usize = 2000;
 
 /// A row with its request.
 #[derive(Debug, Clone)]
@@ -83,6 +87,14 @@ pub(crate) async fn require_unused(client: &BatchClient, label: &str, name: &str
 /// All entries of one job id.
 pub(crate) async fn find(client: &BatchClient, target: &Target) -> Result<Vec<Entry>, Failure> {
     fetch(client, &Selection { jobs: vec![target.clone()], ..Selection::default() }).await
+}
+
+/// The indices of parts of one array, in lists that each fit into a request. The list with the highest ones is first.
+pub(crate) fn index_lists(parts: &[Entry]) -> Vec<String> {
+    let arrays: Vec<Array> = parts.iter().filter_map(|part| part.indices()?.parse().ok()).collect();
+    let mut indices: Vec<u32> = arrays.iter().flat_map(Array::indices).collect();
+    indices.sort_unstable();
+    indices.rchunks(INDICES_MAX).map(ranges).collect()
 }
 
 impl Entry {

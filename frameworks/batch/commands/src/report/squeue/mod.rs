@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{BatchClient, Failure, failure::print};
 use batch_core::{
-    listing::{Period, Selection, State},
+    listing::{Listing, Period, Selection, State, Target},
     slurm::CLUSTER,
 };
 use clap::Parser;
@@ -142,6 +142,12 @@ impl Options {
     }
 }
 
+/// Whether Slurm would no longer know these jobs. Scripts wait for a job until `squeue -j` fails.
+async fn is_forgotten(client: &BatchClient, jobs: &[Target], listing: &Listing) -> Result<bool, Failure> {
+    let recent = Selection { jobs: jobs.to_vec(), period: Period::Recent, ..Selection::default() };
+    Ok(!listing.unknown.is_empty() || entry::listing(client, &recent).await?.rows.is_empty())
+}
+
 /// Lists jobs, and returns the exit code.
 pub(crate) async fn squeue(arguments: &[String]) -> Result<i32, Failure> {
     let options: Options = arguments::parse("squeue", arguments)?;
@@ -163,7 +169,10 @@ pub(crate) async fn squeue(arguments: &[String]) -> Result<i32, Failure> {
     let order = options.sort.as_deref().unwrap_or(if options.start { "S" } else { "P,t,-p" });
     loop {
         let listing = entry::listing(&client, &selection).await?;
-        if selection.jobs.len() == 1 && !listing.unknown.is_empty() {
+        if selection.jobs.len() == 1
+            && listing.rows.is_empty()
+            && is_forgotten(&client, &selection.jobs, &listing).await?
+        {
             return Err(plain_failure(format!("slurm_load_jobs error: {INVALID_JOB}")));
         }
         let jobs = entry::entries(listing, Units::of(options.noconvert));
