@@ -9,6 +9,11 @@ use crate::{
     },
 };
 use batch_core::slurm::Variables;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// The supervisor closes the connection of a released job within this time, unless its machine is lost.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Keeps an allocation alive. The job fails if this is dropped without [`Hold::release`].
 #[derive(Debug)]
@@ -20,9 +25,12 @@ impl Hold {
         connection::closed(&mut self.0).await;
     }
 
-    pub async fn release(mut self, code: i32) {
+    /// Ends the job with this exit code. Returns false if something else has ended it before.
+    pub async fn release(mut self, code: i32) -> bool {
         // A job that has ended already needs no exit code.
         let _ = wire::write_json(&mut self.0, Kind::End, &code).await;
+        let answer = timeout(RELEASE_TIMEOUT, wire::read(&mut self.0)).await;
+        !matches!(answer, Ok(Ok((Kind::Answer, bytes))) if bytes == wire::REVOKED)
     }
 }
 

@@ -72,6 +72,15 @@ async fn cancel(client: &BatchClient, id: JobId) {
     let _ = timeout(CANCEL_TIMEOUT, client.ask::<Value>(Method::DELETE, &[&id.to_string()], &[], None)).await;
 }
 
+/// Says that a job has been ended, and why if the framework tells that soon.
+pub(super) async fn revocation(id: JobId) -> String {
+    let end = async { BatchClient::from_environment().ok()?.wait(id, "over").await.ok() };
+    match timeout(NOTICE_AFTER, end).await {
+        Ok(Some(Progress::Over { why, .. })) => format!("Job allocation {id} has been revoked: {why}"),
+        _ => format!("Job allocation {id} has been revoked"),
+    }
+}
+
 async fn take(client: &BatchClient, id: JobId, say: impl Fn(&str)) -> Result<InteractiveJob, Failure> {
     let mut started = pin!(async {
         match client.wait(id, "running").await? {

@@ -1,6 +1,9 @@
 //! `srun`.
 
-use super::{allocation::allocate, multi_prog, step_request};
+use super::{
+    allocation::{allocate, revocation},
+    multi_prog, step_request,
+};
 use crate::{
     BatchClient, Failure, JobOptions, OptionName, Submission,
     failure::print,
@@ -51,13 +54,19 @@ pub(crate) async fn srun(arguments: &[String]) -> Result<i32, Failure> {
         // The job enforces the time limit, and the tasks may use all that it has.
         let bind = step.bind.filter(|_| !options.has(OptionName::Exclusive));
         let code = run(Step { time_limit: None, is_exact: false, bind, ..step }, &options, variables, true).await?;
-        held.hold.release(code).await;
-        return Ok(code);
+        if held.hold.release(code).await {
+            return Ok(code);
+        }
+        // Programs that write a checkpoint on SIGTERM exit with 0, although their work is not done.
+        eprintln!("srun: error: {}", revocation(held.id).await);
+        return Ok(code.max(1));
     };
     if Some(id) != current || !variables.contains_key(STEP_KEY) {
         let Progress::Running { variables: of_job } = BatchClient::from_environment()?.progress(id, "now").await?
         else {
-            return Err(Failure::Other(format!("Unable to create step for job {id}: it is not running")));
+            return Err(Failure::Other(format!(
+                "Unable to create step for job {id}: it is not running. For an array, give the SLURM_JOB_ID of one element"
+            )));
         };
         if !of_job.is_empty() && !of_job.contains_key(STEP_KEY) {
             return Err(Failure::denied(id));

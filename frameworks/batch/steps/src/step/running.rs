@@ -66,6 +66,8 @@ pub(super) struct Running<'a> {
     deadline: Option<Instant>,
     is_ending: bool,
     is_interrupted: bool,
+    /// Whether the step was ended early. It has failed then, even if all tasks exit with 0.
+    is_aborted: bool,
     worst: i32,
     /// The exit code of the failure that ended the step. It says more than those of the tasks that were killed for it.
     cause: Option<i32>,
@@ -126,6 +128,7 @@ impl<'a> Running<'a> {
             deadline: layout.step.time_limit.and_then(|limit| Instant::now().checked_add(limit)),
             is_ending: false,
             is_interrupted: false,
+            is_aborted: false,
             worst: 0,
             cause: None,
             consumed: None,
@@ -178,7 +181,7 @@ impl<'a> Running<'a> {
 
     /// The result, with this exit code unless a failure has ended the step.
     fn result(&self, otherwise: i32) -> StepResult {
-        let exit_code = self.cause.unwrap_or(otherwise).max(self.out_of_memory.into());
+        let exit_code = self.cause.unwrap_or(otherwise.max(self.is_aborted.into())).max(self.out_of_memory.into());
         let signal = self.fatal_signals.get(&(exit_code - 128)).copied().unwrap_or(0);
         StepResult { exit_code, signal, consumed: self.consumed, out_of_memory: self.out_of_memory }
     }
@@ -268,7 +271,7 @@ impl<'a> Running<'a> {
     fn abort(&mut self, Abort { why, code }: Abort) {
         if !self.is_ending && !self.tasks.is_empty() {
             self.writer.print_error(&format!("Terminating StepId={}: {why}", self.layout.name()));
-            self.cause = code;
+            (self.cause, self.is_aborted) = (code, true);
             self.end_all(libc::SIGTERM);
         }
     }

@@ -128,8 +128,12 @@ async fn answer(supervisor: &Supervisor, mut link: Link) -> io::Result<()> {
         Operation::Hold => {
             supervisor.state().is_held = true;
             let released = supervisor.ending.run_until_cancelled(wire::read_json(&mut link)).await;
+            let is_revoked = released.is_none();
             supervisor
                 .change(|state| state.released = released.filter(|_| !state.is_kept).map(|code| code.unwrap_or(1)));
+            if is_revoked {
+                wire::write(&mut link, Kind::Answer, wire::REVOKED).await?;
+            }
         }
         Operation::Keep => supervisor.state().is_kept = true,
         Operation::Signal(signal, scope) => supervisor.signal(signal, scope),
