@@ -20,6 +20,7 @@ pub mod process;
 pub mod protocol;
 mod remote_shell;
 mod script_download;
+mod shell_words;
 pub mod step;
 mod supervisor;
 pub mod symlinks;

@@ -11,12 +11,13 @@ use crate::{
         connection,
         messages::{Grant, Operation, StepRequest, Stream, Task},
     },
-    remote_shell,
+    remote_shell, shell_words,
     step::Step,
     symlinks::find_program,
 };
 use batch_core::slurm::Variables;
 use std::{
+    collections::BTreeSet,
     fs::File,
     io::Read,
     path::{Path, PathBuf},
@@ -33,6 +34,12 @@ const LIBRARY: &str = "libmpi.so.40";
 const WORDS_MAX: usize = 8;
 const SCRIPT_BYTES_MAX: u64 = 256 << 10;
 
+/// Only so many words of shell code are looked up, and so many programs are examined, because that delays the step.
+const SCRIPT_WORDS_MAX: usize = 200;
+const PROGRAMS_MAX: usize = 16;
+
+const SHELLS: [&str; 7] = ["sh", "bash", "dash", "ksh", "zsh", "csh", "tcsh"];
+
 /// Prints the libraries that mpi4py loads, without starting MPI.
 const MPI4PY_PROBE: &str =
     "import mpi4py; mpi4py.rc.initialize = False; import mpi4py.MPI; print(open('/proc/self/maps').read())";
@@ -46,17 +53,36 @@ pub(crate) struct Search<'a> {
 
 impl Search<'_> {
     /// The library of Open MPI that the command uses. Arguments count too, because of wrappers such as `time ./program`.
-    pub(crate) fn library(&self) -> Option<PathBuf> {
+    /// `reads_scripts` adds the programs that a shell script or a line for `sh -c` names.
+    pub(crate) fn library(&self, reads_scripts: bool) -> Option<PathBuf> {
         let words = &self.command[..self.command.len().min(WORDS_MAX)];
-        if words.iter().filter_map(|word| Path::new(word).file_stem()).any(|name| name == "mpirun" || name == "mpiexec")
-        {
+        if words.iter().any(|word| is_launcher(word)) {
             return None;
         }
-        let mut programs =
-            words.iter().filter_map(|word| self.program(word)).filter(|path| head(path, 4) == b"\x7fELF");
-        programs
-            .find_map(|program| self.library_in(Command::new("ldd").arg(program)))
-            .or_else(|| self.library_of_mpi4py(words))
+        self.library_of_programs(words).or_else(|| self.library_of_mpi4py(words)).or_else(|| {
+            let named = reads_scripts.then(|| self.words_of_scripts(words))?;
+            (!named.iter().any(|word| is_launcher(word))).then(|| self.library_of_programs(&named))?
+        })
+    }
+
+    fn library_of_programs(&self, words: &[String]) -> Option<PathBuf> {
+        let programs = words.iter().filter_map(|word| self.program(word)).filter(|path| head(path, 4) == b"\x7fELF");
+        programs.take(PROGRAMS_MAX).find_map(|program| self.library_in(Command::new("ldd").arg(program)))
+    }
+
+    /// The different words of the shell code in a command. The last ones come first, because a wrapper ends with its program.
+    fn words_of_scripts(&self, command: &[String]) -> Vec<String> {
+        let is_shell = |word: &str| SHELLS.contains(&word.rsplit('/').next().unwrap_or_default());
+        let has_shell = command.iter().any(|word| is_shell(word));
+        let files = command.iter().map(|word| self.program(word).unwrap_or_else(|| self.directory.join(word)));
+        let texts = files.filter_map(|file| String::from_utf8(head(&file, SCRIPT_BYTES_MAX)).ok());
+        let is_script =
+            |text: &String| has_shell || text.lines().take(1).flat_map(|line| line.split(' ')).any(is_shell);
+        let code = texts.filter(is_script).chain(command.iter().filter(|_| has_shell).cloned());
+        let value = |name: &str| self.variables.get(name).cloned().unwrap_or_default();
+        let words: Vec<String> = code.flat_map(|code| shell_words::of(&code, value)).collect();
+        let mut seen = BTreeSet::new();
+        words.into_iter().rev().filter(|word| seen.insert(word.clone())).take(SCRIPT_WORDS_MAX).collect()
     }
 
     fn library_of_mpi4py(&self, words: &[String]) -> Option<PathBuf> {
@@ -90,6 +116,10 @@ impl Search<'_> {
     fn program(&self, name: &str) -> Option<PathBuf> {
         find_program(name, self.variables.get("PATH").map_or("", String::as_str), self.directory)
     }
+}
+
+fn is_launcher(word: &str) -> bool {
+    Path::new(word).file_stem().is_some_and(|name| name == "mpirun" || name == "mpiexec")
 }
 
 /// The first bytes of a regular file. Empty for anything else.
@@ -186,6 +216,20 @@ pub async fn run_placeholder(step: u32, nodes: &[usize]) -> Result<i32, Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_programs_of_wrappers_are_found() {
+        let directory = tempfile::tempdir().unwrap();
+        std::fs::write(directory.path().join("wrap.sh"), "#!/usr/bin/env bash\n# mpirun\nexec ./$PROG\n").unwrap();
+        std::fs::write(directory.path().join("input"), "./data").unwrap();
+        let variables = Variables::from([("PROG".to_owned(), "sum".to_owned())]);
+        let words = |command: &[&str]| {
+            let command: Vec<String> = command.iter().map(|word| (*word).to_owned()).collect();
+            Search { command: &command, variables: &variables, directory: directory.path() }.words_of_scripts(&command)
+        };
+        assert_eq!(words(&["./wrap.sh", "input"]), ["./sum", "exec"]);
+        assert_eq!(words(&["bash", "-c", "ulimit -s 9;./sum"])[0], "./sum");
+    }
 
     #[test]
     fn daemons_on_one_machine_get_their_agents_names() {

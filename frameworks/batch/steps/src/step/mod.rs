@@ -102,7 +102,7 @@ impl Step {
         }
         let command = self.commands.first().unwrap_or(&self.command);
         let search = Search { command, variables: &self.variables, directory: Path::new(&self.directory) };
-        let library = search.library();
+        let library = search.library(self.request.tasks > 1 && self.mpi != Some(Mpi::Pmi));
         let launcher = (library.is_some() || self.mpi == Some(Mpi::Pmix)).then(|| search.launcher(library.as_deref()));
         match (launcher.flatten(), library) {
             (Some(launcher), _) => Ok((Mpi::Pmix, Some(launcher))),

@@ -15,6 +15,8 @@ for launcher in "${launchers[@]}"; do
     sort out | is 'node1:3 node2:3'
 done
 srun --nodes 2 --mem 1G --time 1 ./sum | sort | is 'node1:3 node2:3'
+printf '#!/bin/sh\nexec ./$PROGRAM\n' | install /dev/stdin wrapper.sh
+PROGRAM=sum srun --nodes 2 --mem 1G --time 1 ./wrapper.sh | sort | is 'node1:3 node2:3'
 
 # A job without #SBATCH lines reaches its agents in another way.
 printf '#!/bin/sh\nexec mpirun ./sum\n' | install /dev/stdin gang.sh
