@@ -110,8 +110,9 @@ pub(crate) fn run_forked(line: &Redirection, own: &Variables, score: Option<File
     let output = line.output.as_ref().map_or_else(|| duplicate(io::stdout()).ok(), open)?;
     let errors = line.error.as_ref().map_or_else(|| duplicate(&output).ok(), open)?;
     let program = Program { path: &path, arguments: &arguments, variables: &variables, session: None };
-    let files = (duplicate(&output).ok()?, duplicate(&errors).ok()?);
-    let mut running = Running::start(&program, files, score).ok()?;
+    let mut streams = (duplicate(&output).ok()?, duplicate(&errors).ok()?);
+    let relay = Relay::insert([&mut streams.0, &mut streams.1]).ok()?;
+    let mut running = Running::start(&program, streams, relay, score).ok()?;
     if let Some(code) = running.wait(None) {
         return Some(code);
     }

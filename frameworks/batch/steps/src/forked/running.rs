@@ -47,13 +47,13 @@ pub(crate) struct Running {
 }
 
 impl Running {
-    /// Starts the command with pipes that lead to these files.
+    /// Starts the command with these streams. `relay` copies those that are pipes to their files.
     pub(crate) fn start(
         program: &Program<'_>,
-        (mut output, mut errors): (File, File),
+        (output, errors): (File, File),
+        relay: Relay,
         score: Option<File>,
     ) -> io::Result<Self> {
-        let relay = Relay::insert([&mut output, &mut errors])?;
         let watch = |signals: &[Signal]| {
             let signals: SigSet = signals.iter().copied().collect();
             signals.thread_block()?;

@@ -1,6 +1,6 @@
 //! Starts the script of a job with one agent in a fork of the launcher. The supervisor only starts if the job needs it.
 
-use super::{environment::NodeEnvironment, mirror, script, server};
+use super::{environment::NodeEnvironment, mirror, own_output, script, server};
 use crate::{
     allocation,
     forked::{handover, is_plain_file, running::Running, spawn::Program},
@@ -64,7 +64,8 @@ fn start(
     {
         return Err(io::ErrorKind::Unsupported.into());
     }
-    let files = script::outputs(script)?;
+    let (mut output, mut errors) = script::outputs(script)?;
+    let relay = own_output::relay(script, text, [&mut output, &mut errors])?;
     let mirrored = mirror::Files::open(script, node_env.sandbox());
     let arguments = script::write(node_env, script, text)?;
     let program = Program {
@@ -73,5 +74,5 @@ fn start(
         variables: &node_env.localised(variables)?,
         session: Some(&script.inherited),
     };
-    Ok((Running::start(&program, files, score)?, mirrored))
+    Ok((Running::start(&program, (output, errors), relay, score)?, mirrored))
 }

@@ -3,6 +3,7 @@
 mod environment;
 pub(crate) mod forked;
 mod mirror;
+mod own_output;
 mod process;
 mod records;
 mod script;

@@ -5,6 +5,7 @@ use super::{
     environment::NodeEnvironment,
     forked::Started,
     mirror::{Files, Mirror},
+    own_output,
     process::{self, about, open_output},
     records::now_ms,
     time_limit::{TimeLimit, is_preempted},
@@ -36,7 +37,8 @@ pub(super) async fn run(supervisor: &Supervisor, script: &Script, limit: TimeLim
     let (mut output, mut errors) = outputs(script).map_err(Error::here("cannot open the job's output"))?;
     let sandbox = supervisor.node_env.sandbox();
     let _mirror = Mirror::start(Files::open(script, sandbox), sandbox);
-    let relay = Relay::insert([&mut output, &mut errors]).and_then(Relay::spawn);
+    let text = supervisor.node_env.variable(SCRIPT);
+    let relay = own_output::relay(script, text, [&mut output, &mut errors]).and_then(Relay::spawn);
     let relay = relay.map_err(Error::here("cannot create pipes for the job's output"))?;
     let status = match start(supervisor, script, output, &errors).await {
         Ok(child) => {
