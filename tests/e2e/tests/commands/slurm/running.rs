@@ -1,6 +1,7 @@
 //! Changes of running jobs, from the commands down to their processes.
 
 use super::Site;
+use e2e::{cluster::Security, faults::clock::Clock};
 
 /// `reach JOB STATE` waits for a state, and `await FILE` for a file with some text.
 const WAITS: &str = r#"set -e
@@ -72,4 +73,52 @@ fn the_nodes_of_a_test_have_names_and_see_only_their_own_work_directories() {
     let list = format!("cd {} && echo $SLURMD_NODENAME agent?/journal", site.cluster.directory.path().display());
     let expected = "machine-1 agent0/journal\nmachine-2 agent1/journal\nmachine-3 agent2/journal\n";
     site.run(&format!("srun -N 3 sh -c '{list}' | sort")).stdout(expected);
+}
+
+#[harness::test]
+fn jobs_that_ended_long_ago_end_a_wait_and_are_not_requeued_with_their_array() {
+    e2e::require!(Program("faketime"));
+    let clock = Clock::new().unwrap();
+    let site = Site::with_environment(Security::Open, [&[]; 3], &clock.environment().unwrap());
+    let early = r#"sbatch -Q --wait --wrap true; squeue -h -j 1
+        sbatch -Q -a 1-2%1 --wrap 'echo $SLURM_ARRAY_TASK_ID >>runs; [ $SLURM_ARRAY_TASK_ID$SLURM_RESTART_COUNT != 2 ] || { echo yes >waits; sleep 300; }'
+        await waits"#;
+    site.output(&format!("{WAITS}{early}"));
+    clock.set("+10m").unwrap();
+    let late = "squeue -h -j 1 2>&1 || squeue -h -t all -j 1 -o %t
+        scontrol requeue 2; reach 2_2 COMPLETED; xargs <runs";
+    assert_eq!(site.output(&format!("{WAITS}{late}")), "slurm_load_jobs error: Invalid job id specified\nCD\n1 2 2\n");
+}
+
+#[harness::test]
+fn srun_fails_if_it_is_ended_early_although_its_task_exits_with_0() {
+    let line = r#"printf '#!/bin/sh\ntrap "exit 0" TERM; echo yes >$1; sleep 300 & wait\n' >saves; chmod +x saves
+        srun -Q ./saves cancelled 2>errors & await cancelled; scancel 1
+        wait $! || grep -c 'Job allocation 1 has been revoked' errors
+        srun -Q -t 2s ./saves late 2>errors || grep -c 'Job allocation 2 has been revoked' errors
+        salloc -Q srun -t 2s ./saves late 2>errors || grep -c 'its time limit was reached' errors"#;
+    assert_eq!(Site::start().output(&format!("{WAITS}{line}")), "1\n1\n1\n");
+}
+
+#[harness::test]
+fn a_script_finds_what_it_has_just_printed_in_its_output_file() {
+    let reads =
+        "for n in $(seq 200); do echo $n; mapfile -t all <slurm-$SLURM_JOB_ID.out; [ ${#all[@]} = $n ] || exit 1; done";
+    let site = Site::start();
+    std::fs::write(site.directory.path().join("job.sh"), format!("#!/bin/bash\n{reads}\n")).unwrap();
+    // A job with two agents starts its supervisor first.
+    site.output("sbatch -Q --wait job.sh && sbatch -Q --wait -N 2 job.sh");
+}
+
+#[harness::test]
+fn root_cancels_the_jobs_of_all_users_by_a_filter() {
+    e2e::require!(Root);
+    let line = r#"set -e
+        token=$(proffer user add ann --unix-user nobody --may jobs --quiet)
+        PROFFER_TOKEN=$token sbatch -Q --hold -J course --wrap true
+        sbatch -Q --hold -J course --wrap true
+        PROFFER_TOKEN=$token scancel -n course; squeue -h -o %i
+        PROFFER_TOKEN=$token sbatch -Q --hold -J course --wrap true
+        scancel -n course; squeue -h -o %i"#;
+    assert_eq!(Site::secured().output(line), "2\n");
 }
