@@ -20,11 +20,14 @@ use std::{collections::BTreeMap, path::Path};
 const DEFAULT: &str = "DEFAULT";
 
 /// The beginnings of settings that have their counterpart elsewhere.
-const ELSEWHERE: [(&str, &str); 7] = [
+const ELSEWHERE: [(&str, &str); 10] = [
     ("AccountingStorage", "the history's database keeps the records, and sacctmgr adds accounts"),
     ("DownNodes", "use scontrol update NodeName"),
     ("Epilog", "agents run epilogs from their own configuration"),
+    ("JobFileAppend", "set SBATCH_OPEN_MODE=append on the login nodes if it was 1"),
+    ("JobRequeue", "set SBATCH_NO_REQUEUE=1 on the login nodes if it was 0"),
     ("MailProg", "the batch framework has an option for the mail command"),
+    ("MpiDefault", "srun recognises most MPI programs; set SLURM_MPI_TYPE on the login nodes for the others"),
     ("Priority", "jobs are ordered by partition, QOS, own priority, fair share and age"),
     ("Prolog", "agents run prologs from their own configuration"),
     ("SelectType", "jobs always reserve CPUs and memory"),

@@ -76,6 +76,16 @@ pub(super) fn of_job(spec: &Spec, options: &JobOptions, is_wrapped: bool) -> Res
         notes
             .push(format!("Warning: can't run {} processes on {least} nodes, setting nnodes to {nodes}", spec.tasks()));
     }
+    if let Some(scope @ ("user" | "mcs")) = options.text(OptionName::Exclusive) {
+        notes.push(format!("--exclusive={scope} is taken as --exclusive, so the job shares its agents with no other"));
+    }
+    for path in [OptionName::Output, OptionName::Error].into_iter().filter_map(|name| options.text(name)) {
+        if path.starts_with(['~', '$']) && path.contains('/') {
+            notes.push(format!(
+                "no shell expands {path}, so the job creates a directory of that name; write the full path"
+            ));
+        }
+    }
     if spec.slurm.is_none() || spec.script.is_some() {
         let list = options.text(OptionName::Export).unwrap_or(if spec.slurm.is_some() { "ALL" } else { "" });
         notes.extend(not_passed(list, inherited::unreadable_names()));

@@ -36,7 +36,7 @@ fn reason(entity: Entity, setting: &Setting, is_secured: bool) -> Option<&'stati
         }
         ("UsageFactor", Entity::Qos) if setting.value.parse() == Ok(1.0) => Some("; all usage counts once"),
         ("AdminLevel", Entity::User) if is_secured && !setting.has_value("none") => {
-            Some("; on a secured cluster, run: proffer user change NAME --may operate --may jobs:all")
+            Some("; on a secured cluster, run: proffer user change NAME --unix-user NAME --may operate --may jobs:all")
         }
         _ => None,
     }
