@@ -23,6 +23,7 @@ await "a task reaches it by name" prints served proffer run --cpus 0.1 --mem 32 
 master=$(pid_of 'proffer master') batch=$(pid_of 'proffer batch')
 kill -KILL "$batch"
 await "a role returns after a crash" sh -c "pgrep -f '[p]roffer batch' | grep -vx $batch"
+check "a role's own unit is refused" sh -c '! systemctl restart proffer-batch'
 check "the others keep running" kill -0 "$master"
 
 network=$(cat /var/lib/proffer/agent/network/lock)
