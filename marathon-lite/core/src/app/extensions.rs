@@ -43,16 +43,15 @@ fn add(app: &AppDefinition, labels: &mut Labels) {
 }
 
 /// Reads such labels. All labels of an app are sent together: what they do not ask for is not wanted any more, unless a field
-/// beside them asks for it.
+/// beside them asks for it. Only a run-once app must be changed explicitly, because it would otherwise run again and again.
 pub(super) fn read(fields: &Fields<'_>, update: &mut AppUpdate) {
     let (Some(labels), Some(item)) = (&mut update.labels, fields.get("labels")) else { return };
     let mut take =
         |name: &str| Some((labels.remove(name)?, Item { path: format!("{}/{name}", item.path), ..item.clone() }));
-    let run_once = take(RUN_ONCE).and_then(|(text, item)| {
-        let attempts = text.parse().ok().filter(|attempts| (1..=10_000).contains(attempts));
-        attempts
-            .map(|max_attempts| RunOnce { max_attempts })
-            .or_else(|| refuse(&item, "the maximum number of attempts per instance, from 1 to 10000", &text))
+    let run_once = take(RUN_ONCE).map(|(text, item)| match text.parse() {
+        Ok(max_attempts @ 1..=10_000) => Some(RunOnce { max_attempts }),
+        _ if text == "false" => None,
+        _ => refuse(&item, "the maximum number of attempts per instance, from 1 to 10000", &text),
     });
     let min_healthy_time = take(MIN_HEALTHY_LABEL)
         .and_then(|(text, item)| read_min_healthy_time(&text).map_err(|why| item.refuse(why)).ok());
@@ -73,7 +72,7 @@ pub(super) fn read(fields: &Fields<'_>, update: &mut AppUpdate) {
     let placement =
         take(placement_strategy::LABEL).and_then(|(text, item)| placement_strategy::read_label(&item, &text));
     update.placement_strategy.get_or_insert(placement);
-    update.run_once.get_or_insert(run_once);
+    update.run_once = update.run_once.or(run_once);
     update.extensions.min_healthy_time.get_or_insert(min_healthy_time);
     update.extensions.progress_deadline.get_or_insert(progress_deadline);
     update.extensions.rollback_on_failure.get_or_insert(rollback_on_failure);

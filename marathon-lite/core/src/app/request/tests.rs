@@ -387,7 +387,7 @@ fn extensions_are_asked_for_by_fields_or_labels_and_shown_as_labels() {
     let after = changed(&app, json!({"runOnce": false}));
     assert!(after.run_once.is_none() && after.upgrade_strategy == app.upgrade_strategy);
     let after = changed(&app, json!({"labels": {"a": "b"}}));
-    assert!(after.run_once.is_none() && after.upgrade_strategy == UpgradeStrategy::of_services());
+    assert!(after.run_once.is_some() && after.upgrade_strategy == UpgradeStrategy::of_services());
     let after = changed(&app, json!({"upgradeStrategy": {"maximumOverCapacity": 0.5}})).upgrade_strategy;
     assert_eq!((after.maximum_over_capacity, &after.canary_steps), (0.5, &app.upgrade_strategy.canary_steps));
     let nothing = json!({"progressDeadlineSeconds": 0, "rollbackOnFailure": false, "canarySteps": []});
