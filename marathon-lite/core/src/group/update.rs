@@ -204,6 +204,10 @@ fn scale(group: &PathId, factor: f64, root: &mut Root, version: Timestamp, at: &
     let apps: Vec<_> = root.apps_below(group).cloned().collect();
     for app in apps {
         let instances = scaled_by(app.instances, factor);
+        if app.run_once.is_some() && instances > app.instances {
+            // More instances would be more runs of a migration.
+            continue;
+        }
         if instances > 1 && app.is_single_instance() {
             let label = app::AppDefinition::SINGLE_INSTANCE_LABEL;
             report.refuse(

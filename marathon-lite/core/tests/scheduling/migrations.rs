@@ -186,3 +186,36 @@ fn a_group_version_with_a_failed_migration_is_unproven_whoever_has_made_it() {
         assert_eq!(world.view().unproven_in(&plan, version), Vec::from_iter(expected.map(path)));
     }
 }
+
+#[test]
+fn a_finished_migration_only_runs_again_if_a_request_names_it() {
+    for undoes_deployment in [true, false] {
+        let mut world = released();
+        let good = world.view().root.version();
+        let mut huge = web(2);
+        (huge["cpus"], huge["upgradeStrategy"]) = (json!(100), json!({}));
+        let id = world.deploy(Edit::Apply(json!({"apps": [migration(2), huge]})));
+        end(&mut world, TaskState::Finished);
+        let edit = Edit::RollBack { id: path("/shop"), version: Some(good) };
+        let of_group = Command::Edit { edit, force: Force::Always, dry_run: false };
+        world.command(if undoes_deployment { Command::EndDeployment { id, revert: true } } else { of_group }).unwrap();
+        world.crash();
+        world.pass(20);
+        world.deploy(Edit::UpdateGroup { id: path("/shop"), body: json!({"scaleBy": 2}) });
+        world.pass(20);
+        assert_eq!((launched(&world), world.deployments()), (vec!["migrate1", "migrate2", "web1", "web1"], 0));
+        world.deploy(Edit::RestartApp(path("/shop/migrate")));
+        world.pass(5);
+        assert_eq!(world.running(), ["migrate1", "web1", "web1"]);
+    }
+}
+
+#[test]
+fn other_labels_do_not_turn_a_migration_into_a_service() {
+    let mut world = released();
+    for (labels, runs_once) in [(json!({"GIT_SHA": "abc"}), true), (json!({"PROFFER_RUN_ONCE": "false"}), false)] {
+        world.update("/shop/migrate", json!({"labels": labels}));
+        assert_eq!(world.view().root.app(&path("/shop/migrate")).unwrap().run_once.is_some(), runs_once);
+        end(&mut world, TaskState::Finished);
+    }
+}

@@ -132,14 +132,15 @@ impl Marathon {
         let root = self.view.without(deployment, self.next_version());
         // Apps come back with their versions, so that those of their instances that are left are not replaced.
         check_rollback(&self.view.root, &root).map_err(Refused::Request)?;
-        let before = self.view.root.clone();
+        let before = self.view.clone();
         let rollback = self.deploy(caller, root, true, true)?;
+        self.keep_finished_runs(&before);
         // A deployment that only retries a release may have no change to revert.
         if self.view.deployments.contains_key(&deployment.id) {
             self.cancel(&deployment.id, "it was cancelled", None);
             self.record_end(&deployment.id);
         }
-        self.forget_undone_releases(&before);
+        self.forget_undone_releases(&before.root);
         self.take_back_secrets(deployment);
         Ok(rollback)
     }

@@ -52,6 +52,15 @@ impl Marathon {
         self.run_ended(&failed);
     }
 
+    /// Lets all runs of this version count as done.
+    pub(crate) fn count_as_succeeded(&mut self, spec: &RunSpec) {
+        self.forget_runs(spec.id());
+        let mut runs = RunProgress::new(spec.config_version());
+        runs.succeeded = spec.instances();
+        self.outbox.put(&Key::Runs(spec.id().clone()), runs.write());
+        self.view.runs.insert(spec.id().clone(), runs);
+    }
+
     /// Removes everything that is stored about an app's runs.
     pub(crate) fn forget_runs(&mut self, app: &PathId) {
         let Some(runs) = self.view.runs.remove(app) else { return };

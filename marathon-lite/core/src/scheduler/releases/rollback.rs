@@ -49,10 +49,15 @@ impl View {
         let Some((current, releases)) = RunSpec::find(&self.root, id).zip(self.releases.get(id)) else { return false };
         // The list of accepted releases may begin later. A service then counts as good, but a migration does not.
         let is_known = releases.accepted.first().is_some_and(|first| *first < earlier.config_version());
-        let mut accepted = releases.accepted.iter().filter_map(|one| self.release(id, *one));
-        let restored = self.restored(earlier, &current);
-        (is_known || earlier.run_once().is_some())
-            && !accepted.any(|good| self.restored(&good, &current).runs_the_same_as(&restored))
+        (is_known || earlier.run_once().is_some()) && !self.has_worked(earlier, &current)
+    }
+
+    /// Whether an accepted release runs the same as this version, apart from the values of secrets.
+    fn has_worked(&self, earlier: &RunSpec, current: &RunSpec) -> bool {
+        let (id, restored) = (earlier.id(), self.restored(earlier, current));
+        let accepted = self.releases.get(id).into_iter().flat_map(|all| &all.accepted);
+        let mut accepted = accepted.filter_map(|one| self.release(id, *one));
+        accepted.any(|good| self.restored(&good, current).runs_the_same_as(&restored))
     }
 
     /// An earlier version with the number of instances and the secrets of today.
@@ -160,6 +165,21 @@ impl Marathon {
                 None => to.and_then(|to| RunSpec::find(before.root_versions.get(&to)?, spec.id())),
             };
             earlier.into_iter().for_each(|earlier| self.copy_images(spec.id(), earlier.config_version(), version));
+        }
+    }
+
+    /// Counts the run-once apps that a rollback has restored as done, if they have succeeded before. An old migration
+    /// cannot undo a newer one, and may fail on its schema.
+    pub(crate) fn keep_finished_runs(&mut self, before: &View) {
+        for change in self.view.root.changed_apps(&before.root) {
+            let (Some(undone), Some(restored)) = (change.before.map(RunSpec::App), change.after.map(RunSpec::App))
+            else {
+                continue;
+            };
+            let is_other_release = undone.config_version() != restored.config_version();
+            if restored.run_once().is_some() && is_other_release && before.has_worked(&restored, &undone) {
+                self.count_as_succeeded(&restored);
+            }
         }
     }
 

@@ -89,6 +89,9 @@ impl Marathon {
                 kept.into_iter().for_each(|(id, images)| self.pin_images(&id, images));
                 follow_tags.iter().for_each(|spec| self.unpin_images(spec));
                 if let Edit::RollBack { id, version } = edit {
+                    if !is_rollback {
+                        self.keep_finished_runs(&before);
+                    }
                     self.forget_undone_releases(&before.root);
                     self.restore_images(&before, id, *version);
                 }
