@@ -332,3 +332,17 @@ fn a_change_stays_in_the_store_with_all_values_until_it_is_rolled_out() {
     publish(&mut world);
     assert!(!world.view().secrets.is_stored(&name()));
 }
+
+#[test]
+fn a_crash_loop_does_not_bring_back_a_replaced_value() {
+    let mut world = shop(Config::default());
+    set(&mut world, "two").unwrap();
+    world.pass(20);
+    for _ in 0..15 {
+        assert!(values(&world).iter().all(|value| value == "two"), "{:?}", values(&world));
+        for one in world.instances() {
+            world.cluster.update(&one.id, TaskState::Failed, world.now.wall);
+        }
+        world.pass(3);
+    }
+}

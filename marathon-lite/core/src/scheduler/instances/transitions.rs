@@ -84,6 +84,8 @@ impl Marathon {
             self.outbox.put(&Key::Restarts(id.clone()), stored::restarts(&restarts));
             self.view.restarts.insert(id.clone(), restarts);
             self.note_failure(id);
+        } else if !matches!(end.state, TaskState::Gone | TaskState::Dropped) {
+            self.note_fallback_failure(instance);
         }
     }
 

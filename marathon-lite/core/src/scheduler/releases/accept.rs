@@ -93,7 +93,8 @@ impl Marathon {
     }
 
     pub(super) fn fail_release(&mut self, spec: &RunSpec, reason: String) {
-        let failure = ReleaseFailure { config_version: spec.config_version(), at: self.wall(), reason };
+        let failure =
+            ReleaseFailure { config_version: spec.config_version(), at: self.wall(), reason, is_provisional: false };
         self.change_releases(spec.id(), |all| all.failure = Some(failure));
     }
 

@@ -3,8 +3,10 @@
 use super::stability::HealthyTime;
 use crate::{
     app::{PathId, Timestamp},
+    instances::Instance,
     run_spec::RunSpec,
     scheduler::{Marathon, View},
+    secrets::{Kind, Use},
 };
 use std::time::Duration;
 
@@ -46,6 +48,10 @@ impl Marathon {
         if self.has_run_for(spec, proof.min(self.wall().since(since))) {
             return;
         }
+        let had_worked = self.is_accepted(spec);
+        if had_worked && self.lacks_a_dependency(spec) {
+            return;
+        }
         self.withdraw_acceptance(spec);
         if self.is_accepted(spec) {
             return;
@@ -54,6 +60,41 @@ impl Marathon {
         // The new version may have converted the data in a volume.
         if !spec.is_resident() && !self.view.is_unfinished(spec) && self.view.last_good(spec).is_some() {
             self.fail_release(spec, "its instances kept failing soon after the deployment".to_owned());
+            self.change_releases(spec.id(), |all| {
+                all.fallback_failed_at = None;
+                all.failure.iter_mut().for_each(|failure| failure.is_provisional = had_worked);
+            });
+        }
+    }
+
+    /// Whether a service that this app names as its dependency has no instance that serves.
+    fn lacks_a_dependency(&self, spec: &RunSpec) -> bool {
+        let named = spec.app().into_iter().flat_map(|app| &app.dependencies);
+        let mut services =
+            named.filter_map(|id| RunSpec::find(&self.view.root, id)).filter(|one| one.run_once().is_none());
+        services.any(|one| self.instances.counts(one.id()).serving == 0)
+    }
+
+    /// Returns to a release that had worked, if the last good version keeps failing too. The cause is elsewhere then.
+    pub(crate) fn note_fallback_failure(&mut self, instance: &Instance) {
+        let (id, now) = (&instance.app, self.wall());
+        let is_provisional = |spec: &RunSpec| self.view.failed_release(spec).is_some_and(|one| one.is_provisional);
+        let Some(spec) = RunSpec::find(&self.view.root, id).filter(is_provisional) else { return };
+        let Some(good) = self.view.last_good(&spec).filter(|good| good.config_version() == instance.config_version)
+        else {
+            return;
+        };
+        let ran = instance.started_at.map_or(Duration::ZERO, |started| now.since(started));
+        let was_healthy = instance.health.iter().all(|check| check.first_success.is_some());
+        let proof = self.view.lasting_crash_loop(&spec).map_or(CRASH_LOOP_MAX, |found| found.proof);
+        let first = self.view.releases.get(id).and_then(|all| all.fallback_failed_at);
+        if (was_healthy && ran >= proof) || self.has_run_for(&good, proof) {
+            self.change_releases(id, |all| all.failure.iter_mut().for_each(|failure| failure.is_provisional = false));
+        } else if first.is_some_and(|first| instance.staged_at >= first) {
+            self.accept(&spec);
+            self.change_releases(id, |all| all.previous = None);
+        } else {
+            self.change_releases(id, |all| all.fallback_failed_at = first.or(Some(now)));
         }
     }
 
@@ -63,10 +104,20 @@ impl Marathon {
         let releases = self.view.releases.get(spec.id()).filter(|all| all.last_good == Some(current));
         let previous = releases.and_then(|all| all.previous).filter(|one| now.since(one.replaced_at) <= RECENT_FOR);
         let Some(previous) = previous.map(|one| one.config_version) else { return };
+        if self.view.release(spec.id(), previous).is_some_and(|previous| has_replaced_secret(spec, &previous)) {
+            return;
+        }
         self.change_releases(spec.id(), |all| {
             all.accepted.retain(|one| ![current, previous].contains(one));
             all.accepted.push(previous);
             (all.last_good, all.previous) = (Some(previous), None);
         });
     }
+}
+
+/// Whether an earlier version has an old value of a secret. That password may no longer work, or may have leaked.
+fn has_replaced_secret(spec: &RunSpec, earlier: &RunSpec) -> bool {
+    let current = Use::all_of(spec);
+    let is_replaced = |old: &Use| !current.contains(old) && current.iter().any(|new| new.name == old.name);
+    Use::all_of(earlier).iter().any(|old| old.name.kind == Kind::Secret && is_replaced(old))
 }

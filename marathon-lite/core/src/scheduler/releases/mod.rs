@@ -43,6 +43,8 @@ pub struct Releases {
     pub(crate) objection: Option<(Objection, Timestamp)>,
     /// Whether an instance has failed since the last check for a crash loop.
     pub(crate) has_new_failure: bool,
+    /// When the last good version first failed after a provisional failure of the release.
+    pub(crate) fallback_failed_at: Option<Timestamp>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -57,6 +59,8 @@ pub struct ReleaseFailure {
     pub(crate) config_version: Timestamp,
     pub at: Timestamp,
     pub reason: String,
+    /// Whether the release had worked, and the last good version has yet to show that it does better.
+    pub(crate) is_provisional: bool,
 }
 
 impl View {
@@ -119,7 +123,7 @@ impl View {
         let (id, reason) = (spec.id(), &self.failed_release(spec)?.reason);
         let remedy = self.fallback(spec).map(|good| {
             let (version, kind) = (good.version(), if spec.is_pod() { "pod" } else { "app" });
-            format!("; instances start from the last good version {version}, to which `proffer {kind} rollback {id}` returns")
+            format!("; instances start from the last good version {version}, to which `proffer {kind} rollback {id}` returns. If the cause was elsewhere, apply the definition again")
         });
         Some(format!("its release has failed: {reason}{}", remedy.unwrap_or_default()))
     }

@@ -8,8 +8,8 @@ use crate::{
 use serde_json::{Value, json};
 
 pub(crate) fn releases(releases: &Releases) -> Vec<u8> {
-    let failure = releases.failure.as_ref().map(|ReleaseFailure { config_version, at, reason }| {
-        json!({"configVersion": config_version.millis(), "at": at.millis(), "reason": reason})
+    let failure = releases.failure.as_ref().map(|ReleaseFailure { config_version, at, reason, is_provisional }| {
+        json!({"configVersion": config_version.millis(), "at": at.millis(), "reason": reason, "provisional": is_provisional})
     });
     let accepted: Vec<u64> = releases.accepted.iter().map(|one| one.millis()).collect();
     let previous = releases.previous.map(|PreviousGood { config_version, replaced_at }| {
@@ -50,5 +50,6 @@ fn failure_of(value: &Value) -> Read<ReleaseFailure> {
         config_version: stored.need("configVersion", moment)?,
         at: stored.need("at", moment)?,
         reason: stored.need("reason", text)?,
+        is_provisional: stored.may("provisional", Value::as_bool)?.unwrap_or(false),
     })
 }
