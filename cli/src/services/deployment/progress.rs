@@ -28,7 +28,13 @@ pub(super) struct Part {
     serving: u32,
     /// Those from before, and all others that are to end.
     old: u32,
+    /// Of a run-once app: the runs that have succeeded.
+    #[serde(default)]
+    succeeded: u32,
     reasons: Vec<String>,
+    /// Why the deployment no longer tries this release.
+    #[serde(default)]
+    pub(super) failure: Option<String>,
 }
 
 /// What people see of a deployment: on a terminal in place, elsewhere a line whenever something changes.
@@ -131,12 +137,16 @@ impl Drop for ProgressDisplay {
 
 impl std::fmt::Display for Part {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { id, instances, launched, running, serving, old, .. } = self;
+        let Self { id, instances, launched, running, serving, old, succeeded, .. } = self;
         write!(f, "{id}: ")?;
         if *instances == 0 {
             return write!(f, "{old} left to stop");
         }
-        write!(f, "{running} of {instances} running")?;
+        match (succeeded, running) {
+            (0, _) => write!(f, "{running} of {instances} running")?,
+            (_, 0) => write!(f, "{succeeded} of {instances} succeeded")?,
+            _ => write!(f, "{succeeded} of {instances} succeeded, {running} running")?,
+        }
         if serving < running {
             write!(f, ", {serving} healthy")?;
         }
@@ -158,10 +168,12 @@ mod tests {
     fn an_app_is_one_line() {
         let part = |instances, launched, running, serving, old| {
             let (id, reasons) = ("/web".to_owned(), Vec::new());
-            Part { id, instances, launched, running, serving, old, reasons }.to_string()
+            Part { id, instances, launched, running, serving, old, succeeded: 0, reasons, failure: None }
         };
-        assert_eq!(part(3, 3, 3, 3, 0), "/web: 3 of 3 running");
-        assert_eq!(part(3, 2, 1, 0, 3), "/web: 1 of 3 running, 0 healthy, 1 starting, 3 old left");
-        assert_eq!(part(0, 0, 0, 0, 2), "/web: 2 left to stop");
+        assert_eq!(part(3, 3, 3, 3, 0).to_string(), "/web: 3 of 3 running");
+        assert_eq!(part(3, 2, 1, 0, 3).to_string(), "/web: 1 of 3 running, 0 healthy, 1 starting, 3 old left");
+        assert_eq!(part(0, 0, 0, 0, 2).to_string(), "/web: 2 left to stop");
+        assert_eq!(Part { succeeded: 1, ..part(1, 0, 0, 0, 0) }.to_string(), "/web: 1 of 1 succeeded");
+        assert_eq!(Part { succeeded: 1, ..part(3, 2, 2, 2, 0) }.to_string(), "/web: 1 of 3 succeeded, 2 running");
     }
 }

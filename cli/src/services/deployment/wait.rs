@@ -248,6 +248,9 @@ async fn poll(
         match (look.state, &failure) {
             (State::Running, _) => {
                 shown.show(&look.progress);
+                if let Some(why) = look.progress.iter().find_map(|part| part.failure.as_ref()) {
+                    bail!("{why}; apply a corrected definition, or run `proffer deployment rollback {id}`");
+                }
                 if !limits.ignore_crash_loop
                     && let Some(crash_loop) = crash_loops.find(marathon, &look.progress).await
                 {

@@ -227,10 +227,12 @@ fn an_only_instance_that_had_to_stop_first_returns_unless_the_release_may_have_c
     ] {
         let mut world = start(reservations::world(&[("a1", SIZE)]), fields);
         let before = world.running();
-        let last = releases.iter().fold(None, |_, cmd| Some(force(&mut world, json!({"cmd": cmd})))).unwrap();
+        for cmd in releases {
+            force(&mut world, json!({"cmd": cmd}));
+        }
         world.crash();
         serve(&mut world, 60);
-        let failure = world.view().ended.get(&last).and_then(|ended| ended.failure.clone());
+        let failure = world.view().given_up(&path("/web")).map(str::to_owned);
         assert_eq!(world.running(), if returns { before } else { Vec::new() }, "{fields} {releases:?}");
         assert_eq!(failure.is_some_and(|why| why.contains("/web was down")), returns, "{fields} {releases:?}");
     }

@@ -151,6 +151,63 @@ fn the_previous_version_returns_if_a_release_crashes_in_its_first_minutes() {
     }
 }
 
+/// All instances fail soon after their start, whatever their version.
+fn lose_database(world: &mut World, seconds: u64) {
+    for _ in 0..seconds / 2 {
+        run(world, 2);
+        for one in world.instances().into_iter().filter(|one| one.app == path("/web")) {
+            world.cluster.update(&one.id, TaskState::Failed, world.now.wall);
+        }
+    }
+    run(world, 120);
+}
+
+#[test]
+fn a_release_stays_if_the_previous_version_fails_too() {
+    let mut world = world(&json!({}));
+    world.update("/web", json!({"cmd": "new"}));
+    seconds_until_done(&mut world);
+    lose_database(&mut world, 40);
+    assert_eq!((world.running(), has_failed(&world)), (vec!["new".to_owned(); 4], false));
+}
+
+#[test]
+fn a_broken_release_does_not_return_when_the_previous_version_fails_later() {
+    let mut world = world(&json!({}));
+    world.update("/web", json!({"cmd": "crash 15"}));
+    run(&mut world, 150);
+    world.crash();
+    lose_database(&mut world, 40);
+    assert_eq!((world.running(), has_failed(&world)), (vec!["good".to_owned(); 4], true));
+}
+
+#[test]
+fn a_release_is_not_blamed_while_its_dependency_is_down() {
+    let mut world = world(&json!({}));
+    world.create(json!({"id": "/db", "cmd": "db", "instances": 0}));
+    world.update("/web", json!({"cmd": "crash 15", "dependencies": ["/db"]}));
+    run(&mut world, 100);
+    assert_eq!((count(&world, "good"), has_failed(&world)), (0, false));
+}
+
+#[test]
+fn a_deployment_that_left_its_app_down_stays_open_while_the_last_good_version_serves() {
+    let mut world = world(&strategy(0.0, 0.0));
+    let broken = json!({"cmd": "crash 0"});
+    let id = world.update("/web", broken.clone());
+    for _ in 0..2 {
+        run(&mut world, 60);
+        assert_eq!((count(&world, "good"), world.deployments(), is_failing(&world, &id)), (4, 1, true));
+        world.crash();
+    }
+    world.command(Command::EndDeployment { id, revert: false }).unwrap();
+    world.update("/web", json!({"instances": 4}));
+    assert_eq!(world.deployments(), 0);
+    world.update("/web", broken);
+    run(&mut world, 60);
+    assert_eq!((count(&world, "good"), world.deployments()), (4, 1), "the same request is no success");
+}
+
 #[test]
 fn a_rollout_stops_when_its_stable_release_begins_to_crash() {
     let mut world = world(&json!({"instances": 100, "upgradeStrategy": {"maximumOverCapacity": 0}}));

@@ -26,12 +26,15 @@ pub(crate) struct InstanceProgress {
     pub(crate) serving: u32,
     /// Instances that still have to end.
     pub(crate) old: u32,
+    /// Of a run-once app: the runs of the new version that have succeeded.
+    pub(crate) succeeded: u32,
 }
 
 impl InstanceProgress {
     pub(crate) fn of(deployment: &Deployment, id: &PathId, view: &View) -> Self {
         let spec = RunSpec::find(&deployment.target, id);
-        let mut advance = Self { wanted: spec.as_ref().map_or(0, RunSpec::instances), ..Self::default() };
+        let (succeeded, _) = spec.as_ref().and_then(|spec| view.ended_runs(spec)).unwrap_or_default();
+        let mut advance = Self { wanted: spec.as_ref().map_or(0, RunSpec::instances), succeeded, ..Self::default() };
         for instance in view.instances_of(id).filter(|instance| instance.condition.is_active()) {
             let is_new = spec.as_ref().is_some_and(|spec| spec.config_version() == instance.config_version);
             if is_new && !instance.goal_stopped {
@@ -47,7 +50,8 @@ impl InstanceProgress {
 }
 
 fn of_one(deployment: &Deployment, id: &PathId, view: &View, now: Timestamp) -> Value {
-    let InstanceProgress { wanted, launched, running, serving, old } = InstanceProgress::of(deployment, id, view);
+    let InstanceProgress { wanted, launched, running, serving, old, succeeded } =
+        InstanceProgress::of(deployment, id, view);
     let is_open = deployment.progress.open(id).is_some();
     let explanation = is_open.then(|| view.explain(id, now)).flatten();
     json!({
@@ -57,6 +61,8 @@ fn of_one(deployment: &Deployment, id: &PathId, view: &View, now: Timestamp) -> 
         "running": running,
         "serving": serving,
         "old": old,
+        "succeeded": succeeded,
+        "failure": view.given_up(id),
         "reasons": explanation.map(|explanation| explanation.reasons).unwrap_or_default(),
     })
 }

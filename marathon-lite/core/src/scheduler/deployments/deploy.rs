@@ -187,7 +187,7 @@ impl Marathon {
                 |id: &PathId| RunSpec::find(&self.view.root, id).is_some_and(|spec| self.view.awaits_release(&spec));
             let waits =
                 |id: &PathId| self.view.awaited.contains_key(id) || is_held(id) || self.view.is_becoming_stable(id);
-            let overdue = deployment.overdue(self.wall(), waits).or_else(|| self.outage_in(&deployment));
+            let overdue = deployment.overdue(self.wall(), waits).or_else(|| self.end_outages(&deployment));
             let Some(overdue) = overdue else { continue };
             if !overdue.rollback {
                 // If its dependents cannot be set back, it goes on, because its end would let them start.

@@ -23,7 +23,7 @@ impl Marathon {
         self.follow_scaling(id);
         self.follow_release(id);
         self.expunge_replaced(id);
-        let Some(deployment) = self.view.deployment_of(id).cloned() else {
+        let Some(deployment) = self.view.deployment_of(id).filter(|_| self.view.given_up(id).is_none()).cloned() else {
             return self.keep(id, RunSpec::find(&self.view.root, id));
         };
         if deployment.progress.open(id).is_some() {

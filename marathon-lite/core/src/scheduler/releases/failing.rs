@@ -23,6 +23,9 @@ impl View {
     fn is_release_failing(&self, id: &PathId, action: &OpenAction, now: Timestamp) -> bool {
         // A run-once app ends its deployment when it has used up its attempts.
         let Some(spec) = RunSpec::find(&self.root, id).filter(|spec| spec.run_once().is_none()) else { return false };
+        if self.given_up(id).is_some() {
+            return true;
+        }
         if self.is_stable(&spec) {
             return self.is_restarting(&spec, now);
         }

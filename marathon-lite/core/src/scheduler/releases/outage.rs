@@ -5,14 +5,23 @@ use crate::{
     deployment::{Deployment, Overdue},
     instances::Instance,
     run_spec::RunSpec,
-    scheduler::Marathon,
+    scheduler::{Marathon, View},
 };
 
 impl Marathon {
-    /// An app or pod that stays down until this deployment ends, because only then does the last good version return.
-    pub(crate) fn outage_in(&self, deployment: &Deployment) -> Option<Overdue> {
-        let mut open = deployment.progress.all_open().filter(|_| !deployment.is_rollback);
-        open.find_map(|(id, _)| self.outage_of(id, deployment))
+    /// Lets the last good version return for the apps and pods that this deployment has left down. The deployment stays
+    /// open, because Marathon's clients take its end for success. Returns why it must end, if an app has asked for that.
+    pub(crate) fn end_outages(&mut self, deployment: &Deployment) -> Option<Overdue> {
+        let open = deployment.progress.all_open().filter(|_| !deployment.is_rollback);
+        for (spec, reason) in open.filter_map(|(id, _)| self.outage_of(id, deployment)).collect::<Vec<_>>() {
+            let (id, strategy) = (spec.id().clone(), spec.upgrade_strategy());
+            if strategy.rollback_on_failure || strategy.progress_deadline.is_some() {
+                return Some(Overdue { id, rollback: strategy.rollback_on_failure, reason });
+            }
+            self.fail_release(&spec, reason);
+            self.dirty.insert(id);
+        }
+        None
     }
 
     /// A program that has started may have converted the data in its volume. In a pod, one container is enough.
@@ -25,8 +34,9 @@ impl Marathon {
         }
     }
 
-    fn outage_of(&self, id: &PathId, deployment: &Deployment) -> Option<Overdue> {
-        let spec = RunSpec::find(&deployment.target, id).filter(|_| self.fallbacks.is_idle(id))?;
+    fn outage_of(&self, id: &PathId, deployment: &Deployment) -> Option<(RunSpec, String)> {
+        let spec = RunSpec::find(&deployment.target, id)
+            .filter(|_| self.fallbacks.is_idle(id) && self.view.given_up(id).is_none())?;
         self.view.lasting_crash_loop(&spec)?;
         let restarts = self.view.restarts_of(&spec)?;
         let may_return = !spec.is_resident() || self.view.releases.get(id)?.has_untouched_volumes;
@@ -39,6 +49,14 @@ impl Marathon {
              good version starts again",
             restarts.last.message
         );
-        Some(Overdue { id: id.clone(), rollback: spec.upgrade_strategy().rollback_on_failure, reason })
+        Some((spec, reason))
+    }
+}
+
+impl View {
+    /// Why a deployment no longer tries the release of this app or pod, and only waits for a fix or a rollback.
+    #[must_use]
+    pub fn given_up(&self, id: &PathId) -> Option<&str> {
+        Some(&self.releases.get(id).filter(|all| all.is_rolling_out)?.failure.as_ref()?.reason)
     }
 }

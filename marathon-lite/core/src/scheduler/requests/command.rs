@@ -13,6 +13,7 @@ use crate::{
 };
 use access::Identity;
 use proto_types::TaskId;
+use serde_json::Value;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -61,9 +62,7 @@ impl Marathon {
         let editor = Editor { view: &self.view, capabilities: &capabilities, version };
         let edited = editor.edit(edit)?;
         let undone = if let Edit::RollBack { id, .. } = edit { Some(id) } else { None };
-        let named =
-            if matches!(edit, Edit::Apply(_) | Edit::RollBack { .. }) { edit.named().specs } else { Vec::new() };
-        let retried = self.retried_releases(caller, named, &edited.root)?;
+        let retried = self.retried_releases(caller, self.asked_for_again(edit, &edited.root), &edited.root)?;
         let force =
             self.is_forced(force, &edited.root, &retried) || undone.is_some_and(|id| self.view.only_releases(id));
         self.authorise(caller, Intent::Deploy { target: &edited.root, force })?;
@@ -104,6 +103,22 @@ impl Marathon {
                 Err(refused)
             }
         }
+    }
+
+    /// The apps and pods whose present release an edit wants to run. Scaling asks for no release.
+    fn asked_for_again(&self, edit: &Edit, target: &crate::group::Root) -> Vec<PathId> {
+        let defines =
+            |body: &Value| body.as_object().is_some_and(|all| all.keys().any(|key| key != "id" && key != "instances"));
+        let repeats = match edit {
+            Edit::Apply(_) | Edit::RollBack { .. } => return edit.named().specs,
+            Edit::UpdateApp { body, .. } => defines(body),
+            Edit::UpdateApps { body, .. } => body.as_array().is_some_and(|all| all.iter().all(defines)),
+            Edit::UpdateGroup { .. } | Edit::UpdatePod { .. } => true,
+            _ => false,
+        };
+        let version = |root, id: &PathId| RunSpec::find(root, id).map(|spec| spec.version());
+        let named = if repeats { edit.named().specs } else { Vec::new() };
+        named.into_iter().filter(|id| version(target, id) == version(&self.view.root, id)).collect()
     }
 
     /// Those of these apps and pods whose failed release is asked for again.
