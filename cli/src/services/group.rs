@@ -152,12 +152,14 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         }
         Action::Update(Update { described: Described { change, file, id }, user: None }) => {
             let file = file.ok_or_else(|| usage("--file: give the file that defines the group"))?;
-            let request = Request::new(Method::PUT, format!("groups/{id}"))
-                .with("allowedValues", true)
-                .json(described(Some(file))?);
-            change.submit(request, &[], &format!("group {id} is updated")).await
+            let group = with_id(described(Some(file))?, &id.to_string())?;
+            let running = members(&group, &id.to_string());
+            let request = Request::new(Method::PUT, format!("groups/{id}")).with("allowedValues", true).json(group);
+            change.submit(request, &running, &format!("group {id} is updated")).await
         }
         Action::Scale(Scale { change, id, factor }) => {
+            // Marathon's API would create a group that does not exist.
+            change.wait.marathon.client()?.ask(Request::get(format!("groups/{id}")).with("embed", "none")).await?;
             let request = Request::new(Method::PUT, format!("groups/{id}")).json(json!({"scaleBy": factor}));
             change.submit(request, &[], &format!("group {id} is scaled")).await
         }
@@ -178,6 +180,29 @@ fn described(file: Option<PathBuf>) -> Result<Value> {
         Some(file) => documents::single(&file),
         None => Ok(json!({})),
     }
+}
+
+/// A file's group with the id of the command. Marathon's API would change the group that the file names.
+fn with_id(mut group: Value, id: &str) -> Result<Value> {
+    let named = group["id"].as_str().unwrap_or(id).trim_end_matches('/');
+    if named != id && named != "." && !id.ends_with(&format!("/{named}")) {
+        return Err(usage(format!("the file defines the group {named}, not {id}; correct its id, or remove it")));
+    }
+    if let Some(fields) = group.as_object_mut() {
+        fields.insert("id".to_owned(), id.into());
+    }
+    Ok(group)
+}
+
+/// The full ids of the apps and pods that a group with this id defines.
+fn members(group: &Value, id: &str) -> Vec<String> {
+    let full = |one: &Value| {
+        let own = one["id"].as_str().filter(|own| !own.contains(".."))?.trim_start_matches("./").trim_end_matches('/');
+        Some(if own.starts_with('/') { own.to_owned() } else { format!("{id}/{own}") })
+    };
+    let listed = |key: &str| group[key].as_array().into_iter().flatten();
+    let inner = listed("groups").filter_map(|inner| Some(members(inner, &full(inner)?))).flatten();
+    listed("apps").chain(listed("pods")).filter_map(full).chain(inner).collect()
 }
 
 async fn list(options: ListOptions) -> Result<ExitCode> {
@@ -218,6 +243,18 @@ async fn show(Show { marathon, json, id }: Show) -> Result<ExitCode> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_file_only_updates_the_group_that_the_command_names() {
+        for named in [json!(null), json!("/stage/shop/"), json!("shop"), json!("stage/shop")] {
+            assert_eq!(with_id(json!({"id": named}), "/stage/shop").unwrap()["id"], "/stage/shop");
+        }
+        for named in ["/shop", "/production/shop", "op"] {
+            assert!(with_id(json!({"id": named}), "/stage/shop").is_err(), "{named}");
+        }
+        let group = json!({"apps": [{"id": "web"}], "groups": [{"id": "db", "pods": [{"id": "/a/db/main"}, {"id": "./copy"}]}]});
+        assert_eq!(members(&group, "/a"), ["/a/web", "/a/db/main", "/a/db/copy"]);
+    }
 
     #[test]
     fn groups_are_listed_with_their_own_apps() {
