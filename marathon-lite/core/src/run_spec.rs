@@ -317,10 +317,11 @@ impl RunSpec {
     }
 
     /// Whether others take the places of instances that are being killed before those have ended. One that is drained does its
-    /// work no more, and may take long. But where two at once do harm, or each is a run that counts, its end is waited for.
+    /// work no more, and may take long. But its end is waited for if the app allows no additional instance.
     #[must_use]
     pub fn replaces_drained(&self) -> bool {
-        self.drain().is_some_and(|drain| !drain.is_zero()) && !self.is_exclusive()
+        let wanted = self.instances();
+        self.drain().is_some_and(|drain| !drain.is_zero()) && self.drain_bounds(wanted).1 > wanted
     }
 }
 

@@ -171,7 +171,9 @@ impl AppDefinition {
     #[must_use]
     pub fn kill_policy(&self) -> KillPolicy {
         // The drain of an instance whose replacement has to wait for it would only add to the outage.
-        let is_alone = self.is_single_instance() || (self.is_resident() && self.instances <= 1);
+        let strategy = &self.upgrade_strategy;
+        let stops_first = strategy.minimum_health_capacity == 0.0 && strategy.maximum_over_capacity == 0.0;
+        let is_alone = self.is_single_instance() || ((self.is_resident() || stops_first) && self.instances <= 1);
         let has_stable_address = self.labels.contains_key(crate::group::STABLE_ADDRESSES_LABEL) && !self.is_resident();
         let asks_for_balancer = |(name, value): (&String, &String)| {
             name.starts_with("HAPROXY_") && !(name.ends_with("_ENABLED") && value.eq_ignore_ascii_case("false"))

@@ -153,11 +153,11 @@ fn an_instance_with_a_stable_address_gets_its_whole_drain_time() {
 
 #[test]
 fn the_default_drain_also_covers_stable_addresses_unless_the_replacement_has_to_wait() {
-    let with = |labels: Value| {
+    let with = |labels: Value, over: u32| {
         let mut world = World::new(&[("a1", "cpus:8;mem:800;ports:[31000-31100]")]);
         world.config.capabilities.drain = Some(std::time::Duration::from_secs(60));
         world.crash();
-        let strategy = json!({"minimumHealthCapacity": 0, "maximumOverCapacity": 0});
+        let strategy = json!({"minimumHealthCapacity": 0, "maximumOverCapacity": over});
         world.create(
             json!({"id": "/web", "cmd": "one", "cpus": 1, "mem": 10, "labels": labels, "upgradeStrategy": strategy}),
         );
@@ -166,9 +166,20 @@ fn the_default_drain_also_covers_stable_addresses_unless_the_replacement_has_to_
         world.pass(10);
         draining(&world).len()
     };
-    assert_eq!(with(json!({})), 0);
-    assert_eq!(with(json!({"VIP_0": "/web:80"})), 1);
-    assert_eq!(with(json!({"VIP_0": "/web:80", "MARATHON_SINGLE_INSTANCE_APP": "true"})), 0);
+    assert_eq!(with(json!({}), 1), 0);
+    assert_eq!(with(json!({"VIP_0": "/web:80"}), 1), 1);
+    assert_eq!(with(json!({"VIP_0": "/web:80"}), 0), 0);
+    assert_eq!(with(json!({"VIP_0": "/web:80", "MARATHON_SINGLE_INSTANCE_APP": "true"}), 0), 0);
+}
+
+#[test]
+fn an_app_that_allows_no_additional_instance_waits_for_a_drained_one() {
+    let mut app = app("one", 1);
+    app["upgradeStrategy"] = json!({"minimumHealthCapacity": 0, "maximumOverCapacity": 0});
+    let mut world = world(app);
+    world.command(kill(&world.instances()[0].id, false)).unwrap();
+    world.pass(10);
+    assert_eq!((draining(&world).len(), world.instances().len()), (1, 1));
 }
 
 #[test]
