@@ -68,3 +68,16 @@ fn a_rollback_waits_for_nobody() {
     world.pass(10);
     assert_eq!((world.running(), world.deployments()), (vec!["one".to_owned(); 4], 0));
 }
+
+#[test]
+fn the_only_instance_serves_beside_its_canary() {
+    let mut world = world(&json!([{"instances": 1, "waitForPromotion": true}]), &json!([]));
+    world.update("/web", json!({"instances": 1}));
+    world.pass(5);
+    let id = world.update("/web", json!({"cmd": "two"}));
+    world.pass(60);
+    assert_eq!(world.running(), ["one", "two"]);
+    assert_eq!(promote(&mut world, &id), Ok(Answer::Done));
+    world.pass(5);
+    assert_eq!((world.running(), world.deployments()), (vec!["two".to_owned()], 0));
+}

@@ -162,7 +162,10 @@ impl Bounds {
         let limit = canary.unwrap_or(input.instances);
         let lost = if input.fallback.is_some() { 0 } else { before.saturating_sub(counts.old_staying) };
         let new_limit = limit.max(lost).min(input.instances);
-        Self { minimum, maximum, spare, new_limit, old_kept: before.saturating_sub(limit) }
+        // A canary serves beside an old instance, also if that is the only one.
+        let keeps_only_one = canary.is_some() && input.instances == 1 && maximum > 1 && !input.resident;
+        let old_kept = if keeps_only_one { before } else { before.saturating_sub(limit) };
+        Self { minimum, maximum, spare, new_limit, old_kept }
     }
 
     fn old_kills(&self, input: &Replace<'_>, counts: &Counts) -> u32 {
