@@ -21,11 +21,22 @@ pub(super) fn check(old: &AppDefinition, new: &AppDefinition, report: &Report) {
     }
 }
 
+/// Names the labels for which a load balancer with default settings leaves something out.
+pub(crate) fn warnings(app: &AppDefinition) -> Vec<String> {
+    let warning = |Fault { label, why, remedy, .. }| {
+        format!("load balancers may not serve it because of {label}: {why}; {remedy}")
+    };
+    faults_with(app, &Policy::default()).into_iter().map(warning).collect()
+}
+
 /// The faults for which every load balancer leaves something out, whatever its flags are.
 fn faults(app: &AppDefinition) -> Vec<Fault> {
-    let policy = Policy { overrides: OverrideLabels::Ignore, ..Policy::default() };
+    faults_with(app, &Policy { overrides: OverrideLabels::Ignore, ..Policy::default() })
+}
+
+fn faults_with(app: &AppDefinition, policy: &Policy) -> Vec<Fault> {
     let names_files = |fault: &Fault| ["_SSL_CERT", "_BIND_OPTIONS"].iter().any(|end| fault.label.ends_with(end));
-    let parsed = parse(&app.labels, app.service_ports().len(), &policy);
+    let parsed = parse(&app.labels, app.service_ports().len(), policy);
     let with_tls = parsed.labels.ports.iter().filter(|(_, labels)| labels.upstream.tls == Some(true));
     let mut faults = parsed.faults;
     faults.extend(with_tls.filter_map(|(index, _)| tls_fault(app, *index)));

@@ -1,6 +1,6 @@
 //! Completes and validates a changed root group before it is deployed.
 
-use super::{Root, balancer_labels, host_names, service_ports, stable_addresses, users, versions};
+use super::{Root, balancer_labels, balancer_ports, host_names, service_ports, stable_addresses, users, versions};
 use crate::{
     app::{AppDefinition, Timestamp},
     capabilities::Capabilities,
@@ -41,6 +41,7 @@ pub fn finalize(
     let report = Report::default();
     validate::root(before, &after, &report);
     service_ports::check(before, &after, &fallbacks, &report);
+    balancer_ports::check(before, &after, &report);
     host_names::check(before, &after, &fallbacks, &report);
     for change in after.changed_apps(before) {
         let Some(new) = change.after else { continue };
@@ -158,6 +159,23 @@ mod tests {
             other.port_definitions[0].protocol = protocol;
             assert_eq!(refusal(&root, [other]).is_empty(), is_free);
         }
+    }
+
+    #[test]
+    fn a_port_that_a_label_names_is_in_use() {
+        let labelled = |id, port, named: &str| {
+            let labels =
+                [("HAPROXY_0_PORT", named), ("HAPROXY_0_MODE", "tcp")].into_iter().filter(|(_, text)| !text.is_empty());
+            AppDefinition {
+                labels: labels.map(|(name, text)| (name.to_owned(), text.to_owned())).collect(),
+                ..app(id, &[port])
+            }
+        };
+        let root = put(&put(&Root::new(at(0)), labelled("/lab/blue", 7, "10000"), 1), labelled("/shop/web", 0, ""), 2);
+        assert_eq!(get(&root, "/shop/web").service_ports(), [10_001]);
+        assert!(refusal(&root, [labelled("/blog/web", 10_000, "")]).contains("serve /lab/blue there"));
+        assert!(refusal(&root, [labelled("/blog/web", 8, "10001")]).contains("serve /shop/web there"));
+        assert_eq!(refusal(&root, [labelled("/lab/green", 8, "10000")]), "");
     }
 
     #[test]

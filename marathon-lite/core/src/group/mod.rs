@@ -1,6 +1,7 @@
 //! The tree of groups, with the apps and pods in it.
 
-mod balancer_labels;
+pub(crate) mod balancer_labels;
+mod balancer_ports;
 mod changed;
 mod dependency_order;
 mod finalize;

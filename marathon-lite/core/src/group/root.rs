@@ -281,7 +281,7 @@ impl Root {
         } else {
             self.roles.remove(app.role.iter().chain(reserved_alias(&app.accepted_resource_roles)))
         }
-        for port in app.service_ports().into_iter().filter(|port| *port != 0) {
+        for port in super::balancer_ports::all_of(app) {
             if added { self.service_ports.add(port) } else { self.service_ports.remove(port) }
         }
     }

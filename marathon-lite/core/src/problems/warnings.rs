@@ -22,6 +22,7 @@ impl View {
             self.image_volumes(spec).filter(|(_, is_mounted)| !is_mounted).map(|(path, _)| lost_data(spec, path));
         lost.chain(engine_volumes(spec))
             .chain(unserved_pod(spec))
+            .chain(spec.app().into_iter().flat_map(|app| crate::group::balancer_labels::warnings(app)))
             .chain(self.excluded_agent(spec))
             .chain(self.user_hint(spec, now))
             .collect()

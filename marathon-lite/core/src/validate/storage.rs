@@ -97,7 +97,10 @@ pub(crate) fn volumes_available(path: &str, capabilities: &Capabilities, report:
 /// Checks that an app or pod with persistent volumes has the role for which their disk is reserved.
 pub(crate) fn resident_role(role: &str, path: &str, capabilities: &Capabilities, report: &Report) {
     if !capabilities.is_own_role(role) {
-        let why = format!("must be '{}', because persistent volumes are reserved for that role", capabilities.role);
+        let why = format!(
+            "must be '{}', because persistent volumes are reserved for that role; a group with enforceRole cannot have them",
+            capabilities.role
+        );
         report.refuse(path, why);
     }
 }

@@ -121,3 +121,9 @@ fn a_host_name_on_a_pod_gives_a_warning() {
     ));
     assert!(warnings(&world).contains("HAPROXY_0_VHOST has no effect"));
 }
+
+#[test]
+fn a_new_app_that_load_balancers_would_leave_out_gives_a_warning() {
+    let world = running(json!({"id": "/db", "cmd": "serve", "labels": {"HAPROXY_0_MODE": "htp"}}));
+    assert!(warnings(&world).contains("HAPROXY_0_MODE"), "{}", warnings(&world));
+}
