@@ -1,4 +1,4 @@
-//! Whether the tasks of another release can be servers of a service, which has one protocol and one health check.
+//! Whether the tasks of another release or of a former app can be servers of a service, which has one protocol and one health check.
 
 use super::{
     Options,
@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     labels::{BackendProtocol, Host, PortLabels, ProxyProtocol, UrlPath, parse},
-    source::{App, Release},
+    source::App,
 };
 
 /// How the tasks of a release differ from a service.
@@ -29,15 +29,13 @@ struct Access {
     asked: CheckPort,
 }
 
-/// None: they have no such port, or speak another protocol there.
-pub(super) fn fit(app: &App, index: u32, release: &Release, options: &Options) -> Option<Fit> {
-    let own_index = release.index_of(index as usize)?;
+/// Compares a port of their definition with the app's. None: they speak another protocol there.
+pub(super) fn fit(app: &App, index: u32, (definition, own_index): (&App, usize), options: &Options) -> Option<Fit> {
     // A proxy for stable addresses only passes bytes on.
     if options.stable.is_some() {
         return Some(Fit { index: own_index, asked: CheckPort::Same, has_other_check: false });
     }
-    let (service, own) =
-        (access(app, index, options), access(&release.definition, own_index.try_into().ok()?, options));
+    let (service, own) = (access(app, index, options), access(definition, own_index.try_into().ok()?, options));
     let has_other_check = service.check.is_some() && service.check != own.check;
     (service.protocol == own.protocol).then_some(Fit { index: own_index, asked: own.asked, has_other_check })
 }

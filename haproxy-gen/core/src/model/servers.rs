@@ -28,8 +28,15 @@ pub(super) struct Servers {
 
 pub(super) fn servers_of(candidate: &Candidate, common: &ServerSettings<'_>, reports: &mut Vec<Report>) -> Servers {
     let (mut servers, mut share_check) = (BTreeMap::<String, Server>::new(), true);
-    for app in candidate.former.iter().map(|former| &former.app).chain([&candidate.current.app]) {
-        for (task, fit) in served(app, common) {
+    let apps = candidate.former.iter().chain([&candidate.current]).map(|one| &*one.app);
+    let apps: Vec<_> = apps.map(|app| (app, fitting(&candidate.current.app, app, common))).collect();
+    // Without `healthy_only`, HAProxy's own check sorts the unhealthy ones out, if it can.
+    let is_checked = !common.options.healthy_only
+        && apps
+            .iter()
+            .all(|(app, tasks)| tasks.iter().all(|(task, fit)| !fit.has_other_check || !app.is_healthy(task)));
+    for (app, tasks) in apps {
+        for (task, fit) in served(app, tasks, is_checked) {
             share_check &= !fit.has_other_check;
             let place = match place_of(app, task, fit, common.options) {
                 Ok(Some(place)) => place,
@@ -65,11 +72,7 @@ struct Endpoint {
 }
 
 /// The tasks that get traffic. Those that are not ready only do if no other one runs.
-fn served<'a>(app: &'a App, common: &ServerSettings<'_>) -> Vec<(&'a Task, Fit)> {
-    let mut tasks = fitting(app, common);
-    // Without `healthy_only`, HAProxy's own check sorts the unhealthy ones out, if it can.
-    let is_checked =
-        !common.options.healthy_only && tasks.iter().all(|(task, fit)| !fit.has_other_check || !app.is_healthy(task));
+fn served<'a>(app: &App, mut tasks: Vec<(&'a Task, Fit)>, is_checked: bool) -> Vec<(&'a Task, Fit)> {
     tasks.retain(|(task, fit)| app.is_healthy(task) || (is_checked && !fit.has_other_check));
     let is_ready = |task: &Task| app.unready.as_ref().is_none_or(|unready| !unready.contains(&task.id));
     if tasks.iter().any(|(task, _)| task.state == TaskState::Running && is_ready(task)) {
@@ -78,15 +81,18 @@ fn served<'a>(app: &'a App, common: &ServerSettings<'_>) -> Vec<(&'a Task, Fit)>
     tasks
 }
 
-/// The tasks whose releases have the service's port and protocol.
-fn fitting<'a>(app: &'a App, common: &ServerSettings<'_>) -> Vec<(&'a Task, Fit)> {
+/// The tasks of an app whose releases have the port and protocol of the service, which follows the app `current`.
+fn fitting<'a>(current: &App, app: &'a App, common: &ServerSettings<'_>) -> Vec<(&'a Task, Fit)> {
     let own = Fit { index: common.index as usize, asked: common.asked, has_other_check: false };
     let mut by_version = BTreeMap::new();
-    let mut fit_of = |task: &'a Task| match app.release_of(task) {
-        Some(release) => {
-            *by_version.entry(&task.version).or_insert_with(|| fit(app, common.index, release, common.options))
+    let mut fit_of = |task: &'a Task| {
+        if app.id == current.id && app.release_of(task).is_none() {
+            return Some(own);
         }
-        None => Some(own),
+        *by_version.entry(&task.version).or_insert_with(|| {
+            let port = (app.definition_of(task), app.index_in(task, own.index)?);
+            fit(current, common.index, port, common.options)
+        })
     };
     app.tasks.values().filter_map(|task| Some((&**task, fit_of(task)?))).collect()
 }

@@ -498,6 +498,24 @@ fn a_deployment_group_retires_what_healthy_new_tasks_replace() {
 }
 
 #[test]
+fn the_former_app_of_a_deployment_group_is_not_asked_the_check_of_the_new_one() {
+    let of = |id: &str, port: u16, started: &str, path: &str, alive: bool| {
+        let labels = json!({"HAPROXY_DEPLOYMENT_GROUP": "web", "HAPROXY_DEPLOYMENT_STARTED_AT": started, "HAPROXY_0_MODE": "http"});
+        let mut app = app(id, &[100], labels);
+        app["healthChecks"] = json!([{"protocol": "HTTP", "path": path, "portIndex": 0}]);
+        app["tasks"][0]["ports"] = json!([port]);
+        app["tasks"][0]["healthCheckResults"] = json!([{"alive": alive}]);
+        app
+    };
+    let pair =
+        [of("/blue", 1, "2026-01-01T00:00", "/health", true), of("/green", 2, "2026-01-02T00:00", "/healthz", false)];
+    let built = built(&pair, &Options::default());
+    let service = &built.model.services["web_100"];
+    assert_eq!(service.servers.values().map(|server| server.port).collect::<Vec<_>>(), [1]);
+    assert!(!format!("{service:?}").contains("/healthz"), "{service:?}");
+}
+
+#[test]
 fn a_port_belongs_to_the_deployment_that_went_before() {
     let of = |id: &str, port: u16, started: &str| {
         app(id, &[port], json!({"HAPROXY_DEPLOYMENT_GROUP": "web", "HAPROXY_DEPLOYMENT_STARTED_AT": started}))
