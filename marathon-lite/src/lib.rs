@@ -14,6 +14,7 @@
 //! or done before what it follows from is stored.
 
 mod acme;
+mod addresses;
 mod api;
 mod balancers;
 mod cipher;

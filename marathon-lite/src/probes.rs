@@ -1,6 +1,6 @@
 //! Asking instances whether they are healthy and ready.
 
-use crate::leader::driver::Message;
+use crate::{addresses::Addresses, leader::driver::Message};
 use framework_durable::Inbox;
 use marathon_lite_core::{
     health::{Probe, ProbeResult, ProbeTarget, ReadinessError, ReadinessResponse},
@@ -8,10 +8,11 @@ use marathon_lite_core::{
     scheduler::Input,
 };
 use proto_types::TaskId;
-use reqwest::{Client, header};
+use reqwest::{Client, Url, header};
 use std::{
     collections::BTreeMap,
     sync::{Arc, Weak},
+    time::Duration,
 };
 use tokio::{
     net::TcpStream,
@@ -30,12 +31,16 @@ const GROUP_PROBES_MAX: usize = 384;
 /// What is kept of a readiness check's answer.
 const BODY_BYTES_MAX: usize = 16 * 1024;
 
+/// The pause before another lookup of a name that has never had an answer.
+const LOOKUP_PAUSE: Duration = Duration::from_secs(1);
+
 /// Which check of an instance; none: its readiness.
 type Check = Option<usize>;
 
 /// Everybody who is asked.
 pub(crate) struct Probes {
     client: Client,
+    addresses: Addresses,
     inbox: Inbox<Message>,
     permits: Arc<Semaphore>,
     /// The permits of each top-level group, while it has probes.
@@ -49,7 +54,9 @@ impl Probes {
     /// # Errors
     /// The HTTP client cannot be made, such as for want of TLS.
     pub(crate) fn new(inbox: Inbox<Message>) -> Result<Self, reqwest::Error> {
+        let addresses = Addresses::default();
         let client = Client::builder()
+            .dns_resolver(Arc::new(addresses.clone()))
             .redirect(reqwest::redirect::Policy::none())
             // Who answers is asked nothing but whether it answers; the certificate is for its users to check.
             .tls_danger_accept_invalid_certs(true)
@@ -58,7 +65,7 @@ impl Probes {
             .pool_max_idle_per_host(0)
             .build()?;
         let permits = Arc::new(Semaphore::new(PROBES_MAX));
-        Ok(Self { client, inbox, permits, groups: BTreeMap::new(), running: BTreeMap::new() })
+        Ok(Self { client, addresses, inbox, permits, groups: BTreeMap::new(), running: BTreeMap::new() })
     }
 
     /// Asks an instance for its health again and again.
@@ -93,7 +100,14 @@ impl Probes {
 
     fn prober(&mut self, task: &TaskId) -> Prober {
         let (client, inbox, permits) = (self.client.clone(), self.inbox.clone(), Arc::clone(&self.permits));
-        Prober { client, inbox, permits, group_permits: self.group_permits(task), task: task.clone() }
+        Prober {
+            client,
+            addresses: self.addresses.clone(),
+            inbox,
+            permits,
+            group_permits: self.group_permits(task),
+            task: task.clone(),
+        }
     }
 
     fn group_permits(&mut self, task: &TaskId) -> Arc<Semaphore> {
@@ -123,6 +137,7 @@ impl Drop for Probes {
 /// Who asks one instance.
 struct Prober {
     client: Client,
+    addresses: Addresses,
     inbox: Inbox<Message>,
     permits: Arc<Semaphore>,
     group_permits: Arc<Semaphore>,
@@ -134,16 +149,29 @@ impl Prober {
     async fn acquire(&self) -> Option<[SemaphorePermit<'_>; 2]> {
         Some([self.group_permits.acquire().await.ok()?, self.permits.acquire().await.ok()?])
     }
+
+    /// Waits until the name server has answered for the target's host once. Its outage says nothing about the instance.
+    async fn look_up(&self, Probe { target, interval, .. }: &Probe) {
+        let host = match target {
+            ProbeTarget::Http { url, .. } => Url::parse(url).ok().and_then(|url| url.domain().map(str::to_owned)),
+            ProbeTarget::Tcp { host, .. } => Some(host.clone()),
+        };
+        let Some(host) = host else { return };
+        while !self.addresses.refresh(&host).await {
+            tokio::time::sleep(LOOKUP_PAUSE.min(*interval)).await;
+        }
+    }
 }
 
 async fn ask_health(prober: Prober, check: usize, probe: Probe) {
     let mut due = Instant::now() + probe.first_after;
     loop {
         tokio::time::sleep_until(due).await;
+        prober.look_up(&probe).await;
         let Some(permit) = prober.acquire().await else { return };
         // The wait for a permit is not the instance's fault, and does not count.
         let begin = Instant::now();
-        let asked = health(&prober.client, &probe.target);
+        let asked = health(&prober, &probe.target);
         let result = tokio::time::timeout(probe.timeout, asked)
             .await
             .unwrap_or_else(|_| ProbeResult::Failed(format!("no answer within {} s", probe.timeout.as_secs_f64())));
@@ -159,6 +187,7 @@ async fn ask_readiness(prober: Prober, probe: Probe) {
     let mut due = Instant::now() + probe.first_after;
     loop {
         tokio::time::sleep_until(due).await;
+        prober.look_up(&probe).await;
         let Some(permit) = prober.acquire().await else { return };
         let begin = Instant::now();
         let asked = readiness(&prober.client, &probe.target);
@@ -171,13 +200,14 @@ async fn ask_readiness(prober: Prober, probe: Probe) {
     }
 }
 
-async fn health(client: &Client, target: &ProbeTarget) -> ProbeResult {
+async fn health(Prober { client, addresses, .. }: &Prober, target: &ProbeTarget) -> ProbeResult {
+    let connect = async |host: &str, port| TcpStream::connect(&addresses.of(host, port)?[..]).await;
     match target {
         ProbeTarget::Http { url, ignore_1xx } => match client.get(url).send().await {
             Ok(response) => ProbeResult::of_status(response.status().as_u16(), *ignore_1xx),
             Err(error) => ProbeResult::Failed(proffer_client::exit::chain(&error)),
         },
-        ProbeTarget::Tcp { host, port } => match TcpStream::connect((host.as_str(), *port)).await {
+        ProbeTarget::Tcp { host, port } => match connect(host, *port).await {
             Ok(_) => ProbeResult::Passed,
             Err(error) => ProbeResult::Failed(error.to_string()),
         },
@@ -203,7 +233,6 @@ mod tests {
     use super::*;
     use axum::{Router, http::StatusCode, routing::get};
     use futures::FutureExt;
-    use std::time::Duration;
     use tokio::{net::TcpListener, sync::mpsc};
 
     fn probes() -> (Probes, mpsc::Receiver<Message>) {
