@@ -39,6 +39,11 @@ impl AppVolume {
         }
     }
 
+    /// Whether an instance of its app has it, or will get it.
+    pub(super) fn is_attached(&self) -> bool {
+        matches!(self.state.as_str(), "attached" | "in use" | "waiting" | "unmounted")
+    }
+
     /// Whether its app can get it without a command.
     pub(crate) fn is_usable(&self) -> bool {
         !matches!(self.state.as_str(), "detached" | "removing")

@@ -1,7 +1,7 @@
 //! `proffer volume rm`.
 
 use super::{
-    apps,
+    apps::{self, AppVolume},
     confirm::Confirmation,
     docker,
     find::Named,
@@ -73,6 +73,10 @@ fn check(options: &Options, volume: &Volume) -> Result<()> {
         "an app may still need volume {name}, and marathon-lite does not list it; try again when its marathon-lite \
          answers, or add --force"
     );
+    // marathon-lite refuses this too, but only after the user has been told that the data is destroyed.
+    if let Some(AppVolume { app, .. }) = volume.of_app.as_ref().filter(|volume| volume.is_attached()) {
+        bail!("{app} needs the volume; first scale it down, remove it, or run `proffer volume detach {name}`");
+    }
     ensure!(!is_unreachable(record), "the agent of volume {name} is not connected; try again when it is back");
     Ok(())
 }

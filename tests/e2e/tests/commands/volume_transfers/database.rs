@@ -64,6 +64,9 @@ async fn postgres_keeps_its_rows_through_a_rename_a_rollback_and_a_move() -> Res
     run(&cluster, "$P app rollback /shop/db").await?;
     assert_eq!(add_row(&marathon, "/shop/db", "undone").await?, "created renamed back undone");
 
+    let refused = run(&cluster, "! $P volume rm /shop/db 2>&1").await?;
+    assert!(refused.contains("/shop/db needs the volume") && !refused.contains("destroys"), "{refused}");
+
     let from = first["slaveId"].as_str().context("the task has no agent")?;
     let to = cluster.list_agents().await?.into_iter().find(|agent| agent.id != from).context("no other agent")?.id;
     let moving = format!(
