@@ -3,7 +3,7 @@
 use crate::{Key, Network, Pool, Refusal, Volume, labels, names, store::Object};
 use proto_types::AgentId;
 use serde_json::Value;
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 /// The largest body that is stored with a network or volume.
 const BODY_BYTES_MAX: usize = 64 << 10;
@@ -123,7 +123,15 @@ impl Pool {
         let name = if name.is_empty() { self.ids.digits(64) } else { name.to_owned() };
         let Some(volume) = self.own_volume(&owner, &name)? else {
             check_size("volume", &body, self.view.volumes.len())?;
-            return Ok(self.put_volume(Volume { name, owner, created_ms: self.now.wall.0, is_shared, body, agent }));
+            return Ok(self.put_volume(Volume {
+                name,
+                owner,
+                created_ms: self.now.wall.0,
+                is_shared,
+                body,
+                agent,
+                earlier_agents: BTreeSet::new(),
+            }));
         };
         let volume = self.note_writable(volume, &body);
         match (&volume.agent, agent) {
@@ -165,6 +173,11 @@ impl Pool {
     /// The volume for a container on this agent. It is recorded if it is new.
     pub(crate) fn use_volume(&mut self, owner: &str, name: &str, agent: &AgentId) -> Arc<Volume> {
         match self.view.volumes.get(name).cloned() {
+            Some(volume) if volume.is_read_only_copy() && volume.agent.as_ref() != Some(agent) => {
+                let mut moved = Volume::clone(&volume);
+                moved.earlier_agents.extend(moved.agent.replace(agent.clone()).map(|earlier| earlier.to_string()));
+                self.put_volume(moved)
+            }
             Some(volume) => self.pin_volume(volume, agent),
             None => self.put_volume(Volume {
                 name: name.to_owned(),
@@ -173,6 +186,7 @@ impl Pool {
                 is_shared: false,
                 body: serde_json::json!({"Name": name}),
                 agent: Some(agent.clone()),
+                earlier_agents: BTreeSet::new(),
             }),
         }
     }

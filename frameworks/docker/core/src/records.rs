@@ -149,6 +149,9 @@ pub struct Volume {
     /// The agent of a volume that is not shared, from its first container on.
     #[serde(with = "optional_text")]
     pub agent: Option<AgentId>,
+    /// The ids of the agents that a read-only copy has left. Their engines still have it.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub earlier_agents: BTreeSet<String>,
 }
 
 impl Volume {

@@ -86,7 +86,7 @@ impl Pool {
     /// The best agent by the held offers, or by the last offer for agents that have none.
     fn best_agent(&self, order: Order, new: &NewContainer, pins: &Pins) -> Option<(AgentId, Vec<Port>)> {
         let (placement, is_spread) = (&new.placement, self.config.strategy == Strategy::Spread);
-        let near = placement.near.as_ref().or(pins.project.as_ref());
+        let near = placement.near.as_ref().or(pins.preferred.as_ref());
         let mut allowed = self.allowed_agents(placement, pins);
         let is_near = |one: &Allowed<'_>| near == Some(&one.node.id);
         if self.waits_for_cache(new) && allowed.iter().any(is_near) {

@@ -9,8 +9,8 @@ use std::sync::Arc;
 pub(super) struct Pins {
     /// The only possible agent, and what is there, such as `volume data`.
     pub(super) agent: Option<(AgentId, String)>,
-    /// The agent of its Compose project, which it prefers.
-    pub(super) project: Option<AgentId>,
+    /// The agent of its Compose project, or else of one of its read-only copies.
+    pub(super) preferred: Option<AgentId>,
     pub(super) networks: Vec<(String, Arc<Network>)>,
     pub(super) beside: Vec<(String, Arc<Container>)>,
 }
@@ -31,9 +31,14 @@ impl Pool {
             self.pin(&mut pins, network.agent.as_ref(), format!("network {}", network.name))?;
             pins.networks.push((reference.clone(), Arc::clone(network)));
         }
+        let mut of_copy = None;
         for name in &placement.volumes {
-            let agent = self.own_volume(owner, name)?.and_then(|volume| volume.agent.clone());
-            self.pin(&mut pins, agent.as_ref(), format!("volume {name}"))?;
+            match self.own_volume(owner, name)? {
+                // It holds no data of containers, so the client can send it to another agent.
+                Some(volume) if volume.is_read_only_copy() => of_copy = of_copy.or_else(|| volume.agent.clone()),
+                Some(volume) => self.pin(&mut pins, volume.agent.as_ref(), format!("volume {name}"))?,
+                None => {}
+            }
         }
         for reference in &placement.beside {
             let container = self.view.container(owner, reference).map_err(invalid)?;
@@ -41,13 +46,14 @@ impl Pool {
             pins.beside.push((reference.clone(), Arc::clone(container)));
         }
         if pins.agent.is_none() && pins.overlay().is_none() {
-            pins.project = self.project_agent(placement);
+            pins.preferred = self.project_agent(placement);
             // A container without a network of the project may go elsewhere, and so may one whose owner has chosen.
             if !pins.networks.is_empty() && placement.conditions.to_string().is_empty() {
                 pins.agent =
-                    pins.project.clone().map(|agent| (agent, format!("project {}", placement.labels[PROJECT_LABEL])));
+                    pins.preferred.clone().map(|agent| (agent, format!("project {}", placement.labels[PROJECT_LABEL])));
             }
         }
+        pins.preferred = pins.preferred.or(of_copy);
         if let Some((agent, what)) = &pins.agent {
             let there = self.view.hostname(agent);
             if self.view.gone.contains(agent) {

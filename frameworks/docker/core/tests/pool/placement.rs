@@ -126,6 +126,19 @@ fn affinities_see_the_containers_of_their_owner_and_images() {
 }
 
 #[test]
+fn a_read_only_copy_follows_its_containers() {
+    let (mut world, name) = (World::new(), "proffer-file-1".to_owned());
+    let body = json!({"Labels": {docker_front_core::labels::COPY_READ_ONLY: "true"}});
+    world.ask(Command::CreateVolume { owner: "ann".to_owned(), name: name.clone(), is_shared: false, body }).unwrap();
+    let reader = |own: &str, mem| {
+        let small = container(own, 100);
+        Placement { volumes: vec![name.clone()], amounts: Amounts { mem, ..small.amounts }, ..small }
+    };
+    let readers = [reader("first", 100), reader("beside", 3000), reader("large", 3000)];
+    assert_eq!(agents_of(&mut world, readers), "A1A1A2");
+}
+
+#[test]
 fn networks_volumes_and_neighbours_pin() {
     let mut world = World::new();
     let network = create_network(&mut world, "shop", false);

@@ -59,7 +59,8 @@ pub(in crate::api) async fn delete(term: &Term, volume: &Volume, even_if_unowned
         return Err(Failure::conflict(format!("remove {}: volume is in use - [{}]", volume.name, container.id)));
     }
     let is_there = |agent: &&AgentId| match &volume.agent {
-        Some(pinned) => pinned == *agent && !view.gone.contains(pinned),
+        Some(pinned) if pinned == *agent => !view.gone.contains(pinned),
+        Some(_) => volume.earlier_agents.contains(agent.as_str()) && view.ready(agent).is_ok(),
         None => volume.is_shared && view.ready(agent).is_ok(),
     };
     let (agents, path) = (view.nodes.keys().filter(is_there).collect::<Vec<_>>(), format!("/volumes/{}", volume.name));
