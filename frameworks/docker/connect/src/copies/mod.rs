@@ -24,7 +24,7 @@ use plan::Record;
 use proffer_client::secrets;
 use serde_json::Value;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs::{self, DirBuilder},
     io::Write,
     os::unix::fs::DirBuilderExt,
@@ -49,6 +49,8 @@ pub(super) struct Copies {
 struct NewMounts {
     finder: CopyFinder,
     paths: BTreeMap<String, CopiedPath>,
+    /// The volumes that no agent had before.
+    unplaced: BTreeSet<String>,
 }
 
 impl Copies {
@@ -71,15 +73,27 @@ impl Copies {
         let (secret, directory, listed) = (self.secret()?, self.directory()?.to_owned(), volumes(front).await?);
         let replaced = spawn_blocking(move || {
             let finder = CopyFinder::new(&body, listed, secret, &directory);
-            mounts::replace(&mut body, &finder).map(|paths| (body, NewMounts { finder, paths }))
+            let paths = mounts::replace(&mut body, &finder)?;
+            // The client may go away once the container exists. Its next start must still know what to send.
+            for (volume, CopiedPath { path, .. }) in &paths {
+                secrets::write(&names::path_file(&directory, volume), path.as_os_str().as_encoded_bytes())?;
+            }
+            let unplaced = paths.keys().filter(|volume| !finder.exists(volume)).cloned().collect();
+            anyhow::Ok((body, NewMounts { finder, paths, unplaced }))
         });
-        let (body, new) = replaced.await?.map_err(invalid)?;
+        let (body, mut new) = replaced.await?.map_err(invalid)?;
         let response = front.send(Request::from_parts(head, body.to_string().into())).await?;
         if response.status() != StatusCode::CREATED {
             return Ok(response);
         }
         let mut created = front::json(response.into_body()).await?;
         let container = format!("/containers/{}", created["Id"].as_str().unwrap_or_default());
+        // Compose creates its containers at the same time, so the first list lacks the copies of the others.
+        if !new.unplaced.is_empty()
+            && let Ok(listed) = volumes(front).await
+        {
+            new.finder = CopyFinder::new(&body, listed, self.secret()?, self.directory()?);
+        }
         match self.update_all(front, &container, Some(&new)).await {
             Ok(notes) => {
                 let own = created["Warnings"].as_array().into_iter().flatten().cloned();
@@ -135,16 +149,15 @@ impl Copies {
         // Other clusters have volumes of the same name.
         let file = self.directory()?.join(secrets::hash(format!("{volume} {id}")));
         let before = fs::read(&file).ok().and_then(|bytes| serde_json::from_slice::<Record>(&bytes).ok());
-        let (root, expected) = if let Some(NewMounts { finder, paths }) = new {
+        let (root, expected) = if let Some(NewMounts { finder, paths, unplaced }) = new {
             let Some(CopiedPath { path, is_read_only }) = paths.get(volume).cloned() else { return Ok(None) };
             notes.extend(creation_note(finder, volume, &path, before.is_none()));
-            secrets::write(&names::path_file(self.directory()?, volume), path.as_os_str().as_encoded_bytes())?;
-            let is_empty = before.is_none() && !finder.exists(volume);
+            let is_empty = before.is_none() && unplaced.contains(volume);
             (path, if is_empty { Expected::Empty } else { Expected::Anything { is_read_only } })
         } else {
             // A container with docker.sock could name any path. So only paths that this machine has asked for are sent.
-            let signed = names::is_signed(volume, path, &self.secret()?).then(|| PathBuf::from(path));
-            let Some(root) = before.as_ref().and_then(|before| before.root.clone()).or(signed) else {
+            let own = names::local_path(self.directory()?, volume, path, &self.secret()?);
+            let Some(root) = before.as_ref().and_then(|before| before.root.clone()).or(own) else {
                 notes.push(format!(
                     "the copy of {path} is from another machine; create the container again to send yours"
                 ));

@@ -8,7 +8,7 @@ use serde_json::Value;
 use std::{
     collections::BTreeMap,
     fs,
-    path::{Path, PathBuf},
+    path::{Component, Path, PathBuf},
 };
 
 /// Chooses the copies of one new container.
@@ -35,10 +35,8 @@ impl CopyFinder {
         let scope = scope.filter(|scope| !["default", "bridge"].contains(scope)).unwrap_or_default().to_owned();
         let (owner, mut copies) = listed.map_or((None, Vec::new()), |listed| (Some(listed.caller), listed.volumes));
         copies.retain(|one| owner.as_ref() == Some(&one.owner) && copies::kind_of(&one.name).is_some());
-        let path_here = |one: &ListedVolume| {
-            let signed = || is_signed(&one.name, &one.copy_of, &secret).then(|| one.copy_of.clone());
-            Some((one.name.clone(), fs::read_to_string(path_file(records, &one.name)).ok().or_else(signed)?.into()))
-        };
+        let path_here =
+            |one: &ListedVolume| Some((one.name.clone(), local_path(records, &one.name, &one.copy_of, &secret)?));
         let local_paths = copies.iter().filter_map(path_here).collect();
         let directory = label("com.docker.compose.project.working_dir").map(PathBuf::from);
         Self { secret, owner, copies, local_paths, project: project.map(str::to_owned), directory, scope }
@@ -50,16 +48,32 @@ impl CopyFinder {
         let (Some(owner), Some(project)) = (&self.owner, &self.project) else {
             return Ok(self.only_project_volume(kind, path).unwrap_or_else(machine_volume));
         };
-        let key = secrets::hash(format!("{owner}\0{project}\0{}", self.relative(path).display()));
-        let name = copies::volume_name(kind, &key);
+        let name_of =
+            |path: &Path| copies::volume_name(kind, &secrets::hash(format!("{owner}\0{project}\0{}", path.display())));
+        let name = name_of(&self.relative(path));
         // What this machine has used for the path comes first, whatever its name is.
         let mut used: Vec<_> = self.sent_from(kind, path).filter(|one| one.project == *project).collect();
         used.sort_by_key(|one| one.name != name);
         match used.first() {
             Some(one) => Ok(one.name.clone()),
+            None if self.local_paths.get(&name).is_some_and(|other| self.is_of_other_folder(other, path)) => {
+                Ok(name_of(path))
+            }
             None if self.exists(&name) => Ok(name),
             None => Ok(self.volume_of_version_04(kind, path)?.unwrap_or(name)),
         }
+    }
+
+    /// Whether `other` is the same path in another project folder that still exists. The project has not moved then, and
+    /// two folders have the same name.
+    fn is_of_other_folder(&self, other: &Path, path: &Path) -> bool {
+        let relative = self.relative(path);
+        let inside: PathBuf = relative.components().filter(|part| *part != Component::ParentDir).collect();
+        let depth = if inside == relative { inside.components().count() } else { 0 };
+        other != path
+            && relative.is_relative()
+            && other.ends_with(&inside)
+            && other.ancestors().nth(depth).is_some_and(Path::exists)
     }
 
     /// Whether an agent has the volume.
@@ -71,7 +85,10 @@ impl CopyFinder {
     pub(super) fn overlapping(&self, volume: &str, path: &Path) -> Option<(&str, &Path)> {
         let others = self.copies.iter().filter(|one| one.name != volume && !one.agent_id.is_empty());
         let found = others.filter_map(|one| match self.local_paths.get(&one.name) {
-            Some(other) => (path.starts_with(other) || other.starts_with(path)).then_some((one, other.as_path())),
+            Some(other) => {
+                let is_namesake = self.project.as_ref() == Some(&one.project) && self.is_of_other_folder(other, path);
+                (path.starts_with(other) || other.starts_with(path) || is_namesake).then_some((one, other.as_path()))
+            }
             None => {
                 let other = Path::new(&one.copy_of);
                 (self.is_of_version_04(one) && other.file_name() == path.file_name()).then_some((one, other))
@@ -139,6 +156,12 @@ pub(super) fn path_file(records: &Path, volume: &str) -> PathBuf {
     records.join(format!("{}.path", secrets::hash(volume)))
 }
 
+/// The path for which this machine has asked for a volume. `copy_of` is the one that the front names.
+pub(super) fn local_path(records: &Path, volume: &str, copy_of: &str, secret: &[u8]) -> Option<PathBuf> {
+    let signed = || is_signed(volume, copy_of, secret).then(|| copy_of.to_owned());
+    fs::read_to_string(path_file(records, volume)).ok().or_else(signed).map(PathBuf::from)
+}
+
 /// The first half stands for the scope. The second shows that this machine has asked for the path.
 fn signed_key(scope: &str, path: &str, secret: &[u8]) -> String {
     let scope = scope_key(scope);
@@ -154,7 +177,7 @@ fn signature(scope: &str, path: &str, secret: &[u8]) -> String {
 }
 
 /// Whether this machine has made the volume's name for this path.
-pub(super) fn is_signed(volume: &str, path: &str, secret: &[u8]) -> bool {
+fn is_signed(volume: &str, path: &str, secret: &[u8]) -> bool {
     let key = copies::kind_of(volume).and_then(|kind| volume.get(kind.len() + 1..)?.split_at_checked(32));
     key.is_some_and(|(scope, signed)| signed == signature(scope, path, secret))
 }
@@ -197,6 +220,21 @@ mod tests {
         let of_bob =
             names("laptop", Some("/home/ann/shop"), "bob", &[]).volume(DIRECTORY, Path::new("/home/ann/shop/data"));
         assert_ne!(of_bob.unwrap(), first);
+    }
+
+    #[test]
+    fn another_folder_with_the_same_name_only_gets_the_copy_after_a_move() {
+        let home = tempfile::tempdir().unwrap();
+        let [first, second] = ["a/shop", "b/shop"].map(|folder| home.path().join(folder));
+        fs::create_dir_all(&first).unwrap();
+        let name = volume("laptop", first.to_str().unwrap(), "data", &[]).unwrap();
+        let existing = [ListedVolume { name: name.clone(), ..of_version_04("laptop", "") }];
+        let mut finder = names("laptop", second.to_str(), "ann", &existing);
+        finder.local_paths.insert(name.clone(), first.join("data"));
+        let own = finder.volume(DIRECTORY, &second.join("data")).unwrap();
+        assert_eq!(finder.overlapping(&own, &second.join("data")).map(|(other, _)| other), Some(name.as_str()));
+        fs::remove_dir(&first).unwrap();
+        assert_eq!(finder.volume(DIRECTORY, &second.join("data")).unwrap(), name);
     }
 
     #[test]

@@ -18,6 +18,12 @@ pub(super) struct Record {
     /// Where the files are. None: version 0.4 wrote the record.
     #[serde(default)]
     pub(super) root: Option<PathBuf>,
+    /// The files of an upload that may have been interrupted.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) unfinished: BTreeSet<String>,
+    /// The files that were deleted here, and stay in the copy for good.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) kept: BTreeSet<String>,
 }
 
 /// What the copy has at the paths that were asked about.
@@ -31,8 +37,8 @@ pub(super) struct Plan {
     pub(super) delete: BTreeSet<String>,
     /// They differ here, and a container has changed them.
     pub(super) conflicts: Vec<String>,
-    /// Whether deleted files stay, because a container has changed one of them. The others may be the rest of its data.
-    pub(super) keeps_deleted: bool,
+    /// The deleted files that stay, because a container has changed one of them. The others may be the rest of its data.
+    pub(super) kept: BTreeSet<String>,
     pub(super) not_sent: BTreeSet<String>,
 }
 
@@ -68,7 +74,9 @@ impl Plan {
         let keeps_deleted = present().any(|(name, copied)| !copied.is_directory && !before.is_untouched(name, copied));
         let delete = present().filter(|(name, copied)| !keeps_deleted && before.is_untouched(name, copied));
         let delete = delete.map(|(name, _)| name.clone()).collect();
-        let mut plan = Self { delete, not_sent, keeps_deleted, ..Self::default() };
+        let kept = deleted.iter().filter(|_| keeps_deleted).chain(&before.kept);
+        let kept = kept.filter(|name| states.contains_key(*name) && !now.contains_key(*name)).cloned().collect();
+        let mut plan = Self { delete, not_sent, kept, ..Self::default() };
         for (name, own) in now {
             // Below a file that becomes a directory, the state is that of the file.
             let is_replaced = name.match_indices('/').any(|(end, _)| plan.delete.contains(&name[..end]));
@@ -80,6 +88,9 @@ impl Plan {
     fn add(&mut self, before: &Record, name: &str, own: &LocalState, copied: Option<&FileState>) {
         let earlier = before.files.get(name);
         match copied {
+            Some(copied) if before.unfinished.contains(name) && !copied.is_directory && copied.size < own.size => {
+                self.send.push(name.to_owned());
+            }
             // Another machine of the user has sent its version since.
             Some(copied)
                 if earlier == Some(own) && copied.is_as_sent(name) && !own.is_like(copied) && !own.is_directory() =>
@@ -133,7 +144,7 @@ mod tests {
         let deleted: Vec<String> = now.is_none().then(name).into_iter().collect();
         let plan = Plan::new(record, &listing, &deleted, &states.into_iter().collect());
         let steps = [("delete", plan.delete.len()), ("send", plan.send.len()), ("conflict", plan.conflicts.len())];
-        *record = Record { files: listing, not_sent: plan.not_sent, root: None };
+        *record = Record { files: listing, not_sent: plan.not_sent, ..Record::default() };
         steps.iter().filter(|step| step.1 > 0).map(|step| step.0).collect::<Vec<_>>().join(" ")
     }
 
@@ -180,10 +191,18 @@ mod tests {
         let before = Record { files: names.clone().map(|name| (name, own(1))).into(), ..Record::default() };
         let states = names.clone().into_iter().zip([sent(1), written(3, 5)]).collect();
         assert_eq!(Plan::new(&before, &Listing::new(), &names[..1], &states).delete.len(), 1);
-        assert_eq!(
-            Plan::new(&before, &Listing::new(), &names, &states),
-            Plan { keeps_deleted: true, ..Plan::default() }
-        );
+        let keeps_all = Plan { kept: names.clone().into(), ..Plan::default() };
+        assert_eq!(Plan::new(&before, &Listing::new(), &names, &states), keeps_all);
+        let later = Record { kept: names.into(), ..Record::default() };
+        assert_eq!(Plan::new(&later, &Listing::new(), &[], &states), keeps_all, "each later start names them");
+    }
+
+    #[test]
+    fn the_part_of_an_interrupted_upload_is_replaced() {
+        for (copied, expected) in [(written(3, 5), "send"), (written(10, 5), "conflict")] {
+            let mut record = Record { unfinished: ["f".to_owned()].into(), ..Record::default() };
+            assert_eq!(update(&mut record, Some(own(9)), Some(copied)), expected);
+        }
     }
 
     #[test]

@@ -13,7 +13,10 @@ use axum::{
 };
 use docker_front_core::copies::FileState;
 use proffer_client::secrets;
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 use tokio::task::spawn_blocking;
 use tokio_util::io::ReaderStream;
 
@@ -65,15 +68,16 @@ impl Update {
         notes.extend(note);
         // The project was moved. That is no reason to empty the copy.
         if now.is_empty() {
-            let plan = Plan { not_sent: before.not_sent, ..Plan::default() };
+            let plan = Plan { not_sent: before.not_sent, kept: before.kept, ..Plan::default() };
             return Ok(PlannedUpdate { update: self, now: before.files, plan });
         }
-        let states = match self.all_states(front, &now, &deleted).await? {
+        let absent: Vec<String> = deleted.iter().chain(&before.kept).cloned().collect();
+        let states = match self.all_states(front, &now, &absent).await? {
             Some(states) => {
                 notes.extend(missing_note(&self.root, &before.files, &now, &states));
                 states
             }
-            None => self.changed_states(front, &before.files, &now, &deleted).await?,
+            None => self.changed_states(front, &before.files, &now, &absent).await?,
         };
         if self.before.is_none() && self.expected == (Expected::Anything { is_read_only: true }) {
             before.assume_sent(&now, &states);
@@ -82,8 +86,11 @@ impl Update {
         if !plan.conflicts.is_empty() {
             return Err(Refusal(StatusCode::CONFLICT, self.conflict(&plan.conflicts)).into());
         }
-        if plan.keeps_deleted {
-            notes.push(self.keeps_deleted("a container has changed some of them"));
+        if !plan.kept.is_empty() {
+            let (paths, volume) = (some_paths(&self.root, &Vec::from_iter(plan.kept.iter().cloned())), &self.volume);
+            notes.push(self.keeps_deleted(&format!(
+                "a container has changed some of {paths}. Delete them inside a container, or start afresh with `docker volume rm {volume}`"
+            )));
         }
         Ok(PlannedUpdate { update: self, now, plan })
     }
@@ -151,7 +158,7 @@ impl Update {
 
 impl PlannedUpdate {
     pub(super) async fn apply(self, front: &mut Front, notes: &mut Vec<String>) -> Result<()> {
-        let Self { update, mut now, plan } = self;
+        let Self { mut update, mut now, plan } = self;
         // A refusal must not stop the start, because a node executor without root can never delete.
         if let Err(error) = delete(front, &update.url, plan.delete.iter().rev().collect()).await {
             let why = error.downcast::<Refusal>()?.1;
@@ -167,12 +174,22 @@ impl PlannedUpdate {
         }
         if !plan.send.is_empty() {
             let root = update.root.clone();
+            let mut begun = Record { root: Some(root.clone()), ..update.before.clone().unwrap_or_default() };
+            begun.unfinished.extend(plan.send.iter().cloned());
+            secrets::write(&update.file, &serde_json::to_vec(&begun)?)?;
+            update.before = Some(begun);
             let archive = spawn_blocking(move || files::pack(&root, &plan.send)).await?.map_err(invalid)?;
             let body = Body::from_stream(ReaderStream::with_capacity(tokio::fs::File::from(archive), 64 << 10));
             let sent = front.ask(Method::PUT, &update.url, body).await;
             sent.with_context(|| format!("cannot send {}", update.root.display()))?;
         }
-        let after = Record { files: now, not_sent: plan.not_sent, root: Some(update.root) };
+        let after = Record {
+            files: now,
+            not_sent: plan.not_sent,
+            kept: plan.kept,
+            root: Some(update.root),
+            unfinished: BTreeSet::new(),
+        };
         if update.before.as_ref() != Some(&after) {
             secrets::write(&update.file, &serde_json::to_vec(&after)?)?;
         }
