@@ -52,6 +52,7 @@ impl View {
             NodeState::EngineDown(_) if node.should_have_engine() => {
                 format!("the Docker engine of {name} does not answer")
             }
+            NodeState::Away(_) if self.gone.contains(&node.id) => return None,
             // An agent that has left without running containers is the master's concern.
             NodeState::Away(why) if running > 0 || (!why.is_empty() && node.should_have_engine()) => {
                 format!("the Docker engine of {name} cannot be reached")
