@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+import types
 import zipfile
 from pathlib import Path
 
@@ -10,6 +11,8 @@ import pytest
 
 import proffer
 from pools import start_pool
+from proffer.pool.project_copies import ProjectCopies
+from proffer.project import folder
 from wheels import only_from, write_files, write_wheel
 
 SEARCH = """
@@ -166,3 +169,60 @@ def test_a_call_that_no_worker_can_run_fails_beside_a_long_one(open_cluster, tmp
     zipfile.ZipFile(write_wheel(tmp_path / "wheels", "colour", "1.0")).extractall(tmp_path / "site-packages")
     done = run(open_cluster, tmp_path, BESIDE_A_LONG_CALL, PYTHONPATH=str(tmp_path / "site-packages"))
     assert done.stdout == "PackageMismatch 1\n"
+
+
+EDITED = """
+import os, proffer
+
+def value(_):
+    import lazy
+    return lazy.VALUE
+
+with proffer.Pool(1, cpus=0.1, mem=128, project=".") as pool:
+    print(pool.submit(value, 0).result())
+    open("lazy.py", "w").write("VALUE = 22")
+    print(value(0), *pool.map(value, range(2)))
+"""
+
+
+def test_a_module_that_is_edited_before_its_first_import_replaces_the_workers(open_cluster, tmp_path):
+    assert run(open_cluster, write_files(tmp_path, {"lazy.py": "VALUE = 1"}), EDITED).stdout == "1\n22 22 22\n"
+
+
+STATE = """
+import random, proffer
+LIMIT, MODEL, generator = 1, None, random.Random()
+
+def clean():
+    return "old"
+
+def start():
+    global MODEL
+    MODEL = (LIMIT, clean())
+
+with proffer.Pool(1, cpus=0.1, mem=128, initializer=start) as pool:
+    LIMIT, clean = 2, lambda: "new"
+    print(pool.submit(lambda: (MODEL, LIMIT, clean())).result())
+    pool.submit(lambda: generator.random()).result()
+    while not pool._dispatcher._warned >= {"written"}:
+        pool.submit(lambda: open("result.csv", "a").write("row")).result()
+"""
+
+
+def test_calls_see_later_constants_and_are_warned_of_copied_generators_and_lost_files(open_cluster, tmp_path):
+    done = run(open_cluster, tmp_path, STATE)
+    assert done.stdout == "((1, 'old'), 2, 'new')\n"
+    assert "same copy of a random generator" in done.stderr
+    assert "into a worker's directory: result.csv." in done.stderr
+
+
+def test_edits_of_imported_modules_are_named_unless_the_modules_are_shipped(tmp_path, monkeypatch):
+    module = write_files(tmp_path, {"model.py": ""}) / "model.py"
+    monkeypatch.setitem(sys.modules, "model", types.ModuleType("model"))
+    sys.modules["model"].__file__ = str(module)
+    for time, ships_modules in enumerate([True, False]):
+        said = []
+        copies = ProjectCopies(tmp_path, folder.entries_of(tmp_path)[0], said.append, ships_modules=ships_modules)
+        os.utime(module, (time, time))
+        copies.check_edits()
+        assert len(said) == (0 if ships_modules else 1)

@@ -33,6 +33,7 @@ from proffer.pool.settings import Settings
 from proffer.pool.stats import PoolStats
 from proffer.pool.transport import Transport
 from proffer.pool.workers import Workers
+from proffer.project.folder import summarize_names
 from proffer.types import DrainPolicy
 
 TICK = 0.1
@@ -50,9 +51,12 @@ class Dispatcher:
         self.assignments: Assignments[PoolJob] = Assignments(settings.max_calls_per_worker)
         self.transport = Transport(cluster, self.events, bridge_command(settings), self)
         self._modules = Modules(settings.named_modules, settings.ships_imported_modules)
+        self._warned: set[str] = set()
         self.copies: ProjectCopies | None = None
         if (project := settings.project) and project.root:
-            self.copies = ProjectCopies(project.root, project.entries, lambda text: self.events.post(self.say, text))
+            self.copies = ProjectCopies(
+                project.root, project.entries, self.warn_once, ships_modules=settings.ships_imported_modules
+            )
         self.sender = Sender(self.transport, self.events, self._modules, settings.initializer, self.copies)
         self.shuffles = Shuffles()
         # Users who name an interpreter or an image have chosen its versions.
@@ -195,8 +199,14 @@ class Dispatcher:
     def say(self, message: str) -> None:
         self.on_output(f"proffer: {message}\n", True)
 
+    def warn_once(self, message: str, topic: str = "") -> None:
+        """Any thread may call this. Of the messages with one topic, only the first appears."""
+        if (topic or message) not in self._warned:
+            self._warned.add(topic or message)
+            self.events.post(self.say, message)
+
     def refresh_modules(self) -> None:
-        if self._modules.refresh():
+        if self._modules.refresh(lambda file: bool(self.copies and self.copies.is_outdated(file))):
             self._workers.replace_all()
 
     def on_output(self, text: str, is_error: bool) -> None:
@@ -230,8 +240,11 @@ class Dispatcher:
             case ("recall", batch, started):
                 self.sender.count_recall(worker)
                 self.assignments.recall(worker, batch, started)
-            case ("written", names) if self.copies:
-                self.copies.on_written(names)
+            case ("written", names):
+                place = "copy of the project" if self.copies else "directory"
+                advice = "These changes never arrive here, so return the data or use shared storage"
+                message = f"calls have written into a worker's {place}: {summarize_names(names)}. {advice}"
+                self.warn_once(message, topic="written")
             case ("leaking",):
                 self._workers.stop(worker)
             case ("inventory", versions, modules) if self.settings.compares_packages:

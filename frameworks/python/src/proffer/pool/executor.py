@@ -253,12 +253,19 @@ class Pool(Executor):
             return DaskBatch(PoolOptions(self, options).submit, self._dispatcher.shuffles, fn, *args).future
         name, dispatcher = name_of(fn), self._dispatcher
         try:
-            call = Call(name, self._functions.get(fn), pickle_arguments(name, args, kwargs), options)
+            function = self._functions.get(fn)
+            call = Call(name, function, pickle_arguments(name, args, kwargs), options)
         except SerializationError as error:
             self._check_usable()
             failed: Future[T] = Future()
             failed.set_exception(error)
             return failed
+        if function.pickled.has_generator:
+            dispatcher.warn_once(
+                f"each call of {name} gets the same copy of a random generator, and so the same numbers. "
+                "Create the generator inside the function, with a seed as its argument",
+                topic="generator",
+            )
         call.future.add_done_callback(dispatcher.on_future_done)
         self._add(call)
         return call.future

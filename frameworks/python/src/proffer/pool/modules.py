@@ -10,7 +10,7 @@ import os
 import sys
 import sysconfig
 import zlib
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from types import ModuleType
 from typing import Any
@@ -65,8 +65,11 @@ class Modules:
         self._library = tuple({sysconfig.get_path(name) + os.sep for name in ("stdlib", "platstdlib")})
         self._add(named)
 
-    def refresh(self) -> bool:
-        """Adds the modules that were imported since the last call. Returns whether a known module has changed."""
+    def refresh(self, is_outdated: Callable[[str], bool] = lambda _: False) -> bool:
+        """Adds the modules that were imported since the last call. Returns whether workers may run an earlier version.
+
+        `is_outdated` tells that of a file which they may have imported from their copy of the project.
+        """
         if not self._finds_imported:
             return False
         times = autoreload_times()
@@ -85,7 +88,8 @@ class Modules:
             return False
         self._loads.update({name: (attributes_of(name).get("__spec__"), times.get(name)) for name in names})
         files = {path: source for path, source in self._read_loaded(names) if self._files.get(path) != source}
-        has_changed = not files.keys().isdisjoint(self._files)
+        added = (attributes_of(name).get("__file__") for name in names if _path_of(name) in files)
+        has_changed = not files.keys().isdisjoint(self._files) or any(map(is_outdated, filter(None, added)))
         self._add(files)
         return has_changed
 

@@ -8,6 +8,7 @@ import importlib
 import itertools
 import operator
 import pickle
+import random
 import weakref
 from collections import deque
 from collections.abc import Callable, Sequence
@@ -42,6 +43,8 @@ class Pickled(NamedTuple):
     """The worker imports these, also for the objects in `uses`."""
     paths: frozenset[str] = _NONE
     """The absolute `Path` objects, and the files of functions that use `__file__`."""
+    has_generator: bool = False
+    """Whether it contains the state of a generator of random numbers."""
 
 
 class Shared(Generic[T]):
@@ -116,6 +119,7 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
     uses: list[Shared[Any]]
     modules: set[str]
     paths: set[str]
+    generators: list[object]
     classes: dict[type, Shared[Any]] | None
 
     def reducer_override(self, value: object) -> Any:
@@ -129,11 +133,19 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             self.modules.update(modules_of(value))
             if path := _path_in(value):
                 self.paths.add(path)
+            if _is_generator(value):
+                self.generators.append(value)
             return super().reducer_override(value)
         method, shared = ("copy", value.original) if isinstance(value, Copied) else ("get", value)
         self.uses.append(shared)
         self.modules |= shared.pickled.modules
         return operator.methodcaller(method, shared.key), (_WorkersObjects(),)
+
+
+def _is_generator(value: object) -> bool:
+    kind = type(value)
+    is_of_numpy = kind.__name__ in ("Generator", "RandomState") and kind.__module__.startswith("numpy.")
+    return is_of_numpy or isinstance(value, random.Random)
 
 
 def _path_in(value: object) -> str | None:
@@ -160,15 +172,18 @@ def pickle_value(value: object, describe: Callable[[], str], classes: dict[type,
     uses: list[Shared[Any]] = []
     modules: set[str] = set()
     paths: set[str] = set()
+    generators: list[object] = []
 
     def pickler(file: object, protocol: int) -> _Pickler:
         created = _Pickler(file, protocol)
         created.uses, created.modules, created.paths, created.classes = uses, modules, paths, classes
+        created.generators = generators
         return created
 
     try:
         pieces = dump(value, pickler)
-        return Pickled(pieces, uses, frozenset(modules) if modules else _NONE, frozenset(paths) if paths else _NONE)
+        imports = frozenset(modules) if modules else _NONE
+        return Pickled(pieces, uses, imports, frozenset(paths) if paths else _NONE, bool(generators))
     except Exception as error:
         raise SerializationError(f"{describe()} cannot be pickled: {type(error).__name__}: {error}") from error
 

@@ -21,9 +21,16 @@ _SEARCHED_BYTES_MAX = 1 << 20
 
 class ProjectCopies:
     def __init__(
-        self, root: Path, entries: Iterable[folder.Entry], say: Callable[[str], None], subject: str = "the pool"
+        self,
+        root: Path,
+        entries: Iterable[folder.Entry],
+        say: Callable[[str], None],
+        subject: str = "the pool",
+        *,
+        ships_modules: bool = False,
     ) -> None:
         """Any thread may call `say`. `subject` names the pool or cluster in messages."""
+        self._ships_modules = ships_modules
         self._subject = subject
         self._root = root
         self._entries = {entry.name: entry for entry in entries}
@@ -35,7 +42,7 @@ class ProjectCopies:
         self._prefix = os.fsencode(root)
         # In a pickle, a short text is the byte 0x8c, its length, and its bytes.
         self._own_path = re.compile(b"\x8c(.)(?=" + re.escape(self._prefix) + b")", re.DOTALL)
-        self._has_named_path = self._has_named_output = self._has_named_new_file = False
+        self._has_named_path = self._has_named_new_file = False
 
     def check_edits(self) -> None:
         """Runs before new calls are submitted, because edits after the last call do no harm."""
@@ -50,6 +57,11 @@ class ProjectCopies:
         if changed:
             names = folder.summarize_names(changed)
             self._say(f"workers have the project as it was when {self._subject} started, but this has changed: {names}")
+
+    def is_outdated(self, file: str) -> bool:
+        """Whether workers have an earlier version of this file."""
+        entry = self._entries.get(os.path.relpath(os.path.realpath(file), self._root))
+        return entry is not None and not _is_unchanged(entry)
 
     def check_paths(self, pickled: Pickled) -> None:
         if self._has_named_path:
@@ -67,14 +79,6 @@ class ProjectCopies:
             self._say(
                 f"a call uses the absolute path {paths[0]}, but workers have their copies of the project elsewhere. "
                 "Use a relative path, or derive it from __file__ in an imported module"
-            )
-
-    def on_written(self, names: list[str]) -> None:
-        if not self._has_named_output:
-            self._has_named_output = True
-            self._say(
-                f"calls have written into a worker's copy of the project: {folder.summarize_names(names)}. "
-                "These changes never arrive here, so return the data or use shared storage"
             )
 
     def _edited(self) -> list[str]:
@@ -97,8 +101,9 @@ class ProjectCopies:
         return []
 
     def _without_code(self, names: list[str]) -> list[str]:
-        """Workers get imported modules in the version that this program runs."""
-        files = (attributes_of(name).get("__file__") for name in sys.modules.copy())
+        """Workers get the script's functions, and perhaps imported modules, in the version that this program runs."""
+        modules = list(sys.modules) if self._ships_modules else ["__main__"]
+        files = (attributes_of(name).get("__file__") for name in modules)
         loaded = {os.path.realpath(file) for file in files if isinstance(file, str)}
         return [name for name in names if str(self._root / name) not in loaded and not folder.is_tool_file(name)]
 

@@ -18,7 +18,7 @@ Messages to the client:
     failure     batch, count, seconds, message, traceback   something cannot be pickled
     split       batch                                       send these calls again, one per batch
     recall      batch, count                                only so many calls of this batch run, and no later batch
-    written     names                                       calls have changed the copy of the project
+    written     names                                       calls have changed files in their directory
     leaking                                                 no later batch runs
 """
 
@@ -35,6 +35,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from types import FunctionType
 from typing import Any
 
 from . import dask_tasks, objects  # noqa: F401 (pickles refer to dask_tasks)
@@ -68,13 +69,14 @@ class Worker:
         self._directory = directory
         self._shipped = ShippedModules(f"{directory}/modules")
         self._output = Output(link, directory)
-        self._written = WrittenFiles(os.path.join(os.path.dirname(directory), "project"))
+        self._written = WrittenFiles(os.path.dirname(directory))
         self._memory = MemoryWatch(memory_bytes)
         # The client reads this file if the worker dies.
         self._report = os.open(f"{directory}/position", os.O_RDWR | os.O_CREAT | os.O_APPEND, 0o644)
         os.write(self._report, POSITION.pack(0, NO_CALL))
         self._position = memoryview(mmap.mmap(self._report, POSITION.size)).cast("q")
         self._initialized: dict[str, Any] = {}
+        self._constants: dict[str, Any] = {}
         self._lock = threading.Lock()
         self._running: _Running | None = None
         self._delay = 0.0
@@ -114,8 +116,10 @@ class Worker:
         try:
             initializer, arguments = load(body)
             if initializer is not None:
+                before = dict(_main_globals(initializer))
                 initializer(*arguments)
                 self._initialized = _main_globals(initializer)
+                self._constants = {name: value for name, value in before.items() if _has_no_state(value)}
         except BaseException as error:
             self._output.finish()
             self._link.send(("failed", format_traceback(error)))
@@ -165,7 +169,11 @@ class Worker:
         """Returns a function of one item of a batch."""
         function: Callable[..., Any] = objects.copy(key) if shape == "call" else objects.get(key)
         if self._initialized:
-            _main_globals(function).update(self._initialized)
+            # What the initializer has only read may have changed on the client since.
+            own = _main_globals(function)
+            for name, value in list(self._initialized.items()):
+                if not (name in own and name in self._constants and self._constants[name] is value):
+                    own[name] = value
         if timeout is not None:
             function = functools.partial(self._call_with_timeout, timeout, function)
         if shape == "call":
@@ -214,6 +222,10 @@ def _main_globals(function: object) -> dict[str, Any]:
         function = function.func
     namespace: dict[str, Any] = getattr(function, "__globals__", {})
     return namespace if namespace.get("__name__") == "__main__" else {}
+
+
+def _has_no_state(value: object) -> bool:
+    return type(value) in IMMUTABLE or (type(value) is FunctionType and not value.__closure__ and not vars(value))
 
 
 def main(listener: socket.socket, connection: socket.socket, number: int, memory_mib: float, directory: str) -> None:
