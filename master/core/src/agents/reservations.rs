@@ -31,7 +31,7 @@ impl Master {
         framework: Option<&FrameworkId>,
         principal: &Principal,
         agent_id: &AgentId,
-        info: ReservationInfo,
+        mut info: ReservationInfo,
     ) -> Result<Option<LogIndex>, Refusal> {
         self.check_own(framework, &info.role, "reservation.role")?;
         if let Some(message) = info.resources.mistaken() {
@@ -41,6 +41,10 @@ impl Master {
         let old = agent.reservations.get(&info.id);
         if let Some(old) = old {
             self.check_change(framework, old, "reservation.id")?;
+            // A scheduler that only changes the amounts does not mean to destroy data.
+            if framework.is_some() && info.volumes.is_empty() {
+                info.volumes.clone_from(&old.info.volumes);
+            }
         }
         // Any scheduler of the role may repeat an operator's reservation. Another user's would seem to be its own.
         if let Some(old) = old.filter(|old| old.is_schedulers() || *old.info != info) {

@@ -187,3 +187,12 @@ fn an_explanation_only_counts_the_agents_with_the_named_reservation() {
     assert!(explain(database()).contains("fit on 1 agent now"));
     assert!(explain(reservation("other", "a", "cpus:1", &[])).contains("no agent has cpus(a, other):1"));
 }
+
+#[test]
+fn a_scheduler_that_names_no_volume_keeps_those_of_its_reservation() {
+    let (mut world, agent, ann) = reserved();
+    reserve_own(&mut world, &ann, &agent, reservation("r", "a", "cpus:2", &[])).unwrap();
+    world.call(&ann, Call::Revive(Vec::new())).unwrap();
+    world.allocate();
+    assert_eq!(world.offered(&ann), ["cpus(a, r):2;disk(a, r)[v]:100"]);
+}

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from google.protobuf.message import Message
 
 from proffer.arguments import milliseconds, one_or_many, optional_milliseconds, seconds, valid_id
+from proffer.errors import InvalidArgument, PermissionDenied
 from proffer.resources import Resources
 from proffer.scheduler.core import messages
 from proffer.scheduler.demand import Demand, valid_demands
@@ -180,7 +181,8 @@ class BaseScheduler:
     ) -> Answer[None]:
         """Reserves an agent's free or offered resources, and persistent volumes with their sizes in MiB.
 
-        They arrive in new offers. This replaces a reservation with the same id, and deletes volumes that it leaves out.
+        They arrive in new offers. This replaces a reservation with the same id. Without `volumes`, its volumes stay.
+        Otherwise those that are left out are deleted.
         """
         reservation = types_pb2.ReservationInfo(
             id=reservation_id,
@@ -189,7 +191,9 @@ class BaseScheduler:
             volumes=[types_pb2.PersistentVolume(id=volume, size_mib=size) for volume, size in (volumes or {}).items()],
         )
         request = scheduler_pb2.ReserveRequest(agent_id=agent_id, reservation=reservation)
-        return _ask(self, "Reserve", request, lambda _: None)
+        answer = _ask(self, "Reserve", request, lambda _: None)
+        answer.add_done_callback(lambda _: _warn_of_refusal(reservation_id, answer.exception()))
+        return answer
 
     def unreserve(self, agent_id: str, reservation_id: str) -> Answer[None]:
         """Releases a reservation, and deletes the data on its volumes."""
@@ -221,6 +225,12 @@ class BaseScheduler:
 
 def _task_ids(task_ids: str | Iterable[str]) -> list[str]:
     return [valid_id("task id", task_id) for task_id in one_or_many("task id", str, task_ids)]
+
+
+def _warn_of_refusal(reservation_id: str, error: BaseException | None) -> None:
+    """Few schedulers read the answer. After a conflict, they try again with the next offer."""
+    if isinstance(error, PermissionDenied | InvalidArgument):
+        log.warning("reservation %s was refused: %s", reservation_id, error)
 
 
 def _ask(scheduler: BaseScheduler, method: str, request: Message, read: Callable[[Any], _T]) -> Answer[_T]:
