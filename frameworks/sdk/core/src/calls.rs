@@ -103,7 +103,7 @@ impl Outgoing {
                 | Self::Suppress(_)
                 | Self::UpdateFramework { .. }
                 | Self::SetDemands { is_barrier: true, .. }
-                | Self::Ask { question: Question::ShutdownExecutor { .. }, .. }
+                | Self::Ask { question: Question::ShutdownExecutor { .. } | Question::Unreserve { .. }, .. }
                 | Self::Teardown
         )
     }

@@ -18,7 +18,7 @@ _IN_FLIGHT_MAX = 32
 _MERGED_BYTES_MAX = 512 * 1024
 # Searching all waiting calls for one to merge with would make a long queue quadratic.
 _SEARCHED_MAX = 32
-_BARRIERS = ("Revive", "Suppress", "UpdateFramework", "ShutdownExecutor", "Teardown")
+_BARRIERS = ("Revive", "Suppress", "UpdateFramework", "ShutdownExecutor", "Unreserve", "Teardown")
 
 
 @dataclass(eq=False)
