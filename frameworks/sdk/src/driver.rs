@@ -45,6 +45,7 @@ pub(crate) struct Driver<'a, S> {
     scheduler: &'a mut S,
     handlers: Handlers,
     id_store: Option<IdStore>,
+    stored_id: Option<crate::FrameworkId>,
     incarnation: u64,
     started: Instant,
     inputs: mpsc::Sender<Input>,
@@ -71,6 +72,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         let (sender, mut inputs) = mpsc::channel(INPUTS_MAX);
         let (found, mut findings) = mpsc::channel(1);
         let incarnation = config.incarnation;
+        let stored_id = config.framework.id.clone();
         if let (Some(id_store), Some(framework), Some(cluster)) = (&id_store, &config.framework.id, &config.cluster) {
             // Before anybody hears of this scheduler: the next one has to be of a higher incarnation.
             id_store.write(&Identity { framework: framework.clone(), cluster: cluster.clone(), incarnation }).await?;
@@ -85,6 +87,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
             session: Session::new(config),
             scheduler,
             id_store,
+            stored_id,
             incarnation,
             started,
             inputs: sender,
@@ -172,6 +175,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
                 Effect::Deliver(notice) => self.handlers.deliver(self.scheduler, notice),
                 Effect::Answer { ticket, result } => self.handlers.answer(self.scheduler, ticket, result),
                 Effect::Keep { framework, cluster } => {
+                    self.stored_id = Some(framework.clone());
                     if let Some(id_store) = &self.id_store {
                         id_store.write(&Identity { framework, cluster, incarnation: self.incarnation }).await?;
                     }
@@ -179,7 +183,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
                 Effect::Warn(warning) => crate::scheduler::warn(&warning),
                 Effect::Forget => {
                     if let Some(id_store) = &self.id_store {
-                        id_store.remove().await?;
+                        id_store.remove(self.stored_id.as_ref()).await?;
                     }
                 }
                 Effect::Stop(outcome) => return Ok(Some(self.handlers.end(outcome))),

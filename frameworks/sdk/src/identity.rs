@@ -49,8 +49,10 @@ impl IdStore {
         }
     }
 
-    pub(crate) async fn remove(&self) -> Result<(), Error> {
+    pub(crate) async fn remove(&self, own: Option<&FrameworkId>) -> Result<(), Error> {
         match self {
+            // A scheduler that was suspended for long may find the file of a later framework.
+            Self::File(file) if file.read()?.zip(own).is_some_and(|(found, own)| found.framework != *own) => Ok(()),
             Self::File(file) => file.remove(),
             #[cfg(feature = "zookeeper")]
             Self::Node(node) => node.0.remove().await.map_err(Error::IdNode),

@@ -23,6 +23,7 @@ class IdFile:
 
     def __init__(self, path: str | os.PathLike[str]) -> None:
         self._path = Path(path).absolute()
+        self._written_id: str | None = None
 
     def read(self) -> Identity | None:
         """Returns None if there is no file yet, but it can be written."""
@@ -40,6 +41,7 @@ class IdFile:
 
     def write(self, identity: Identity) -> None:
         """Replaces the file. Readers see the old or the new content, also after a crash of the machine."""
+        self._written_id = identity.framework_id
         header = _encode(identity.cluster_id.encode(), _FORMAT, _FORMAT)
         with self._naming_the_file():
             with self._new_path().open("wb") as file:
@@ -54,6 +56,9 @@ class IdFile:
                 os.close(directory)
 
     def remove(self) -> None:
+        """A scheduler that was suspended for long may find the file of a later framework, which must stay."""
+        if self._written_id and (found := self.read()) and found.framework_id != self._written_id:
+            return
         with self._naming_the_file():
             self._path.unlink(missing_ok=True)
 
