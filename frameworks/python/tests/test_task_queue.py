@@ -1,6 +1,8 @@
 """The SDK's queue runs each task once, and lets short ones follow each other without offers."""
 
 import random
+import subprocess
+import sys
 
 import pytest
 
@@ -137,3 +139,71 @@ def test_a_task_that_fits_no_agent_is_reported(caplog, mem, warnings):
         world.start(runner)
         world.advance(20)
     assert sum("task large holds up the queue" in message for message in caplog.messages) == warnings
+
+
+def test_an_empty_queue_does_not_stop_the_offers_of_another():
+    class Two(Runner):
+        def __init__(self):
+            super().__init__()
+            self.empty = proffer.TaskQueue(self)
+
+        def after_events(self):
+            super().after_events()
+            self.empty.after_events()
+
+    with World() as world:
+        world.start(Two())
+        world.add_agent("a", "cpus:1;mem:1024")
+        world.advance(1)
+        assert world.running() == ["t000"]
+
+
+def test_a_scheduler_with_tasks_of_its_own_keeps_its_offers():
+    class WithServer(Runner):
+        launches = 0
+
+        def on_offers(self, offers):
+            self.launches += 1
+            self.launch(offers[0], [proffer.Task(f"server{self.launches}", "serve", cpus=1, mem=1024)])
+
+    with World() as world:
+        world.add_agent("a", "cpus:1;mem:1024")
+        runner = world.start(WithServer(["waits"]))
+        runner.call_soon(runner.queue.cancel, "waits")
+        world.advance(1)
+        world.finish("server1")
+        world.advance(10)
+        assert [name[:6] for name in world.running()] == ["server"]
+
+
+def test_a_stored_task_takes_the_description_that_is_pushed_after_a_restart(tmp_path):
+    for mem, running in [(8192, []), (32, ["t"])]:
+        runner = Runner([], tmp_path / "queue")
+        runner.queue.push(proffer.Task("t", "work", cpus=1, mem=mem))
+        with World() as world:
+            world.add_agent("a", "cpus:1;mem:1024")
+            world.start(runner)
+            assert world.running() == running
+
+
+def test_another_process_cannot_open_the_file_of_a_queue(tmp_path):
+    runner = Runner(file=tmp_path / "queue")
+    runner.after_events()
+    script = "import proffer, sys; from proffer.scheduler.queue_file import QueueFile; QueueFile(sys.argv[1]).read()"
+    second = subprocess.run([sys.executable, "-c", script, tmp_path / "queue"], capture_output=True, text=True)
+    assert "another scheduler uses it" in second.stderr
+
+
+def test_the_room_of_a_stopped_database_is_left_free():
+    class Reserving(Runner):
+        def on_offers(self, offers):
+            if self.offers == 0 and not self.ended:
+                self.ended.append(self.reserve(offers[0].agent_id, "db", "shop", proffer.Resources(cpus=1), {"v": 10}))
+                return
+            super().on_offers(offers)
+
+    with World() as world:
+        world.add_agent("a", "cpus:2;mem:1024;disk:100")
+        world.start(Reserving(), roles=["shop"])
+        world.advance(10)
+        assert world.running() == ["t000"]

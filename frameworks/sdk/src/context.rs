@@ -24,6 +24,7 @@ pub struct Context<'a> {
     pub(crate) handle: &'a Handle,
     pub(crate) stores_id: bool,
     pub(crate) queue_head: &'a mut Option<TaskId>,
+    pub(crate) queues: &'a mut crate::queues::Queues,
 }
 
 impl Context<'_> {

@@ -35,6 +35,7 @@ pub(crate) struct Handlers {
     next_ticket: u64,
     /// The task that [`QUEUE_TICKET`] asks about.
     queue_head: Option<TaskId>,
+    queues: crate::queues::Queues,
 }
 
 impl Handlers {
@@ -50,6 +51,7 @@ impl Handlers {
             answers: HashMap::new(),
             next_ticket: 0,
             queue_head: None,
+            queues: Default::default(),
         }
     }
 
@@ -182,6 +184,7 @@ impl Handlers {
             handle: &self.handle,
             stores_id: self.stores_id,
             queue_head: &mut self.queue_head,
+            queues: &mut self.queues,
         }
     }
 }

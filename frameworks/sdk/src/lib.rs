@@ -33,6 +33,7 @@ mod launch;
 mod login;
 pub mod operator;
 mod queue_file;
+mod queues;
 mod scheduler;
 mod task;
 mod task_queue;

@@ -4,6 +4,11 @@
 //! of one leaves none of its records.
 
 use crate::{AgentId, TaskId, TaskInfo};
+use nix::{
+    errno::Errno,
+    fcntl::{FcntlArg, fcntl},
+    libc,
+};
 use proffer_proto::v1;
 use prost::Message;
 use std::{
@@ -52,6 +57,20 @@ pub(crate) fn launch_id(task: &TaskId, launches: u32) -> Option<TaskId> {
     if launches == 1 { Some(task.clone()) } else { TaskId::new(format!("{task}.launch-{launches}")).ok() }
 }
 
+/// Keeps other processes out. A second scheduler would end the first one, and then fail on the records that it has missed.
+fn lock(file: &File, path: &Path) -> io::Result<()> {
+    let whole =
+        libc::flock { l_type: libc::F_WRLCK as _, l_whence: libc::SEEK_SET as _, l_start: 0, l_len: 0, l_pid: 0 };
+    match fcntl(file, FcntlArg::F_SETLK(&whole)) {
+        Err(Errno::EAGAIN | Errno::EACCES) => {
+            let why = format!("another scheduler uses {}; stop that one first", path.display());
+            Err(io::Error::new(io::ErrorKind::WouldBlock, why))
+        }
+        // Some file systems have no locks. Each write still notices another writer.
+        _ => Ok(()),
+    }
+}
+
 impl Stored {
     /// None: the record is invalid.
     fn replay(&mut self, line: &str) -> Option<()> {
@@ -87,6 +106,7 @@ impl QueueFile {
         let path = std::path::absolute(path)?;
         let mut file =
             OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(0o600).open(&path)?;
+        lock(&file, &path)?;
         File::open(path.parent().unwrap_or(&path))?.sync_all()?;
         let mut content = Vec::new();
         file.read_to_end(&mut content)?;

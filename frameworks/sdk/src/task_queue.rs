@@ -1,8 +1,8 @@
 //! A queue that runs many tasks in their order.
 
 use crate::{
-    AgentId, Context, Demand, Offer, Packing, Query, Reason, Rejection, RejectionKind, Resources, Subject, TaskId,
-    TaskInfo, TaskState, TaskStatus,
+    AgentId, Context, Offer, Packing, Query, Reason, Rejection, RejectionKind, Resources, Subject, TaskId, TaskInfo,
+    TaskState, TaskStatus,
     handlers::QUEUE_TICKET,
     queue_file::{QueueFile, StoredTask, launch_id},
     scheduler::warn,
@@ -13,6 +13,7 @@ use std::{
     collections::{HashMap, HashSet, VecDeque},
     io,
     path::Path,
+    sync::Arc,
     time::Duration,
 };
 
@@ -39,7 +40,8 @@ pub struct TaskQueue {
     /// The launches that the queue has killed, until they end. Their updates are not passed on.
     killed: HashSet<TaskId>,
     chains: Chains,
-    is_suppressed: bool,
+    /// Stands for this queue among those of its scheduler.
+    identity: Arc<()>,
     /// The last size that the master was asked about, and when.
     explained: Option<(Resources, Duration)>,
     file: Option<QueueFile>,
@@ -49,6 +51,10 @@ pub struct TaskQueue {
     given_up: HashSet<TaskId>,
     /// Their other launches, until the master is asked about them.
     unreconciled: Vec<Query>,
+    /// The stored tasks that have not been pushed again yet.
+    restored: HashSet<TaskId>,
+    /// Their new descriptions, until the entries get them.
+    corrections: HashMap<TaskId, TaskInfo>,
 }
 
 #[derive(Debug)]
@@ -96,16 +102,26 @@ impl Entry {
     }
 }
 
+/// An offer without the reservations whose volume is free. Their room must stay free for the task that has its data there.
+/// None: it has no volume.
+fn without_databases(offer: &Offer) -> Option<Offer> {
+    let volumes = offer.resources.iter().filter(|one| one.kind.volume.is_some());
+    let kept: Vec<_> = volumes.map(|one| &one.kind.reservation).collect();
+    let others = offer.resources.iter().filter(|one| !kept.contains(&&one.kind.reservation));
+    (!kept.is_empty()).then(|| Offer { resources: others.cloned().collect(), ..offer.clone() })
+}
+
 fn has_ended(state: TaskState) -> bool {
     state.is_terminal() || state == TaskState::Unknown
 }
 
 impl TaskQueue {
     /// A queue that stores its tasks in this file, and continues with them after a crash. The framework also needs an
-    /// [id file](crate::Builder::id_file). The queue ignores a task whose id was ever pushed before.
+    /// [id file](crate::Builder::id_file). A task whose id was ever pushed before is not added again. If the stored
+    /// one has not ended, its next launch has the new description.
     ///
     /// # Errors
-    /// The file cannot be written, or has other content.
+    /// The file cannot be written, has other content, or is in use by another process.
     pub fn open(path: impl AsRef<Path>) -> io::Result<Self> {
         let (file, stored) = QueueFile::open(path.as_ref())?;
         let mut queue = Self { file: Some(file), given_up: stored.launches, ..Self::default() };
@@ -113,6 +129,7 @@ impl TaskQueue {
             let name = task.id.clone();
             let refuse = |why: &_| warn(&format!("the stored task {name} is left out, because it is invalid: {why}"));
             let Ok(task) = TaskInfo::try_from(task).inspect_err(refuse) else { continue };
+            queue.restored.insert(task.id.clone());
             let entry = Entry { task, launches, follows, has_run: false, is_restored: true };
             let Some((id, agent)) = launch else {
                 queue.append(entry);
@@ -135,6 +152,8 @@ impl TaskQueue {
     pub fn push(&mut self, task: TaskInfo) {
         if self.file.as_mut().is_none_or(|file| file.push(&task)) {
             self.append(Entry { task, launches: 0, follows: None, has_run: false, is_restored: false });
+        } else if self.restored.remove(&task.id) {
+            self.corrections.insert(task.id.clone(), task);
         }
     }
 
@@ -175,6 +194,7 @@ impl TaskQueue {
 
     /// Launches waiting tasks on these offers, and declines the rest.
     pub fn offers(&mut self, context: &mut Context<'_>, offers: &[Offer]) {
+        self.apply_corrections();
         // Free resources come first. Only tasks that find no room become successors.
         let launches: Vec<Launch> = offers.iter().map(|offer| self.fill(context, offer)).collect();
         if !self.is_quiet && launches.iter().all(|launch| launch.tasks.is_empty()) {
@@ -202,7 +222,10 @@ impl TaskQueue {
             }
             return None;
         }
-        let Some(entry) = self.launched.get_mut(&status.task) else { return Some(status) };
+        let Some(entry) = self.launched.get_mut(&status.task) else {
+            context.queues.has_other_tasks |= !has_ended(status.state);
+            return Some(status);
+        };
         entry.has_run |= status.state == TaskState::Running;
         let (task, was_dropped) = (entry.task.id.clone(), entry.was_dropped(&status));
         if was_dropped && !has_ended(status.state) {
@@ -245,13 +268,22 @@ impl TaskQueue {
         if !self.unreconciled.is_empty() {
             context.reconcile(self.unreconciled.drain(..));
         }
+        self.apply_corrections();
         let size = self.waiting.front().map(|next| &next.task.resources);
-        context.set_demands(size.map(|size| Demand::new("queue", size, self.sizes[size])));
-        match (std::mem::replace(&mut self.is_suppressed, self.waiting.is_empty()), self.is_suppressed) {
-            (false, true) => context.suppress(),
-            (true, false) => context.revive(),
-            _ => {}
+        context.state_waiting(&self.identity, size.map(|size| (size.clone(), self.sizes[size])));
+    }
+
+    fn apply_corrections(&mut self) {
+        if self.corrections.is_empty() {
+            return;
         }
+        for entry in self.waiting.iter_mut().chain(self.launched.values_mut()) {
+            if let Some(task) = self.corrections.remove(&entry.task.id) {
+                entry.task = task;
+            }
+        }
+        (self.corrections, self.sizes) = Default::default();
+        std::mem::take(&mut self.waiting).into_iter().for_each(|entry| self.append(entry));
     }
 
     fn append(&mut self, entry: Entry) {
@@ -275,8 +307,12 @@ impl TaskQueue {
     }
 
     fn fill(&mut self, context: &Context<'_>, offer: &Offer) -> Launch {
-        let (mut packing, mut launch) =
-            (Packing::new(offer), Launch { agent: offer.agent.clone(), tasks: Vec::new(), bytes: 0 });
+        let is_plain = |next: &&Entry| next.task.resources.iter().all(|one| one.kind.reservation.is_none());
+        let narrowed = self.waiting.front().filter(is_plain).and_then(|_| without_databases(offer));
+        let (mut packing, mut launch) = (
+            Packing::new(narrowed.as_ref().unwrap_or(offer)),
+            Launch { agent: offer.agent.clone(), tasks: Vec::new(), bytes: 0 },
+        );
         while let Some(next) = self.waiting.front()
             && let Some(resources) = packing.take(&next.task.resources)
             && launch.admits(&next.task)

@@ -186,3 +186,38 @@ fn a_task_that_fits_no_agent_and_a_missing_id_file_are_each_reported_once() {
         assert_eq!(log.matches(warning).count(), 1, "{log}");
     }
 }
+
+#[test]
+fn an_empty_queue_does_not_stop_the_offers_of_another() {
+    struct Two(Runner, TaskQueue);
+    impl Scheduler for Two {
+        fn offers(&mut self, context: &mut Context<'_>, offers: Vec<Offer>) {
+            self.0.offers(context, offers);
+        }
+        fn update(&mut self, context: &mut Context<'_>, status: TaskStatus) {
+            self.0.update(context, status);
+        }
+        fn after_events(&mut self, context: &mut Context<'_>) {
+            self.0.after_events(context);
+            self.1.after_events(context);
+        }
+    }
+    let mut world = World::new();
+    world.start(Framework::builder("queues"), Two(filled(TaskQueue::default()), TaskQueue::default()));
+    world.add_agent("a", "cpus:1;mem:1024");
+    world.advance(Duration::from_secs(1));
+    assert!(world.scheduler().0.queue.running() > 0);
+}
+
+#[test]
+fn a_stored_task_takes_the_description_that_is_pushed_after_a_restart() {
+    let directory = tempfile::tempdir().unwrap();
+    for (mem, running) in [(8192, 0), (32, 1)] {
+        let mut queue = TaskQueue::open(directory.path().join("queue")).unwrap();
+        queue.push(task("t").shell("work").cpus(1).mem(mem).build().unwrap());
+        let mut world = World::new();
+        world.add_agent("a", "cpus:1;mem:1024");
+        world.start(Framework::builder("queue"), Runner { queue, ..Runner::default() });
+        assert_eq!((world.scheduler().queue.len(), world.scheduler().queue.running()), (1, running));
+    }
+}

@@ -7,6 +7,7 @@ of one leaves none of its records.
 from __future__ import annotations
 
 import os
+import weakref
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -41,11 +42,15 @@ class QueueFile:
         self._records: list[str] = []
         self._ids: set[str] = set()
         self._size = self._complete_size = 0
+        self._descriptor = -1
 
     def read(self) -> tuple[list[StoredTask], set[str]]:
         """Returns the tasks that have not ended, and the ids of all launches. A missing file is created."""
         try:
-            with open(os.open(self._path, os.O_RDWR | os.O_CREAT, 0o600), "rb") as file:
+            self._descriptor = os.open(self._path, os.O_RDWR | os.O_CREAT, 0o600)
+            weakref.finalize(self, os.close, self._descriptor)
+            self._lock()
+            with open(self._descriptor, "rb", closefd=False) as file:
                 content = file.read()
             directory = os.open(self._path.parent, os.O_RDONLY)
             try:
@@ -79,7 +84,8 @@ class QueueFile:
             return
         data = (b"" if self._complete_size else _HEADER) + "".join([*self._records, "\n"]).encode()
         try:
-            with self._path.open("r+b") as file:
+            # Closing any descriptor of the file would release the lock.
+            with open(self._descriptor, "r+b", closefd=False) as file:
                 if file.seek(0, os.SEEK_END) != self._size:
                     raise self._failure("another scheduler has changed it")
                 if self._complete_size < self._size:
@@ -91,6 +97,19 @@ class QueueFile:
             raise self._failure(error.strerror) from error
         self._size = self._complete_size = self._complete_size + len(data)
         self._records.clear()
+
+    def _lock(self) -> None:
+        """A second scheduler would end the first one, and then fail on the records that it has missed."""
+        # Windows lacks this module, and can still import the package.
+        import fcntl
+
+        try:
+            fcntl.lockf(self._descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except (BlockingIOError, PermissionError):
+            raise self._failure("another scheduler uses it; stop that one first") from None
+        except OSError:
+            # Some file systems have no locks. Each write still notices another writer.
+            return
 
     def _replay(self, records: list[list[str]]) -> tuple[list[StoredTask], set[str]]:
         tasks: dict[str, StoredTask] = {}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import os
+import weakref
 from collections import Counter, deque
 from collections.abc import Iterable
 
@@ -69,6 +70,22 @@ class _Launch:
         return not self.tasks or self.size <= _LAUNCH_BYTES_MAX
 
 
+@dataclasses.dataclass
+class _Queues:
+    """The queues of one scheduler, which share its demands and offers."""
+
+    all: list[weakref.ref[TaskQueue]] = dataclasses.field(default_factory=list)
+    is_suppressed: bool = False
+    has_other_tasks: bool = False
+    """Whether the scheduler has tasks outside its queues. It needs offers to replace them."""
+
+
+def _without_databases(offered: Resources) -> Resources:
+    """Leaves out the reservations whose volume is free. Their room is for the task that has its data there."""
+    kept = {kind.reservation_id for kind, _ in offered.items() if kind.volume_id}
+    return Resources.of(one for one in offered.items() if one[0].reservation_id not in kept) if kept else offered
+
+
 def _has_ended(status: TaskStatus) -> bool:
     return status.state.is_terminal or status.state is TaskState.UNKNOWN
 
@@ -85,7 +102,8 @@ class TaskQueue:
 
     Args:
         file: The queue stores its tasks there in `after_events`, and continues with them after a crash. The scheduler
-            also needs an `id_file`. The queue then ignores a task whose id was ever pushed before.
+            also needs an `id_file`. A task whose id was ever pushed before is then not added again. If the stored
+            one has not ended, its next launch has the new description.
     """
 
     def __init__(self, scheduler: BaseScheduler, file: str | os.PathLike[str] | None = None) -> None:
@@ -97,7 +115,11 @@ class TaskQueue:
         self._killed: set[str] = set()
         """The launches that the queue has killed, until they end. Their updates are not passed on."""
         self._chains = Chains()
-        self._is_suppressed = self._has_warned_of_id = False
+        self._has_warned_of_id = False
+        self._queues: _Queues = vars(scheduler).setdefault("_proffer_queues", _Queues())
+        self._queues.all.append(weakref.ref(self))
+        self._restored: dict[str, _Entry] = {}
+        """The stored tasks that have not been pushed again yet."""
         self._explained: tuple[Resources, float] | None = None
         self._given_up: set[str] = set()
         """The launches of earlier schedulers that are over for the queue."""
@@ -112,11 +134,13 @@ class TaskQueue:
     def push(self, task: Task) -> None:
         """Adds a task at the end."""
         if self._file and not self._file.push(task):
+            if entry := self._restored.pop(task.id, None):
+                self._correct(entry, task)
             return
         self._waiting.append(_Entry(task))
         self._sizes[task.resources] += 1
         # Outside of a handler, no `after_events` follows, and no offer would arrive either.
-        if self._is_suppressed:
+        if self._queues.is_suppressed:
             self._state_demand()
 
     def cancel(self, task_id: str) -> None:
@@ -127,6 +151,7 @@ class TaskQueue:
         elif (at := next((at for at, entry in enumerate(self._waiting) if entry.task.id == task_id), None)) is not None:
             self._take_waiting(at)
             self._record("end", task_id)
+            self._restored.pop(task_id, None)
 
     def on_offers(self, offers: Iterable[Offer]) -> None:
         """Launches waiting tasks on these offers, and declines the rest."""
@@ -153,6 +178,7 @@ class TaskQueue:
                 self._kill(status.task_id)
             return None
         if (entry := self._launched.get(status.task_id)) is None:
+            self._queues.has_other_tasks |= not _has_ended(status)
             return status
         entry.has_run |= status.state is TaskState.RUNNING
         if entry.was_dropped(status):
@@ -189,6 +215,7 @@ class TaskQueue:
         tasks, self._given_up = file.read()
         for stored in tasks:
             entry = _Entry(stored.task, stored.launches, stored.follows, is_restored=True)
+            self._restored[stored.task.id] = entry
             if stored.agent_id:
                 self._launched[entry.launch_id] = entry
                 self._given_up.remove(entry.launch_id)
@@ -196,6 +223,12 @@ class TaskQueue:
             else:
                 self._waiting.append(entry)
                 self._sizes[entry.task.resources] += 1
+
+    def _correct(self, entry: _Entry, task: Task) -> None:
+        if self._launched.get(entry.launch_id) is not entry:
+            self._sizes[entry.task.resources] -= 1
+            self._sizes[task.resources] += 1
+        entry.task = task
 
     def _record(self, *fields: str) -> None:
         if self._file:
@@ -222,14 +255,22 @@ class TaskQueue:
         answer.add_done_callback(lambda _: warn(answer))
 
     def _state_demand(self) -> None:
-        sizes = [self._waiting[0].task.resources] if self._waiting else []
-        self._scheduler.set_demands([Demand("queue", size, self._sizes[size]) for size in sizes])
-        if self._is_suppressed == bool(self._waiting):
-            self._is_suppressed = not self._waiting
-            (self._scheduler.suppress if self._is_suppressed else self._scheduler.revive)()
+        queues, demands = self._queues, []
+        queues.all = [reference for reference in queues.all if reference() is not None]
+        for position, reference in enumerate(queues.all):
+            if (queue := reference()) is not None and queue._waiting:
+                size = queue._waiting[0].task.resources
+                demands.append(Demand(f"queue-{position}" if position else "queue", size, queue._sizes[size]))
+        self._scheduler.set_demands(demands)
+        is_idle = not demands and not queues.has_other_tasks
+        if queues.is_suppressed != is_idle:
+            queues.is_suppressed = is_idle
+            (self._scheduler.suppress if is_idle else self._scheduler.revive)()
 
     def _fill(self, offer: Offer) -> _Launch:
         packing, launch = Packing(offer), _Launch(offer.agent_id)
+        if self._waiting and not any(kind.role for kind, _ in self._waiting[0].task.resources.items()):
+            packing.left = _without_databases(packing.left)
         while self._waiting and (resources := packing.take(self._waiting[0].task.resources)) is not None:
             if not launch.admits(self._waiting[0].task):
                 break
@@ -270,6 +311,8 @@ class TaskQueue:
     def _end(self, task_id: str, waits_again: bool) -> None:
         entry = self._launched.pop(task_id)
         self._record("wait" if waits_again else "end", entry.task.id)
+        if not waits_again:
+            self._restored.pop(entry.task.id, None)
         if entry.is_restored:
             # Its end arrives both as an update and as the answer to the reconciliation.
             self._given_up.add(task_id)

@@ -1,0 +1,44 @@
+//! Combines what the [`crate::TaskQueue`]s of one scheduler wait for, because demands and offers belong to all of them.
+
+use crate::{Context, Demand, Resources};
+use std::sync::{Arc, Weak};
+
+/// The size of a queue's next task, and how many tasks of that size wait.
+type Waiting = (Resources, usize);
+
+#[derive(Debug, Default)]
+pub(crate) struct Queues {
+    /// Each queue owns the other end of its pointer, so a dropped one leaves the list.
+    all: Vec<(Weak<()>, Option<Waiting>)>,
+    is_suppressed: bool,
+    /// Whether the scheduler has tasks outside its queues. It needs offers to replace them.
+    pub(crate) has_other_tasks: bool,
+}
+
+impl Context<'_> {
+    /// Tells the master what all queues wait for, after one has changed.
+    pub(crate) fn state_waiting(&mut self, queue: &Arc<()>, waiting: Option<Waiting>) {
+        let (all, own) = (&mut self.queues.all, Arc::downgrade(queue));
+        all.retain(|(queue, _)| queue.strong_count() > 0);
+        match all.iter_mut().find(|(queue, _)| queue.ptr_eq(&own)) {
+            Some((_, known)) => *known = waiting,
+            None => all.push((own, waiting)),
+        }
+        let demand = |(position, (_, waiting)): (usize, &(_, Option<Waiting>))| {
+            let (size, count) = waiting.as_ref()?;
+            Some(Demand::new(
+                if position == 0 { "queue".to_owned() } else { format!("queue-{position}") },
+                size,
+                *count,
+            ))
+        };
+        let demands: Vec<Demand> = all.iter().enumerate().filter_map(demand).collect();
+        let is_idle = demands.is_empty() && !self.queues.has_other_tasks;
+        self.set_demands(demands);
+        match (std::mem::replace(&mut self.queues.is_suppressed, is_idle), is_idle) {
+            (false, true) => self.suppress(),
+            (true, false) => self.revive(),
+            _ => {}
+        }
+    }
+}
