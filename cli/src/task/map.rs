@@ -98,8 +98,11 @@ async fn interrupted(mut interrupts: Interrupts) {
 fn split(words: Vec<String>) -> Result<(Vec<String>, Vec<String>)> {
     let (command, inputs) = match words.iter().position(|word| word == SEPARATOR) {
         Some(position) => (words[..position].to_vec(), words[position + 1..].to_vec()),
-        None => (words, io::stdin().lines().collect::<io::Result<_>>()?),
+        None => (words.clone(), io::stdin().lines().collect::<io::Result<_>>()?),
     };
+    if words.iter().filter(|word| *word == SEPARATOR).count() > 1 {
+        return Err(usage(format!("{SEPARATOR} may appear only once, because inputs are not combined")));
+    }
     if command.is_empty() {
         return Err(usage(format!("COMMAND: missing before {SEPARATOR}")));
     }
