@@ -130,6 +130,7 @@ async fn act(action: Action) -> Result<()> {
                 return Ok(());
             }
             eprintln!("# {address} is removed, and its certificates are revoked.");
+            eprintln!("# If it was a load balancer too, add --load-balancer to the command for its replacement.");
             join_commands::print_as(&[Cluster::of(&state)?.token_for_machines("master").await?], Start::Unit)?;
         }
         Action::Pause(own) => {
