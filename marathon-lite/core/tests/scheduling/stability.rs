@@ -200,12 +200,15 @@ fn a_deployment_that_left_its_app_down_stays_open_while_the_last_good_version_se
         assert_eq!((count(&world, "good"), world.deployments(), is_failing(&world, &id)), (4, 1, true));
         world.crash();
     }
-    world.command(Command::EndDeployment { id, revert: false }).unwrap();
-    world.update("/web", json!({"instances": 4}));
-    assert_eq!(world.deployments(), 0);
-    world.update("/web", broken);
+    let put = |body| Edit::UpdateApp { id: path("/web"), body, partial: true, create: true };
+    world
+        .command(Command::Edit { edit: put(json!({"instances": 5})), force: Force::IfFailing, dry_run: false })
+        .unwrap();
+    run(&mut world, 3);
+    assert_eq!((count(&world, "good"), world.deployments()), (5, 0), "scaling tries nothing again");
+    world.deploy(put(broken));
     run(&mut world, 60);
-    assert_eq!((count(&world, "good"), world.deployments()), (4, 1), "the same request is no success");
+    assert_eq!((count(&world, "good"), world.deployments()), (5, 1), "the same request is no success");
 }
 
 #[test]

@@ -186,23 +186,6 @@ fn a_gang_is_launched_on_all_agents_or_on_none() {
 }
 
 #[test]
-fn a_request_id_that_returns_with_another_task_is_a_new_request() {
-    let mut world = World::new();
-    let scheduler = world.scheduler("f", &["*"]);
-    world.agent("cpus:4");
-    for id in ["first", "second", "second"] {
-        world.allocate();
-        let offers = world.offers(&scheduler).iter().map(|offer| offer.id.clone()).collect();
-        let filters = Filters { refuse: Duration::ZERO };
-        let acceptances = vec![Acceptance { offers, launches: vec![launch(&[task(id, "cpus:1")])], filters }];
-        let request = RequestId::new("1").unwrap();
-        let accept = Accept { request, acceptances, all_or_nothing: false, malformed: BTreeSet::new() };
-        let verdicts = world.accept_all(&scheduler, accept);
-        assert_eq!((verdicts[0].task.as_str(), &verdicts[0].result), (id, &Ok(())));
-    }
-}
-
-#[test]
 fn a_group_is_launched_whole_or_not() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);

@@ -97,6 +97,8 @@ impl Marathon {
     fn unfinished_restarts(&self, deployments: &BTreeSet<DeploymentId>) -> BTreeSet<PathId> {
         let deployments = deployments.iter().filter_map(|id| self.view.deployments.get(id));
         let unfinished = deployments.flat_map(|deployment| deployment.unfinished());
+        // A release that was given up would take its app down again.
+        let unfinished = unfinished.filter(|one| self.view.given_up(&one.id).is_none());
         unfinished.filter(|one| one.kind == ActionKind::RestartApplication).map(|one| one.id.clone()).collect()
     }
 

@@ -111,8 +111,9 @@ impl Marathon {
             |body: &Value| body.as_object().is_some_and(|all| all.keys().any(|key| key != "id" && key != "instances"));
         let repeats = match edit {
             Edit::Apply(_) | Edit::RollBack { .. } => return edit.named().specs,
-            Edit::UpdateApp { body, .. } => defines(body),
-            Edit::UpdateApps { body, .. } => body.as_array().is_some_and(|all| all.iter().all(defines)),
+            // A PATCH cannot create an app, and only names some fields.
+            Edit::UpdateApp { body, create: true, .. } => defines(body),
+            Edit::UpdateApps { body, create: true, .. } => body.as_array().is_some_and(|all| all.iter().all(defines)),
             Edit::UpdateGroup { .. } | Edit::UpdatePod { .. } => true,
             _ => false,
         };
