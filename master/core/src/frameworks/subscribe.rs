@@ -114,6 +114,8 @@ impl Master {
     fn make_active(&mut self, id: &FrameworkId, connection: ConnectionId, request: &Subscribe) {
         self.open_session(id, connection);
         let Some(framework) = self.frameworks.change(id) else { return };
+        // A restarted scheduler may count its requests from 1 again.
+        framework.verdict_cache = Default::default();
         framework.small_offers = request.small_offers;
         framework.offered_reservations =
             if request.skips_reservations { OfferedReservations::OfOperators } else { OfferedReservations::All };

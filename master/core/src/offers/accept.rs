@@ -21,21 +21,13 @@ use proto_types::{
     verdict::TaskVerdict,
     weight::{BATCH_MAX, Weigh},
 };
-use std::{collections::BTreeSet, sync::Arc};
-
-/// Whether these verdicts are about the tasks of this Accept. A restarted scheduler may count its requests from 1 again.
-fn is_repeated(accept: &Accept, verdicts: &[TaskVerdict]) -> bool {
-    let answered: BTreeSet<_> = verdicts.iter().map(|verdict| &verdict.task).collect();
-    let launches = accept.acceptances.iter().flat_map(|acceptance| &acceptance.launches);
-    launches.flat_map(|launch| &launch.tasks).all(|task| answered.contains(&task.id))
-}
+use std::sync::Arc;
 
 impl Master {
     pub(crate) fn on_accept(&mut self, call: CallId, principal: &Principal, id: &FrameworkId, accept: Accept) {
         let Some(framework) = self.frameworks.get(id) else { return };
         let written = framework.written;
-        if let Some(answer) = framework.verdict_cache.get(&accept.request).filter(|answer| is_repeated(&accept, answer))
-        {
+        if let Some(answer) = framework.verdict_cache.get(&accept.request) {
             let verdicts = answer.to_vec();
             self.out.reply(written, call, Ok(Reply::Verdicts(verdicts)));
             return;

@@ -1,10 +1,10 @@
 //! Two schedulers of one framework with the same incarnation: the later one wins, and the earlier one stops.
 
-use super::harness::{Scheduler, World, framework};
+use super::harness::{Scheduler, World, framework, launch, task};
 use crate::{ConnectionId, Input};
 use proto_types::{
-    FrameworkInfo, SchedulerId,
-    scheduling::{Call, CloseReason, Event, Refusal, Resume, Subscribe, Wants},
+    Filters, FrameworkInfo, RequestId, SchedulerId,
+    scheduling::{Accept, Acceptance, Call, CloseReason, Event, Refusal, Resume, Subscribe, Wants},
 };
 
 /// How the master ended the stream.
@@ -112,5 +112,22 @@ fn the_later_scheduler_stays_so_when_another_master_leads() {
             assert!(matches!(world.refused[&back], Refusal::Superseded { .. }));
             assert_eq!(closed(&world, present.connection), None);
         }
+    }
+}
+
+#[test]
+fn the_later_scheduler_may_use_the_request_ids_of_the_earlier_one() {
+    let mut world = World::new();
+    let mut scheduler = first(&mut world);
+    world.agent("cpus:4");
+    for id in ["first", "second"] {
+        world.allocate();
+        let offers = world.offers(&scheduler).iter().map(|offer| offer.id.clone()).collect();
+        let filters = Filters { refuse: std::time::Duration::ZERO };
+        let acceptances = vec![Acceptance { offers, launches: vec![launch(&[task(id, "cpus:1")])], filters }];
+        let request = RequestId::new("1").unwrap();
+        let accept = Accept { request, acceptances, all_or_nothing: false, malformed: Default::default() };
+        assert_eq!(world.accept_all(&scheduler, accept)[0].task.as_str(), id);
+        scheduler = next(&mut world, again(&scheduler, false));
     }
 }
