@@ -11,6 +11,9 @@ use std::{fs::File, io};
 /// A script that opens one of these would empty a file.
 const OWN_STREAMS: [&str; 4] = ["/dev/stdout", "/dev/stderr", "/dev/fd/", "/proc/self/fd/"];
 
+/// Stands for the value of a variable.
+const VARIABLE: &str = "\0";
+
 /// Replaces the files by pipes, unless the script with this text names them.
 pub(super) fn relay(script: &Script, text: &str, files: [&mut File; 2]) -> io::Result<Relay> {
     if script.output.iter().chain(&script.error).any(|path| is_named(path, text)) {
@@ -24,10 +27,15 @@ fn is_named(path: &str, text: &str) -> bool {
     let name = name_of(path);
     let fits = |word: &String| {
         let pattern = name_of(word);
+        // `$name.out` would fit any file of that kind, and usually means another one.
+        let stem = pattern.rsplit_once('.').map_or(&*pattern, |(stem, _)| stem);
+        let is_exact =
+            stem.contains(char::is_alphabetic) || stem.contains('*') && pattern.contains(char::is_alphabetic);
         // `scontrol show job` prints the path as StdOut.
-        word.contains("StdOut") || pattern.contains(char::is_alphabetic) && matches(&pattern, &name)
+        word.contains("StdOut") || is_exact && matches(&pattern.replace(VARIABLE, "*"), &name)
     };
-    shell_words::of(text, |_| "*".to_owned()).iter().any(fits) && !OWN_STREAMS.iter().any(|own| text.contains(own))
+    let value = |name: &str| if name == "SLURM_JOB_NAME" { "*" } else { VARIABLE }.to_owned();
+    shell_words::of(text, value).iter().any(fits) && !OWN_STREAMS.iter().any(|own| text.contains(own))
 }
 
 /// Whether a name fits a pattern in which `*` stands for any text.
@@ -46,7 +54,8 @@ mod tests {
     fn a_script_names_its_output_with_variables_or_patterns() {
         let naming =
             ["cp run.7_1.out x", "LOG=\"$D/run.${A}_$B.out\"", "grep x *.out", "scontrol show job | grep StdOut"];
-        let others = ["#SBATCH -o run.7_1.out", "./a.out $X.$Y *", "cat *.err", "cp *.out x; echo >/dev/stderr"];
+        let others =
+            ["#SBATCH -o run.7_1.out", "./a.out $X.$Y * >$X.out", "cat *.err", "cp *.out x; echo >/dev/stderr"];
         assert_eq!(naming.map(|text| is_named("/logs/run.7_1.out", text)), [true; 4]);
         assert_eq!(others.map(|text| is_named("/logs/run.7_1.out", text)), [false; 4]);
     }
