@@ -283,7 +283,7 @@ impl Batch {
         )?;
         let chosen = match elements {
             Some(elements) => self.chosen(&job, elements)?,
-            None => job.elements.keys().copied().collect(),
+            None => job.elements.keys().copied().filter(|index| self.unmet_aftercorr(&job, *index).is_none()).collect(),
         };
         if let Some((index, why)) = chosen.iter().find_map(|index| Some((index, self.unmet_aftercorr(&job, *index)?))) {
             return Err(Refused::Conflict(format!("{id}_{index} cannot be requeued: {why}")));
