@@ -157,7 +157,11 @@ impl Prober {
             ProbeTarget::Tcp { host, .. } => Some(host.clone()),
         };
         let Some(host) = host else { return };
+        let mut has_warned = false;
         while !self.addresses.refresh(&host).await {
+            if !std::mem::replace(&mut has_warned, true) {
+                tracing::warn!(task = %self.task, host, "a check waits, because the name server does not answer");
+            }
             tokio::time::sleep(LOOKUP_PAUSE.min(*interval)).await;
         }
     }
