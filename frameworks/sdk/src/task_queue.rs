@@ -104,7 +104,7 @@ impl Entry {
 
 /// An offer without the reservations whose volume is free. Their room must stay free for the task that has its data there.
 /// None: it has no volume.
-fn without_databases(offer: &Offer) -> Option<Offer> {
+fn without_volume_reservations(offer: &Offer) -> Option<Offer> {
     let volumes = offer.resources.iter().filter(|one| one.kind.volume.is_some());
     let kept: Vec<_> = volumes.map(|one| &one.kind.reservation).collect();
     let others = offer.resources.iter().filter(|one| !kept.contains(&&one.kind.reservation));
@@ -308,7 +308,7 @@ impl TaskQueue {
 
     fn fill(&mut self, context: &Context<'_>, offer: &Offer) -> Launch {
         let is_plain = |next: &&Entry| next.task.resources.iter().all(|one| one.kind.reservation.is_none());
-        let narrowed = self.waiting.front().filter(is_plain).and_then(|_| without_databases(offer));
+        let narrowed = self.waiting.front().filter(is_plain).and_then(|_| without_volume_reservations(offer));
         let (mut packing, mut launch) = (
             Packing::new(narrowed.as_ref().unwrap_or(offer)),
             Launch { agent: offer.agent.clone(), tasks: Vec::new(), bytes: 0 },

@@ -80,7 +80,7 @@ class _Queues:
     """Whether the scheduler has tasks outside its queues. It needs offers to replace them."""
 
 
-def _without_databases(offered: Resources) -> Resources:
+def _without_volume_reservations(offered: Resources) -> Resources:
     """Leaves out the reservations whose volume is free. Their room is for the task that has its data there."""
     kept = {kind.reservation_id for kind, _ in offered.items() if kind.volume_id}
     return Resources.of(one for one in offered.items() if one[0].reservation_id not in kept) if kept else offered
@@ -270,7 +270,7 @@ class TaskQueue:
     def _fill(self, offer: Offer) -> _Launch:
         packing, launch = Packing(offer), _Launch(offer.agent_id)
         if self._waiting and not any(kind.role for kind, _ in self._waiting[0].task.resources.items()):
-            packing.left = _without_databases(packing.left)
+            packing.left = _without_volume_reservations(packing.left)
         while self._waiting and (resources := packing.take(self._waiting[0].task.resources)) is not None:
             if not launch.admits(self._waiting[0].task):
                 break
