@@ -44,7 +44,10 @@ async fn mpirun_starts_ranks_or_fails_with_the_reason() -> Result<()> {
         submit.env("PROFFER_BATCH", &batch.api.address).env("PROFFER_MASTER", &cluster.address).current_dir(&files);
         submit.args(words).args(["-W", "-N", "2", "-n", "2", "--mem", "1024", "-o"]).arg(&output).arg("job");
         submit.timeout(super::PATIENCE).assert().success();
-        assert_eq!(fs::read_to_string(&output)?, "n1 n2\n".repeat(4) + &"fails\n".repeat(4), "{words:?}");
+        // Open MPI warns of a harmless race between its own processes.
+        let printed = fs::read_to_string(&output)?;
+        let printed: String = printed.split_inclusive('\n').filter(|line| !line.contains("Warning: setpgid")).collect();
+        assert_eq!(printed, "n1 n2\n".repeat(4) + &"fails\n".repeat(4), "{words:?}");
     }
     Ok(())
 }
