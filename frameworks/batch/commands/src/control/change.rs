@@ -17,6 +17,9 @@ use proffer_client::printable;
 use reqwest::Method;
 use serde_json::Value;
 
+/// Slurm's error for a requeue of a job that does not run.
+const PENDING: &str = "Job is pending execution";
+
 /// A change of a job.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Change {
@@ -86,7 +89,7 @@ fn refusal_reason(id: &Id, parts: &[Entry], change: &Change) -> Option<&'static 
         (changes_job && parts.iter().all(|part| part.row.end_ms.is_some()), "Job has already finished"),
         (is_setting && is_part, "Priorities and settings apply to whole arrays; give the array's id"),
         (requeues && !first.request.requeue, "Requested operation is presently disabled"),
-        (requeues && parts.iter().all(|part| part.row.state == State::Pending), "Job is pending execution"),
+        (requeues && parts.iter().all(|part| part.row.state == State::Pending), PENDING),
     ];
     obstacles.into_iter().find_map(|(applies, why)| applies.then_some(why))
 }
@@ -101,6 +104,9 @@ async fn requeued(client: &BatchClient, id: &Id, parts: &[Entry]) -> Result<Vec<
     let selection = Selection { jobs: vec![id.target.clone()], period: Period::Recent, ..Selection::default() };
     let mut recent = entry::fetch(client, &selection).await?;
     recent.retain(|part| part.row.state != State::Pending);
+    if recent.is_empty() {
+        return Err(Failure::Other(PENDING.to_owned()));
+    }
     Ok(entry::index_lists(&recent).into_iter().map(Some).collect())
 }
 

@@ -82,12 +82,16 @@ fn jobs_that_ended_long_ago_end_a_wait_and_are_not_requeued_with_their_array() {
     let site = Site::with_environment(Security::Open, [&[]; 3], &clock.environment().unwrap());
     let early = r#"sbatch -Q --wait --wrap true; squeue -h -j 1
         sbatch -Q -a 1-2%1 --wrap 'echo $SLURM_ARRAY_TASK_ID >>runs; [ $SLURM_ARRAY_TASK_ID$SLURM_RESTART_COUNT != 2 ] || { echo yes >waits; sleep 300; }'
-        await waits"#;
+        await waits
+        sbatch -Q --hold -a 1-2 --wrap true; scontrol release 5_1; reach 5_1 COMPLETED"#;
     site.output(&format!("{WAITS}{early}"));
     clock.set("+10m").unwrap();
     let late = "squeue -h -j 1 2>&1 || squeue -h -t all -j 1 -o %t
-        scontrol requeue 2; reach 2_2 COMPLETED; xargs <runs";
-    assert_eq!(site.output(&format!("{WAITS}{late}")), "slurm_load_jobs error: Invalid job id specified\nCD\n1 2 2\n");
+        scontrol requeue 2; reach 2_2 COMPLETED; xargs <runs; ! scontrol requeue 5 2>&1";
+    assert_eq!(
+        site.output(&format!("{WAITS}{late}")),
+        "slurm_load_jobs error: Invalid job id specified\nCD\n1 2 2\nJob is pending execution for job 5\n"
+    );
 }
 
 #[harness::test]
