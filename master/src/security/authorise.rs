@@ -101,6 +101,10 @@ fn may_schedule(
     let known = framework.id.as_ref().and_then(|id| snapshot.frameworks.get(id));
     let owner = match known {
         Some(known) if known.removed || known.principal == caller.principal => return Ok(()),
+        // An executor that the operator has started still runs as the user of the present description.
+        Some(known) if known.first_owner.as_ref() == Some(&caller.principal) => {
+            return may_describe(caller, &known.info);
+        }
         Some(known) => may_use_roles(caller, &known.info).map(|()| known.principal.as_str())?,
         None if framework.id.is_some() && access.has_lost_frameworks() => "",
         None => return may_add_framework(caller, snapshot),

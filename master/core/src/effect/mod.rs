@@ -201,6 +201,8 @@ pub struct FrameworkView {
     pub ignored_offers: u32,
     /// Who registered it.
     pub principal: Principal,
+    /// The user from whom an operator has taken it over.
+    pub first_owner: Option<Principal>,
     pub registered: Wall,
     pub removed: bool,
     pub waits: Arc<Waits>,

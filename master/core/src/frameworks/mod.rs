@@ -57,6 +57,8 @@ pub(crate) struct Framework {
     pub(crate) info: Arc<FrameworkInfo>,
     pub(crate) incarnation: u64,
     pub(crate) principal: Principal,
+    /// The user from whom an operator has taken it over, and who may take it back.
+    pub(crate) first_owner: Option<Principal>,
     /// Who subscribed last. Only they may call in its session.
     pub(crate) subscriber: Principal,
     pub(crate) registered: Wall,
@@ -153,6 +155,7 @@ impl Framework {
             incarnation,
             subscriber: principal.clone(),
             principal,
+            first_owner: None,
             registered,
             written: None,
             session: None,
@@ -188,6 +191,12 @@ impl Framework {
             services: BTreeMap::new(),
             lost_tasks: 0,
         }
+    }
+
+    pub(crate) fn hand_over(&mut self, to: Principal) {
+        let from = std::mem::replace(&mut self.principal, to);
+        let first = self.first_owner.take().or_else(|| from.user().is_some().then_some(from));
+        self.first_owner = first.filter(|first| *first != self.principal);
     }
 
     pub(crate) fn fact(&self) -> Fact {
@@ -230,6 +239,7 @@ impl Framework {
             tasks: self.active_tasks + self.lost_tasks,
             ignored_offers: self.expiry.unanswered(),
             principal: self.principal.clone(),
+            first_owner: self.first_owner.clone(),
             registered: self.registered,
             removed: self.removed,
             waits: Arc::clone(&self.waits),

@@ -164,7 +164,7 @@ impl Master {
             return;
         }
         if is_claimed {
-            framework.principal = principal.clone();
+            framework.hand_over(principal.clone());
         }
         let info = Arc::new(info);
         let old = std::mem::replace(&mut framework.info, Arc::clone(&info));

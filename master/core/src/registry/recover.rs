@@ -158,7 +158,7 @@ impl Master {
                             (info, incarnation, drain_policy);
                         framework.periods = periods;
                         if change.principal.is_verified() {
-                            framework.principal = change.principal;
+                            framework.hand_over(change.principal);
                         }
                     }
                     None => {
@@ -282,7 +282,9 @@ impl Master {
             }
         }
         for (id, framework) in self.frameworks.iter().filter(|(_, framework)| !framework.removed) {
-            push(&framework.principal, framework.fact());
+            for owner in framework.first_owner.iter().chain([&framework.principal]) {
+                push(owner, framework.fact());
+            }
             if let Some(away) = &framework.away {
                 let remaining = away.deadline.since(self.now.monotonic);
                 push(&framework.principal, Fact::FrameworkDisconnected { framework: id.clone(), remaining });
