@@ -56,7 +56,7 @@ pub struct Options {
     /// Number of unanswered pings after which an agent is unreachable.
     #[arg(long, env = "PROFFER_MASTER_PING_MISSES", default_value_t = 6, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
     pub ping_misses: u32,
-    /// Time limit for agents to return after a new leader has started.
+    /// Time limit for agents to return to a new leader, while more than half of them are missing.
     #[arg(long, env = "PROFFER_MASTER_REREGISTRATION_TIMEOUT", default_value = "10m", value_name = "TIME", value_parser = humantime::parse_duration)]
     pub reregistration_timeout: Duration,
     /// Time after which an unreachable agent is removed permanently, with its tasks.

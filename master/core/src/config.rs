@@ -14,7 +14,7 @@ pub struct Config {
     pub ping_interval: Duration,
     /// So many unanswered pings and an agent is unreachable.
     pub ping_misses: u32,
-    /// How long agents have to come back after a failover of the master.
+    /// How long agents have to come back after a failover of the master, while most of them are missing.
     pub reregistration_timeout: Duration,
     /// How long an agent may be unreachable. After that it is gone, with all that it holds: nobody waits for it for ever.
     pub gone_after: Duration,

@@ -83,6 +83,8 @@ pub struct Master {
     shared_resources: SharedResources,
     last_marked: Option<Monotonic>,
     missing_agents: Option<MissingAgents>,
+    /// How many more agents must return before half of those that this term awaits are back.
+    returns_needed: usize,
     unknown_users: agents::unknown_users::UnknownUsers,
     /// The last write that removed a framework or says that an agent is lost: whoever is told of that, such as where a task
     /// is asked about, is told after it.

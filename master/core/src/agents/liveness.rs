@@ -88,7 +88,7 @@ impl Master {
                 }
                 AgentState::Disconnected => self.timers.set(self.now.monotonic + window, Timer::Missing(id.clone())),
                 AgentState::Recovered => {
-                    let due = self.now.monotonic + self.config.reregistration_timeout;
+                    let due = self.now.monotonic + self.return_timeout();
                     self.timers.set(due, Timer::Missing(id.clone()))
                 }
                 AgentState::Unreachable | AgentState::Gone => continue,

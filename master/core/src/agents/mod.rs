@@ -12,6 +12,7 @@ pub(crate) mod notices;
 pub(crate) mod register;
 pub(crate) mod reservation_owners;
 pub(crate) mod reservations;
+mod returns;
 pub(crate) mod unknown_users;
 mod unreserved_volumes;
 pub(crate) mod volume_access;
@@ -85,6 +86,12 @@ impl Agents {
     /// Whether some agent of the registry still has time to return to this master.
     pub(crate) fn are_awaited(&self) -> bool {
         self.unregistered.iter().filter_map(|id| self.get(id)).any(|agent| agent.state == AgentState::Recovered)
+    }
+
+    /// Whether some agent has not returned to this master, although it was reachable when the term began.
+    pub(crate) fn have_failed_to_return(&self, term_began: Wall) -> bool {
+        let mut missing = self.unregistered.iter().filter_map(|id| self.get(id));
+        missing.any(|agent| agent.state == AgentState::Unreachable && agent.since >= term_began)
     }
 
     /// Whether tasks may run on some agent that this master does not know of.

@@ -58,8 +58,11 @@ impl Master {
             return;
         }
         let id = registration.id.clone().unwrap_or_else(|| self.ids.agent());
-        let was_unreachable = self.agents.get(&id).is_some_and(|agent| agent.state == AgentState::Unreachable);
+        let state_before = self.agents.get(&id).map(|agent| agent.state);
         let written = self.admit_agent(&id, &principal, Arc::new(registration.info));
+        if state_before == Some(AgentState::Recovered) {
+            self.count_return();
+        }
         self.link(&id, link);
         if let Some(agent) = self.agents.change(&id) {
             agent.task_format = registration.task_format;
@@ -79,7 +82,7 @@ impl Master {
         self.take_lost_frameworks(&principal, &registration.executors, &registration.tasks);
         self.note_frameworks(&id, link, &registration.executors, &registration.tasks);
         self.take_executors(&id, registration.executors);
-        self.take_tasks(&id, registration.tasks, was_unreachable);
+        self.take_tasks(&id, registration.tasks, state_before == Some(AgentState::Unreachable));
         // The master may have freed the older places long ago, so they must not displace the newer ones.
         registration.places.into_iter().rev().for_each(|place| self.keep_reported_place(&id, place));
         self.apply_periods_to(&id);
@@ -96,7 +99,7 @@ impl Master {
     }
 
     /// Over how long agents should spread when they come back to another master.
-    fn reconnect_within(&self) -> Duration {
+    pub(super) fn reconnect_within(&self) -> Duration {
         let agents = u32::try_from(self.agents.iter().len()).unwrap_or(u32::MAX);
         REGISTRATION_PAUSE * agents
     }

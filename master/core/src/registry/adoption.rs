@@ -6,7 +6,7 @@ use proto_types::{
     AgentId, Epoch, FrameworkId, FrameworkInfo, Labels, Principal, Role,
     link::{AgentExecutor, AgentTask},
     registry::Fact,
-    time::Monotonic,
+    time::{Monotonic, Wall},
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -29,13 +29,14 @@ pub(crate) struct Adoption {
     /// Those of them that died since.
     dead_frameworks: BTreeSet<FrameworkId>,
     forgotten_agents: BTreeSet<AgentId>,
+    term_began: Wall,
     /// Until then agents that nobody knows may come back with tasks that nobody knows.
     expects_until: Monotonic,
 }
 
 impl Adoption {
-    pub(crate) fn new(above: Epoch, expects_until: Monotonic) -> Self {
-        Self { above, dead_frameworks: BTreeSet::new(), forgotten_agents: BTreeSet::new(), expects_until }
+    pub(crate) fn new(above: Epoch, term_began: Wall, expects_until: Monotonic) -> Self {
+        Self { above, dead_frameworks: BTreeSet::new(), forgotten_agents: BTreeSet::new(), term_began, expects_until }
     }
 
     /// More was lost, up to this epoch.
@@ -78,7 +79,11 @@ impl Master {
     /// because new volumes wait for them.
     pub(crate) fn expects_lost_volumes(&self) -> bool {
         let early = self.now.monotonic + self.config.reregistration_timeout.saturating_sub(RETURN_TIME);
-        self.adoption.as_ref().is_some_and(|adoption| early < adoption.expects_until || self.agents.are_awaited())
+        self.adoption.as_ref().is_some_and(|adoption| {
+            early < adoption.expects_until
+                || self.agents.are_awaited()
+                || self.expects_lost_agents() && self.agents.have_failed_to_return(adoption.term_began)
+        })
     }
 
     /// The framework is dead from now on, whatever was lost.

@@ -9,10 +9,7 @@ use crate::{
     frameworks::{Framework, Frameworks},
     offers::Offers,
     roles::{Roles, Settings},
-    state::{
-        ids::IdGenerator,
-        timers::{Timer, Timers},
-    },
+    state::{ids::IdGenerator, timers::Timers},
     tasks::history::History,
 };
 use proto_types::{
@@ -53,6 +50,7 @@ impl Master {
             shared_resources: Default::default(),
             last_marked: None,
             missing_agents: None,
+            returns_needed: 0,
             unknown_users: Default::default(),
             last_removal: None,
             adoption: None,
@@ -80,7 +78,7 @@ impl Master {
                 let until = self.now.monotonic + self.config.reregistration_timeout;
                 match &mut self.adoption {
                     Some(adoption) => adoption.extend(above, until),
-                    None => self.adoption = Some(Adoption::new(above, until)),
+                    None => self.adoption = Some(Adoption::new(above, self.now.wall, until)),
                 }
             }
             Fact::AgentAdmitted { agent: id, info } => match self.agents.change(&id) {
@@ -189,20 +187,7 @@ impl Master {
         for id in changed {
             self.agents.change(&id).into_iter().for_each(Agent::count_total);
         }
-        let deadline = self.now.monotonic + self.config.reregistration_timeout;
-        let recovered: Vec<_> = self
-            .agents
-            .iter()
-            .filter(|(_, agent)| agent.state == AgentState::Recovered)
-            .map(|(id, _)| id.clone())
-            .collect();
-        for id in recovered {
-            let timer = self.timers.set(deadline, Timer::Missing(id.clone()));
-            if let Some(agent) = self.agents.change(&id) {
-                self.roles.expect(&agent.total);
-                agent.liveness.timer = Some(timer);
-            }
-        }
+        self.await_agents();
         let unreachable: Vec<_> = self
             .agents
             .iter()

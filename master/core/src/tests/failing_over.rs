@@ -1,4 +1,4 @@
-use super::harness::{AgentHandle, Scheduler, World, framework, launch, role, task, task_id};
+use super::harness::{AgentHandle, Scheduler, World, framework, launch, principal, role, task, task_id};
 use crate::{
     Body, Change, Config, ConnectionId, Effect, Input, OperatorCall, OperatorReply, RoleChange, effect::AgentState,
 };
@@ -267,6 +267,40 @@ fn agents_that_do_not_come_back_become_unreachable() {
     assert_eq!(world.master.agents.get(&agent.id).unwrap().state, AgentState::Recovered);
     world.advance(Duration::from_secs(2));
     assert_eq!(world.master.agents.get(&agent.id).unwrap().state, AgentState::Unreachable);
+}
+
+#[test]
+fn an_agent_that_died_with_the_leader_gets_no_more_time_than_any_other() {
+    let mut world = World::new();
+    let [first, second, dead] = [(); 3].map(|()| world.agent("cpus:4"));
+    let state = |world: &World| world.master.agents.get(&dead.id).unwrap().state;
+    world.fail_over();
+    let first = world.register(Some(&first.id), "cpus:4", Vec::new());
+    world.advance_alive(Duration::from_secs(100), &[&first]);
+    assert_eq!(state(&world), AgentState::Recovered, "most agents cannot reach the leader yet");
+    let second = world.register(Some(&second.id), "cpus:4", Vec::new());
+    world.advance_alive(Duration::from_secs(29), &[&first, &second]);
+    assert_eq!(state(&world), AgentState::Recovered);
+    world.advance_alive(Duration::from_secs(2), &[&first, &second]);
+    assert_eq!(state(&world), AgentState::Unreachable);
+}
+
+#[test]
+fn a_framework_remembers_the_user_from_whom_it_was_taken_over() {
+    let mut world = World::new();
+    world.subscriber = principal("user:ann");
+    let id = world.scheduler("f", &["*"]).id;
+    let mut first_owner_after = |user: &str, incarnation| {
+        world.subscriber = principal(user);
+        let info = FrameworkInfo { id: Some(id.clone()), ..framework("f", &["*"]) };
+        world.subscribe(info, incarnation, Wants::default(), None);
+        world.registry = world.master.snapshot();
+        world.fail_over();
+        world.master.frameworks.get(&id).unwrap().view().first_owner
+    };
+    assert_eq!(first_owner_after("user:olga", 2), Some(principal("user:ann")));
+    assert_eq!(first_owner_after("user:otto", 3), Some(principal("user:ann")));
+    assert_eq!(first_owner_after("user:ann", 4), None);
 }
 
 #[test]

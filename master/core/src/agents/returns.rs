@@ -1,0 +1,52 @@
+//! How long a new leader waits for the agents of its registry.
+//!
+//! While most are missing, the fault may be the leader's own, so they get the long `reregistration_timeout`. Once half
+//! are back, the others only get the time of any silent agent. One of them may have died with the previous leader.
+
+use crate::{Master, effect::AgentState, state::timers::Timer};
+use proto_types::AgentId;
+use std::time::Duration;
+
+impl Master {
+    pub(crate) fn await_agents(&mut self) {
+        let awaited = self.awaited_agents();
+        self.returns_needed = awaited.len().div_ceil(2);
+        for id in awaited {
+            if let Some(agent) = self.agents.get(&id) {
+                self.roles.expect(&agent.total);
+            }
+            self.limit_wait(&id);
+        }
+    }
+
+    /// An awaited agent has registered.
+    pub(super) fn count_return(&mut self) {
+        let Some(needed) = self.returns_needed.checked_sub(1) else { return };
+        self.returns_needed = needed;
+        if needed == 0 {
+            self.awaited_agents().iter().for_each(|id| self.limit_wait(id));
+        }
+    }
+
+    pub(super) fn return_timeout(&self) -> Duration {
+        let longest = self.config.reregistration_timeout;
+        match self.returns_needed {
+            0 => longest.min(self.config.ping_interval * self.config.ping_misses + self.reconnect_within()),
+            _ => longest,
+        }
+    }
+
+    fn awaited_agents(&self) -> Vec<AgentId> {
+        let awaited = self.agents.iter().filter(|(_, agent)| agent.state == AgentState::Recovered);
+        awaited.map(|(id, _)| id.clone()).collect()
+    }
+
+    fn limit_wait(&mut self, id: &AgentId) {
+        let due = self.now.monotonic + self.return_timeout();
+        let Some(agent) = self.agents.change(id) else { return };
+        if agent.liveness.timer.is_none_or(|timer| due < timer.due()) {
+            let timer = self.timers.set(due, Timer::Missing(id.clone()));
+            self.timers.cancel(agent.liveness.timer.replace(timer));
+        }
+    }
+}
