@@ -3,6 +3,7 @@
 use super::{
     error::{Error, has_ended, status},
     logs::follow::Follow,
+    outside_stops,
     processes::Process,
     state::{self, Exit},
     version::{self, EngineKind},
@@ -122,7 +123,7 @@ impl Engine {
         {
             self.shared.has_seen_processes.store(true, Ordering::Relaxed);
         }
-        let exit = state::exit(&docker, id, self.has_seen_processes()).await;
+        let exit = self.exit(&docker, id).await;
         let rest = self.follows().get(id).map(Follow::rest);
         let was_killed = exit.as_ref().is_ok_and(Exit::is_by_signal);
         if let Some(rest) = rest
@@ -130,6 +131,23 @@ impl Engine {
         {
             let follow = self.follows().remove(id);
             follow.into_iter().for_each(Follow::give_up);
+        }
+        exit
+    }
+
+    async fn exit(&self, docker: &Docker, id: &str) -> Result<Exit, Error> {
+        let exit = state::exit(docker, id, self.has_seen_processes());
+        // Podman's service stops no container when it ends, and may keep no events.
+        if self.shared.docker.get().is_some_and(|(_, kind, _)| *kind == EngineKind::Podman) {
+            return exit.await;
+        }
+        let (mut exit, was_stopped) = Box::pin(outside_stops::during(docker, id, exit)).await;
+        if let Ok(exit) = &mut exit
+            && was_stopped
+            && exit.error.is_empty()
+        {
+            exit.oom_killed = false;
+            exit.error = "the Docker engine stopped its container, for a shutdown or on `docker stop`".to_owned();
         }
         exit
     }

@@ -14,6 +14,7 @@ mod image;
 pub mod image_notes;
 mod list;
 mod logs;
+mod outside_stops;
 mod owners;
 mod processes;
 mod pull;

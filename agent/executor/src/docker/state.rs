@@ -16,7 +16,7 @@ use tokio::time::{sleep, timeout};
 /// An engine that forgot to tell of an end is asked after so long.
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(30);
-const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
+pub(super) const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Exit {
@@ -24,7 +24,7 @@ pub struct Exit {
     pub code: i64,
     /// Whether the kernel killed in it for want of memory.
     pub oom_killed: bool,
-    /// The engine's words, if it has any.
+    /// Why the code is not the program's own result. Usually it is empty.
     pub error: String,
 }
 

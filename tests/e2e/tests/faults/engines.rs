@@ -2,7 +2,7 @@
 
 use crate::faults::plans::{World, start};
 use anyhow::{Context, Result};
-use bollard::query_parameters::ListContainersOptions;
+use bollard::query_parameters::{ListContainersOptions, StopContainerOptions};
 use e2e::{
     cluster::Plan,
     external::{docker_engine::Engine, image},
@@ -32,10 +32,11 @@ impl Yard {
         Ok(Self { world: start(plan).await?, engine, _directory: directory })
     }
 
-    /// A container that runs until [`Self::open`].
+    /// A container that runs until [`Self::open`]. Like many programs, it also exits with 0 when it is stopped.
     fn contained(&self, id: &str) -> TaskInfo {
         let home = self.world.cluster.directory.path().display().to_string();
-        let mut task = self.world.task(id, &format!("while [ ! -e {home}/go ]; do sleep 0.1; done"));
+        let mut task =
+            self.world.task(id, &format!("trap 'exit 0' TERM; while [ ! -e {home}/go ]; do sleep 0.1; done"));
         let volumes = vec![Mount { source: home.clone(), container_path: home, read_only: false }];
         let docker = Docker { image: image::BUSYBOX.to_owned(), volumes, ..Docker::default() };
         task.container = Some(Container { kind: Some(container::Kind::Docker(docker)) });
@@ -73,9 +74,25 @@ async fn containers_that_end_with_their_engine_are_reported_failed() -> Result<(
     let ids = yard.runs(["a", "b"]).await?;
     yard.engine.restart(Signal::SIGTERM).await?;
     yard.world.all_reach(&ids, TaskState::TaskFailed).await?;
+    let ids = yard.runs(["crash-a", "crash-b"]).await?;
+    yard.engine.restart(Signal::SIGKILL).await?;
+    yard.world.all_reach(&ids, TaskState::TaskFailed).await?;
     let more = yard.runs(["c", "d"]).await?;
     yard.open()?;
     yard.world.all_reach(&more, TaskState::TaskFinished).await?;
+    yard.ends().await
+}
+
+#[harness::test]
+async fn containers_that_are_stopped_at_their_engine_are_reported_failed() -> Result<()> {
+    e2e::require!(Root, Mounts, Cgroups, Program("dockerd"));
+    let mut yard = Yard::start(true).await?;
+    let ids = yard.runs(["a", "b"]).await?;
+    let client = yard.engine.client()?;
+    for container in client.list_containers(None::<ListContainersOptions>).await? {
+        client.stop_container(&container.id.context("it has an id")?, None::<StopContainerOptions>).await?;
+    }
+    yard.world.all_reach(&ids, TaskState::TaskFailed).await?;
     yard.ends().await
 }
 
