@@ -5,7 +5,6 @@ mod cluster_variables;
 mod command;
 mod environment;
 mod limits;
-mod outdated;
 mod output;
 mod pre_exec;
 pub(crate) mod process;

@@ -5,7 +5,7 @@ use super::{
     cluster_variables::ClusterVariables,
     command::{StartDirectory, command_and_user},
     limits::ExecutorLimits,
-    outdated, output,
+    output,
     process::{PROCESS, Process, kill_all_of, never_ran},
 };
 use crate::event::Event;
@@ -125,7 +125,7 @@ async fn carry_out(request: SupervisorRequest, launcher: Launcher, known: Starts
             }
             if let Some(process) = process {
                 lock(&known).insert(token.clone(), Stage::Runs(process));
-                watch(process, || outdated::warn_if_outdated(&launcher.layout, &framework, &executor, &token)).await;
+                watch(process).await;
             }
             kill_leftovers(process, &executor, &token, &launcher.cgroups).await;
             (framework, executor, token, "its process is gone".to_owned())
@@ -281,12 +281,9 @@ async fn spawn(launcher: &Launcher, start: ExecutorStart, stop: &CancellationTok
     Ok(command.spawn().map_err(named)?)
 }
 
-/// Waits until a process that is not our child is gone. The cluster may be secured meanwhile, so `warn` is called until
-/// it has warned.
-async fn watch(process: Process, warn: impl Fn() -> bool) {
-    let mut has_warned = false;
+/// Waits until a process that is not our child is gone.
+async fn watch(process: Process) {
     while process.is_alive() {
-        has_warned = has_warned || warn();
         tokio::time::sleep(WATCH_INTERVAL).await;
     }
 }

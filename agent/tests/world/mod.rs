@@ -213,6 +213,7 @@ impl Executor {
         let connect = async || proffer_client::channel::unix(socket.clone()).await.ok();
         let channel = until("the socket listens", connect).await.unwrap();
         let (calls, receiver) = mpsc::channel(64);
+        use proffer_proto::v1::Capability;
         let subscribe = proffer_proto::v1::ExecutorSubscribe {
             framework_id: environment["PROFFER_FRAMEWORK_ID"].clone(),
             executor_id: environment["PROFFER_EXECUTOR_ID"].clone(),
@@ -220,7 +221,7 @@ impl Executor {
             task_ids: has.iter().map(|task| (*task).to_owned()).collect(),
             unacknowledged: Vec::new(),
             pid: 1,
-            capabilities: Vec::new(),
+            capabilities: [Capability::TaskControl, Capability::UnixIds, Capability::Logins].map(i32::from).into(),
         };
         calls.send(ExecutorCall { call: Some(executor_call::Call::Subscribe(subscribe)) }).await.unwrap();
         let mut client = ExecutorServiceClient::new(channel);

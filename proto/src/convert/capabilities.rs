@@ -22,6 +22,7 @@ fn number(capability: Capability) -> i32 {
         Capability::PrivateTmp => v1::Capability::PrivateTmp,
         Capability::UserLookups => v1::Capability::UserLookups,
         Capability::ExecutorShutdown => v1::Capability::ExecutorShutdown,
+        Capability::Logins => v1::Capability::Logins,
     })
 }
 

@@ -11,12 +11,11 @@ use crate::{
 };
 use proto_types::{
     ExecutorId, FrameworkId, Resources, Role, TaskId, TaskInfo, TaskKey, TaskState, TaskStatus,
-    capabilities::Capability,
+    capabilities::Capabilities,
     executor_messages::{TaskLaunch, ToExecutor},
     link::{AgentLaunch, FromAgent},
     status::{Reason, Source},
     task::ExecutorInfo,
-    unix_id::UnixId,
     weight::{BATCH_MAX, batches_by},
 };
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
@@ -259,15 +258,12 @@ impl Agent {
         }
     }
 
-    /// The built-in executor of a task with an owner's Unix id, if it is of a release that does not know such ids.
+    /// The task's built-in executor, if it is of an earlier release. It would ignore what it does not know of the task.
     fn outdated_executor_of(&self, key: &TaskKey) -> Option<(FrameworkId, ExecutorId)> {
         let task = self.frameworks.task(key)?;
         let executor = self.frameworks.executor(&key.framework, &task.executor)?;
-        if !executor.is_built_in() || executor.capabilities.contains(Capability::UnixIds) {
-            return None;
-        }
-        let user = task.info.as_ref()?.command.user.as_ref().or(task.user.as_ref())?;
-        UnixId::parse(user).map(|_| (key.framework.clone(), task.executor.clone()))
+        let is_current = Capabilities::EXECUTOR.iter().all(|capability| executor.capabilities.contains(capability));
+        (executor.is_built_in() && !is_current).then(|| (key.framework.clone(), task.executor.clone()))
     }
 
     /// Hands tasks to their executor, groups as groups.

@@ -7,9 +7,10 @@ fn an_executor_gets_a_control_in_the_form_that_it_knows() {
         [(Capabilities::EXECUTOR, "executor: control a"), (Capabilities::default(), "executor: message")]
     {
         let mut world = World::new();
-        world.executor_capabilities = capabilities;
         world.launch(&[task("a", "cpus:1")]);
         world.attach("built-in", &[], vec![]);
+        world.executor_capabilities = capabilities;
+        world.attach("built-in", &["a"], vec![]);
         world.done();
         world.master(ToAgent::ControlTask(framework(), parse_control(b"control a 1 suspended").unwrap()));
         assert_eq!(world.done(), [expected]);

@@ -353,15 +353,16 @@ fn launch_as(world: &mut World, user: &str, executor: Option<ExecutorInfo>, name
 }
 
 #[test]
-fn an_old_executor_serves_accounts_and_its_successor_takes_over_for_a_unix_id() {
+fn an_old_executor_keeps_its_tasks_until_its_successor_takes_over_for_a_new_one() {
     let mut world = World::new();
-    world.executor_capabilities = Capabilities::default();
     launch_as(&mut world, "nobody", None, "a");
     let connection = world.attach("built-in", &[], vec![]);
-    assert_eq!(world.done(), ["machine: start built-in", "executor: subscribed", "executor: launch a"]);
     world.report(connection, 1, status("a", Running));
     world.done();
-    launch_as(&mut world, "user-ann=70000", None, "b");
+    world.executor_capabilities = Capabilities::default();
+    world.attach("built-in", &["a"], vec![]);
+    assert_eq!(world.done(), ["executor: closed, Replaced", "executor: subscribed"]);
+    launch_as(&mut world, "nobody", None, "b");
     assert_eq!(world.done(), ["executor: closed, Superseded", "machine: kill built-in"]);
     world.exit("built-in");
     world.executor_capabilities = Capabilities::EXECUTOR;

@@ -40,7 +40,7 @@ pub(crate) struct Runtimes {
     rotations: Rotations,
     namespaces: Namespaces,
     owners: OwnerNamespaces,
-    has_old_launcher: bool,
+    launcher_lacks: launcher::Lacks,
     scripts: Scripts,
     containers: Containers,
     /// Tasks in containers.
@@ -69,7 +69,7 @@ impl Runtimes {
             rotations: Rotations::start(),
             namespaces: Namespaces::default(),
             owners: OwnerNamespaces::new(&options.directory),
-            has_old_launcher: launcher::may_be_outdated(&options.directory),
+            launcher_lacks: launcher::Lacks::of(&options.directory),
             scripts: Scripts::default(),
             contained: BTreeMap::new(),
             fetches: BTreeMap::new(),
@@ -147,14 +147,15 @@ impl Runtimes {
         self.rotations.add(launch.task.id.clone(), launch.sandbox.clone(), rotation);
         let (client, events, context) = (self.processes().clone(), self.events.clone(), self.context.clone());
         // The launcher only makes a sandbox for the right user if it switches to that user itself.
-        let needs_sandbox = self.has_old_launcher && namespaces.of_user.is_some();
+        let needs_sandbox = self.launcher_lacks.namespaces && namespaces.of_user.is_some();
+        let lacks = self.launcher_lacks;
         tokio::spawn(async move {
             let task = || launch.task.id.clone();
             let spec = async {
                 if needs_sandbox {
                     prepare::make_sandbox(&launch, group).await.map_err(|error| error.to_input(task()))?;
                 }
-                process::spec(&context, &launch, namespaces).await.map_err(|error| error.to_input(task()))
+                process::spec(&context, &launch, namespaces, lacks).await.map_err(|error| error.to_input(task()))
             };
             match spec.await {
                 Ok(spec) => client.start(spec).await,
@@ -168,7 +169,7 @@ impl Runtimes {
         let (ipc, of_user) =
             (self.namespaces.open(&launch.task, of_user.as_deref())?, of_user.as_deref().map(ipc::path_of));
         // A launcher of 0.3 can only enter a namespace in the way that it enters those for IPC.
-        let for_old_launcher = of_user.clone().filter(|_| self.has_old_launcher);
+        let for_old_launcher = of_user.clone().filter(|_| self.launcher_lacks.namespaces);
         Ok(TaskNamespaces { of_user, ipc: ipc.or_else(|| Some(["/proc/self/ns/ipc".to_owned(), for_old_launcher?])) })
     }
 

@@ -1,6 +1,6 @@
 //! Builds the launcher's description of a process from a task.
 
-use super::{Error, ipc::NamespacePaths, login, mounts};
+use super::{Error, ipc::NamespacePaths, launcher::Lacks, login, mounts};
 use crate::{
     environment::{ExecutorContext, environment, with_machine},
     host::{
@@ -31,6 +31,7 @@ pub(crate) async fn spec(
     context: &ExecutorContext,
     launch: &TaskLaunch,
     namespaces: TaskNamespaces,
+    lacks: Lacks,
 ) -> Result<ProcessSpec, Error> {
     let (task, sandbox) = (&launch.task, launch.sandbox.as_path());
     let command = &task.command;
@@ -92,8 +93,19 @@ pub(crate) async fn spec(
         no_new_privileges: name.is_some_and(|name| UnixId::parse(name).is_some()),
         umask,
     };
+    if lacks.umask {
+        set_umask_by_shell(&mut spec);
+    }
     mounts::wrap(&mut spec, launch, namespaces.ipc)?;
     Ok(spec)
+}
+
+fn set_umask_by_shell(spec: &mut ProcessSpec) {
+    let Some(umask) = spec.umask.filter(|umask| *umask != 0o022) else { return };
+    let shell = ["sh".to_owned(), "-c".to_owned(), format!("umask {umask:03o}; exec \"$0\" \"$@\"")];
+    let program = std::mem::replace(&mut spec.program, "/bin/sh".to_owned());
+    spec.arguments = shell.into_iter().chain([program]).chain(spec.arguments.drain(..).skip(1)).collect();
+    spec.job_start = v1::JobStart::Unspecified.into();
 }
 
 pub(crate) fn directory(sandbox: &Path, relative: Option<&str>) -> String {

@@ -19,6 +19,8 @@ pub enum Capability {
     UserLookups,
     /// An agent shuts custom executors down on request, and replaces idle ones.
     ExecutorShutdown,
+    /// The built-in executor applies a task's [`crate::Login`].
+    Logins,
 }
 
 impl Capability {
@@ -32,6 +34,7 @@ impl Capability {
         Self::PrivateTmp,
         Self::UserLookups,
         Self::ExecutorShutdown,
+        Self::Logins,
     ];
 
     const fn bit(self) -> u32 {
@@ -54,7 +57,7 @@ impl Capabilities {
         .with(Capability::UserLookups)
         .with(Capability::ExecutorShutdown);
     /// Those of this release's built-in executor.
-    pub const EXECUTOR: Self = Self(0).with(Capability::TaskControl).with(Capability::UnixIds);
+    pub const EXECUTOR: Self = Self(0).with(Capability::TaskControl).with(Capability::UnixIds).with(Capability::Logins);
 
     /// The same set with one more.
     #[must_use]

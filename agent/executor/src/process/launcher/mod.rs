@@ -48,9 +48,22 @@ pub(crate) const RECORDS: &str = "processes";
 /// A launcher creates this file beside its socket to say that it reads `mount_namespace` in a task's description.
 const ENTERS_NAMESPACES: &str = "enters-namespaces";
 
-/// Whether a launcher of 0.3 may still run in an executor's directory.
-pub(crate) fn may_be_outdated(run: &Path) -> bool {
-    run.join(SOCKET).exists() && !run.join(ENTERS_NAMESPACES).exists()
+/// The same for `umask`.
+const SETS_UMASK: &str = "sets-umask";
+
+/// What a launcher of an earlier release cannot do. It outlives the executor that has started it.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Lacks {
+    pub(crate) namespaces: bool,
+    pub(crate) umask: bool,
+}
+
+impl Lacks {
+    /// Looks at an executor's directory.
+    pub(crate) fn of(run: &Path) -> Self {
+        let lacks = |file: &str| run.join(SOCKET).exists() && !run.join(file).exists();
+        Self { namespaces: lacks(ENTERS_NAMESPACES), umask: lacks(SETS_UMASK) }
+    }
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -120,7 +133,9 @@ pub fn launcher(directory: &Path, choice: Choice) -> Result<(), Error> {
     let wrong = |source| Error::Directory { path: directory.to_owned(), source };
     std::env::set_current_dir(directory).map_err(wrong)?;
     // On a full disk, tasks only take the slower way.
-    let _ = std::fs::write(ENTERS_NAMESPACES, "");
+    for file in [ENTERS_NAMESPACES, SETS_UMASK] {
+        let _ = std::fs::write(file, "");
+    }
     // What a task's first process leaves behind becomes this one's child, so that its end is noticed.
     nix::sys::prctl::set_child_subreaper(true).map_err(|error| Error::Wait(error.into()))?;
     let hierarchy = match Isolation::detect(choice)? {

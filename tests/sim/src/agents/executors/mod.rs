@@ -261,7 +261,7 @@ impl World {
             tasks: process.tasks.iter().filter(|(_, held)| !held.over).map(|(task, _)| task.clone()).collect(),
             unacknowledged: process.unacknowledged.clone(),
             pid: u32::try_from(id.0).unwrap_or(u32::MAX),
-            capabilities: Capabilities::default(),
+            capabilities: Capabilities::EXECUTOR,
         };
         self.pipe(index, id, 1, ExecutorEvent::Sends(connection, FromExecutor::Subscribe(subscription)));
     }
