@@ -1,6 +1,6 @@
 //! Writes the master's part of a backup into a registry and a master's directory.
 
-use crate::events;
+use crate::{events, security::restore::later_certificates};
 use coordination::{
     Address, Embedded, IdFile, Store, ZooKeeper,
     restore::{self, Restore},
@@ -46,6 +46,8 @@ pub enum RestoreError {
 pub struct MasterRestore {
     /// The agents that are restored as deactivated, because the backup has them draining or in maintenance.
     pub deactivated: BTreeSet<AgentId>,
+    /// Whether the machines that have joined since the backup are unknown, and must join again.
+    pub lacks_later_machines: bool,
     cluster: BackupCluster,
     registry: Vec<RegistryChange>,
     log: Restore<RegistryChange>,
@@ -62,7 +64,7 @@ impl MasterRestore {
     ) -> Result<Self, RestoreError> {
         let id = ClusterId::new(&cluster.cluster_id).map_err(|error| RestoreError::Unreadable(error.into()))?;
         let registry = restore::decode(registry).map_err(|error| RestoreError::Unreadable(error.into()))?;
-        let (registry, deactivated) = without_deadlines(registry, Wall(proffer_client::datetime::now()));
+        let (mut registry, deactivated) = without_deadlines(registry, Wall(proffer_client::datetime::now()));
         let (member, id_file) = (open(directory)?, IdFile::of_master(directory));
         // A damaged key is one of the reasons for a restore.
         let has_other_key =
@@ -76,7 +78,10 @@ impl MasterRestore {
         };
         let log = Restore::begin(&*store, &id, Epoch(cluster.epoch)).await?;
         id_file.remember(&id);
-        Ok(Self { deactivated, cluster, registry, log, member })
+        let later = later_certificates(&cluster.key, &registry, &log.present, &directory.join(membership::DIRECTORY));
+        let lacks_later_machines = later.is_none();
+        registry.extend(later.into_iter().flatten());
+        Ok(Self { deactivated, lacks_later_machines, cluster, registry, log, member })
     }
 
     /// Writes the cluster's key, and replaces the registry.

@@ -38,6 +38,8 @@ pub fn unreached_epoch() -> Epoch {
 pub struct Restore<R: Record> {
     /// The epoch of the restore. The log had only lower ones.
     pub epoch: Epoch,
+    /// What the log holds before the restore.
+    pub present: Vec<R>,
     log: Box<dyn Log<R>>,
 }
 
@@ -54,7 +56,7 @@ impl<R: Record> Restore<R> {
             Err(Error::Emptied { .. }) => store.begin(Candidate { adopts_above: above, ..candidate }).await?,
             begun => begun?,
         };
-        Ok(Self { epoch: term.epoch, log: term.log })
+        Ok(Self { epoch: term.epoch, present: term.changes, log: term.log })
     }
 
     /// Replaces the content of the log in one step.

@@ -101,7 +101,7 @@ pub(crate) fn refused(refusal: Refusal) -> Status {
     }
 }
 
-fn records_in(changes: &[RegistryChange]) -> Records {
+pub(super) fn records_in(changes: &[RegistryChange]) -> Records {
     let mut records = Records::new();
     for change in changes {
         match &change.fact {
@@ -114,7 +114,7 @@ fn records_in(changes: &[RegistryChange]) -> Records {
 }
 
 /// None: the key does not open them.
-fn open(key: &MasterKey, records: &Records) -> Option<Directory> {
+pub(super) fn open(key: &MasterKey, records: &Records) -> Option<Directory> {
     let mut directory = Directory::default();
     for (name, sealed) in records.iter().filter(|(name, _)| *name != OPEN) {
         directory.apply(key.open(name, sealed)?);

@@ -13,6 +13,7 @@ mod key;
 mod local_copy;
 mod login_nodes;
 mod renewal;
+pub(crate) mod restore;
 pub(crate) mod task_users;
 mod visibility;
 mod warnings;

@@ -120,7 +120,7 @@ async fn a_secured_cluster_comes_back_on_a_wiped_zookeeper_and_a_new_master() ->
     }
     shell(&site, "rm -r master; head -c 500 file > cut")?;
     assert!(site.refusal("", &restore.replace(" file ", " cut ")).await?.contains("cut off"));
-    site.run(&restore).await?;
+    assert!(site.run(&restore).await?.contains("start them with --join"));
     site.run(&restore).await?;
     servers.start(&site)?;
 
@@ -179,4 +179,19 @@ async fn copied_directories_are_noticed_although_the_agent_returns_last() -> Res
     servers.job_is(&site, array, "COMPLETED").await?;
     assert_eq!(runs(&site)?, 4);
     Ok(())
+}
+
+#[harness::test]
+async fn machines_that_are_newer_than_the_backup_keep_their_certificates() -> Result<()> {
+    let site = site()?;
+    let mut master = site.found("").await?;
+    site.run("backup create file").await?;
+    site.run("ca replace").await?;
+    let _agent = site.agent("agent", &format!("--join {}", site.run("token create agent --quiet").await?))?;
+    site.connected(1).await?;
+    master.signal(Signal::SIGTERM)?;
+    master.ended().await?;
+    assert!(!site.run("backup restore file --master-dir master").await?.contains("--join"));
+    let _master = site.start("master", &format!("master --listen {} --secure", site.masters))?;
+    site.connected(1).await
 }
