@@ -16,8 +16,8 @@ use axum::{
     http::{Method, Request, Response, StatusCode, header},
     response::IntoResponse,
 };
-use docker_front::cluster::{VOLUMES_PATH, Volumes};
-use docker_front_core::copies;
+use docker_front::cluster::{ListedVolume, VOLUMES_PATH, Volumes};
+use docker_front_core::{copies, labels};
 use mounts::CopiedPath;
 use names::CopyFinder;
 use plan::Record;
@@ -192,12 +192,28 @@ fn invalid(error: anyhow::Error) -> Refusal {
     Refusal(StatusCode::BAD_REQUEST, format!("{error:#}"))
 }
 
-/// None: the front is older than 0.5.
-async fn volumes(front: &mut Front) -> Result<Option<Volumes>> {
+async fn volumes(front: &mut Front) -> Result<Volumes> {
     match front.get(VOLUMES_PATH).await {
-        Err(error) if matches!(error.downcast_ref(), Some(Refusal(StatusCode::NOT_IMPLEMENTED, _))) => Ok(None),
-        listed => Ok(Some(serde_json::from_value(listed?)?)),
+        Err(error) if matches!(error.downcast_ref(), Some(Refusal(StatusCode::NOT_IMPLEMENTED, _))) => {
+            Ok(volumes_of_version_04(&front.get("/volumes").await?))
+        }
+        listed => Ok(serde_json::from_value(listed?)?),
     }
+}
+
+/// Such a front only has Docker's own list. It has the caller's volumes, and names neither their owner nor agents' ids.
+fn volumes_of_version_04(listed: &Value) -> Volumes {
+    let volume = |listed: &Value| {
+        let label = |name: &str| listed["Labels"][name].as_str().unwrap_or_default().to_owned();
+        ListedVolume {
+            name: listed["Name"].as_str().unwrap_or_default().to_owned(),
+            agent_id: label(labels::AGENT),
+            copy_of: label(labels::COPY_OF),
+            project: label(labels::COPY_FOR),
+            ..ListedVolume::default()
+        }
+    };
+    Volumes { caller: String::new(), volumes: listed["Volumes"].as_array().into_iter().flatten().map(volume).collect() }
 }
 
 /// Two copies of the very same path are named every time, because the user takes them for one folder.

@@ -117,7 +117,7 @@ mod tests {
         let binds = [format!("{own}/file:/f:ro,z"), format!("{own}/new/:/new")];
         let binds: Vec<&str> = binds.iter().map(String::as_str).chain(stay).collect();
         let mut body = json!({"HostConfig": {"Binds": binds, "Mounts": null}});
-        let finder = CopyFinder::new(&body, None, b"secret".to_vec(), directory.path());
+        let finder = CopyFinder::new(&body, Default::default(), b"secret".to_vec(), directory.path());
         let paths = replace(&mut body, &finder).unwrap();
         assert_eq!(body["HostConfig"]["Binds"], json!(stay));
         let [file, new] = [0, 1].map(|index| &body["HostConfig"]["Mounts"][index]);

@@ -14,8 +14,8 @@ use std::{
 /// Chooses the copies of one new container.
 pub(super) struct CopyFinder {
     secret: Vec<u8>,
-    /// None: the front is older than 0.5.
-    owner: Option<String>,
+    /// Empty: the front is older than 0.5.
+    owner: String,
     copies: Vec<ListedVolume>,
     /// The paths that this machine has sent to those copies, by volume.
     local_paths: BTreeMap<String, PathBuf>,
@@ -28,13 +28,13 @@ pub(super) struct CopyFinder {
 
 impl CopyFinder {
     /// `records` is the directory in which this machine notes its copies.
-    pub(super) fn new(body: &Value, listed: Option<Volumes>, secret: Vec<u8>, records: &Path) -> Self {
+    pub(super) fn new(body: &Value, listed: Volumes, secret: Vec<u8>, records: &Path) -> Self {
         let label = |name: &str| body["Labels"][name].as_str().filter(|value| !value.is_empty());
         let project = label("com.docker.compose.project");
         let scope = project.or(body["HostConfig"]["NetworkMode"].as_str());
         let scope = scope.filter(|scope| !["default", "bridge"].contains(scope)).unwrap_or_default().to_owned();
-        let (owner, mut copies) = listed.map_or((None, Vec::new()), |listed| (Some(listed.caller), listed.volumes));
-        copies.retain(|one| owner.as_ref() == Some(&one.owner) && copies::kind_of(&one.name).is_some());
+        let Volumes { caller: owner, volumes: mut copies } = listed;
+        copies.retain(|one| owner == one.owner && copies::kind_of(&one.name).is_some());
         let path_here =
             |one: &ListedVolume| Some((one.name.clone(), local_path(records, &one.name, &one.copy_of, &secret)?));
         let local_paths = copies.iter().filter_map(path_here).collect();
@@ -45,7 +45,7 @@ impl CopyFinder {
     pub(super) fn volume(&self, kind: &str, path: &Path) -> Result<String> {
         let machine_volume =
             || copies::volume_name(kind, &signed_key(&self.scope, &path.to_string_lossy(), &self.secret));
-        let (Some(owner), Some(project)) = (&self.owner, &self.project) else {
+        let (owner, Some(project)) = (&self.owner, &self.project) else {
             return Ok(self.only_project_volume(kind, path).unwrap_or_else(machine_volume));
         };
         let name_of =
@@ -56,6 +56,7 @@ impl CopyFinder {
         used.sort_by_key(|one| one.name != name);
         match used.first() {
             Some(one) => Ok(one.name.clone()),
+            None if owner.is_empty() => Ok(machine_volume()),
             None if self.local_paths.get(&name).is_some_and(|other| self.is_of_other_folder(other, path)) => {
                 Ok(name_of(path))
             }
@@ -194,7 +195,7 @@ mod tests {
             |folder| json!({"com.docker.compose.project": "shop", "com.docker.compose.project.working_dir": folder}),
         );
         let listed = Volumes { caller: caller.to_owned(), volumes: existing.to_vec() };
-        CopyFinder::new(&json!({"Labels": labels}), Some(listed), machine.into(), Path::new("/nonexistent"))
+        CopyFinder::new(&json!({"Labels": labels}), listed, machine.into(), Path::new("/nonexistent"))
     }
 
     fn volume(machine: &str, folder: &str, below: &str, existing: &[ListedVolume]) -> Result<String> {
@@ -256,6 +257,18 @@ mod tests {
         let two = [earlier[0].clone(), of_version_04("runner", "/srv/shop/data")];
         assert_eq!(volume("laptop", "/home/ann/shop", "data", &two).unwrap(), two[0].name);
         assert!(volume("third", "/srv/new/shop", "data", &two).unwrap_err().to_string().contains(&two[1].name));
+    }
+
+    #[test]
+    fn after_a_rollback_of_the_front_a_machine_keeps_its_copies() {
+        let path = Path::new("/home/ann/shop/data");
+        let name = volume("laptop", "/home/ann/shop", "data", &[]).unwrap();
+        let labels = json!({"proffer.agent": "node1", "proffer.copy-of": path, "proffer.copy-for": "shop"});
+        let listed = super::super::volumes_of_version_04(&json!({"Volumes": [{"Name": name, "Labels": labels}]}));
+        let mut finder = names("laptop", Some("/home/ann/shop"), &listed.caller, &listed.volumes);
+        assert!(is_signed(&finder.volume(DIRECTORY, path).unwrap(), "/home/ann/shop/data", b"laptop"));
+        finder.local_paths.insert(name.clone(), path.to_owned());
+        assert_eq!(finder.volume(DIRECTORY, path).unwrap(), name);
     }
 
     #[test]
