@@ -93,6 +93,10 @@ impl Shell for DockerShell {
             Action::RemoveContainer(agent, id) => {
                 self.tell_engine(agent, Method::DELETE, format!("/containers/{id}?force=1&v=1"));
             }
+            Action::RemoveLostContainer(agent, id) => {
+                tracing::info!(%agent, id, "removing a container of an agent that is gone");
+                self.tell_engine(agent, Method::DELETE, format!("/containers/{id}?force=1"));
+            }
             Action::Record(event) => {
                 tracing::info!(kind = event.kind, owner = event.owner, "{}", event.summary);
                 member.record_event(history_event(*event, &self.term));

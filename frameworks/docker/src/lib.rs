@@ -28,13 +28,20 @@ pub use options::Options;
 use api::{Api, Console};
 use framework_durable::{Instance, Service, proxy::Proxy};
 use leader_factory::DockerLeaderFactory;
+use ports::standby::Standby;
 use proffer_server::shutdown::CancellationToken;
 use std::{net::SocketAddr, sync::Arc};
 use term::Term;
 
 /// Runs the front until it is asked to stop. `ready` receives the address once it leads, or at once if others may lead.
 pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(SocketAddr)) -> Result<(), Error> {
-    let Some((instance, listener)) = Instance::<Term>::start(&options.instance, stop).await? else { return Ok(()) };
+    let started = Instance::<Term>::start(&options.instance, stop.clone()).await?;
+    let Some((instance, listener)) = started else { return Ok(()) };
+    if instance.leadership.is_elected() {
+        let (leadership, member) = (Arc::clone(&instance.leadership), instance.member.clone());
+        let standby = Standby { leadership, proxy: instance.proxy(), member, ip: instance.bound.ip() };
+        tokio::spawn(stop.run_until_cancelled_owned(standby.run()));
+    }
     let api = Api {
         leadership: Arc::clone(&instance.leadership),
         proxy: Arc::new(Proxy::splicing(instance.member.credential())),

@@ -24,6 +24,8 @@ pub enum Action {
     StartContainer(AgentId, String),
     /// The same for a removal, with `force` and with its anonymous volumes.
     RemoveContainer(AgentId, String),
+    /// The same for a container of a gone agent. Its anonymous volumes stay, because nobody has asked to remove them.
+    RemoveLostContainer(AgentId, String),
     /// Log this, and record it in the history.
     Record(Box<Event>),
     Reply(RequestId, Result<Answer, Refusal>),
@@ -113,6 +115,7 @@ impl durable_core::Action for Action {
             | Self::StopContainer(..)
             | Self::StartContainer(..)
             | Self::RemoveContainer(..)
+            | Self::RemoveLostContainer(..)
             | Self::Record(_)
             | Self::Reply(..) => true,
             // A demand must not be withdrawn before the launch that uses its room.

@@ -191,7 +191,7 @@ impl Pool {
         }
     }
 
-    fn pin_volume(&mut self, volume: Arc<Volume>, agent: &AgentId) -> Arc<Volume> {
+    pub(crate) fn pin_volume(&mut self, volume: Arc<Volume>, agent: &AgentId) -> Arc<Volume> {
         if volume.is_shared || volume.agent.is_some() {
             return volume;
         }

@@ -128,6 +128,7 @@ impl Pool {
             NodeReport::EngineChanged(engine) if is_reporting => self.set_engine(agent, engine),
             NodeReport::Container(container) if is_reporting => drop(self.on_container(agent, container)),
             NodeReport::EngineChanged(_) | NodeReport::Container(_) => {}
+            NodeReport::Inventory(inventory) => self.on_inventory(agent, inventory),
             NodeReport::Removed(id) => self.on_container_removed(agent, &id),
             NodeReport::Images(images) => self.add_node(agent).images = Arc::new(images),
             NodeReport::EngineDown(why) => self.set_node_state(agent, NodeState::EngineDown(why)),
@@ -279,11 +280,14 @@ impl Pool {
         if self.view.nodes.get(agent).is_some_and(|node| !node.is_reporting()) {
             self.lose_containers(agent);
             self.view.gone.insert(agent.clone());
+            self.move_lost_volumes(agent);
         }
     }
 
-    /// If the agent returns after all, its containers are found by their labels.
+    /// If the agent returns after all under the same id, its containers are found by their labels.
     fn lose_containers(&mut self, agent: &AgentId) {
+        self.leftovers.remove(agent);
+        self.remove_lost_containers(agent);
         for key in self.containers.on_agent(agent) {
             let Ok(container) = self.container(&key) else { continue };
             let summary = format!("container {} is lost with agent {}", container.name, self.view.hostname(agent));

@@ -1,7 +1,7 @@
 //! The state, and the order in which an input is handled.
 
 use crate::{
-    Action, Answer, Config, Container, Event, Input, Refusal, RequestId, View,
+    Action, Answer, Config, Container, Event, Input, Inventory, Refusal, RequestId, View,
     claims::Claims,
     commands::Postponed,
     containers::Containers,
@@ -12,7 +12,7 @@ use crate::{
 };
 use durable_core::{Effect, Machine, Outbox};
 use proto_types::{AgentId, FrameworkId, Now, SchedulerEvent, time::Monotonic};
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 /// For so long a refusal for lack of room is shown as a problem.
 const REFUSAL_SHOWN_FOR: Duration = Duration::from_secs(60);
@@ -28,6 +28,8 @@ pub struct Pool {
     pub(crate) containers: Containers,
     pub(crate) claims: Claims,
     pub(crate) executors: Executors,
+    /// What each agent's engine holds of other agents.
+    pub(crate) leftovers: BTreeMap<AgentId, Inventory>,
     pub(crate) queue: Queue,
     pub(crate) offers: Offers,
     pub(crate) demands: Demands,
@@ -100,6 +102,7 @@ impl Pool {
             containers: Containers::default(),
             claims: Claims::default(),
             executors: Executors::default(),
+            leftovers: BTreeMap::new(),
             queue: Queue::default(),
             offers: Offers::default(),
             demands: Demands::default(),

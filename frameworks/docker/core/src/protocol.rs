@@ -3,7 +3,7 @@
 //! They get their orders as tasks. The data of a claim is the container's [`crate::Key`]. A task without data only starts
 //! the executor, and is FINISHED at once. The data of a claim's first update is its GPUs, separated by commas.
 
-use crate::ContainerState;
+use crate::{ContainerState, Inventory};
 use proto_types::Labels;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -32,6 +32,9 @@ pub enum NodeReport {
     Images(Vec<Image>),
     /// The agent has no tunnel any more. The front's end of the tunnel reports this.
     Disconnected,
+    /// The front's end of the tunnel reports this before each `EngineUp`.
+    #[serde(skip)]
+    Inventory(Inventory),
 }
 
 /// An engine's answers to `/version` and `/info`.

@@ -79,7 +79,7 @@ impl Pool {
             (FRAMEWORK, "") => self.view.framework = Some(FrameworkId::new(std::str::from_utf8(bytes)?)?),
             (POOL, "") => self.view.pool = std::str::from_utf8(bytes)?.to_owned(),
             (SECRET, "") => self.secret = Secret(std::str::from_utf8(bytes)?.to_owned()),
-            // Ids are random, and the engines report their containers. So a restore needs no further step.
+            // Ids are random, and the engines report their containers and volumes. So a restore needs no further step.
             (RESTORED_KEY, "") => self.outbox.remove(&RESTORED_KEY),
             ("containers", _) => containers.push(from_slice(bytes)?),
             ("networks", _) => drop(self.put_network(from_slice::<Network>(bytes)?)),

@@ -1,7 +1,7 @@
 //! The routes for Proffer's own commands: the volumes that lie on agents, a user's own images, and what a drain would do.
 
 use super::{Api, Failure, images, volumes};
-use crate::term::Term;
+use crate::{ports::standby, term::Term};
 use access::Permission;
 use axum::{
     Extension, Json, Router,
@@ -21,11 +21,12 @@ const VOLUME_PATH: &str = "/proffer/volumes/{name}";
 pub const OWN_IMAGE_PATH: &str = "/proffer/own-image";
 
 /// The handlers for volumes check the permission: owners reach their own, and operators all.
-pub(super) const ROUTES: [Route; 4] = [
+pub(super) const ROUTES: [Route; 5] = [
     Route::new("GET", VOLUMES_PATH, Need::Caller),
     Route::new("DELETE", VOLUME_PATH, Need::Caller).changes("remove volume"),
     Route::new("GET", OWN_IMAGE_PATH, Need::Caller),
     Route::new("POST", dry_run::OLD_PATH, Need::View),
+    Route::new("POST", standby::PATH, Need::Machine),
 ];
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -57,6 +58,7 @@ pub(super) fn router() -> Router<Api> {
         .route(VOLUME_PATH, delete(remove))
         .route(OWN_IMAGE_PATH, get(has_own_image))
         .route(dry_run::OLD_PATH, post(drain))
+        .route(standby::PATH, post(standby::list))
 }
 
 fn may_manage(caller: &Caller, volume: &Volume) -> bool {

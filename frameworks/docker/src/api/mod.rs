@@ -20,7 +20,9 @@ pub(crate) use containers::Execs;
 pub(crate) use failure::Failure;
 pub(crate) use images::{BuildKitClaims, Copies};
 pub(crate) use in_flight::InFlight;
+pub(crate) use records::is_id;
 pub use routes::routes;
+pub(crate) use volumes::is_shared as is_shared_volume;
 
 use crate::term::Term;
 use axum::{

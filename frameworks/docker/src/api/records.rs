@@ -87,7 +87,7 @@ pub(super) fn text<'a>(body: &'a Value, field: &str) -> Option<&'a str> {
 }
 
 /// Whether this has the form of the ids of containers, commands and anonymous volumes.
-pub(super) fn is_id(text: &str) -> bool {
+pub(crate) fn is_id(text: &str) -> bool {
     text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 

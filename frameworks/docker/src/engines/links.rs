@@ -9,7 +9,7 @@ use proto_types::{AgentId, ExecutorId, SchedulerEvent};
 use std::{
     collections::BTreeMap,
     io,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
 };
 use tokio::{
     io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, BufReader},
@@ -39,6 +39,8 @@ pub(super) struct Links {
     /// Each agent's secret is derived from this.
     key: [u8; 32],
     network: Option<String>,
+    /// The pool's id, from the first invitation on.
+    pool: OnceLock<String>,
     reports: mpsc::Sender<(AgentId, NodeReport)>,
     table: Mutex<BTreeMap<AgentId, Arc<Link>>>,
 }
@@ -46,7 +48,8 @@ pub(super) struct Links {
 struct Link {
     opener: Opener,
     executor: String,
-    is_here: bool,
+    /// See [`tunnel::own_network`].
+    network: Option<String>,
     /// The oldest version of the API that its engine accepts.
     oldest_version: Mutex<(u32, u32)>,
     stop: CancellationToken,
@@ -57,7 +60,10 @@ impl Engines {
     pub(crate) fn new(setup: Setup) -> (Self, mpsc::Receiver<(AgentId, NodeReport)>) {
         let (reports, received) = mpsc::channel(REPORTS_MAX);
         let (key, network) = (secrets::random(), tunnel::own_network());
-        (Self(Arc::new(Links { setup, key, network, reports, table: Mutex::default() })), received)
+        (
+            Self(Arc::new(Links { setup, key, network, pool: OnceLock::new(), reports, table: Mutex::default() })),
+            received,
+        )
     }
 
     /// Answers the node executors that ask for an invitation. It must see every event of the scheduler.
@@ -79,7 +85,14 @@ impl Engines {
 
     /// Whether an agent has the same ports as this process. None: it has no tunnel.
     pub(crate) fn is_here(&self, agent: &AgentId) -> Option<bool> {
-        self.table().get(agent).map(|link| link.is_here)
+        self.table().get(agent).map(|link| link.network.is_some() && link.network == self.0.network)
+    }
+
+    /// The linked agents that share their ports with a process in this network. None: this process does.
+    pub(crate) fn agents_in(&self, network: &str) -> Option<Vec<AgentId>> {
+        let table = self.table();
+        let linked = table.iter().filter(|(_, link)| link.network.as_deref() == Some(network));
+        (self.0.network.as_deref() != Some(network)).then(|| linked.map(|(agent, _)| agent.clone()).collect())
     }
 
     pub(super) fn oldest_version(&self, agent: &AgentId) -> (u32, u32) {
@@ -89,6 +102,7 @@ impl Engines {
 
     pub(crate) fn invitation(&self, agent: &AgentId, executor: &str, pool: &str) -> Invitation {
         let Setup { address, keyring, .. } = &self.0.setup;
+        self.0.pool.get_or_init(|| pool.to_owned());
         Invitation {
             address: address.clone(),
             authorities: if keyring.own().is_some() { keyring.trusted().borrow().clone() } else { Vec::new() },
@@ -117,10 +131,9 @@ impl Engines {
     /// Uses this connection as the agent's tunnel, until it breaks or another one replaces it.
     pub(super) async fn link(&self, agent: AgentId, greeting: Greeting, socket: impl AsyncRead + AsyncWrite + Unpin) {
         let Ok((opener, driven)) = tunnel::open(socket).await else { return };
-        let is_here = greeting.network.is_some() && greeting.network == self.0.network;
+        let Greeting { executor, network, .. } = greeting;
         let stop = self.0.setup.stop.child_token();
-        let link =
-            Arc::new(Link { opener, executor: greeting.executor, is_here, oldest_version: Mutex::default(), stop });
+        let link = Arc::new(Link { opener, executor, network, oldest_version: Mutex::default(), stop });
         if let Some(replaced) = self.table().insert(agent.clone(), Arc::clone(&link)) {
             replaced.stop.cancel();
         }
@@ -158,6 +171,7 @@ impl Engines {
                     if let NodeReport::EngineUp { engine, .. } = &report {
                         let oldest = engine.min_api_version().unwrap_or_default();
                         *link.oldest_version.lock().unwrap_or_else(PoisonError::into_inner) = oldest;
+                        self.report_inventory(agent).await;
                     }
                     if self.0.reports.send((agent.clone(), report)).await.is_err() {
                         return Ok(());
@@ -165,6 +179,15 @@ impl Engines {
                 }
                 Err(error) => tracing::warn!(%agent, %error, "skipped a report that this release cannot read"),
             }
+        }
+    }
+
+    /// It comes before the engine counts as ready, so that no volume that it has starts empty on another one.
+    async fn report_inventory(&self, agent: &AgentId) {
+        let Some(pool) = self.0.pool.get() else { return };
+        match Box::pin(self.inventory(agent, pool)).await {
+            Some(inventory) => drop(self.0.reports.send((agent.clone(), NodeReport::Inventory(inventory))).await),
+            None => tracing::warn!(%agent, "cannot list the volumes of an engine"),
         }
     }
 

@@ -4,6 +4,7 @@
 
 mod accept;
 mod http;
+mod inventory;
 mod links;
 
 pub(crate) use http::{Reply, exchange, json_request};

@@ -71,12 +71,14 @@ async fn a_socket_carries_the_login_and_outlasts_a_restore_of_the_front() -> Res
     ann.eventually("proffer tasks --active | grep -c kept", "1").await?;
 
     administrator.run("proffer backup create backup | grep 'master, docker'; docker volume create later").await?;
+    ann.run("docker run --rm -v rows:/data $IMAGE touch /data/row").await?;
     pool.kill_front().await?;
     let directory = pool.cluster.home().join("docker");
     administrator.run(&format!("proffer backup restore backup --docker-dir {}", directory.display())).await?;
     pool.start_front().await?;
     ann.eventually(NAMES, "kept").await?;
-    ann.prints("docker volume ls --quiet", "unused").await?;
+    ann.prints("docker volume ls --quiet | xargs", "rows unused").await?;
+    ann.prints("docker run --rm -v rows:/data $IMAGE ls /data", "row").await?;
     administrator.prints("docker volume ls --quiet --filter name=later", "").await?;
     interrupt(connect, &ann).await
 }

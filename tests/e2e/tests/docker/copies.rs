@@ -58,3 +58,21 @@ async fn the_volumes_of_a_gone_agent_are_named_and_can_be_removed() -> Result<()
     operator.run("proffer volume rm logs").await?;
     ann.run(&format!("{run} $IMAGE true")).await.map(drop)
 }
+
+#[harness::test]
+async fn a_gone_agent_that_joins_again_has_its_volumes_and_no_unseen_containers() -> Result<()> {
+    require_pool!();
+    let mut pool = PoolPlan::default().start().await?;
+    let (docker, run) = (pool.docker.clone(), "docker run -d --name db --restart always -v rows:/data");
+    docker.run(&format!("{run} -e constraint:node==node2 $IMAGE sleep 600; docker exec db touch /data/row")).await?;
+    pool.cluster.kill_agent(1).await?;
+    pool.kill_node_executor(1).await?;
+    docker.run("proffer agent gone node2 --yes").await?;
+    docker.eventually("proffer volume list | grep -c lost", "1").await?;
+
+    pool.cluster.agent_flags(1).push("--join-anew".to_owned());
+    pool.cluster.agents[1] = pool.cluster.start_agent(1)?;
+    pool.engine(1).eventually("docker ps --all --quiet", "").await?;
+    docker.eventually("proffer volume list | grep -c lost || true", "0").await?;
+    docker.eventually(&format!("{run} $IMAGE sleep 600 >/dev/null && docker exec db ls /data"), "row").await
+}

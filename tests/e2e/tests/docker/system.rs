@@ -158,6 +158,34 @@ async fn a_standby_passes_everything_on_and_then_takes_over() -> Result<()> {
 }
 
 #[harness::test]
+async fn published_ports_answer_at_a_standby_on_another_machine() -> Result<()> {
+    e2e::require_pool!();
+    let mut pool = PoolPlan { agents: 1, ..PoolPlan::default() }.start().await?;
+    pool.kill_front().await?;
+    let zookeeper = Ensemble::start_with(1, "clientPortAddress=0.0.0.0\n").await?;
+    let home = pool.cluster.directory.path().to_owned();
+    let zk = zookeeper.address("/docker").replace("127.0.0.1", TEST_HOST);
+    let flags = ["--zk", &zk, "--framework-name", "elected"].map(str::to_owned);
+    let leader = start_front(&pool.cluster, "first", &pool.address, &flags)?;
+    pool.docker.eventually("docker ps --quiet && echo up", "up").await?;
+    let machine = pool.network.add(2, &home).await?;
+    let standby = format!("{}:8082", machine.address);
+    let line = format!("docker --insecure --master {} --listen {standby} --dir second", pool.cluster.address);
+    let words: Vec<_> = line.split(' ').map(str::to_owned).chain(flags).collect();
+    let _standby = machine.start("second", &home, pool.cluster.binary(), &words, &[])?;
+
+    pool.docker.run("docker run -d --name web -p 31500:80 $IMAGE httpd -f").await?;
+    let port = format!("{}:31500", machine.address);
+    let answers = || until("the port answers", async || ask(&port, Method::GET, "/").await.ok());
+    answers().await?;
+    leader.signal(Signal::SIGTERM)?;
+    let leads =
+        async || ask(&standby, Method::GET, "/metrics").await.ok().filter(|(_, text)| text.contains("_leads 1"));
+    until("the standby leads", leads).await?;
+    answers().await.map(drop)
+}
+
+#[harness::test]
 async fn a_lost_permission_ends_streams_ports_and_the_socket() -> Result<()> {
     e2e::require_pool!();
     let mut pool = PoolPlan { agents: 1, security: Security::Secured, ..PoolPlan::default() }.start().await?;

@@ -4,7 +4,7 @@ use crate::{
     agent::Agent,
     world::{AGENT, WITH_ENGINE, World, container, refusal},
 };
-use docker_front_core::{Action, Command, Placement};
+use docker_front_core::{Action, Command, FoundVolume, Input, Inventory, NodeReport, Placement};
 use proto_types::TaskState;
 use serde_json::json;
 
@@ -58,7 +58,7 @@ fn the_first_request_waits_for_an_agent_that_has_made_no_offer_but_not_for_ever(
     for (is_offered, engines) in [(true, 2), (false, 1)] {
         let mut world = World::idle((1..=2).map(|number| Agent::new(number, AGENT, WITH_ENGINE)).collect(), |_| {});
         let listed = world.agents.iter().map(|agent| (agent.id.clone(), (*agent.info).clone())).collect();
-        world.input(docker_front_core::Input::Agents(listed));
+        world.input(Input::Agents(listed));
         world.agents[1].is_connected = false;
         let request = world.send(Command::ConnectEngines);
         world.pass(2);
@@ -164,4 +164,21 @@ fn containers_of_an_agent_that_is_away_stay_until_it_is_declared_gone() {
     assert_eq!(world.view().volume("ann", "data").unwrap().agent.as_ref(), Some(&db.agent));
     world.run(container("db", 100));
     assert!(world.view().gone.contains(&db.agent));
+}
+
+#[test]
+fn a_lost_volume_is_not_replaced_by_one_of_its_name_on_another_machine() {
+    let mut world = World::new();
+    let db = world.run(Placement { volumes: vec!["data".to_owned()], ..container("db", 100) });
+    (world.agents[0].is_connected, world.agents[0].executor) = (false, None);
+    world.agents[0].break_tunnel();
+    world.settle();
+    world.input(Input::AgentGone(db.agent.clone()));
+    let found =
+        |name: &str| FoundVolume { name: name.to_owned(), owner: "ann".to_owned(), is_shared: false, body: json!({}) };
+    let inventory = Inventory { volumes: vec![found("data"), found("new")], foreign_containers: Vec::new() };
+    let other = world.agents[1].id.clone();
+    world.input(Input::Node { agent: other.clone(), report: NodeReport::Inventory(inventory) });
+    let agents = ["data", "new"].map(|name| world.view().volume("ann", name).unwrap().agent.clone());
+    assert_eq!(agents, [Some(db.agent.clone()), Some(other)]);
 }

@@ -171,7 +171,8 @@ impl World {
             Action::Reconcile(queries) => self.reconcile(&queries),
             Action::StartContainer(ref agent, ref id)
             | Action::StopContainer(ref agent, ref id)
-            | Action::RemoveContainer(ref agent, ref id) => {
+            | Action::RemoveContainer(ref agent, ref id)
+            | Action::RemoveLostContainer(ref agent, ref id) => {
                 let agent = self.agents.iter_mut().find(|own| own.id == *agent).unwrap();
                 match agent.key_of_id(id).filter(|_| agent.has_tunnel && agent.is_engine_up) {
                     Some(key) if matches!(call, Action::StopContainer(..)) => agent.stop(&key),

@@ -46,11 +46,15 @@ fn may_use(call: &Call, details: &Value) -> bool {
     call.is_privileged() || records::is_own(call, details)
 }
 
+/// Whether the volume that this body creates has the same data on all machines.
+pub(crate) fn is_shared(body: &Value) -> bool {
+    text(&body["DriverOpts"], "type").is_some_and(|kind| SHARED_TYPES.contains(&kind))
+}
+
 /// Records a volume with the checked body of its creation, unless the caller has one of that name.
 pub(crate) async fn find_or_create(call: &Call, name: &str, body: Value) -> Result<Arc<Volume>, Failure> {
     let (owner, name) = (call.owner().to_string(), name.to_owned());
-    let is_shared = text(&body["DriverOpts"], "type").is_some_and(|kind| SHARED_TYPES.contains(&kind));
-    match call.term.ask(Command::CreateVolume { owner, name, is_shared, body }).await? {
+    match call.term.ask(Command::CreateVolume { owner, name, is_shared: is_shared(&body), body }).await? {
         Answer::Volume(volume) => Ok(volume),
         _ => Err(Failure::internal("the volume was not recorded")),
     }

@@ -1,5 +1,7 @@
 //! Listens on the published ports of containers, and relays their connections through the tunnels.
 
+pub(crate) mod standby;
+
 use crate::{api::Failure, engines::Engines};
 use docker_front_core::{Container, Key, Protocol, View};
 use imbl::{OrdMap, ordmap::DiffItem};
@@ -11,6 +13,7 @@ use std::{
     time::Duration,
 };
 use tokio::{
+    net::TcpStream,
     sync::{Mutex, Semaphore, watch},
     task::JoinSet,
     time::{interval, sleep},
@@ -151,7 +154,15 @@ impl Table {
         let mut listeners = Listeners { tasks: JoinSet::new(), disconnect: self.stop.child_token() };
         for (listener, address) in bound {
             let (engines, container) = (self.engines.clone(), Arc::clone(container));
-            listeners.tasks.spawn(relay(listener, address.port(), engines, container, listeners.disconnect.clone()));
+            let relay = move |client| {
+                let stream = engines.connect_port(&container.agent, &container.id, address.port());
+                async move {
+                    if let Ok(stream) = stream {
+                        stream.relay(client).await;
+                    }
+                }
+            };
+            listeners.tasks.spawn(accept(listener, listeners.disconnect.clone(), relay));
         }
         self.missing.remove(key);
         self.open.insert(key.clone(), listeners);
@@ -179,19 +190,20 @@ fn refusal(address: SocketAddr, error: &listen::Error) -> Failure {
     Failure::internal(format!("Bind for {address} failed: {why}"))
 }
 
-async fn relay(listener: Listener, port: u16, engines: Engines, container: Arc<Container>, stop: CancellationToken) {
+async fn accept<F>(listener: Listener, disconnect: CancellationToken, relay: impl Fn(TcpStream) -> F)
+where
+    F: Future + Send + 'static,
+{
     let slots = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     while let Ok(slot) = Arc::clone(&slots).acquire_owned().await {
         let Ok(Connection::Tcp(client)) = listener.accept().await else {
             sleep(ACCEPT_PAUSE).await;
             continue;
         };
-        if let Ok(stream) = engines.connect_port(&container.agent, &container.id, port) {
-            let stop = stop.clone();
-            tokio::spawn(async move {
-                stop.run_until_cancelled(stream.relay(client)).await;
-                drop(slot);
-            });
-        }
+        let relayed = disconnect.clone().run_until_cancelled_owned(relay(client));
+        tokio::spawn(async move {
+            relayed.await;
+            drop(slot);
+        });
     }
 }
