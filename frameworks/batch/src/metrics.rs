@@ -57,6 +57,7 @@ fn of_term(encoder: &mut DescriptorEncoder<'_>, term: &Term) -> fmt::Result {
     let view = term.view();
     gauge(encoder, "jobs", "Stored jobs", view.jobs.len())?;
     framework_durable::metrics::store_gauges(encoder, &view.store_usage)?;
+    gauge(encoder, "store_shared_parts", "Scripts and environments that jobs share in the store", view.shared_parts)?;
     gauge(encoder, "records_waiting", "Records that the accounting database lacks", view.unconfirmed_count())?;
     let mut elements: BTreeMap<&'static str, u32> = BTreeMap::new();
     for (state, count) in view.jobs.values().flat_map(|job| by_state(job)) {

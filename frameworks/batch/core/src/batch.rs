@@ -119,6 +119,8 @@ pub struct View {
     pub(crate) statistics: crate::Statistics,
     /// The room that the jobs take which have not ended.
     pub store_usage: StoreUsage,
+    /// The scripts and environments that are stored apart from their jobs. Release 0.4 cannot read them.
+    pub shared_parts: usize,
     pub(crate) to_archive: Arc<[JobId]>,
 }
 

@@ -111,6 +111,7 @@ impl Batch {
                 self.outbox.remove(&Key::Shared(number));
                 self.count_part(&owned.owner, owned.part.bytes(), 0);
                 self.shared.numbers.remove(&owned);
+                self.view.shared_parts = self.shared.numbers.len();
             }
         }
     }
@@ -119,6 +120,7 @@ impl Batch {
         self.count_part(&owned.owner, 0, owned.part.bytes());
         self.shared.numbers.insert(owned.clone(), number);
         self.shared.parts.insert(number, (owned, 0));
+        self.view.shared_parts = self.shared.numbers.len();
     }
 
     /// Gives each job its own copies again if there is room for that, so that release 0.4 can read the store.

@@ -180,7 +180,7 @@ fn equal_parts_of_one_owner_are_stored_once_while_the_store_is_short_of_room() {
         world.crash();
         world.pass(1);
         world.crash();
-        assert_eq!(shared(&world), parts);
+        assert_eq!((shared(&world), world.view().shared_parts), (parts, parts));
         let has_parts = |job: &JobId| {
             world.job(*job).spec.script == first.script && world.job(*job).spec.environment == first.environment
         };
