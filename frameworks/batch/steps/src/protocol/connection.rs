@@ -31,6 +31,9 @@ const PAUSE_MAX: Duration = Duration::from_millis(200);
 /// Seconds of silence after which the kernel checks that the other machine still exists.
 const KEEPALIVE_SECONDS: u32 = 60;
 
+/// Seconds between the kernel's nine further checks. With its default, `srun` would wait 12 minutes for a dead machine.
+const KEEPALIVE_INTERVAL_SECONDS: u32 = 10;
+
 pub(crate) type Link = Either<Plain, Encrypted>;
 
 /// A connection before any handshake.
@@ -59,6 +62,7 @@ pub(crate) fn over_tcp(stream: TcpStream) -> io::Result<Plain> {
     stream.set_nodelay(true)?;
     setsockopt(&stream, sockopt::KeepAlive, &true)?;
     setsockopt(&stream, sockopt::TcpKeepIdle, &KEEPALIVE_SECONDS)?;
+    setsockopt(&stream, sockopt::TcpKeepInterval, &KEEPALIVE_INTERVAL_SECONDS)?;
     Ok(Either::Right(stream))
 }
 
