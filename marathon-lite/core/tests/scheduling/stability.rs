@@ -6,7 +6,7 @@ use marathon_lite_core::{
     deployment::DeploymentId,
     health::ProbeResult,
     run_spec::RunSpec,
-    scheduler::{Command, Config, Edit, Force, Objection},
+    scheduler::{Command, Config, Edit, Force, Objection, Traffic},
 };
 use proto_types::TaskState;
 use serde_json::{Value, json};
@@ -188,6 +188,21 @@ fn a_release_is_not_blamed_while_its_dependency_is_down() {
     world.update("/web", json!({"cmd": "crash 15", "dependencies": ["/db"]}));
     run(&mut world, 100);
     assert_eq!((count(&world, "good"), has_failed(&world)), (0, false));
+}
+
+#[test]
+fn the_last_good_version_follows_the_load_after_a_release_was_given_up() {
+    let mut fields = strategy(0.0, 0.0);
+    fields["autoscale"] = json!({"minInstances": 4, "maxInstances": 12, "requestsPerSecond": 10});
+    let mut world = world(&fields);
+    world.update("/web", json!({"cmd": "crash 0"}));
+    run(&mut world, 60);
+    for _ in 0..30 {
+        let apps = [(path("/web"), Traffic { requests_per_second: 75.0, ..Traffic::default() })].into();
+        world.command(Command::ReportTraffic { balancer: "lb".to_owned(), apps }).unwrap();
+        run(&mut world, 1);
+    }
+    assert_eq!((count(&world, "good"), world.deployments()), (8, 1));
 }
 
 #[test]

@@ -181,7 +181,8 @@ impl Marathon {
 
     /// Whether a deployment is changing this app right now, or has yet to start it or to turn its autoscaling on.
     fn is_paused(&self, id: &PathId) -> bool {
-        let Some(deployment) = self.view.deployment_of(id) else { return false };
+        let deployment = self.view.deployment_of(id).filter(|_| self.view.given_up(id).is_none());
+        let Some(deployment) = deployment else { return false };
         match self.awaits_its_step(deployment, id) {
             true => deployment.original.app(id).is_none_or(|app| app.autoscale.is_none() || app.instances == 0),
             false => deployment.progress.open(id).is_some(),
