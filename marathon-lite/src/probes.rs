@@ -11,6 +11,7 @@ use proto_types::TaskId;
 use reqwest::{Client, Url, header};
 use std::{
     collections::BTreeMap,
+    io::{self, ErrorKind},
     sync::{Arc, Weak},
     time::Duration,
 };
@@ -33,6 +34,9 @@ const BODY_BYTES_MAX: usize = 16 * 1024;
 
 /// The pause before another lookup of a name that has never had an answer.
 const LOOKUP_PAUSE: Duration = Duration::from_secs(1);
+
+/// A machine answers a connection within this time.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Which check of an instance; none: its readiness.
 type Check = Option<usize>;
@@ -150,6 +154,28 @@ impl Prober {
         Some([self.group_permits.acquire().await.ok()?, self.permits.acquire().await.ok()?])
     }
 
+    async fn connect(&self, host: &str, port: u16) -> io::Result<TcpStream> {
+        TcpStream::connect(&self.addresses.of(host, port)?[..]).await
+    }
+
+    /// A machine that is there accepts or refuses a connection, even if the instance hangs.
+    async fn is_machine_silent(&self, probe: &Probe) -> bool {
+        let connect = async {
+            match &probe.target {
+                ProbeTarget::Tcp { host, port } => Some(self.connect(host, *port).await),
+                ProbeTarget::Http { url, .. } => {
+                    let url = Url::parse(url).ok()?;
+                    Some(self.connect(url.host_str()?.trim_matches(['[', ']']), url.port_or_known_default()?).await)
+                }
+            }
+        };
+        match tokio::time::timeout(CONNECT_TIMEOUT.min(probe.timeout), connect).await {
+            Ok(Some(Err(error))) => matches!(error.kind(), ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable),
+            Ok(_) => false,
+            Err(_) => true,
+        }
+    }
+
     /// Waits until the name server has answered for the target's host once. Its outage says nothing about the instance.
     async fn look_up(&self, Probe { target, interval, .. }: &Probe) {
         let host = match target {
@@ -175,10 +201,13 @@ async fn ask_health(prober: Prober, check: usize, probe: Probe) {
         let Some(permit) = prober.acquire().await else { return };
         // The wait for a permit is not the instance's fault, and does not count.
         let begin = Instant::now();
-        let asked = health(&prober, &probe.target);
-        let result = tokio::time::timeout(probe.timeout, asked)
-            .await
-            .unwrap_or_else(|_| ProbeResult::Failed(format!("no answer within {} s", probe.timeout.as_secs_f64())));
+        let answer = tokio::time::timeout(probe.timeout, health(&prober, &probe.target)).await;
+        let result = match answer.unwrap_or_else(|_| Err(format!("no answer within {} s", probe.timeout.as_secs_f64())))
+        {
+            Ok(result) => result,
+            Err(why) if prober.is_machine_silent(&probe).await => ProbeResult::Unreachable(why),
+            Err(why) => ProbeResult::Failed(why),
+        };
         drop(permit);
         if !prober.inbox.put(Input::Health { instance: prober.task.clone(), check, result }).await {
             return;
@@ -204,17 +233,16 @@ async fn ask_readiness(prober: Prober, probe: Probe) {
     }
 }
 
-async fn health(Prober { client, addresses, .. }: &Prober, target: &ProbeTarget) -> ProbeResult {
-    let connect = async |host: &str, port| TcpStream::connect(&addresses.of(host, port)?[..]).await;
+/// The error says why there is no answer.
+async fn health(prober: &Prober, target: &ProbeTarget) -> Result<ProbeResult, String> {
     match target {
-        ProbeTarget::Http { url, ignore_1xx } => match client.get(url).send().await {
-            Ok(response) => ProbeResult::of_status(response.status().as_u16(), *ignore_1xx),
-            Err(error) => ProbeResult::Failed(proffer_client::exit::chain(&error)),
+        ProbeTarget::Http { url, ignore_1xx } => match prober.client.get(url).send().await {
+            Ok(response) => Ok(ProbeResult::of_status(response.status().as_u16(), *ignore_1xx)),
+            Err(error) => Err(proffer_client::exit::chain(&error)),
         },
-        ProbeTarget::Tcp { host, port } => match connect(host, *port).await {
-            Ok(_) => ProbeResult::Passed,
-            Err(error) => ProbeResult::Failed(error.to_string()),
-        },
+        ProbeTarget::Tcp { host, port } => {
+            prober.connect(host, *port).await.map(|_| ProbeResult::Passed).map_err(|error| error.to_string())
+        }
     }
 }
 

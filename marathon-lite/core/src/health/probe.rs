@@ -19,6 +19,8 @@ pub enum ProbeResult {
     Passed,
     /// Not healthy, and why.
     Failed(String),
+    /// Not even its machine has answered, and how that showed. The fault may be in the prober's own network.
+    Unreachable(String),
     /// It says nothing: the state stays (1xx answers with `ignoreHttp1xx`).
     Ignored,
 }
