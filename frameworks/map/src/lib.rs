@@ -17,8 +17,8 @@ use std::{collections::BTreeMap, pin::pin, time::Duration};
 /// Timeout for the first connection to a master.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long tasks keep running while the scheduler is disconnected. This leaves time for a master to restart.
-const FAILOVER: Duration = Duration::from_secs(15);
+/// How long tasks keep running while the scheduler is disconnected. A laptop may need that long to change its network.
+const FAILOVER: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Outcome {

@@ -16,8 +16,8 @@ use scheduler::RunScheduler;
 use std::{process::ExitCode, time::Duration};
 use tokio::{sync::mpsc, task::LocalSet};
 
-/// How long the tasks outlive a lost scheduler: long enough to come back after the master's restart.
-const FAILOVER: Duration = Duration::from_secs(15);
+/// How long the tasks outlive a lost scheduler. A laptop may need that long to change its network.
+const FAILOVER: Duration = Duration::from_secs(60);
 /// How long a master may take to answer at first.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
