@@ -10,6 +10,7 @@ use clap::Args;
 use framework_map::{Input, Job, Observer, Outcome, Progress};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use proffer_framework::Explanation;
+use proffer_server::shutdown::CancellationToken;
 use std::{
     io::{self, IsTerminal},
     path::PathBuf,
@@ -75,8 +76,11 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let mut shown = ProgressDisplay::new(job.inputs.len());
     let masters = options.master.masters;
     let interrupts = Interrupts::listen()?;
-    match framework_map::run(&masters, job, &mut shown, interrupted(interrupts)).await {
+    let unwritable = shown.unwritable.clone();
+    let stop = async move { unwritable.run_until_cancelled(interrupted(interrupts)).await.unwrap_or_default() };
+    match framework_map::run(&masters, job, &mut shown, stop).await {
         Ok(progress) => shown.end(progress),
+        Err(framework_map::Error::Stopped) if shown.write_error.is_some() => shown.end(Progress::default()),
         Err(framework_map::Error::Task(error)) => Err(wrong(&error)),
         Err(framework_map::Error::Stopped) => Ok(ExitCode::from(INTERRUPTED)),
         Err(error) => Err(error.into()),
@@ -123,6 +127,8 @@ struct ProgressDisplay {
     bar: ProgressBar,
     failures: Vec<String>,
     write_error: Option<io::Error>,
+    /// Stops the remaining inputs, for example behind `head`.
+    unwritable: CancellationToken,
 }
 
 impl ProgressDisplay {
@@ -133,7 +139,7 @@ impl ProgressDisplay {
         if let Ok(style) = ProgressStyle::with_template("{bar:30} {pos}/{len} {per_sec} {msg}") {
             bar.set_style(style);
         }
-        Self { bar, failures: Vec::new(), write_error: None }
+        Self { bar, failures: Vec::new(), write_error: None, unwritable: CancellationToken::new() }
     }
 
     fn show(&self, outcome: &Outcome) -> io::Result<()> {
@@ -175,6 +181,7 @@ impl Observer for ProgressDisplay {
     fn outcome(&mut self, outcome: Outcome) {
         if let Err(error) = self.show(&outcome) {
             self.write_error.get_or_insert(error);
+            self.unwritable.cancel();
         }
         if !outcome.ok {
             let attempts = if outcome.attempts == 1 { "attempt" } else { "attempts" };

@@ -31,3 +31,12 @@ fn finished_work_is_a_success_although_no_master_confirms_the_teardown() {
     assert!(output.stdout.ends_with(b"\n30000\n"));
     cluster.down();
 }
+
+#[harness::test]
+fn the_remaining_inputs_stop_when_nobody_reads_the_output() {
+    let cluster = LocalCluster::up(1);
+    let mut map = cluster.start(&["map", "--cpus", "0.1", "--", "sh", "-c", ":::", "echo first", "sleep 999"]);
+    drop(map.stdout.take());
+    map.wait().unwrap();
+    cluster.down();
+}
