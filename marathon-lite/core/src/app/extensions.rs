@@ -51,7 +51,7 @@ pub(super) fn read(fields: &Fields<'_>, update: &mut AppUpdate) {
     let run_once = take(RUN_ONCE).map(|(text, item)| match text.parse() {
         Ok(max_attempts @ 1..=10_000) => Some(RunOnce { max_attempts }),
         _ if text == "false" => None,
-        _ => refuse(&item, "the maximum number of attempts per instance, from 1 to 10000", &text),
+        _ => refuse(&item, "the maximum number of attempts per instance, from 1 to 10000, or false", &text),
     });
     let min_healthy_time = take(MIN_HEALTHY_LABEL)
         .and_then(|(text, item)| read_min_healthy_time(&text).map_err(|why| item.refuse(why)).ok());

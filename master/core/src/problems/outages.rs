@@ -36,7 +36,9 @@ impl Outages {
         let down = servers.iter().filter_map(|(key, server)| server_down(key, server, servers, schedulers, control));
         let mut problems: Vec<Problem> = down.collect();
         problems.extend(servers.iter().filter_map(|(key, server)| traffic_unknown(key, server)));
-        problems.extend(FRAMEWORK_ROLES.into_iter().filter_map(|role| self.no_leader(role, servers, schedulers, now)));
+        problems.extend(
+            FRAMEWORK_ROLES.into_iter().filter_map(|role| self.no_leader(role, servers, schedulers, control, now)),
+        );
         // A framework whose instance is listed gets no entry of its own.
         let is_listed = |id: &FrameworkId| {
             servers.iter().any(|(key, server)| match server.is_up() {
@@ -49,7 +51,14 @@ impl Outages {
         problems
     }
 
-    fn no_leader(&mut self, role: &'static str, servers: &Servers, all: &Schedulers, now: Now) -> Option<Problem> {
+    fn no_leader(
+        &mut self,
+        role: &'static str,
+        servers: &Servers,
+        all: &Schedulers,
+        control: Option<&Health>,
+        now: Now,
+    ) -> Option<Problem> {
         let running = || servers.iter().filter(move |(key, server)| key.role == role && server.is_up());
         let is_led = |server: &Server| Some(all.get(server.state.framework.as_ref()?)?.view.connected);
         // An instance that has never led does not know its framework.
@@ -59,6 +68,7 @@ impl Outages {
         let since = self.leaderless.remove(role).unwrap_or(now);
         let first = waiting.first()?;
         self.leaderless.insert(role, since);
+        let unit = if is_control_machine(&first.machine, control) { "control" } else { role };
         (now.monotonic.since(since.monotonic) >= RETURN_TIMEOUT).then(|| Problem {
             kind: ProblemKind::ServerDown,
             severity: Severity::Critical,
@@ -70,7 +80,7 @@ impl Outages {
                  tasks are not replaced. Read the logs, and check the ZooKeeper servers in the instances' --zk.",
                 names(waiting.iter().map(|key| key.address.as_str()))
             ),
-            remedy: on_machine(&first.machine, &format!("journalctl -u proffer-{role}")),
+            remedy: on_machine(&first.machine, &format!("journalctl -u proffer-{unit}")),
         })
     }
 }
@@ -110,13 +120,14 @@ fn server_down(
     })
 }
 
+fn is_control_machine(machine: &str, control: Option<&Health>) -> bool {
+    control.into_iter().flat_map(|health| &health.machines.members).any(|member| member.address.to_string() == machine)
+}
+
 /// The advice and the command for a server that is down. The roles of a control machine are not started one by one.
 fn how_to_repair(key: &ServerKey, servers: &Servers, control: Option<&Health>) -> (String, String) {
     let ServerKey { role, address, machine, .. } = key;
-    let mut members = control.into_iter().flat_map(|health| &health.machines.members);
-    if (role == "master" || FRAMEWORK_ROLES.contains(&role.as_str()))
-        && members.any(|member| member.address.to_string() == *machine)
-    {
+    if (role == "master" || FRAMEWORK_ROLES.contains(&role.as_str())) && is_control_machine(machine, control) {
         let advice = format!("It runs as a part of `proffer control` on {machine}.");
         return (advice, on_machine(machine, "journalctl -u proffer-control"));
     }
