@@ -38,6 +38,12 @@ const LOOKUP_PAUSE: Duration = Duration::from_secs(1);
 /// A machine answers a connection within this time.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// For so long a silent machine leads to no kill. Otherwise a scheduler that was cut off would kill all instances.
+const SILENT_FOR: Duration = Duration::from_secs(300);
+
+/// Hardly any machine listens on the port of the service `discard`.
+const CLOSED_PORT: u16 = 9;
+
 /// Which check of an instance; none: its readiness.
 type Check = Option<usize>;
 
@@ -158,22 +164,25 @@ impl Prober {
         TcpStream::connect(&self.addresses.of(host, port)?[..]).await
     }
 
-    /// A machine that is there accepts or refuses a connection, even if the instance hangs.
+    /// A machine that is there accepts or refuses a connection. The port of a hanging instance is silent once its queue is
+    /// full, and a firewall may hide the other one, so both are tried.
     async fn is_machine_silent(&self, probe: &Probe) -> bool {
-        let connect = async {
-            match &probe.target {
-                ProbeTarget::Tcp { host, port } => Some(self.connect(host, *port).await),
-                ProbeTarget::Http { url, .. } => {
-                    let url = Url::parse(url).ok()?;
-                    Some(self.connect(url.host_str()?.trim_matches(['[', ']']), url.port_or_known_default()?).await)
-                }
-            }
+        let of_url =
+            |url: Url| Some((url.host_str()?.trim_matches(['[', ']']).to_owned(), url.port_or_known_default()?));
+        let address = match &probe.target {
+            ProbeTarget::Tcp { host, port } => Some((host.clone(), *port)),
+            ProbeTarget::Http { url, .. } => Url::parse(url).ok().and_then(of_url),
         };
-        match tokio::time::timeout(CONNECT_TIMEOUT.min(probe.timeout), connect).await {
-            Ok(Some(Err(error))) => matches!(error.kind(), ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable),
-            Ok(_) => false,
-            Err(_) => true,
+        let Some((host, port)) = address else { return false };
+        for port in [port, CLOSED_PORT] {
+            match tokio::time::timeout(CONNECT_TIMEOUT.min(probe.timeout), self.connect(&host, port)).await {
+                Ok(Err(error))
+                    if matches!(error.kind(), ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable) => {}
+                Ok(_) => return false,
+                Err(_) => {}
+            }
         }
+        true
     }
 
     /// Waits until the name server has answered for the target's host once. Its outage says nothing about the instance.
@@ -193,8 +202,22 @@ impl Prober {
     }
 }
 
+/// Since when an instance's machine has been silent.
+#[derive(Default)]
+struct Silence(Option<Instant>);
+
+impl Silence {
+    /// A long silence becomes an ordinary failure.
+    fn limit(&mut self, result: ProbeResult, now: Instant) -> ProbeResult {
+        let since = self.0.take().unwrap_or(now);
+        let ProbeResult::Silent(why) = result else { return result };
+        self.0 = Some(since);
+        if now < since + SILENT_FOR { ProbeResult::Silent(why) } else { ProbeResult::Failed(why) }
+    }
+}
+
 async fn ask_health(prober: Prober, check: usize, probe: Probe) {
-    let mut due = Instant::now() + probe.first_after;
+    let (mut due, mut silence) = (Instant::now() + probe.first_after, Silence::default());
     loop {
         tokio::time::sleep_until(due).await;
         prober.look_up(&probe).await;
@@ -205,10 +228,11 @@ async fn ask_health(prober: Prober, check: usize, probe: Probe) {
         let result = match answer.unwrap_or_else(|_| Err(format!("no answer within {} s", probe.timeout.as_secs_f64())))
         {
             Ok(result) => result,
-            Err(why) if prober.is_machine_silent(&probe).await => ProbeResult::Unreachable(why),
+            Err(why) if prober.is_machine_silent(&probe).await => ProbeResult::Silent(why),
             Err(why) => ProbeResult::Failed(why),
         };
         drop(permit);
+        let result = silence.limit(result, begin);
         if !prober.inbox.put(Input::Health { instance: prober.task.clone(), check, result }).await {
             return;
         }
@@ -353,6 +377,15 @@ mod tests {
             silence(&mut messages).await;
         }
         assert!(messages.try_recv().is_err(), "nobody asks any more");
+    }
+
+    #[test]
+    fn a_silent_machine_is_a_failure_after_five_minutes() {
+        let (mut silence, begin, silent) = (Silence::default(), Instant::now(), ProbeResult::Silent(String::new()));
+        let mut at = |second, result: &ProbeResult| silence.limit(result.clone(), begin + Duration::from_secs(second));
+        assert_eq!([at(0, &silent), at(299, &silent)], [silent.clone(), silent.clone()]);
+        assert_eq!(at(300, &silent), ProbeResult::Failed(String::new()));
+        assert_eq!([at(301, &ProbeResult::Passed), at(302, &silent)], [ProbeResult::Passed, silent.clone()]);
     }
 
     #[tokio::test]

@@ -6,11 +6,6 @@ use crate::{
     instances::{CheckHealth, Condition},
 };
 use proto_types::TaskState;
-use std::time::Duration;
-
-/// For so long after an instance's last success, a silent machine does not count towards its kill. Otherwise a scheduler
-/// that was cut off would kill all instances on its return.
-const UNREACHABLE_FOR: Duration = Duration::from_secs(300);
 
 /// What a judgement needs to know of an instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,16 +49,15 @@ pub fn evaluate(
     now: Timestamp,
     result: &ProbeResult,
 ) -> Evaluation {
-    let has_just_passed = before.last_success.is_some_and(|at| now < at.after(UNREACHABLE_FOR));
     match result {
-        ProbeResult::Unreachable(cause) if runs(subject) && has_just_passed => {
+        ProbeResult::Silent(cause) if counts(check, before, subject, now) => {
             let mut evaluation = failed(before, now, cause);
-            evaluation.health.consecutive_failures = before.consecutive_failures;
+            evaluation.health.consecutive_failures = before.consecutive_failures.max(1);
             evaluation
         }
         ProbeResult::Ignored => Evaluation { health: before.clone(), outcomes: Vec::new() },
         ProbeResult::Passed if subject.condition.is_active() => passed(before, now),
-        ProbeResult::Failed(cause) | ProbeResult::Unreachable(cause) if counts(check, before, subject, now) => {
+        ProbeResult::Failed(cause) if counts(check, before, subject, now) => {
             let mut evaluation = failed(before, now, cause);
             let max = check.max_consecutive_failures;
             if max > 0 && before.consecutive_failures >= max {
@@ -71,7 +65,7 @@ pub fn evaluate(
             }
             evaluation
         }
-        ProbeResult::Failed(cause) | ProbeResult::Unreachable(cause) if runs(subject) => {
+        ProbeResult::Failed(cause) | ProbeResult::Silent(cause) if runs(subject) => {
             let health = CheckHealth {
                 alive: Some(false),
                 last_failure: Some(now),
@@ -80,7 +74,7 @@ pub fn evaluate(
             };
             Evaluation { health, outcomes: Vec::new() }
         }
-        ProbeResult::Passed | ProbeResult::Failed(_) | ProbeResult::Unreachable(_) => {
+        ProbeResult::Passed | ProbeResult::Failed(_) | ProbeResult::Silent(_) => {
             Evaluation { health: before.clone(), outcomes: Vec::new() }
         }
     }
@@ -138,6 +132,7 @@ fn runs(subject: Subject) -> bool {
 mod tests {
     use super::*;
     use crate::app::HealthProtocol;
+    use std::time::Duration;
 
     fn at(second: u64) -> Timestamp {
         Timestamp::from_millis(second * 1000)
@@ -190,16 +185,14 @@ mod tests {
     }
 
     #[test]
-    fn a_silent_machine_makes_an_instance_unhealthy_at_once_but_kills_it_late() {
-        let (check, silent) = (check(0, 1), ProbeResult::Unreachable("no answer".into()));
-        let mut health = evaluate(&check, &CheckHealth::default(), running(0), at(0), &ProbeResult::Passed).health;
-        let is_killed = |second: &u64| {
-            let evaluation = evaluate(&check, &health, running(0), at(*second), &silent);
+    fn a_silent_machine_makes_an_instance_unhealthy_but_does_not_kill_it() {
+        let (silent, mut health) = (ProbeResult::Silent("no answer".into()), CheckHealth::default());
+        for second in 0..10 {
+            let evaluation = evaluate(&check(0, 1), &health, running(0), at(second), &silent);
+            assert!(!matches!(evaluation.outcomes.last(), Some(Outcome::Kill(_))));
             health = evaluation.health;
-            assert_eq!(health.alive, Some(false));
-            matches!(evaluation.outcomes.last(), Some(Outcome::Kill(_)))
-        };
-        assert_eq!((1..1000).find(is_killed), Some(301));
+        }
+        assert_eq!((health.alive, health.consecutive_failures), (Some(false), 1));
     }
 
     #[test]

@@ -19,8 +19,9 @@ pub enum ProbeResult {
     Passed,
     /// Not healthy, and why.
     Failed(String),
-    /// Not even its machine has answered, and how that showed. The fault may be in the prober's own network.
-    Unreachable(String),
+    /// Not even its machine has answered, and how that showed. The fault may be in the prober's own network, so this
+    /// never leads to a kill.
+    Silent(String),
     /// It says nothing: the state stays (1xx answers with `ignoreHttp1xx`).
     Ignored,
 }
