@@ -11,7 +11,7 @@ use super::{
 use crate::output::retention::Rotation;
 use bollard::{API_DEFAULT_VERSION, Docker, query_parameters::KillContainerOptionsBuilder};
 use std::{
-    collections::HashMap,
+    collections::{HashMap, HashSet},
     path::{Path, PathBuf},
     sync::{
         Arc, Mutex, PoisonError,
@@ -64,6 +64,8 @@ pub(crate) struct Shared {
     /// Searches for credentials.
     pub(crate) searches: Arc<Semaphore>,
     follows: Mutex<HashMap<String, Follow>>,
+    /// The containers that this process has asked to end.
+    ending: Mutex<HashSet<String>>,
     /// Whether a container's processes were found on this machine. Only then does their absence prove its end.
     has_seen_processes: AtomicBool,
 }
@@ -80,6 +82,7 @@ impl Engine {
             pulls: Arc::new(Semaphore::new(PULLS)),
             searches: Arc::new(Semaphore::new(PULLS)),
             follows: Mutex::default(),
+            ending: Mutex::default(),
             has_seen_processes: AtomicBool::new(false),
         };
         Self { shared: Arc::new(shared) }
@@ -141,7 +144,8 @@ impl Engine {
         if self.shared.docker.get().is_some_and(|(_, kind, _)| *kind == EngineKind::Podman) {
             return exit.await;
         }
-        let (mut exit, was_stopped) = Box::pin(outside_stops::during(docker, id, exit)).await;
+        let (mut exit, was_stopped) =
+            Box::pin(outside_stops::during(docker, id, exit, || self.ending().contains(id))).await;
         if let Ok(exit) = &mut exit
             && was_stopped
             && exit.error.is_empty()
@@ -217,6 +221,10 @@ impl Engine {
     pub(crate) fn follow(&self, docker: &Docker, id: &str, sandbox: PathBuf, rotation: Rotation) {
         let new = || Follow::new(docker.clone(), id.to_owned(), sandbox, rotation);
         self.follows().entry(id.to_owned()).or_insert_with(new);
+    }
+
+    pub(crate) fn ending(&self) -> std::sync::MutexGuard<'_, HashSet<String>> {
+        self.shared.ending.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn follows(&self) -> std::sync::MutexGuard<'_, HashMap<String, Follow>> {

@@ -53,10 +53,18 @@ impl Seen {
 }
 
 /// Waits for the container's end. Also returns whether it was stopped from outside.
-pub(super) async fn during<T>(docker: &Docker, id: &str, end: impl Future<Output = T>) -> (T, bool) {
+pub(super) async fn during<T>(
+    docker: &Docker,
+    id: &str,
+    end: impl Future<Output = T>,
+    was_asked: impl Fn() -> bool,
+) -> (T, bool) {
     let (sender, mut seen) = watch::channel(Seen::Running);
     let conclusion = async {
         let end = end.await;
+        if was_asked() {
+            return (end, false);
+        }
         let last = timeout(EVENTS_WITHIN, seen.wait_for(|seen| seen.is_final())).await;
         let was_stopped = match last.ok().and_then(|last| last.ok().map(|last| *last)) {
             Some(Seen::Stopped) => true,

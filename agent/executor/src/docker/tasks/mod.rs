@@ -196,6 +196,7 @@ impl Containers {
 
     pub(crate) fn stop(&self, task: &TaskId, hard: bool) {
         let Some(id) = lock(&self.known).get(task).cloned().flatten() else { return };
+        self.engine.ending().insert(id.clone());
         let (engine, events, task) = (self.engine.clone(), self.events.clone(), task.clone());
         tokio::spawn(async move {
             let stopped = if hard { engine.signal(&id, "SIGKILL").await } else { engine.stop(&id).await };
@@ -213,6 +214,7 @@ impl Containers {
         self.starts.remove(task);
         let Some(id) = lock(&self.known).remove(task).flatten() else { return };
         let engine = self.engine.clone();
+        engine.ending().remove(&id);
         self.removals.spawn(async move { engine.remove_with_retries(&id).await });
     }
 
