@@ -1,7 +1,7 @@
 //! Compares what an engine holds with the records. A restore loses the records of newer volumes, and a machine that
 //! returns under a new agent id still has the containers and volumes of its former one.
 
-use crate::{Action, Pool, Volume};
+use crate::{Action, Pool, Volume, store::Object};
 use proto_types::AgentId;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -25,6 +25,8 @@ pub struct FoundVolume {
 
 impl Pool {
     pub(crate) fn on_inventory(&mut self, agent: &AgentId, mut inventory: Inventory) {
+        let hostname = self.view.hostname(agent).to_ascii_lowercase();
+        inventory.volumes.retain(|found| !self.discarded.contains(&(hostname.clone(), found.name.clone())));
         inventory.volumes.retain(|found| !self.adopt_volume(agent, found));
         // The master is only asked about agents that the pool knows.
         for (_, former) in &inventory.foreign_containers {
@@ -34,6 +36,16 @@ impl Pool {
         for former in self.view.gone.clone() {
             self.remove_lost_containers(&former);
             self.move_lost_volumes(&former);
+        }
+    }
+
+    /// A lost volume that its owner has removed must not return with its machine.
+    pub(crate) fn set_discarded(&mut self, agent: &AgentId, name: &str, is_discarded: bool) {
+        let place = (self.view.hostname(agent).to_ascii_lowercase(), name.to_owned());
+        let has_changed =
+            if is_discarded { self.discarded.insert(place.clone()) } else { self.discarded.remove(&place) };
+        if has_changed {
+            self.unsaved.now(Object::Discarded(place));
         }
     }
 

@@ -206,7 +206,10 @@ impl Pool {
     }
 
     pub(crate) fn remove_volume(&mut self, name: String) {
-        if self.view.volumes.remove(&name).is_some() {
+        if let Some(volume) = self.view.volumes.remove(&name) {
+            if let Some(agent) = &volume.agent {
+                self.set_discarded(agent, &name, self.view.gone.contains(agent));
+            }
             self.unsaved.now(Object::Volume(name));
         }
     }

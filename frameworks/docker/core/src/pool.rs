@@ -12,7 +12,10 @@ use crate::{
 };
 use durable_core::{Effect, Machine, Outbox};
 use proto_types::{AgentId, FrameworkId, Now, SchedulerEvent, time::Monotonic};
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// For so long a refusal for lack of room is shown as a problem.
 const REFUSAL_SHOWN_FOR: Duration = Duration::from_secs(60);
@@ -30,6 +33,8 @@ pub struct Pool {
     pub(crate) executors: Executors,
     /// What each agent's engine holds of other agents.
     pub(crate) leftovers: BTreeMap<AgentId, Inventory>,
+    /// The hostname and name of each volume that was removed while it was lost.
+    pub(crate) discarded: BTreeSet<(String, String)>,
     pub(crate) queue: Queue,
     pub(crate) offers: Offers,
     pub(crate) demands: Demands,
@@ -103,6 +108,7 @@ impl Pool {
             claims: Claims::default(),
             executors: Executors::default(),
             leftovers: BTreeMap::new(),
+            discarded: BTreeSet::new(),
             queue: Queue::default(),
             offers: Offers::default(),
             demands: Demands::default(),

@@ -47,11 +47,15 @@ pub(crate) async fn list(
     };
     let mut views = term.views();
     let change = async {
-        while ports() == asked.known {
-            let published = views.borrow().published.clone();
-            views.wait_for(|view| !view.published.ptr_eq(&published)).await.ok()?;
+        loop {
+            let seen = Arc::clone(&views.borrow());
+            if ports() != asked.known {
+                return Some(());
+            }
+            let has_changed =
+                |view: &Arc<View>| !view.published.ptr_eq(&seen.published) || !view.nodes.ptr_eq(&seen.nodes);
+            views.wait_for(has_changed).await.ok()?;
         }
-        Some(())
     };
     // A change and the timeout lead to the same answer.
     let _ = timeout(ANSWER_WITHIN, change).await;

@@ -181,4 +181,10 @@ fn a_lost_volume_is_not_replaced_by_one_of_its_name_on_another_machine() {
     world.input(Input::Node { agent: other.clone(), report: NodeReport::Inventory(inventory) });
     let agents = ["data", "new"].map(|name| world.view().volume("ann", name).unwrap().agent.clone());
     assert_eq!(agents, [Some(db.agent.clone()), Some(other)]);
+
+    world.ask(Command::RemoveVolume("data".to_owned())).unwrap();
+    world.restart_front();
+    let inventory = Inventory { volumes: vec![found("data")], foreign_containers: Vec::new() };
+    world.input(Input::Node { agent: db.agent.clone(), report: NodeReport::Inventory(inventory) });
+    assert!(world.view().volume("ann", "data").is_err(), "its owner has removed it");
 }
