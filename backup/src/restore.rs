@@ -237,8 +237,8 @@ impl Stores {
         for agent in self.master.iter().flat_map(|(master, _)| &master.deactivated) {
             report(&format!("agent {agent} was draining or in maintenance, and is now only deactivated"))?;
         }
-        if self.master.as_ref().is_some_and(|(master, _)| master.lacks_later_machines) {
-            report("machines that have joined since the backup are unknown; start them with --join and a new token")?;
+        if self.master.as_ref().is_some_and(|(master, _)| !master.knows_later_machines) {
+            report("if machines that have joined since the backup stay away, start them with --join and a new token")?;
         }
         Ok(())
     }

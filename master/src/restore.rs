@@ -46,8 +46,8 @@ pub enum RestoreError {
 pub struct MasterRestore {
     /// The agents that are restored as deactivated, because the backup has them draining or in maintenance.
     pub deactivated: BTreeSet<AgentId>,
-    /// Whether the machines that have joined since the backup are unknown, and must join again.
-    pub lacks_later_machines: bool,
+    /// Whether the machines that have joined since the backup are all known. Others must join again.
+    pub knows_later_machines: bool,
     cluster: BackupCluster,
     registry: Vec<RegistryChange>,
     log: Restore<RegistryChange>,
@@ -78,10 +78,10 @@ impl MasterRestore {
         };
         let log = Restore::begin(&*store, &id, Epoch(cluster.epoch)).await?;
         id_file.remember(&id);
-        let later = later_certificates(&cluster.key, &registry, &log.present, &directory.join(membership::DIRECTORY));
-        let lacks_later_machines = later.is_none();
-        registry.extend(later.into_iter().flatten());
-        Ok(Self { deactivated, lacks_later_machines, cluster, registry, log, member })
+        let (later, knows_later_machines) =
+            later_certificates(&cluster.key, &registry, &log.present, &directory.join(membership::DIRECTORY));
+        registry.extend(later);
+        Ok(Self { deactivated, knows_later_machines, cluster, registry, log, member })
     }
 
     /// Writes the cluster's key, and replaces the registry.

@@ -6,24 +6,30 @@ use super::{
     key::MasterKey,
     local_copy,
 };
-use access::directory::{Change, Settings};
+use access::directory::{Change, Directory, Settings};
 use proto_types::{
     Principal,
     registry::{Fact, RegistryChange},
 };
 use std::path::Path;
 
-/// The changes to add to the registry of a backup. They come from the present registry, or else from the copy in the
-/// directory of this master's credentials. None: the backup has certificates, but the present ones are lost.
+/// The changes to add to the registry of a backup, and whether they are complete. They are if they come from the present
+/// registry. Otherwise they come from the copy beside this master's credentials, which only a leader keeps current.
 pub(crate) fn later_certificates(
     key: &[u8],
     backup: &[RegistryChange],
     present: &[RegistryChange],
     directory: &Path,
-) -> Option<Vec<RegistryChange>> {
+) -> (Vec<RegistryChange>, bool) {
     let key = MasterKey::new(key.to_owned());
-    let Some(restored) = open(&key, &records_in(backup)) else { return Some(Vec::new()) };
-    let present = open(&key, &records_in(present)).or_else(|| open(&key, &local_copy::read(directory)?))?;
+    let Some(restored) = open(&key, &records_in(backup)) else { return (Vec::new(), true) };
+    let present = open(&key, &records_in(present));
+    let is_complete = present.is_some();
+    let present = present.or_else(|| open(&key, &local_copy::read(directory)?));
+    (present.and_then(|present| additions(&key, &restored, &present)).unwrap_or_default(), is_complete)
+}
+
+fn additions(key: &MasterKey, restored: &Directory, present: &Directory) -> Option<Vec<RegistryChange>> {
     let (old, new) = (restored.settings.as_ref()?, present.settings.as_ref()?);
     // A standby's copy can be older than the backup.
     let is_known = |fingerprint: &str| old.authorities.iter().any(|known| known.fingerprint == fingerprint);
