@@ -337,10 +337,14 @@ impl AccessStore {
             || Denial::Unauthenticated("the task's credential is damaged or belongs to another cluster".to_owned());
         let key = self.key.get().and_then(|key| key.task_of(token)).ok_or_else(foreign)?;
         let snapshot = self.model.snapshot();
-        let are_agents_missing = snapshot.counts.agents.get(&AgentState::Recovered).is_some_and(|count| *count > 0);
+        let has = |state| snapshot.counts.agents.get(&state).is_some_and(|count| *count > 0);
+        let are_agents_missing = || {
+            has(AgentState::Recovered)
+                || has(AgentState::Unreachable) && snapshot.agents.values().any(|agent| agent.may_hold_unknown_tasks())
+        };
         match snapshot.tasks.get(&key) {
             Some(task) if !task.latest.state.is_terminal() => Ok(Identity::of_task(key)),
-            None if are_agents_missing => {
+            None if are_agents_missing() => {
                 Err(Denial::Unavailable(format!("the agent of task {key} has not returned yet")))
             }
             _ => Err(Denial::ExpiredOrWithdrawn {

@@ -163,6 +163,12 @@ pub struct ServiceUse {
 }
 
 impl AgentView {
+    /// Whether it has not registered with this leader. Only a registration lists its capabilities and its tasks.
+    #[must_use]
+    pub fn may_hold_unknown_tasks(&self) -> bool {
+        self.state != AgentState::Gone && self.capabilities.iter().next().is_none()
+    }
+
     #[must_use]
     pub fn condition_kinds(&self) -> std::collections::BTreeSet<proto_types::ConditionKind> {
         self.conditions.iter().map(|condition| condition.kind).collect()
