@@ -13,7 +13,7 @@ pub(crate) struct Options {
     master: MasterOption,
     /// The framework, by id or name.
     framework: String,
-    /// Don't ask for confirmation. Default: ask on a terminal if the framework runs the work of all users.
+    /// Don't ask for confirmation. Default: ask on a terminal if the framework has tasks and is not one user's.
     #[arg(long, short)]
     yes: bool,
 }
@@ -22,8 +22,8 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let mut operator = options.master.operator();
     let framework = find_framework(&mut operator, &options.framework).await?;
     let name = framework.info.map(|info| info.name).unwrap_or_default();
-    if framework.tasks > 0 && Principal::new(framework.principal).is_ok_and(|owner| owner.is_service()) {
-        eprintln!("{name} runs the work of all users. This kills its {}.", count(framework.tasks.into(), "task"));
+    if framework.tasks > 0 && Principal::new(framework.principal).is_ok_and(|owner| owner.user().is_none()) {
+        eprintln!("This kills the {} of {name}, whoever has submitted them.", count(framework.tasks.into(), "task"));
         ask_to_continue(options.yes)?;
     }
     operator.teardown(&framework.id).await?;

@@ -37,7 +37,7 @@ async fn upgrades_and_rolls_back(order: [Role; 5]) -> Result<()> {
     let load = Load::start(cluster.balancer.http, "web.org")?;
 
     let upgrade = change(&mut cluster, &today, order, &mut jobs, &load).await.context("the upgrade")?;
-    // Executors keep their version, so only a new agent has one of today's for the rollback.
+    // A new agent has never had anything of the past release, and must roll back too.
     let host = cluster.add_agent().await?;
     let mut late = web("late", "1", 1);
     late["constraints"] = json!([["hostname", "CLUSTER", host]]);
