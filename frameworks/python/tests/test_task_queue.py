@@ -207,3 +207,30 @@ def test_the_room_of_a_stopped_database_is_left_free():
         world.start(Reserving(), roles=["shop"])
         world.advance(10)
         assert world.running() == ["t000"]
+
+
+def test_a_task_that_only_fits_into_the_room_of_a_volume_is_reported(caplog):
+    class Reserving(Runner):
+        def on_offers(self, offers):
+            if not self.ended:
+                self.ended.append(self.reserve(offers[0].agent_id, "db", "shop", proffer.Resources(cpus=1), {"v": 10}))
+                return
+            super().on_offers(offers)
+
+    with World() as world:
+        world.add_agent("a", "cpus:1.5;mem:1024;disk:100")
+        world.start(Reserving(), roles=["shop"])
+        world.advance(10)
+        assert "only fits into room that is kept for a volume" in caplog.text
+
+
+def test_a_queue_with_a_file_repeats_nothing_of_an_agent_that_was_cut_off(tmp_path):
+    with World() as world:
+        world.add_agent("a", "cpus:1;mem:1024")
+        runner = world.start(Runner(file=tmp_path / "queue"), id_file=tmp_path / "id")
+        finish(world, 20)
+        world.lose_agent("a")
+        world.reconnect_agent("a")
+        world.advance(5)
+        finish(world, len(NAMES))
+        assert (sorted(world.started()), len(runner.queue)) == (NAMES, 0)

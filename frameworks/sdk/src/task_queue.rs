@@ -26,7 +26,8 @@ const LAUNCH_BYTES_MAX: usize = 1 << 20;
 /// Runs tasks in their order. It packs offers, states a demand, and suppresses offers while it is empty.
 ///
 /// Short tasks of one size follow each other on an agent without a new offer, as successors. After about 200 ms
-/// their resources return to the master, so other frameworks keep their share. If an agent is lost, a task may run twice.
+/// their resources return to the master, so other frameworks keep their share. If an agent is lost, a successor may run
+/// twice. So a queue with a file uses none.
 ///
 /// Call the four methods that have the names of a [`crate::Scheduler`]'s handlers from these handlers. If you
 /// acknowledge updates yourself, acknowledge those that you pass in.
@@ -198,9 +199,10 @@ impl TaskQueue {
         // Free resources come first. Only tasks that find no room become successors.
         let launches: Vec<Launch> = offers.iter().map(|offer| self.fill(context, offer)).collect();
         if !self.is_quiet && launches.iter().all(|launch| launch.tasks.is_empty()) {
-            self.warn_if_too_large(context);
+            self.warn_if_too_large(context, offers);
         }
-        let successors = self.chains.successors(self.waiting.len());
+        // A successor may run twice, which a queue with a file must avoid.
+        let successors = if self.file.is_some() { 0 } else { self.chains.successors(self.waiting.len()) };
         for (offer, mut launch) in offers.iter().zip(launches) {
             self.add_successors(context, &mut launch, successors);
             if launch.tasks.is_empty() { context.decline(offer) } else { context.launch(offer, launch.tasks) }
@@ -295,11 +297,16 @@ impl TaskQueue {
         self.file.iter_mut().for_each(|file| file.add(fields));
     }
 
-    fn warn_if_too_large(&mut self, context: &mut Context<'_>) {
+    fn warn_if_too_large(&mut self, context: &mut Context<'_>, offers: &[Offer]) {
         let Some(Entry { task: TaskInfo { id, resources: next, .. }, .. }) = self.waiting.front() else { return };
         let now = context.now();
         if self.explained.as_ref().is_none_or(|(size, at)| size != next || now >= *at + EXPLAIN_INTERVAL) {
             self.explained = Some((next.clone(), now));
+            if offers.iter().any(|offer| Packing::new(offer).take(next).is_some()) {
+                return warn(&format!(
+                    "task {id} holds up the queue, because it only fits into room that is kept for a volume"
+                ));
+            }
             *context.queue_head = Some(id.clone());
             let question = Question::Explain(Subject::Shape { resources: next.clone(), role: None });
             context.calls.push(UserCall::Ask { ticket: QUEUE_TICKET, question });

@@ -197,7 +197,10 @@ impl Master {
                 room if demand.all_at_once && room < demand.count.into() => {
                     format!("nothing is kept, because the agents that it may use can only run {room} of them")
                 }
-                _ => "nothing is kept, because services leave too little on the agents that it may use".to_owned(),
+                _ => {
+                    "nothing is kept, because services and reservations leave too little on the agents that it may use"
+                        .to_owned()
+                }
             },
             Obstacle::Budget => "nothing is kept, because it would exceed its owner's budget".to_owned(),
             Obstacle::Limit => format!("nothing is kept, because it would exceed the limits of role {role}"),

@@ -94,8 +94,8 @@ class TaskQueue:
     """Runs tasks in their order. It packs offers, states a demand, and suppresses offers while it is empty.
 
     Short tasks of one size follow each other on an agent without a new offer, as successors. After about 200 ms
-    their resources return to the master, so other frameworks keep their share. If an agent is lost, a task may run
-    twice.
+    their resources return to the master, so other frameworks keep their share. If an agent is lost, a successor may
+    run twice. So a queue with a file uses none.
 
     Call the four methods that have the names of the scheduler's handlers from these handlers. If you acknowledge
     updates yourself, acknowledge those that you pass in.
@@ -157,12 +157,13 @@ class TaskQueue:
         """Launches waiting tasks on these offers, and declines the rest."""
         # Free resources come first. Only tasks that find no room become successors.
         launches = [(offer, self._fill(offer)) for offer in offers]
-        successors = self._chains.successors(len(self._waiting))
+        # A successor may run twice, which a queue with a file must avoid.
+        successors = 0 if self._file else self._chains.successors(len(self._waiting))
         for offer, launch in launches:
             self._add_successors(launch, successors)
             self._scheduler.launch(offer, launch.tasks)
         if self._waiting and not any(launch.tasks for _, launch in launches):
-            self._warn_if_too_large(self._waiting[0].task)
+            self._warn_if_too_large(self._waiting[0].task, [offer for offer, _ in launches])
 
     def on_update(self, status: TaskStatus) -> TaskStatus | None:
         """Returns the update with the id that its task was pushed with.
@@ -240,11 +241,14 @@ class TaskQueue:
             self._has_warned_of_id = True
             log.warning("the queue has a file, but the scheduler has no id_file; after a crash, tasks would run twice")
 
-    def _warn_if_too_large(self, task: Task) -> None:
+    def _warn_if_too_large(self, task: Task, offers: list[Offer]) -> None:
         now = self._scheduler.now()
         if self._explained and self._explained[0] == task.resources and now < self._explained[1] + _EXPLAIN_SECONDS:
             return
         self._explained = task.resources, now
+        if any(Packing(offer).take(task.resources) is not None for offer in offers):
+            log.warning("task %s holds up the queue, because it only fits into room that is kept for a volume", task.id)
+            return
 
         def warn(answer: Answer[Explanation]) -> None:
             for reason in () if answer.exception() else answer.result().reasons:
