@@ -19,6 +19,7 @@ from proffer import RejectionKind, TaskState
 POLL_INTERVAL = 0.2
 # The task never started, or its machine is gone. An UNREACHABLE task may still run, so it is not retried.
 RETRIED = {TaskState.UNKNOWN, TaskState.DROPPED, TaskState.GONE, TaskState.GONE_BY_OPERATOR}
+EVICTIONS = {proffer.Reason.CONTAINER_PREEMPTED, proffer.Reason.AGENT_DRAINING}
 
 
 def agent_of(task_id: str) -> str:
@@ -82,8 +83,8 @@ class WorkQueue(proffer.Scheduler):
         self.want_offers(bool(backlog))
 
     def on_update(self, status: proffer.TaskStatus) -> None:
-        is_reclaimed = status.state is TaskState.KILLED and status.reason is proffer.Reason.CONTAINER_PREEMPTED
-        if status.state in RETRIED or is_reclaimed:
+        was_evicted = status.state is TaskState.KILLED and status.reason in EVICTIONS
+        if status.state in RETRIED or was_evicted:
             self.store_end(status.task_id, "waiting", status.message)
         elif status.state is TaskState.UNREACHABLE:
             print(f"{status.task_id!r} may still run", status.message, flush=True)

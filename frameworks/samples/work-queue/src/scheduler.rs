@@ -129,7 +129,9 @@ impl Scheduler for WorkQueue {
             // The task never started, or its machine is gone.
             TaskState::Unknown | TaskState::Dropped | TaskState::Gone | TaskState::GoneByOperator => WAITING,
             // The master has taken its room back for another role.
-            TaskState::Killed if status.reason == Some(Reason::ContainerPreempted) => WAITING,
+            TaskState::Killed if matches!(status.reason, Some(Reason::ContainerPreempted | Reason::AgentDraining)) => {
+                WAITING
+            }
             state if state.is_terminal() => FAILED,
             TaskState::Unreachable => return println!("{} may still run: {}", status.task, status.message),
             _ => return,
