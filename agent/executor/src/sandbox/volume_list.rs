@@ -41,6 +41,18 @@ pub fn describe(layout: &Layout, info: VolumeInfo) {
     }
 }
 
+/// Refuses a volume that a task has used, and whose data is not there. A database must not start empty on it.
+pub(super) fn check_data(layout: &Layout, id: &VolumeId) -> io::Result<()> {
+    let place = layout.volumes().join(id.as_str());
+    match leads_to(&place, &layout.volume_files()) {
+        Ok(files) if place.join(INFO).exists() && !files.try_exists()? => Err(io::Error::other(format!(
+            "the data of volume {id} is missing from {}. Mount its disk, or create that directory to start empty",
+            files.display()
+        ))),
+        _ => Ok(()),
+    }
+}
+
 fn read(place: &Path) -> Option<VolumeInfo> {
     v1::VolumeInfo::decode(fs::read(place.join(INFO)).ok()?.as_slice()).ok()?.try_into().ok()
 }
@@ -110,6 +122,18 @@ mod tests {
         assert_eq!(list(&layout).unwrap(), [described]);
         fs::write(layout.volumes().join("v").join(INFO), [0xff]).unwrap();
         assert_eq!(list(&layout).unwrap(), [bare]);
+    }
+
+    #[test]
+    fn a_used_volume_without_its_data_is_refused() {
+        let directory = tempfile::tempdir().unwrap();
+        let (layout, id) = (Layout::new(directory.path()), VolumeId::new("v").unwrap());
+        check_data(&layout, &id).unwrap();
+        make(&layout.volumes().join("v"), &layout.volume_files(), "rows");
+        describe(&layout, VolumeInfo::new(id.clone()));
+        check_data(&layout, &id).unwrap();
+        fs::remove_dir_all(layout.volume_files()).unwrap();
+        assert!(check_data(&layout, &id).unwrap_err().to_string().contains("is missing"));
     }
 
     #[test]

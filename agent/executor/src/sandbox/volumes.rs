@@ -115,6 +115,7 @@ pub(crate) fn prepare(launch: &TaskLaunch, group: &[Arc<TaskLaunch>], access: Ac
         }
         if let DirectorySource::Volume(id) = &directory.source {
             let volume = layout.volumes().join(id.as_str());
+            volume_list::check_data(&layout, id)?;
             DirBuilder::new().recursive(true).mode(0o700).create(&volume)?;
             make_files(
                 &layout,
