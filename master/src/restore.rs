@@ -81,6 +81,7 @@ impl MasterRestore {
         let (later, knows_later_machines) =
             later_certificates(&cluster.key, &registry, &log.present, &directory.join(membership::DIRECTORY));
         registry.extend(later);
+        registry.extend(later_frameworks(&registry, &log.present));
         Ok(Self { deactivated, knows_later_machines, cluster, registry, log, member })
     }
 
@@ -114,6 +115,23 @@ impl MasterRestore {
         self.member.flush().await;
         self.log.close().await;
     }
+}
+
+/// The frameworks that users have registered since the backup. Agents report their tasks, but not whose they are.
+fn later_frameworks(backup: &[RegistryChange], present: &[RegistryChange]) -> Vec<RegistryChange> {
+    let registered = |change: &RegistryChange| match &change.fact {
+        Fact::FrameworkRegistered { info, .. } => info.id.clone(),
+        _ => None,
+    };
+    let removed = backup.iter().chain(present).filter_map(|change| match &change.fact {
+        Fact::FrameworkRemoved { framework } => Some(framework.clone()),
+        _ => None,
+    });
+    let settled: BTreeSet<_> = backup.iter().filter_map(registered).chain(removed).collect();
+    let is_later = |change: &&RegistryChange| {
+        change.principal.user().is_some() && registered(change).is_some_and(|id| !settled.contains(&id))
+    };
+    present.iter().filter(is_later).cloned().collect()
 }
 
 /// Removes everything that would end running tasks, because its cause may have gone since the backup. Also returns the

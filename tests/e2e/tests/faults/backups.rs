@@ -182,16 +182,24 @@ async fn copied_directories_are_noticed_although_the_agent_returns_last() -> Res
 }
 
 #[harness::test]
-async fn machines_that_are_newer_than_the_backup_keep_their_certificates() -> Result<()> {
+async fn later_machines_keep_their_certificates_and_later_frameworks_their_owners() -> Result<()> {
     let site = site()?;
     let mut master = site.found("").await?;
     site.run("backup create file").await?;
     site.run("ca replace").await?;
     let _agent = site.agent("agent", &format!("--join {}", site.run("token create agent --quiet").await?))?;
     site.connected(1).await?;
+    let words = ["run", "--cpus", "0.1", "--", "sleep", "999"].map(str::to_owned);
+    let mut command = Process::start_with("run", site.home(), site.binary(), &words, &site.environment())?;
+    site.eventually("tasks", |tasks| tasks.contains("RUNNING")).await?;
+    command.signal(Signal::SIGKILL)?;
+    command.ended().await?;
     master.signal(Signal::SIGTERM)?;
     master.ended().await?;
     assert!(!site.run("backup restore file --master-dir master").await?.contains("--join"));
     let _master = site.start("master", &format!("master --listen {} --secure", site.masters))?;
-    site.connected(1).await
+    site.connected(1).await?;
+    let frameworks = site.run("frameworks --json").await?;
+    ensure!(frameworks.contains("user:admin"), "{frameworks}");
+    Ok(())
 }
