@@ -50,12 +50,11 @@ pub fn evaluate(
     result: &ProbeResult,
 ) -> Evaluation {
     match result {
-        ProbeResult::Silent(cause) if counts(check, before, subject, now) => {
-            let mut evaluation = failed(before, now, cause);
-            evaluation.health.consecutive_failures = before.consecutive_failures.max(1);
-            evaluation
-        }
         ProbeResult::Ignored => Evaluation { health: before.clone(), outcomes: Vec::new() },
+        // Load balancers may still reach it, and have their own checks.
+        ProbeResult::Silent(_) if before.alive == Some(true) => {
+            Evaluation { health: before.clone(), outcomes: Vec::new() }
+        }
         ProbeResult::Passed if subject.condition.is_active() => passed(before, now),
         ProbeResult::Failed(cause) if counts(check, before, subject, now) => {
             let mut evaluation = failed(before, now, cause);
@@ -185,14 +184,12 @@ mod tests {
     }
 
     #[test]
-    fn a_silent_machine_makes_an_instance_unhealthy_but_does_not_kill_it() {
-        let (silent, mut health) = (ProbeResult::Silent("no answer".into()), CheckHealth::default());
-        for second in 0..10 {
-            let evaluation = evaluate(&check(0, 1), &health, running(0), at(second), &silent);
-            assert!(!matches!(evaluation.outcomes.last(), Some(Outcome::Kill(_))));
-            health = evaluation.health;
-        }
-        assert_eq!((health.alive, health.consecutive_failures), (Some(false), 1));
+    fn a_silent_machine_changes_nothing_for_a_healthy_instance_and_kills_no_other() {
+        let (check, silent) = (check(0, 1), ProbeResult::Silent("no answer".into()));
+        let healthy = evaluate(&check, &CheckHealth::default(), running(0), at(1), &ProbeResult::Passed).health;
+        assert_eq!(evaluate(&check, &healthy, running(0), at(2), &silent).health, healthy);
+        let failing = CheckHealth { alive: Some(false), consecutive_failures: 9, ..healthy };
+        assert_eq!(evaluate(&check, &failing, running(0), at(2), &silent).outcomes, []);
     }
 
     #[test]
