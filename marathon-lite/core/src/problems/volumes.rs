@@ -33,7 +33,7 @@ impl View {
     fn ambiguous_volumes(&self, spec: &RunSpec) -> Option<Problem> {
         let (id, all) = (spec.id(), &self.reservations);
         let first = all.having(id, Status::Found).next().filter(|_| all.is_ambiguous(id, spec.instances() as usize))?;
-        let choices = all.having(id, Status::Found).chain(all.of_app(id).filter(|one| one.status.is_owned()));
+        let choices = all.of_app(id).filter(|one| one.status.is_owned()).chain(all.having(id, Status::Found));
         let choice =
             |one: &Reservation| format!("`proffer volume attach {} {id}` ({})", one.name(), one.placeholder.host);
         let reason = format!(

@@ -362,6 +362,23 @@ fn a_restore_from_before_a_move_waits_for_a_choice() {
 }
 
 #[test]
+fn a_restore_from_after_a_move_needs_no_choice() {
+    let (mut world, ..) = running(1);
+    let create = VolumeCommand::Create { app: path("/db"), agent: "a3".parse().unwrap() };
+    let Ok(Answer::Volumes(new)) = run(&mut world, create) else { panic!("nothing was created") };
+    scale(&mut world, 0);
+    run(&mut world, attach(new[0].as_str(), "/db")).unwrap();
+    scale(&mut world, 1);
+    world.pass(5);
+    let backup = world.store.clone();
+    restore(&mut world, backup);
+    assert_eq!(problem(&world), None);
+    scale(&mut world, 0);
+    scale(&mut world, 1);
+    assert_eq!(resident_hosts(&world)[0].1[0].1, new[0].as_str());
+}
+
+#[test]
 fn another_framework_of_the_same_role_leaves_the_volumes_alone() {
     let (mut world, data, _) = running(1);
     world.config.launch.framework_name = "second".into();

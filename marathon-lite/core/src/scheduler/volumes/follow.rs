@@ -4,10 +4,12 @@ use super::{reserve::UNCHANGED_FOR, warning_time};
 use crate::{
     app::PathId,
     group::Root,
+    instances::Condition,
     reservations::{Reservation, Status},
     run_spec::RunSpec,
     scheduler::{Marathon, stored::Changes},
 };
+use proto_types::TaskState;
 use std::time::Duration;
 
 impl Marathon {
@@ -37,9 +39,28 @@ impl Marathon {
             // It may have been attached after the backup.
             if one.status == Status::Detached && restored.is_some_and(|at| one.since.millis() < at.0) {
                 one = one.with_status(Status::Found, self.wall());
+                self.volumes.detached_in_backup.insert(one.id.clone());
             }
             self.dirty.insert(one.app().clone());
             self.put_reservation(one);
+        }
+    }
+
+    /// An app has not moved since the backup if the instances of the backup still run on all its volumes.
+    pub(super) fn detach_again(&mut self) {
+        for id in std::mem::take(&mut self.volumes.detached_in_backup) {
+            let Some(found) = self.reservations.get(&id).filter(|one| one.status == Status::Found) else { continue };
+            let app = found.app();
+            if self.unconfirmed.has(app) {
+                self.volumes.detached_in_backup.insert(id);
+                continue;
+            }
+            let running = self.instances.of_app(app).filter(|one| one.condition == Condition::Task(TaskState::Running));
+            let in_use = running.filter(|one| one.reservation.is_some()).count();
+            let attached = self.reservations.having(app, Status::Attached).count();
+            if in_use > 0 && in_use == attached && Some(attached) == self.volumes_wanted(app) {
+                self.change_reservation(found.with_status(Status::Detached, self.wall()));
+            }
         }
     }
 

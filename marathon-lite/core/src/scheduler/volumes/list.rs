@@ -30,6 +30,7 @@ impl Marathon {
         if !self.subscribed {
             return;
         }
+        self.detach_again();
         self.age_volumes();
         if self.volumes.asked.is_none() && self.now.monotonic >= self.volumes.listed_at + POLL_INTERVAL {
             self.volumes.waiting.retain(|id| self.queue.items().contains_key(id));

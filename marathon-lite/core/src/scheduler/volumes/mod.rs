@@ -42,6 +42,8 @@ pub(crate) struct VolumeWork {
     waiting: BTreeSet<PathId>,
     /// Whether this leader began with a restored store.
     began_restored: bool,
+    /// The reservations that were detached in the backup, and are found until it is clear that no app has moved to them.
+    detached_in_backup: BTreeSet<ReservationId>,
     /// Whether this leader began with an empty store.
     began_empty: bool,
 }
