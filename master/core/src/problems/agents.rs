@@ -186,6 +186,7 @@ fn unreachable(case: &AffectedAgent<'_>, agent: &str) -> Problem {
         (AgentState::Recovered, _) => {
             ("It has not returned since the leader changed", "Its tasks are unknown".to_owned())
         }
+        (_, 0) if case.view.may_hold_unknown_tasks() => ("It does not answer", "Its tasks are unknown".to_owned()),
         (_, 0) => ("It does not answer", "No task is known to run there".to_owned()),
         _ => ("It does not answer", format!("{} ran there and may still be running", case.tasks())),
     };
