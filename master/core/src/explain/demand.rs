@@ -198,7 +198,7 @@ impl Master {
                     format!("nothing is kept, because the agents that it may use can only run {room} of them")
                 }
                 _ => {
-                    "nothing is kept, because services and reservations leave too little on the agents that it may use"
+                    "nothing is kept, because reservations and services leave too little on the agents that it may use"
                         .to_owned()
                 }
             },
