@@ -360,3 +360,57 @@ fn the_routes_of_the_last_good_version_stay_taken_while_it_serves() {
     world.create(other(json!({}), 0));
     assert_eq!(world.view().root.app(&path("/blog/web")).unwrap().service_ports(), [10_001]);
 }
+
+#[test]
+fn a_worker_that_ends_itself_regularly_keeps_its_release() {
+    let mut world = world(&json!({}));
+    world.update("/web", json!({"cmd": "new"}));
+    for _ in 0..5 {
+        run(&mut world, 20);
+        assert_eq!((count(&world, "good"), has_failed(&world)), (0, false));
+        for one in world.instances() {
+            world.cluster.update(&one.id, TaskState::Finished, world.now.wall);
+        }
+    }
+}
+
+/// `/web` and an app `/shop` that depends on it.
+fn with_dependent(web: &str, shop: &str) -> Edit {
+    let shop = json!({"id": "/shop", "cmd": shop, "dependencies": ["/web"]});
+    Edit::Apply(json!({"apps": [{"id": "/web", "cmd": web, "cpus": 1, "mem": 10, "instances": 4}, shop]}))
+}
+
+fn replace_failed(edit: Edit) -> Command {
+    Command::Edit { edit, force: Force::IfFailing, dry_run: false }
+}
+
+#[test]
+fn a_corrected_deployment_still_starts_a_new_app_after_its_dependency() {
+    let mut world = world(&json!({}));
+    world.deploy(with_dependent("crash 0", "shop"));
+    run(&mut world, 30);
+    world.command(replace_failed(with_dependent("new", "shop"))).unwrap();
+    run(&mut world, 3);
+    assert_eq!(count(&world, "shop"), 0);
+    seconds_until_done(&mut world);
+    assert_eq!((count(&world, "new"), count(&world, "shop")), (4, 1));
+}
+
+#[test]
+fn a_rollback_of_one_app_does_not_start_the_releases_that_wait_for_it() {
+    let mut world = world(&json!({}));
+    world.deploy(with_dependent("crash 0", "shop"));
+    run(&mut world, 30);
+    world.command(replace_failed(Edit::RollBack { id: path("/web"), version: None })).unwrap_err();
+    run(&mut world, 30);
+    assert_eq!(count(&world, "shop"), 0);
+}
+
+#[test]
+fn a_repeated_request_gets_its_open_deployment() {
+    let mut world = world(&json!({}));
+    let put = || Edit::UpdateApp { id: path("/web"), body: json!({"cmd": "crash 0"}), partial: true, create: true };
+    let first = world.deploy(put());
+    run(&mut world, 5);
+    assert_eq!(world.deploy(put()), first);
+}

@@ -130,8 +130,12 @@ impl Deployment {
     /// The open actions of the current step, and all actions of later steps.
     pub fn unfinished(&self) -> impl Iterator<Item = &Action> {
         let now = self.step().into_iter().flat_map(|step| &step.actions);
-        let ahead = self.steps.iter().skip(self.current_step + 1).flat_map(|step| &step.actions);
-        now.filter(|action| self.progress.open(&action.id).is_some()).chain(ahead)
+        now.filter(|action| self.progress.open(&action.id).is_some()).chain(self.ahead())
+    }
+
+    /// The actions of the steps that have not begun.
+    pub fn ahead(&self) -> impl Iterator<Item = &Action> {
+        self.steps.iter().skip(self.current_step + 1).flat_map(|step| &step.actions)
     }
 
     /// The apps that something is done to: those are locked while it goes on.

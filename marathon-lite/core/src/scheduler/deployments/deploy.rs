@@ -102,13 +102,18 @@ impl Marathon {
         unfinished.filter(|one| one.kind == ActionKind::RestartApplication).map(|one| one.id.clone()).collect()
     }
 
-    /// The root without the changes that these deployments hold back for run-once apps. The deployment that takes their
+    /// The root without the changes that these deployments hold back for dependencies. The deployment that takes their
     /// place starts from it, so that it holds them back too.
     fn without_held_back(&self, deployments: &BTreeSet<DeploymentId>, target: &Root) -> Root {
         let deployments = deployments.iter().filter_map(|id| self.view.deployments.get(id));
         let version = self.view.root.version();
         deployments.fold(self.view.root.clone(), |root, one| {
             let mut ids = self.view.held_back(one);
+            ids.extend(
+                one.ahead()
+                    .filter(|action| action.kind == ActionKind::ScaleApplication)
+                    .map(|action| action.id.clone()),
+            );
             ids.retain(|id| target.has(id));
             one.set_back(&root, &ids, version)
         })

@@ -49,7 +49,10 @@ impl Marathon {
             return;
         }
         let had_worked = self.is_accepted(spec);
-        if had_worked && self.lacks_a_dependency(spec) {
+        // A worker may end itself regularly, for example to limit its memory.
+        let has_finished =
+            self.view.restarts_of(spec).is_some_and(|all| all.last.state == proto_types::TaskState::Finished);
+        if had_worked && (has_finished || self.lacks_a_dependency(spec)) {
             return;
         }
         self.withdraw_acceptance(spec);

@@ -86,6 +86,12 @@ impl View {
         root
     }
 
+    /// Whether new versions of other apps wait for this app's release. Its rollback alone would let them start.
+    pub(crate) fn holds_up_others(&self, id: &PathId) -> bool {
+        let deployment = self.deployment_of(id).filter(|one| one.progress.open(id).is_some());
+        deployment.is_some_and(|one| one.ahead().any(|step| step.id != *id && step.kind != ActionKind::StopApplication))
+    }
+
     /// Whether a deployment only has this app's release left to do, so that a rollback may cancel it.
     pub(crate) fn only_releases(&self, id: &PathId) -> bool {
         let deployment = self.deployment_of(id).filter(|one| !one.is_rollback);

@@ -62,7 +62,11 @@ impl Marathon {
         let editor = Editor { view: &self.view, capabilities: &capabilities, version };
         let edited = editor.edit(edit)?;
         let undone = if let Edit::RollBack { id, .. } = edit { Some(id) } else { None };
-        let retried = self.retried_releases(caller, self.asked_for_again(edit, &edited.root), &edited.root)?;
+        let repeated = self.asked_for_again(edit, &edited.root);
+        let pending = self.pending_deployment(edit, &repeated);
+        let retried = self.retried_releases(caller, repeated, &edited.root)?;
+        let releases_others = undone.is_some_and(|id| self.view.holds_up_others(id));
+        let force = if force == Force::IfFailing && releases_others { Force::Never } else { force };
         let force =
             self.is_forced(force, &edited.root, &retried) || undone.is_some_and(|id| self.view.only_releases(id));
         self.authorise(caller, Intent::Deploy { target: &edited.root, force })?;
@@ -95,7 +99,10 @@ impl Marathon {
                     self.restore_images(&before, id, *version);
                 }
                 self.publish(events::group_change_success(self.wall(), &group, version));
-                Ok(Answer::Deployed { deployment, version, created })
+                let pending = pending.filter(|one| {
+                    self.view.deployments.contains_key(one) && !self.view.deployments.contains_key(&deployment)
+                });
+                Ok(Answer::Deployed { deployment: pending.unwrap_or(deployment), version, created })
             }
             Err(refused) => {
                 let reason = "it is locked by other deployments";
@@ -103,6 +110,12 @@ impl Marathon {
                 Err(refused)
             }
         }
+    }
+
+    /// The open deployment that a repeated request has begun. Marathon's clients would take an empty one for its success.
+    fn pending_deployment(&self, edit: &Edit, repeated: &[PathId]) -> Option<DeploymentId> {
+        let is_of_command = matches!(edit, Edit::Apply(_) | Edit::RollBack { .. });
+        repeated.iter().filter(|_| !is_of_command).find_map(|id| Some(self.view.deployment_of(id)?.id.clone()))
     }
 
     /// The apps and pods whose present release an edit wants to run. Scaling asks for no release.
