@@ -49,7 +49,10 @@ impl Yard {
     }
 
     async fn runs(&mut self, ids: [&str; 2]) -> Result<BTreeSet<String>> {
-        self.world.launch(ids.iter().map(|id| self.contained(id)).collect()).await?;
+        // An offer may only have the room that one ended task has freed.
+        for id in ids {
+            self.world.launch(vec![self.contained(id)]).await?;
+        }
         let ids = BTreeSet::from(ids.map(str::to_owned));
         self.world.all_reach(&ids, TaskState::TaskRunning).await?;
         Ok(ids)
