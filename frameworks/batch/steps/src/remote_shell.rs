@@ -4,7 +4,7 @@ use crate::{
     Allocation, Error,
     mpi::{
         hydra::{self, Proxies},
-        hydra_relay, interfaces, open_mpi,
+        hydra_relay, interfaces, open_mpi, server_signals,
     },
     process::{gpus, inherited},
     protocol::{
@@ -22,6 +22,7 @@ const WITH_VALUE: [&str; 6] = ["-l", "-p", "-o", "-i", "-F", "-E"];
 /// Runs a command at one of the job's agents, called as `ssh` is: options, the host, and the words of a line for its shell.
 /// The exit code is the command's.
 pub async fn shell(arguments: &[String]) -> Result<i32, Error> {
+    server_signals::ignore_if_marked();
     let running = Box::pin(run_arguments(arguments));
     if hydra::starts_proxy(arguments) { Ok(hydra::watch(running).await) } else { running.await }
 }
@@ -49,6 +50,7 @@ async fn run_arguments(arguments: &[String]) -> Result<i32, Error> {
     let position = job.position(host)?;
     let (line, mut environment) = open_mpi::with_own_name(line, &job.hosts[position].name);
     environment.extend(interfaces::for_daemon(&line, &inherited::variables()));
+    let line = if server_signals::is_marked() { server_signals::keep_blocked(&line) } else { line };
     run(&job, position, line, environment).await
 }
 

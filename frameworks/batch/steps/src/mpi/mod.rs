@@ -8,6 +8,9 @@ mod launchers;
 pub(crate) mod open_mpi;
 pub(crate) mod pmi;
 mod pmi_message;
+mod python_modules;
+pub(crate) mod search;
+pub(crate) mod server_signals;
 
 pub use launchers::{Launchers, is_this_machine};
 pub use open_mpi::run_placeholder;

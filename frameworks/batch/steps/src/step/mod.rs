@@ -15,7 +15,7 @@ pub use gpu_binding::GpuBinding;
 
 use crate::{
     Allocation, Error,
-    mpi::open_mpi::{self, Search},
+    mpi::{open_mpi, search::Search},
     protocol::{
         messages::{Grant, Mpi, Operation, StepRequest},
         wire::{self, Kind},

@@ -15,6 +15,8 @@ pub(crate) mod time_limit;
 mod usage;
 
 pub(crate) use environment::LOCAL;
+#[cfg(test)]
+pub(crate) use process::command;
 pub(crate) use process::open_output;
 
 use crate::{

@@ -1,6 +1,6 @@
 //! Prepares the processes of scripts and tasks.
 
-use crate::{process::inherited, protocol::messages::Task, symlinks};
+use crate::{mpi::server_signals, process::inherited, protocol::messages::Task, symlinks};
 use batch_core::slurm::Variables;
 use nix::{
     libc,
@@ -17,7 +17,7 @@ use tokio::process::Command;
 
 /// A command for a task in a session of its own. `job_cpus` is the number of the job's cpus on this agent, and `kept` a
 /// descriptor that the program inherits.
-pub(super) fn command(task: &Task, variables: &Variables, job_cpus: usize, kept: Option<RawFd>) -> Command {
+pub(crate) fn command(task: &Task, variables: &Variables, job_cpus: usize, kept: Option<RawFd>) -> Command {
     let (name, arguments) = task.command.split_first().map_or(("", &[][..]), |(name, rest)| (name.as_str(), rest));
     let directory = Path::new(task.directory.as_deref().unwrap_or("."));
     let found = symlinks::find_program(name, variables.get("PATH").map_or("", String::as_str), directory);
@@ -26,7 +26,7 @@ pub(super) fn command(task: &Task, variables: &Variables, job_cpus: usize, kept:
     command.args(arguments).env_clear().envs(variables).current_dir(directory);
     let (inherited, cores, has_terminal) =
         (task.inherited.clone(), cores(&task.cpus, job_cpus), task.terminal.is_some());
-    let score = crate::process::oom::ChildScore::new();
+    let (score, blocked) = (crate::process::oom::ChildScore::new(), server_signals::blocked(variables));
     // SAFETY: between fork and exec, this only makes system calls.
     unsafe {
         command.pre_exec(move || {
@@ -38,7 +38,11 @@ pub(super) fn command(task: &Task, variables: &Variables, job_cpus: usize, kept:
             }
             let failed = (has_terminal && libc::ioctl(0, libc::TIOCSCTTY, 0) < 0)
                 || kept.is_some_and(|descriptor| libc::fcntl(descriptor, libc::F_SETFD, 0) < 0);
-            if failed { Err(io::Error::last_os_error()) } else { proffer_os::signals::reset() }
+            if failed {
+                return Err(io::Error::last_os_error());
+            }
+            proffer_os::signals::reset()?;
+            Ok(blocked.map_or(Ok(()), |signals| signals.thread_block())?)
         });
     }
     command

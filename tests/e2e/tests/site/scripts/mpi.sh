@@ -18,6 +18,35 @@ srun --nodes 2 --mem 1G --time 1 ./sum | sort | is 'node1:3 node2:3'
 printf '#!/bin/sh\nexec ./$PROGRAM\n' | install /dev/stdin wrapper.sh
 PROGRAM=sum srun --nodes 2 --mem 1G --time 1 ./wrapper.sh | sort | is 'node1:3 node2:3'
 
+# The ranks can still talk to each other during the grace period of a cancelled job.
+cat >save.c <<'END'
+#include <mpi.h>
+#include <signal.h>
+#include <stdio.h>
+#include <unistd.h>
+static volatile sig_atomic_t is_ending;
+static void note(int number) { is_ending = number; }
+int main(void) {
+    int one = 1, sum;
+    MPI_Init(NULL, NULL);
+    signal(SIGTERM, note);
+    MPI_Barrier(MPI_COMM_WORLD);
+    fclose(fopen("started", "w"));
+    while (!is_ending) usleep(10000);
+    /* Writing the checkpoint takes longer than Open MPI waits for a lost server. */
+    for (int left = 4; left > 0;) left = sleep(left);
+    MPI_Allreduce(&one, &sum, 1, MPI_INT, MPI_SUM, MPI_COMM_WORLD);
+    MPI_Finalize();
+    printf("saved:%d\n", sum);
+}
+END
+if [ "$1" != mpich ]; then
+    mpicc -o save save.c
+    (eventually 'ls | grep -qx started' && scancel --name save) &
+    sbatch --wait --job-name save --nodes 2 --mem 1G --time 2 -o out -e errors --wrap 'srun ./save' || true
+    is 'saved:2 saved:2' <out
+fi
+
 # A job without #SBATCH lines reaches its agents in another way.
 printf '#!/bin/sh\nexec mpirun ./sum\n' | install /dev/stdin gang.sh
 proffer job submit --wait --nodes 2 --ntasks 2 --mem 1G --time 1m --chdir "$PWD" --export PATH --output out --error errors ./gang.sh ||
