@@ -219,8 +219,8 @@ impl Policy {
             spec.time_limit_seconds = defaults.chain(self.max_time(user, spec)).min().map(|time| time.0);
         }
         let per_cpu = partitions.iter().find_map(|partition| partition.default_mem_per_cpu);
-        if let Some((slurm, per_cpu)) = spec.slurm.as_mut().filter(|slurm| slurm.memory == Memory::Share).zip(per_cpu) {
-            (slurm.memory, spec.mem) = (Memory::PerTask, per_cpu as f64 * spec.cpus);
+        if let Some(per_cpu) = per_cpu.filter(|_| spec.slurm.as_ref().is_some_and(|one| one.memory == Memory::Share)) {
+            spec.set_memory(Memory::PerTask, per_cpu as f64 * spec.cpus);
         }
     }
 

@@ -115,6 +115,7 @@ fn a_job_gets_the_defaults_of_the_policy() {
     }
     let spec = submit(&mut world, "ann", json!({"cpus": 2, "mem": 0, "slurm": {"memory": "share"}})).unwrap();
     assert_eq!((spec.mem, spec.slurm.as_ref().unwrap().memory), (200.0, Memory::PerTask));
+    assert!(spec.environment.iter().any(|(name, value)| name == "SLURM_MEM_PER_CPU" && value == "100"));
     assert_eq!((spec.label("partition"), &spec.partition), (Some("cpu"), &None));
 }
 
