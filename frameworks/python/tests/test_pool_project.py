@@ -216,6 +216,59 @@ def test_calls_see_later_constants_and_are_warned_of_copied_generators_and_lost_
     assert "into a worker's directory: result.csv." in done.stderr
 
 
+OWN = """
+import proffer
+from random import random
+SCALE = 1
+
+class Result:
+    made = []
+    def scale(self):
+        return SCALE
+
+with proffer.Pool(1, cpus=0.1, mem=128) as pool:
+    print(len({pool.submit(lambda: random()).result() for _ in range(3)}))
+    future = pool.submit(Result)
+    Result.made.append(future.result())
+    list(pool.map(lambda _: Result(), range(3)))
+    SCALE = 2
+    print(Result().scale(), future.result().scale(), len(Result.made))
+"""
+
+
+def test_workers_use_their_own_global_generator_and_leave_the_clients_classes_alone(open_cluster, tmp_path):
+    done = run(open_cluster, tmp_path, OWN)
+    assert done.stdout == "3\n2 2 1\n"
+    assert "random generator" not in done.stderr
+
+
+INITIALIZED = """
+import joblib, numpy, proffer, threading
+STOP, LOCK = set(), None
+
+class Text(str):
+    def words(self):
+        with LOCK:
+            return len(set(self.split()) - STOP)
+
+def start():
+    global STOP, LOCK
+    STOP, LOCK = {"a"}, threading.Lock()
+
+with proffer.Pool(1, cpus=0.1, mem=256, initializer=start) as pool:
+    print(*pool.map(lambda text: text.words(), [Text("a cat")]), pool.submit(Text("a cat").words).result())
+    print(*joblib.Parallel(backend=pool.joblib())([joblib.delayed(lambda: len(STOP))()]))
+    assert type(pool.submit(lambda text: text, Text("a")).result()) is Text
+    pool.submit(len, numpy.memmap("rows", shape=4, mode="w+")).result()
+"""
+
+
+def test_methods_see_the_initializers_globals_and_writable_memmaps_give_a_warning(open_cluster, tmp_path):
+    done = run(open_cluster, tmp_path, INITIALIZED)
+    assert done.stdout == "1 1\n1\n"
+    assert "copy of a numpy.memmap" in done.stderr
+
+
 def test_edits_of_imported_modules_are_named_unless_the_modules_are_shipped(tmp_path, monkeypatch):
     module = write_files(tmp_path, {"model.py": ""}) / "model.py"
     monkeypatch.setitem(sys.modules, "model", types.ModuleType("model"))

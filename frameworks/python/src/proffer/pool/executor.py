@@ -260,12 +260,7 @@ class Pool(Executor):
             failed: Future[T] = Future()
             failed.set_exception(error)
             return failed
-        if function.pickled.has_generator:
-            dispatcher.warn_once(
-                f"each call of {name} gets the same copy of a random generator, and so the same numbers. "
-                "Create the generator inside the function, with a seed as its argument",
-                topic="generator",
-            )
+        self._warn_of_generator(function, f"each call of {name}")
         call.future.add_done_callback(dispatcher.on_future_done)
         self._add(call)
         return call.future
@@ -283,7 +278,9 @@ class Pool(Executor):
         timeout = None if timeout is None else seconds("timeout", timeout)
         sizes = check.optional_count("chunksize", chunksize), check.optional_count("buffersize", buffersize)
         source = Input(name_of(fn), iterables, buffersize)
-        job = Map(self._dispatcher, name_of(fn), Shared(pickle_function(fn)), source, options, *sizes)
+        function: Shared[Any] = Shared(pickle_function(fn))
+        self._warn_of_generator(function, f"each worker that runs {name_of(fn)}")
+        job = Map(self._dispatcher, name_of(fn), function, source, options, *sizes)
         try:
             self._add(job)
             results: Iterator[T] = MapResults(job, timeout, self)
@@ -293,6 +290,14 @@ class Pool(Executor):
             self._dispatcher.events.post(self._dispatcher.cancel, job, True)
             raise
         return results
+
+    def _warn_of_generator(self, function: Shared[Any], receiver: str) -> None:
+        if function.pickled.has_generator:
+            self._dispatcher.warn_once(
+                f"{receiver} gets the same copy of a random generator, and so the same numbers. "
+                "Create the generator inside the function, with a seed as its argument",
+                topic="generator",
+            )
 
     def _add(self, job: Call | Map) -> None:
         if copies := self._dispatcher.copies:

@@ -16,6 +16,7 @@ from proffer.pool.large_result import LargeResult
 from proffer.pool.pickling import Function, Pickled, Shared
 from proffer.pool.remote.chunks import Chunks, load, load_each
 from proffer.pool.remote.protocol import DIRECTORY
+from proffer.pool.unpickling import ResultUnpickler
 
 Outcome = Chunks | LargeResult | BaseException
 """Pickled lists of return values, or the error of all calls in a range."""
@@ -104,7 +105,7 @@ class Call(PoolJob):
 
 def load_values(name: str, pickled: Chunks | LargeResult) -> Iterator[list[Any]]:
     try:
-        yield from load_each(pickled) if isinstance(pickled, Chunks) else pickled
+        yield from load_each(pickled, ResultUnpickler) if isinstance(pickled, Chunks) else pickled
     except Exception as error:
         message = f"{name} returned a value that the client cannot unpickle: {type(error).__name__}: {error}"
         raise SerializationError(message) from error
@@ -113,7 +114,7 @@ def load_values(name: str, pickled: Chunks | LargeResult) -> Iterator[list[Any]]
 def load_exception(name: str, pickled: Chunks, summary: str, traceback: str) -> BaseException:
     error: BaseException
     try:
-        loaded = load(pickled)
+        loaded = load(pickled, ResultUnpickler)
         if isinstance(loaded, tuple):
             kind, args, attributes = loaded
             loaded = kind.__new__(kind)

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import pickle
 import queue
 import threading
 from collections.abc import Iterator
 from typing import Any
 
 from proffer.pool.remote.chunks import Chunks, Piece
+from proffer.pool.unpickling import ResultUnpickler
 
 
 class LargeResult:
@@ -37,7 +37,7 @@ class LargeResult:
     def _load(self) -> None:
         try:
             while self._input.unread:
-                self._values.append(pickle.load(self._input))
+                self._values.append(ResultUnpickler(self._input).load())
         except BaseException as error:
             self._error = error
 

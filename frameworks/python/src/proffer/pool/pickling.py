@@ -9,6 +9,8 @@ import itertools
 import operator
 import pickle
 import random
+import sys
+import warnings
 import weakref
 from collections import deque
 from collections.abc import Callable, Sequence
@@ -24,6 +26,7 @@ from proffer.pool.function_state import FunctionState, state_of
 from proffer.pool.imports import modules_of
 from proffer.pool.remote.chunks import Piece, dump
 from proffer.pool.remote.dask_tasks import is_temporary_partd
+from proffer.pool.unpickling import sent_classes
 
 T = TypeVar("T")
 
@@ -31,6 +34,11 @@ RECENT_FUNCTIONS = 64
 RECENT_BYTES_MAX = 64 << 10
 
 _NONE: frozenset[str] = frozenset()
+
+_COPIED_MEMMAP = (
+    "workers get a copy of a numpy.memmap, so what they write to it is lost. Return the values instead, or open it "
+    'with mode="r" if they only read it'
+)
 
 _keys = itertools.count(1)
 
@@ -133,19 +141,38 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             self.modules.update(modules_of(value))
             if path := _path_in(value):
                 self.paths.add(path)
+            if _is_writable_memmap(value):
+                warnings.warn(_COPIED_MEMMAP, RuntimeWarning, stacklevel=1)
             if _is_generator(value):
+                if reference := _global_generator(value):
+                    return reference
                 self.generators.append(value)
-            return super().reducer_override(value)
+            reduced = super().reducer_override(value)
+            if isinstance(value, type) and reduced is not NotImplemented:
+                sent_classes.add(value)
+            return reduced
         method, shared = ("copy", value.original) if isinstance(value, Copied) else ("get", value)
         self.uses.append(shared)
         self.modules |= shared.pickled.modules
         return operator.methodcaller(method, shared.key), (_WorkersObjects(),)
 
 
+def _is_writable_memmap(value: object) -> bool:
+    return type(value).__name__ == "memmap" and getattr(value, "mode", None) in ("r+", "w+")
+
+
 def _is_generator(value: object) -> bool:
     kind = type(value)
     is_of_numpy = kind.__name__ in ("Generator", "RandomState") and kind.__module__.startswith("numpy.")
     return is_of_numpy or isinstance(value, random.Random)
+
+
+def _global_generator(value: object) -> tuple[Any, ...] | None:
+    """`from random import random` binds the process's own generator. A worker has to use its own one instead."""
+    for name, attribute in (("random", "_inst"), ("numpy.random.mtrand", "_rand")):
+        if getattr(sys.modules.get(name), attribute, None) is value:
+            return getattr, (sys.modules[name], attribute)
+    return None
 
 
 def _path_in(value: object) -> str | None:

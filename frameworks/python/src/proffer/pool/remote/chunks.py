@@ -76,14 +76,14 @@ def dump(value: object, create: Callable[[Any, int], pickle.Pickler], *, copy: b
     return [bytes(piece) for piece in pieces] if copy else pieces
 
 
-def load(chunks: Chunks) -> Any:
+def load(chunks: Chunks, create: Callable[[Any], pickle.Unpickler] = pickle.Unpickler) -> Any:
     """Unpickles one value, and empties `chunks`."""
-    return pickle.loads(chunks.read(chunks.size)) if chunks.size < JOIN_BYTES_MAX else pickle.load(chunks)
+    return create(io.BytesIO(chunks.read(chunks.size)) if chunks.size < JOIN_BYTES_MAX else chunks).load()
 
 
-def load_each(chunks: Chunks) -> Iterator[Any]:
+def load_each(chunks: Chunks, create: Callable[[Any], pickle.Unpickler] = pickle.Unpickler) -> Iterator[Any]:
     """Unpickles values in a row, and empties `chunks`."""
     size = chunks.size
     small = io.BytesIO(chunks.read(size)) if size < JOIN_BYTES_MAX else None
     while small.tell() < size if small else chunks.size:
-        yield pickle.load(small or chunks)
+        yield create(small or chunks).load()

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-import pickle
+import io
 from collections.abc import Iterable
 from typing import Any
 
 from . import chunks
+from .script_globals import unpickler
 
 _pickles: dict[int, chunks.Chunks] = {}
 _values: dict[int, Any] = {}
@@ -21,7 +22,7 @@ def get(key: int) -> Any:
     """Unpickles an object once, and keeps only the value."""
     if key in _pickles:
         try:
-            _values[key] = chunks.load(_pickles.pop(key))
+            _values[key] = chunks.load(_pickles.pop(key), unpickler)
         except BaseException as error:
             _errors[key] = error
     if key in _errors:
@@ -33,7 +34,7 @@ def copy(key: int) -> Any:
     """Unpickles an object again, so that a call does not see the changes of earlier calls."""
     pickled = _pickles[key].read(_pickles[key].size)
     _pickles[key].extend([pickled])
-    return pickle.loads(pickled)
+    return unpickler(io.BytesIO(pickled)).load()
 
 
 def forget(keys: Iterable[int]) -> None:

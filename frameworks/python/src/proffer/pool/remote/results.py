@@ -8,6 +8,7 @@ import pickle
 import sys
 import time
 import traceback
+import weakref
 from typing import Any, NamedTuple
 
 import cloudpickle
@@ -17,6 +18,17 @@ from .link import Link
 from .protocol import LARGE_BYTES
 
 IMMUTABLE = frozenset({type(None), bool, int, float, str, bytes})
+
+client_classes: weakref.WeakSet[type] = weakref.WeakSet()
+"""Classes from the client whose methods have the initializer's globals, which may be large or impossible to pickle."""
+
+
+class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
+    def reducer_override(self, value: object) -> Any:
+        reduced = super().reducer_override(value)
+        # Without its state, such a class only says which one the client should use.
+        is_known = isinstance(value, type) and reduced is not NotImplemented and value in client_classes
+        return reduced[:2] if is_known else reduced
 
 
 def describe_worker() -> str:
@@ -45,7 +57,7 @@ class _Snapshot(NamedTuple):
 def snapshot(value: object) -> object:
     """Pickles a result before the next call can change it. An error appears again when the result is sent."""
     try:
-        return _Snapshot(dump([value], cloudpickle.Pickler))
+        return _Snapshot(dump([value], _Pickler))
     except BaseException:
         return value
 
@@ -56,7 +68,7 @@ def _pickle_values(values: list[Any], *, copy: bool) -> list[Piece]:
         return dump(values, pickle.Pickler)
     pieces: list[Piece] = []
     for value in values:
-        pieces += value.pieces if type(value) is _Snapshot else dump([value], cloudpickle.Pickler, copy=copy)
+        pieces += value.pieces if type(value) is _Snapshot else dump([value], _Pickler, copy=copy)
     return pieces
 
 
@@ -119,7 +131,7 @@ def _pickle_exception(error: BaseException) -> list[Piece] | None:
     """An exception whose constructor does not take its `args` cannot be unpickled, so it is sent in parts."""
     for form in (error, (type(error), error.args, vars(error))):
         try:
-            pieces = dump(form, cloudpickle.Pickler)
+            pieces = dump(form, _Pickler)
             load(Chunks(pieces))
         except BaseException:
             continue

@@ -35,18 +35,18 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
-from types import FunctionType
 from typing import Any
 
 from . import dask_tasks, objects  # noqa: F401 (pickles refer to dask_tasks)
 from .boot import unpack
-from .chunks import Chunks, load, load_each
+from .chunks import Chunks, load_each
 from .inventory import take_inventory
 from .link import Link
 from .memory import MemoryWatch, raise_oom_score
 from .output import Output
 from .protocol import NO_CALL, POSITION, SLOW
 from .results import IMMUTABLE, Results, format_traceback, snapshot, summarize
+from .script_globals import refresh, run_initializer, unpickler
 from .shipped import ShippedModules
 from .written import WrittenFiles
 
@@ -75,8 +75,6 @@ class Worker:
         self._report = os.open(f"{directory}/position", os.O_RDWR | os.O_CREAT | os.O_APPEND, 0o644)
         os.write(self._report, POSITION.pack(0, NO_CALL))
         self._position = memoryview(mmap.mmap(self._report, POSITION.size)).cast("q")
-        self._initialized: dict[str, Any] = {}
-        self._constants: dict[str, Any] = {}
         self._lock = threading.Lock()
         self._running: _Running | None = None
         self._delay = 0.0
@@ -114,12 +112,7 @@ class Worker:
 
     def _initialize(self, body: Chunks) -> None:
         try:
-            initializer, arguments = load(body)
-            if initializer is not None:
-                before = dict(_main_globals(initializer))
-                initializer(*arguments)
-                self._initialized = _main_globals(initializer)
-                self._constants = {name: value for name, value in before.items() if _has_no_state(value)}
+            run_initializer(body)
         except BaseException as error:
             self._output.finish()
             self._link.send(("failed", format_traceback(error)))
@@ -147,7 +140,7 @@ class Worker:
             message = f"cannot be unpickled on the worker: {summarize(error)}"
             return Results(self._link, batch).send_failure(count, message, error)
         try:
-            unstarted = iter([item for items in load_each(body) for item in items])
+            unstarted = iter([item for items in load_each(body, unpickler) for item in items])
         except BaseException as error:
             if count > 1:
                 return self._link.send(("split", batch))
@@ -168,12 +161,7 @@ class Worker:
     def _load_function(self, key: int, shape: str, timeout: float | None) -> Callable[[Any], Any]:
         """Returns a function of one item of a batch."""
         function: Callable[..., Any] = objects.copy(key) if shape == "call" else objects.get(key)
-        if self._initialized:
-            # What the initializer has only read may have changed on the client since.
-            own = _main_globals(function)
-            for name, value in list(self._initialized.items()):
-                if not (name in own and name in self._constants and self._constants[name] is value):
-                    own[name] = value
+        refresh(function)
         if timeout is not None:
             function = functools.partial(self._call_with_timeout, timeout, function)
         if shape == "call":
@@ -214,18 +202,6 @@ class Worker:
                     self._link.send(("recall", running.batch, started))
                     running.results.send_values()
                 del running
-
-
-def _main_globals(function: object) -> dict[str, Any]:
-    """cloudpickle gives each function of the client's script its own globals, so the initializer's must be copied."""
-    while isinstance(function, functools.partial):
-        function = function.func
-    namespace: dict[str, Any] = getattr(function, "__globals__", {})
-    return namespace if namespace.get("__name__") == "__main__" else {}
-
-
-def _has_no_state(value: object) -> bool:
-    return type(value) in IMMUTABLE or (type(value) is FunctionType and not value.__closure__ and not vars(value))
 
 
 def main(listener: socket.socket, connection: socket.socket, number: int, memory_mib: float, directory: str) -> None:
