@@ -90,7 +90,7 @@ impl Pool {
         }
     }
 
-    /// Starts a container that a drain has stopped, once it has a claim. Returns whether it still needs one.
+    /// Starts a container that the front or a drain has stopped, once it has a claim. Returns whether it still needs one.
     fn review_resumption(&mut self, container: &Container) -> bool {
         let key = &container.key;
         if !container.resumes || container.claim.as_ref().is_none_or(|claim| claim.state != ClaimState::Held) {
@@ -181,7 +181,7 @@ impl Pool {
             let (name, why) = (&container.name, self.why_unclaimed(container));
             let summary = format!("container {name} is stopped after {} without a claim: {why}", span(limit));
             self.record("container_stopped", container, summary);
-            if has_gpus && container.has_restart_policy {
+            if container.has_restart_policy {
                 self.set_resumes(key, true);
             }
         }

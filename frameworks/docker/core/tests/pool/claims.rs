@@ -101,6 +101,21 @@ fn a_container_that_finds_no_room_is_stopped_but_not_without_a_master() {
 }
 
 #[test]
+fn a_container_with_a_restart_policy_starts_again_when_it_finds_room() {
+    let mut world = World::new();
+    let web = world.run(docker_front_core::Placement { has_restart_policy: true, ..container("web", 2000) });
+    world.set_state(&web, ContainerState::Exited);
+    world.pass(60);
+    world.occupy(0, "cpus:3");
+    world.set_state(&web, ContainerState::Running);
+    world.pass(400);
+    assert_eq!(world.agents[0].stopped, ["web"]);
+    world.agents[0].free.add(&"cpus:3".parse().unwrap());
+    world.pass(60);
+    assert_eq!(world.claim(&web), Some(TaskState::Running));
+}
+
+#[test]
 fn a_late_report_of_the_last_exit_does_not_end_the_next_claim() {
     let mut world = World::new();
     let web = world.run(container("web", 100));
