@@ -2,8 +2,11 @@
 
 use crate::Amounts;
 use framework_core::placement::Strategy;
-use proto_types::{ExecutorId, task::Command};
+use proto_types::{AgentInfo, ExecutorId, release::VERSION, task::Command};
 use std::{fmt, str::FromStr, sync::Arc, time::Duration};
+
+/// Ends the id of a node executor whose agent runs another version than the front.
+pub const OTHER_VERSION_SUFFIX: &str = "-other-version";
 
 #[derive(Clone)]
 pub struct Config {
@@ -55,6 +58,14 @@ impl Config {
             cluster: Arc::new(String::new),
             seed,
         }
+    }
+
+    /// The node executor for an agent that has these already. An executor runs its agent's binary, so one that starts
+    /// before the agent's upgrade gets another id, and is replaced afterwards.
+    pub(crate) fn executor_for(&self, agent: &AgentInfo, running: &[ExecutorId]) -> ExecutorId {
+        let is_current = ["", VERSION].contains(&agent.version.as_str()) || running.contains(&self.executor_id);
+        let other = || ExecutorId::new(format!("{}{OTHER_VERSION_SUFFIX}", self.executor_id)).ok();
+        (!is_current).then(other).flatten().unwrap_or_else(|| self.executor_id.clone())
     }
 }
 

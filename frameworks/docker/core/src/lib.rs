@@ -36,7 +36,7 @@ mod view;
 pub use action::{Action, Answer, Event, Placed, Refusal};
 pub use amounts::Amounts;
 pub use conditions::Conditions;
-pub use config::{Config, Publish};
+pub use config::{Config, OTHER_VERSION_SUFFIX, Publish};
 pub use input::{Command, Input, Placement, RequestId};
 pub use inventory::{FoundVolume, Inventory};
 pub use pool::Pool;

@@ -2,7 +2,7 @@
 
 use super::{Engines, Error};
 use crate::tunnel::{self, Greeting, INVITE_ME, Invitation, Opener, Stream, Target};
-use docker_front_core::NodeReport;
+use docker_front_core::{NodeReport, OTHER_VERSION_SUFFIX};
 use proffer_client::{secrets, tls::Keyring};
 use proffer_framework::Handle;
 use proto_types::{AgentId, ExecutorId, SchedulerEvent};
@@ -117,10 +117,11 @@ impl Engines {
         hex::encode(secrets::derive(&self.0.key, agent.as_str()))
     }
 
-    /// Whether this executor is of another release, and another one serves its agent.
+    /// Whether this executor is of another release, and another one that is at least as current serves its agent.
     pub(super) fn is_superseded(&self, agent: &AgentId, executor: &str) -> bool {
-        executor != self.0.setup.executor.as_str()
-            && self.table().get(agent).is_some_and(|link| link.executor != executor)
+        let own = self.0.setup.executor.as_str();
+        let rank = |id: &str| (id == own, id.strip_suffix(OTHER_VERSION_SUFFIX) == Some(own));
+        self.table().get(agent).is_some_and(|link| link.executor != executor && rank(&link.executor) >= rank(executor))
     }
 
     pub(super) fn stream(&self, agent: &AgentId, target: &Target) -> Result<Stream, Error> {

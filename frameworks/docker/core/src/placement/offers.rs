@@ -6,7 +6,7 @@
 use super::room::Room;
 use crate::{Action, Amounts, Pool};
 use proto_types::{
-    AgentId, AgentInfo, ConditionKind, Filters, Offer, OfferId, Resources, TaskInfo,
+    AgentId, AgentInfo, ConditionKind, ExecutorId, Filters, Offer, OfferId, Resources, TaskInfo,
     condition::has,
     demand::OfferDetails,
     scheduling::Acceptance,
@@ -45,6 +45,8 @@ pub(super) struct Offered {
     ids: Vec<OfferId>,
     pub(super) info: Arc<AgentInfo>,
     pub(super) room: Room,
+    /// The node executor that gets the tasks.
+    executor: ExecutorId,
     pub(super) has_only_old_executor: bool,
     is_engine_full: bool,
     pub(super) tasks: Vec<Arc<TaskInfo>>,
@@ -104,6 +106,7 @@ impl Pool {
             ids: Vec::new(),
             info: Arc::clone(&offer.agent_info),
             room: Room::default(),
+            executor: self.config.executor_for(&offer.agent_info, &[]),
             has_only_old_executor: false,
             is_engine_full: false,
             tasks: Vec::new(),
@@ -113,7 +116,8 @@ impl Pool {
         offered.room.left.add(offer);
         if let Some(OfferDetails { executors, kept, conditions, .. }) = details {
             offered.is_engine_full = has(&conditions, ConditionKind::EngineDiskFull);
-            offered.has_only_old_executor = !executors.is_empty() && !executors.contains(&self.config.executor_id);
+            offered.executor = self.config.executor_for(&offer.agent_info, &executors);
+            offered.has_only_old_executor = !executors.is_empty() && !executors.contains(&offered.executor);
             offered.room.kept.extend(kept);
         }
         self.offers.needs_round = true;
@@ -165,7 +169,7 @@ impl Pool {
 
     fn accept(&mut self, offered: Offered, refuse: Duration) {
         let executor = ExecutorInfo {
-            id: self.config.executor_id.clone(),
+            id: offered.executor,
             name: "Docker node".to_owned(),
             command: self.config.executor_command.clone(),
             // It runs on every agent. If it held anything, no task could get a whole agent.

@@ -10,6 +10,7 @@ use docker_front_core::{
 use proto_types::{
     ExecutorId, Resources, SchedulerEvent, TaskState,
     demand::{Demand, KeptFor, KeptRoom},
+    release::VERSION,
 };
 
 fn pool_of(agents: &[&str]) -> World {
@@ -279,8 +280,15 @@ fn the_first_executor_demands_room_and_starts_with_any_resource() {
 
 #[test]
 fn an_executor_of_an_earlier_release_is_replaced_without_a_request() {
-    for (executors, is_launched) in [(&["old"][..], true), (&["old", "docker-node"], false)] {
+    for (version, executors, is_launched) in [
+        (VERSION, &["old"][..], true),
+        (VERSION, &["old", "docker-node"], false),
+        ("0.4.0", &["docker-node-other-version"], false),
+        ("0.4.0", &["docker-node"], false),
+        (VERSION, &["docker-node-other-version"], true),
+    ] {
         let mut world = pool_of(&[AGENT]);
+        std::sync::Arc::make_mut(&mut world.agents[0].info).version = version.to_owned();
         world.pass(1);
         world.executors = executors.iter().map(|id| ExecutorId::new(*id).unwrap()).collect();
         world.restart_front();
