@@ -21,7 +21,7 @@ pub mod relay;
 mod term;
 mod tunnel;
 
-pub use api::{cluster, routes};
+pub use api::{cluster, read_path_state, routes};
 pub use framework_durable::Error;
 pub use options::Options;
 

@@ -17,6 +17,7 @@ mod volumes;
 pub(crate) use call::{Call, body};
 pub(crate) use console::Console;
 pub(crate) use containers::Execs;
+pub use containers::read_path_state;
 pub(crate) use failure::Failure;
 pub(crate) use images::{BuildKitClaims, Copies};
 pub(crate) use in_flight::InFlight;

@@ -38,6 +38,8 @@ impl From<LocalState> for (u64, i128, u32) {
 /// Each path below the top, which has the empty name.
 pub(super) type Listing = BTreeMap<String, LocalState>;
 
+pub(super) type Versions = BTreeMap<String, u64>;
+
 impl LocalState {
     /// A directory is only sent once, so that it keeps the owner that a container has given it.
     fn of(found: &Metadata) -> Self {
@@ -141,6 +143,16 @@ pub(super) fn deleted(root: &Path, before: &Listing, now: &Listing) -> Vec<Strin
     let kinds = [io::ErrorKind::NotFound, io::ErrorKind::NotADirectory];
     let is_gone = |name: &&String| fs::symlink_metadata(root.join(name)).is_err_and(|why| kinds.contains(&why.kind()));
     before.keys().filter(|name| !now.contains_key(*name)).filter(is_gone).cloned().collect()
+}
+
+/// For each file, a number that changes when it is written or replaced. Archives and `cp -a` can keep its size and time.
+pub(super) fn versions(root: &Path, listing: &Listing) -> Versions {
+    let version = |(name, _): (&String, _)| {
+        let found = if name.is_empty() { fs::metadata(root) } else { fs::symlink_metadata(root.join(name)) }.ok()?;
+        let changed = found.ctime().wrapping_mul(1_000_000_000).wrapping_add(found.ctime_nsec());
+        Some((name.clone(), changed.cast_unsigned() ^ found.ino()))
+    };
+    listing.iter().filter(|(_, state)| !state.is_directory()).filter_map(version).collect()
 }
 
 pub(super) fn pack(root: &Path, names: &[String]) -> Result<File> {

@@ -152,6 +152,14 @@ impl Copies {
         let (root, expected) = if let Some(NewMounts { finder, paths, unplaced }) = new {
             let Some(CopiedPath { path, is_read_only }) = paths.get(volume).cloned() else { return Ok(None) };
             notes.extend(creation_note(finder, volume, &path, before.is_none()));
+            let earlier = before.as_ref().and_then(|before| before.root.as_ref()).filter(|earlier| **earlier != path);
+            notes.extend(earlier.map(|earlier| {
+                format!(
+                    "containers get the copy of {}, which seems to have moved to {}",
+                    earlier.display(),
+                    path.display()
+                )
+            }));
             let is_empty = before.is_none() && unplaced.contains(volume);
             (path, if is_empty { Expected::Empty } else { Expected::Anything { is_read_only } })
         } else {

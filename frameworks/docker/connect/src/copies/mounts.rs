@@ -70,6 +70,9 @@ impl Bind {
         };
         // A copy that is too large is refused before anything is created.
         files::list(&source, kind == FILE)?;
+        if !self.is_read_only {
+            finder.require_one_origin(kind, &source)?;
+        }
         let volume = finder.volume(kind, &source)?;
         let keyed = format!("{}:{}", &volume[kind.len() + 1..], source.display());
         Ok((

@@ -48,33 +48,72 @@ impl CopyFinder {
         let (owner, Some(project)) = (&self.owner, &self.project) else {
             return Ok(self.only_project_volume(kind, path).unwrap_or_else(machine_volume));
         };
-        let name_of =
-            |path: &Path| copies::volume_name(kind, &secrets::hash(format!("{owner}\0{project}\0{}", path.display())));
-        let name = name_of(&self.relative(path));
+        let name = self.name_of(kind, &self.relative(path));
         // What this machine has used for the path comes first, whatever its name is.
         let mut used: Vec<_> = self.sent_from(kind, path).filter(|one| one.project == *project).collect();
         used.sort_by_key(|one| one.name != name);
+        let moved = self.of_moved_folders(kind, path);
         match used.first() {
             Some(one) => Ok(one.name.clone()),
+            None if moved.len() == 1 => Ok(moved[0].0.to_owned()),
+            None if moved.len() > 1 => Ok(self.name_of(kind, path)),
             None if owner.is_empty() => Ok(machine_volume()),
             None if self.local_paths.get(&name).is_some_and(|other| self.is_of_other_folder(other, path)) => {
-                Ok(name_of(path))
+                Ok(self.name_of(kind, path))
             }
             None if self.exists(&name) => Ok(name),
             None => Ok(self.volume_of_version_04(kind, path)?.unwrap_or(name)),
         }
     }
 
+    /// Refuses to guess which of several folders has moved here.
+    pub(super) fn require_one_origin(&self, kind: &str, path: &Path) -> Result<()> {
+        let moved = self.of_moved_folders(kind, path);
+        if moved.len() < 2 || self.sent_from(kind, path).any(|one| Some(&one.project) == self.project.as_ref()) {
+            return Ok(());
+        }
+        let named: Vec<_> = moved.iter().map(|(name, earlier)| format!("{} in {name}", earlier.display())).collect();
+        bail!(
+            "{} may be one of several folders that have gone, each with its own copy: {}. Move it back, or remove all \
+             copies but its own with `docker volume rm`",
+            path.display(),
+            named.join(", ")
+        )
+    }
+
+    /// The project's copies of the same path in folders that no longer exist, with their paths.
+    fn of_moved_folders(&self, kind: &str, path: &Path) -> Vec<(&str, &Path)> {
+        let own =
+            self.copies.iter().filter(|one| Some(&one.project) == self.project.as_ref() && !one.agent_id.is_empty());
+        let own = own.filter(|one| copies::kind_of(&one.name) == Some(kind));
+        // The copy of a second folder is named after its first absolute path. Other names stand for other relative paths.
+        let own = own.filter(|one| {
+            [&self.relative(path), Path::new(&one.copy_of)].iter().any(|named| one.name == self.name_of(kind, named))
+        });
+        let known = own.filter_map(|one| Some((one.name.as_str(), self.local_paths.get(&one.name)?.as_path())));
+        known.filter(|(_, other)| self.other_folder_exists(other, path) == Some(false)).collect()
+    }
+
+    fn name_of(&self, kind: &str, path: &Path) -> String {
+        let project = self.project.as_deref().unwrap_or_default();
+        copies::volume_name(kind, &secrets::hash(format!("{}\0{project}\0{}", self.owner, path.display())))
+    }
+
     /// Whether `other` is the same path in another project folder that still exists. The project has not moved then, and
     /// two folders have the same name.
     fn is_of_other_folder(&self, other: &Path, path: &Path) -> bool {
+        self.other_folder_exists(other, path) == Some(true)
+    }
+
+    /// None: `other` is not the same path in another project folder.
+    fn other_folder_exists(&self, other: &Path, path: &Path) -> Option<bool> {
         let relative = self.relative(path);
         let inside: PathBuf = relative.components().filter(|part| *part != Component::ParentDir).collect();
-        let depth = if inside == relative { inside.components().count() } else { 0 };
-        other != path
-            && relative.is_relative()
-            && other.ends_with(&inside)
-            && other.ancestors().nth(depth).is_some_and(Path::exists)
+        let own_name = self.directory.as_deref().and_then(Path::file_name).filter(|_| inside != relative);
+        // A path beside the project may only exist on the agent, so the project's folder is looked for.
+        let folder = other.ancestors().nth(inside.components().count())?.join(own_name.unwrap_or_default());
+        let is_same_path = other != path && relative.is_relative() && other.ends_with(&inside);
+        is_same_path.then(|| other.exists() || folder.exists())
     }
 
     /// Whether an agent has the volume.
@@ -227,15 +266,36 @@ mod tests {
     fn another_folder_with_the_same_name_only_gets_the_copy_after_a_move() {
         let home = tempfile::tempdir().unwrap();
         let [first, second] = ["a/shop", "b/shop"].map(|folder| home.path().join(folder));
+        for below in ["shop/data", "db"] {
+            let [earlier, path] = ["a", "b"].map(|parent| home.path().join(parent).join(below));
+            fs::create_dir_all(&first).unwrap();
+            let name = names("laptop", first.to_str(), "ann", &[]).volume(DIRECTORY, &earlier).unwrap();
+            let existing = [ListedVolume { name: name.clone(), ..of_version_04("laptop", "") }];
+            let mut finder = names("laptop", second.to_str(), "ann", &existing);
+            finder.local_paths.insert(name.clone(), earlier);
+            let own = finder.volume(DIRECTORY, &path).unwrap();
+            assert_eq!(finder.overlapping(&own, &path).map(|(other, _)| other), Some(name.as_str()));
+            fs::remove_dir(&first).unwrap();
+            assert_eq!(finder.volume(DIRECTORY, &path).unwrap(), name);
+        }
+    }
+
+    #[test]
+    fn the_second_of_two_folders_with_one_name_finds_its_own_copy_after_a_move() {
+        let home = tempfile::tempdir().unwrap();
+        let [first, second, moved] = ["a", "b", "c"].map(|parent| home.path().join(parent).join("shop"));
+        let mut finder = names("laptop", moved.to_str(), "ann", &[]);
+        let own = finder.name_of(DIRECTORY, &second.join("data"));
+        for (name, folder) in [(finder.name_of(DIRECTORY, Path::new("data")), &first), (own.clone(), &second)] {
+            let copied = of_version_04("laptop", folder.join("data").to_str().unwrap());
+            finder.copies.push(ListedVolume { name: name.clone(), ..copied });
+            finder.local_paths.insert(name, folder.join("data"));
+        }
+        let refusal = finder.require_one_origin(DIRECTORY, &moved.join("data")).unwrap_err();
+        assert!(refusal.to_string().contains(&own), "{refusal}");
         fs::create_dir_all(&first).unwrap();
-        let name = volume("laptop", first.to_str().unwrap(), "data", &[]).unwrap();
-        let existing = [ListedVolume { name: name.clone(), ..of_version_04("laptop", "") }];
-        let mut finder = names("laptop", second.to_str(), "ann", &existing);
-        finder.local_paths.insert(name.clone(), first.join("data"));
-        let own = finder.volume(DIRECTORY, &second.join("data")).unwrap();
-        assert_eq!(finder.overlapping(&own, &second.join("data")).map(|(other, _)| other), Some(name.as_str()));
-        fs::remove_dir(&first).unwrap();
-        assert_eq!(finder.volume(DIRECTORY, &second.join("data")).unwrap(), name);
+        finder.require_one_origin(DIRECTORY, &moved.join("data")).unwrap();
+        assert_eq!(finder.volume(DIRECTORY, &moved.join("data")).unwrap(), own);
     }
 
     #[test]

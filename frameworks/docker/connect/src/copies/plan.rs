@@ -1,6 +1,6 @@
 //! Decides what to send to a copy and what to delete there. What a container has changed stays as it is.
 
-use super::files::{Listing, LocalState};
+use super::files::{Listing, LocalState, Versions};
 use docker_front_core::copies::FileState;
 use serde::{Deserialize, Serialize};
 use std::{
@@ -24,6 +24,8 @@ pub(super) struct Record {
     /// The files that were deleted here, and stay in the copy for good.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) kept: BTreeSet<String>,
+    #[serde(default)]
+    pub(super) versions: Versions,
 }
 
 /// What the copy has at the paths that were asked about.
@@ -50,6 +52,12 @@ impl Record {
             let sent = now.get(name).map(|own| LocalState { size: copied.size, modified_ns, mode: own.mode });
             self.files.extend(sent.filter(|sent| !sent.is_directory()).map(|sent| (name.clone(), sent)));
         }
+    }
+
+    /// The files that were replaced here by others of the same size and time.
+    pub(super) fn replaced(&self, now: &Listing, versions: &Versions) -> Vec<String> {
+        let changed = versions.iter().filter(|(name, own)| self.versions.get(*name).is_some_and(|known| known != *own));
+        changed.map(|(name, _)| name).filter(|name| self.files.get(*name) == now.get(*name)).cloned().collect()
     }
 
     fn sent(&self, name: &str) -> Option<&LocalState> {
@@ -83,6 +91,20 @@ impl Plan {
             plan.add(before, name, own, states.get(name).filter(|_| !is_replaced));
         }
         plan
+    }
+
+    /// Adds the replaced files, unless a container has changed some, which it returns. They may be no edits, but the
+    /// same files in a project that was moved, so they are no conflict.
+    pub(super) fn add_replaced(&mut self, before: &Record, replaced: &[String], states: &States) -> Vec<String> {
+        let present = replaced.iter().filter_map(|name| Some((name, states.get(name)?)));
+        let (untouched, changed): (Vec<_>, Vec<_>) =
+            present.partition(|(name, copied)| before.is_untouched(name, copied));
+        if changed.is_empty() {
+            self.send.extend(untouched.into_iter().map(|(name, _)| name.clone()));
+            self.send.sort();
+            self.send.dedup();
+        }
+        changed.into_iter().map(|(name, _)| name.clone()).collect()
     }
 
     fn add(&mut self, before: &Record, name: &str, own: &LocalState, copied: Option<&FileState>) {
@@ -227,6 +249,19 @@ mod tests {
             for now in [Some(fetched), Some(fetched), None] {
                 assert_eq!(update(&mut record, now, Some(copied)), "", "{now:?} {copied:?}");
             }
+        }
+    }
+
+    #[test]
+    fn a_file_that_is_replaced_by_one_of_the_same_size_and_time_is_sent_or_named() {
+        let name = || "f".to_owned();
+        let record = Record { files: [(name(), own(1))].into(), versions: [(name(), 1)].into(), ..Record::default() };
+        assert!(record.replaced(&record.files, &record.versions).is_empty());
+        let replaced = record.replaced(&record.files, &[(name(), 2)].into());
+        for (copied, counts) in [(sent(1), (1, 0)), (written(2, 5), (0, 1))] {
+            let mut plan = Plan::default();
+            let named = plan.add_replaced(&record, &replaced, &[(name(), copied)].into());
+            assert_eq!((plan.send.len(), named.len()), counts);
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Brings one copy up to date with this machine's files.
 
 use super::{
-    files::{self, Listing},
+    files::{self, Listing, Versions},
     invalid,
     plan::{Plan, Record, States},
 };
@@ -19,6 +19,7 @@ use std::{
 };
 use tokio::task::spawn_blocking;
 use tokio_util::io::ReaderStream;
+use url::form_urlencoded;
 
 /// So many of the longest paths fit into a body.
 const PATHS_PER_REQUEST: usize = 500;
@@ -52,6 +53,7 @@ pub(super) struct Update {
 pub(super) struct PlannedUpdate {
     update: Update,
     now: Listing,
+    versions: Versions,
     plan: Plan,
 }
 
@@ -62,29 +64,39 @@ impl Update {
         let listed = spawn_blocking(move || {
             let (now, note) = files::list(&root, is_file)?;
             let deleted = files::deleted(&root, &before.files, &now);
-            anyhow::Ok((before, now, deleted, note))
+            let versions = files::versions(&root, &now);
+            anyhow::Ok((before, now, versions, deleted, note))
         });
-        let (mut before, now, deleted, note) = listed.await?.map_err(invalid)?;
+        let (mut before, now, versions, deleted, note) = listed.await?.map_err(invalid)?;
         notes.extend(note);
         // The project was moved. That is no reason to empty the copy.
         if now.is_empty() {
+            let why = format!("{} no longer exists here", self.root.display());
+            notes.extend((!before.files.is_empty()).then(|| self.keeps_copy(&why)));
             let plan = Plan { not_sent: before.not_sent, kept: before.kept, ..Plan::default() };
-            return Ok(PlannedUpdate { update: self, now: before.files, plan });
+            return Ok(PlannedUpdate { update: self, now: before.files, versions: before.versions, plan });
         }
         let absent: Vec<String> = deleted.iter().chain(&before.kept).cloned().collect();
+        let replaced = before.replaced(&now, &versions);
         let states = match self.all_states(front, &now, &absent).await? {
             Some(states) => {
                 notes.extend(missing_note(&self.root, &before.files, &now, &states));
                 states
             }
-            None => self.changed_states(front, &before.files, &now, &absent).await?,
+            None => self.changed_states(front, &before.files, &now, &[&absent[..], &replaced].concat()).await?,
         };
         if self.before.is_none() && self.expected == (Expected::Anything { is_read_only: true }) {
             before.assume_sent(&now, &states);
         }
-        let plan = Plan::new(&before, &now, &deleted, &states);
+        let mut plan = Plan::new(&before, &now, &deleted, &states);
         if !plan.conflicts.is_empty() {
             return Err(Refusal(StatusCode::CONFLICT, self.conflict(&plan.conflicts)).into());
+        }
+        if let changed @ [_, ..] = &plan.add_replaced(&before, &replaced, &states)[..] {
+            let paths = some_paths(&self.root, changed);
+            notes.push(
+                self.keeps_copy(&format!("you have replaced {paths}, but a container has changed that in the copy")),
+            );
         }
         if !plan.kept.is_empty() {
             let (paths, volume) = (some_paths(&self.root, &Vec::from_iter(plan.kept.iter().cloned())), &self.volume);
@@ -92,7 +104,7 @@ impl Update {
                 "a container has changed some of {paths}. Delete them inside a container, or start afresh with `docker volume rm {volume}`"
             )));
         }
-        Ok(PlannedUpdate { update: self, now, plan })
+        Ok(PlannedUpdate { update: self, now, versions, plan })
     }
 
     /// The remedies also work after `compose down`, when there is no container for `docker cp`.
@@ -109,6 +121,13 @@ impl Update {
         format!(
             "nothing was sent, because a container has changed its copy of {paths}. To keep the container's data, move yours \
              away. {remedy}"
+        )
+    }
+
+    fn keeps_copy(&self, why: &str) -> String {
+        format!(
+            "{why}, so containers keep what they had. To start afresh, remove them, and run `docker volume rm {}`",
+            self.volume
         )
     }
 
@@ -130,13 +149,35 @@ impl Update {
         front: &mut Front,
         before: &Listing,
         now: &Listing,
-        deleted: &[String],
+        others: &[String],
     ) -> Result<States> {
         let changed = now.iter().filter(|(name, own)| before.get(*name) != Some(own)).map(|(name, _)| name);
-        let too_old =
-            "the Docker front is older than 0.5, and would overwrite what containers have written; upgrade it";
-        let states = self.describe(front, changed.chain(deleted).collect(), "").await?;
-        states.ok_or_else(|| Refusal(StatusCode::NOT_IMPLEMENTED, too_old.to_owned()).into())
+        let paths: Vec<&String> = changed.chain(others).collect();
+        match self.describe(front, paths.clone(), "").await? {
+            Some(states) => Ok(states),
+            None => self.describe_through_container(front, paths).await,
+        }
+    }
+
+    /// A front of 0.4 only has Docker's own route, which describes one path of the container at a time.
+    async fn describe_through_container(&self, front: &mut Front, paths: Vec<&String>) -> Result<States> {
+        let container = self.url.rsplit_once('/').map_or("", |(container, _)| container);
+        let (details, mut states) = (front.get(&format!("{container}/json")).await?, States::new());
+        let mut mounts = details["Mounts"].as_array().into_iter().flatten();
+        let mount = mounts.find(|mount| mount["Source"].as_str().is_some_and(|source| source.contains(&self.volume)));
+        let target = mount.and_then(|mount| mount["Destination"].as_str());
+        let target = target.with_context(|| format!("the container does not mount {}", self.volume))?;
+        for name in paths {
+            let path = if self.is_file { target.to_owned() } else { format!("{target}/{name}") };
+            let query = form_urlencoded::Serializer::new(String::new()).append_pair("path", &path).finish();
+            let answer = match front.ask(Method::HEAD, &format!("{container}/archive?{query}"), Body::empty()).await {
+                Err(error) if matches!(error.downcast_ref(), Some(Refusal(StatusCode::NOT_FOUND, _))) => continue,
+                answer => answer?,
+            };
+            let state = docker_front::read_path_state(answer.headers());
+            states.insert(name.clone(), state.with_context(|| format!("the engine does not describe {path}"))?);
+        }
+        Ok(states)
     }
 
     /// None: the front cannot answer such a request.
@@ -158,7 +199,7 @@ impl Update {
 
 impl PlannedUpdate {
     pub(super) async fn apply(self, front: &mut Front, notes: &mut Vec<String>) -> Result<()> {
-        let Self { mut update, mut now, plan } = self;
+        let Self { mut update, mut now, versions, plan } = self;
         // A refusal must not stop the start, because a node executor without root can never delete.
         if let Err(error) = delete(front, &update.url, plan.delete.iter().rev().collect()).await {
             let why = error.downcast::<Refusal>()?.1;
@@ -189,6 +230,7 @@ impl PlannedUpdate {
             kept: plan.kept,
             root: Some(update.root),
             unfinished: BTreeSet::new(),
+            versions,
         };
         if update.before.as_ref() != Some(&after) {
             secrets::write(&update.file, &serde_json::to_vec(&after)?)?;

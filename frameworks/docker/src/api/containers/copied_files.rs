@@ -6,7 +6,7 @@ use axum::{
     Json,
     body::Body,
     extract::Request,
-    http::{HeaderValue, StatusCode},
+    http::{HeaderMap, StatusCode},
     response::{IntoResponse, Response},
 };
 use base64::{Engine, engine::general_purpose::STANDARD};
@@ -55,12 +55,15 @@ async fn ask_engine(call: &Call, agent: &AgentId, container: &str, path: &str) -
     if response.status() == StatusCode::NOT_FOUND {
         return Ok(None);
     }
-    let state = response.headers().get("x-docker-container-path-stat").and_then(read_state);
+    let state = read_path_state(response.headers());
     let unknown = || Failure::unavailable(format!("the engine answers {} for {path:?} in the copy", response.status()));
     state.map(Some).ok_or_else(unknown)
 }
 
-fn read_state(header: &HeaderValue) -> Option<FileState> {
+/// What the engine's answer to `HEAD /containers/ID/archive` says about a path.
+#[must_use]
+pub fn read_path_state(headers: &HeaderMap) -> Option<FileState> {
+    let header = headers.get("x-docker-container-path-stat")?;
     let found: Value = serde_json::from_slice(&STANDARD.decode(header).ok()?).ok()?;
     let time: jiff::Timestamp = found["mtime"].as_str()?.parse().ok()?;
     Some(FileState {

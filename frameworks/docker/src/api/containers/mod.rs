@@ -16,6 +16,7 @@ mod references;
 pub(super) mod temporary;
 
 pub(crate) use copied_files::describe_copied;
+pub use copied_files::read_path_state;
 pub(crate) use copies::{delete_copied, fill_copy, list_copies};
 pub(crate) use create::create;
 pub(crate) use exec::{Execs, exec, pass_exec};
