@@ -217,6 +217,22 @@ impl FairShares {
         share <= fair + ROUNDING
     }
 
+    /// Whether the demand's user would have no more in this framework with `need` than the earmark's framework uses.
+    pub(super) fn stays_below(
+        &self,
+        framework: &FrameworkId,
+        waiting: &PendingDemand,
+        need: &Quantities,
+        other: &Earmark,
+    ) -> bool {
+        let taken = |member: &Member| match waiting.demand.owner.as_ref().and_then(|owner| member.parts.get(owner)) {
+            Some(part) => part.used.plus(&part.claimed).plus(need),
+            None => member.used.plus(&member.claimed).plus(need),
+        };
+        let (others, _) = self.compare(&other.framework, &other.role, need, |member| member.used.clone());
+        self.compare(framework, &waiting.role, need, taken).0 <= others
+    }
+
     pub(super) fn is_above(&self, framework: &FrameworkId, role: &Role, about: &Quantities) -> bool {
         let (share, fair) = self.compare(framework, role, about, |member| member.used.clone());
         share > fair + ROUNDING

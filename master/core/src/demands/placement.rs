@@ -2,7 +2,7 @@
 
 use super::{
     Obstacle, PendingDemand,
-    earmarks::{Earmark, EarmarkId, Priority, need_of},
+    earmarks::{Earmark, EarmarkId, Priority, State, need_of},
     moves::Comparison,
     pass::Pass,
 };
@@ -46,6 +46,8 @@ pub(super) struct Choice {
     /// Whether no task has to end for them.
     pub(super) is_free: bool,
     pub(super) moves_guarantees: bool,
+    /// The earmarks of pools that give way to them.
+    pub(super) displaced: Vec<EarmarkId>,
 }
 
 /// An agent's tasks, by whether waiting for them helps.
@@ -203,7 +205,10 @@ impl Master {
         let staying = || self.earmarks_on(id).filter(|(id, _)| search.moving().binary_search(id).is_err());
         let own = staying().filter(|(id, _)| waiting.earmarks.contains(id)).count() as u32;
         let most = tasks_in(&need, &capacity).min(per_agent(demand)).saturating_sub(own);
-        let earlier = || staying().filter(|(id, _)| id.priority <= priority).map(|(_, one)| one);
+        let displaced: Vec<_> =
+            staying().filter(|one| self.gives_way(pass, *one, search, &need)).map(|(id, _)| id).collect();
+        let earlier =
+            || staying().filter(|(id, _)| id.priority <= priority && !displaced.contains(id)).map(|(_, one)| one);
         let claimed = need_of(earlier()).plus(&guarantees);
         let unused = agent.keepable(&agent.unused, role).quantities().minus(&self.unlent_on(agent, role));
         let in_time = match search.comparison {
@@ -236,8 +241,25 @@ impl Master {
             victims,
             is_avoided: waiting.avoided.contains(id),
             wastes_gpus: wastes_gpus(&demand.resources, agent),
-            choice: Choice { agent: id.clone(), need, tasks: 0, is_free: false, moves_guarantees: false },
+            choice: Choice { agent: id.clone(), need, tasks: 0, is_free: false, moves_guarantees: false, displaced },
         })
+    }
+
+    /// Whether the room that a pool collects for a further worker goes to a demand that has less than the pool. Nobody
+    /// asks the pool for workers while it is within its share, so both would wait beside idle room.
+    fn gives_way(
+        &self,
+        pass: &Pass,
+        (id, earmark): (EarmarkId, &Earmark),
+        search: &Search<'_>,
+        need: &Quantities,
+    ) -> bool {
+        let tasks = if search.waiting.demand.all_at_once { search.waiting.demand.count } else { 1 };
+        (id.priority, search.priority) == (Priority::FairShare, Priority::FairShare)
+            && earmark.state == State::Collecting
+            && earmark.framework != *search.framework
+            && self.demands.releases_tasks(&earmark.framework)
+            && pass.shares.stays_below(search.framework, search.waiting, &need.times(tasks), earmark)
     }
 
     fn occupancy(&self, pass: &Pass, agent: &Agent) -> Occupancy {
@@ -262,13 +284,17 @@ impl Master {
             ];
             sums.into_iter().filter(|(counts, _)| *counts).for_each(|(_, sum)| sum.add(&task.resources()));
         }
+        for executor in agent.executors.values().filter(|one| self.roles.reclaimable(&one.role).is_some()) {
+            all.reclaimable.add(&executor.info.resources);
+        }
         all
     }
 
     pub(super) fn earmark(&mut self, framework: &FrameworkId, id: &str, priority: Priority, choices: Vec<Choice>) {
         let Some(waiting) = self.demands.get(framework, id) else { return };
         let (role, is_gang) = (waiting.role.clone(), waiting.demand.all_at_once);
-        for Choice { agent, need, tasks, moves_guarantees, .. } in choices {
+        for Choice { agent, need, tasks, moves_guarantees, displaced, .. } in choices {
+            self.remove_earmarks(displaced);
             let (earmarks, need) = if is_gang { (1, need.times(tasks)) } else { (tasks, need) };
             for _ in 0..earmarks {
                 let purpose = KeptFor::Demand(id.to_owned());

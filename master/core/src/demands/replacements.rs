@@ -141,6 +141,7 @@ impl Master {
                 .min(most.saturating_sub(here as u32));
             missing -= tasks;
             choices.extend((tasks > 0).then(|| Choice {
+                displaced: Vec::new(),
                 agent: id.clone(),
                 need,
                 tasks,
