@@ -50,8 +50,12 @@ impl Master {
         list.seen < now || now < list.declare_by || is_silent
     }
 
-    /// Whether a task on their agents has been told to stop, or will be.
+    /// Whether a task or executor on their agents has been told to stop, or will be.
     pub(super) fn awaits_victims(&self, group: &[EarmarkId]) -> bool {
+        let is_theirs = |agent: &proto_types::AgentId| group.iter().any(|id| self.demands.earmarks[id].agent == *agent);
+        if self.demands.reclaimed_executors.iter().any(|(agent, ..)| is_theirs(agent)) {
+            return true;
+        }
         let mut agents = group.iter().filter_map(|id| self.agents.get(&self.demands.earmarks[id].agent));
         let has_deadline = |key| self.demands.victims.get(key).is_some_and(Option::is_some);
         agents

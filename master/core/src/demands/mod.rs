@@ -55,6 +55,8 @@ pub(crate) struct Demands {
     pub(crate) victims: BTreeMap<TaskKey, Option<Monotonic>>,
     /// The tasks that the master has told to stop for a guarantee, with the end of their grace time.
     pub(crate) reclaimed: BTreeMap<TaskKey, Monotonic>,
+    /// The executors that have been told to end for a guarantee.
+    reclaimed_executors: BTreeSet<victims::ExecutorKey>,
     guarantees: guarantees::Guarantees,
     undeclared: BTreeMap<(FrameworkId, Role), undeclared::Undeclared>,
     turn: Option<turns::Turn>,

@@ -1,12 +1,13 @@
 //! Takes room back. A scheduler that releases tasks is asked. In a reclaimable role, the master also kills.
 
-use super::{earmarks::Priority, fair_shares::FairShares};
-use crate::Master;
-use proto_types::{FrameworkId, KillPolicy, TaskKey, TaskStatus, demand::ReleaseRequest, scheduling::Event};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
+use super::{
+    earmarks::Priority,
+    fair_shares::FairShares,
+    victims::{ExecutorKey, Victims},
 };
+use crate::Master;
+use proto_types::{AgentId, FrameworkId, KillPolicy, TaskKey, TaskStatus, demand::ReleaseRequest, scheduling::Event};
+use std::{collections::BTreeSet, time::Duration};
 
 /// The grace period of a task whose scheduler has let the deadline pass.
 const LAST_GRACE: Duration = Duration::from_secs(1);
@@ -20,11 +21,12 @@ impl Master {
             .reclaimed
             .retain(|key, _| self.frameworks.task(key).is_some_and(|task| !task.state().is_terminal()));
         let has_sources = || self.roles.iter().any(|(_, node)| node.reclaimable.is_some()) || self.demands.has_pools();
-        let mut chosen = if !self.demands.earmarks.is_empty() && has_sources() {
+        let Victims { tasks: mut chosen, executors } = if !self.demands.earmarks.is_empty() && has_sources() {
             self.choose_victims(shares)
         } else {
-            BTreeMap::new()
+            Victims::default()
         };
+        self.reclaim_executors(executors);
         for worker in self.demands.undeclared.values().flat_map(|one| &one.trial.workers) {
             chosen.entry(worker.clone()).or_default();
         }
@@ -46,10 +48,31 @@ impl Master {
         }
     }
 
-    fn reclaim(&mut self, key: TaskKey, grace: Duration) {
-        let agent = self.frameworks.task(&key).and_then(|task| self.agents.get(&task.agent));
-        for id in agent.into_iter().flat_map(|agent| &agent.earmarks).filter(|id| id.priority == Priority::Guarantee) {
+    /// Shuts each of these down once its tasks have had their time.
+    fn reclaim_executors(&mut self, mut executors: BTreeSet<ExecutorKey>) {
+        executors.retain(|(agent, framework, id)| {
+            self.agents.get(agent).is_some_and(|agent| agent.link.is_some())
+                && !self.has_active_tasks(agent, framework, id)
+        });
+        let before = std::mem::take(&mut self.demands.reclaimed_executors);
+        for (agent, framework, id) in executors.difference(&before) {
+            if self.on_shutdown_executor(framework, agent, id.clone()).is_ok() {
+                self.note_kill(agent);
+            }
+        }
+        self.demands.reclaimed_executors = executors;
+    }
+
+    fn note_kill(&mut self, agent: &AgentId) {
+        let earmarks = self.agents.get(agent).into_iter().flat_map(|agent| &agent.earmarks);
+        for id in earmarks.filter(|id| id.priority == Priority::Guarantee) {
             self.demands.earmarks[id].has_killed = true;
+        }
+    }
+
+    fn reclaim(&mut self, key: TaskKey, grace: Duration) {
+        if let Some(agent) = self.frameworks.task(&key).map(|task| task.agent.clone()) {
+            self.note_kill(&agent);
         }
         self.demands.reclaimed.insert(key.clone(), self.now.monotonic + grace);
         self.kill(vec![key], KillPolicy { drain: Some(Duration::ZERO), grace: Some(grace) });

@@ -6,8 +6,26 @@ use super::{
     timing::{UPDATE_TIME, USE_WITHIN},
 };
 use crate::{Master, agents::Agent, roles::ancestors, tasks::Task};
-use proto_types::{AgentId, FrameworkId, ResourceName, Resources, Role, Scalar, TaskKey, resources::Quantities};
-use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
+use proto_types::{
+    AgentId, ExecutorId, FrameworkId, ResourceName, Resources, Role, Scalar, TaskKey, link::AgentExecutor,
+    resources::Quantities,
+};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+/// A custom executor on its agent.
+pub(super) type ExecutorKey = (AgentId, FrameworkId, ExecutorId);
+
+#[derive(Default)]
+pub(super) struct Victims {
+    /// Each with the time that it gets if the master may kill it.
+    pub(super) tasks: BTreeMap<TaskKey, Option<Duration>>,
+    /// Their own resources are needed. Their tasks are victims too.
+    pub(super) executors: BTreeSet<ExecutorKey>,
+}
 
 struct Victim<'a> {
     key: &'a TaskKey,
@@ -26,8 +44,18 @@ pub(super) struct Losses<'a> {
 
 impl<'a> Losses<'a> {
     pub(super) fn count(&mut self, id: &'a FrameworkId, task: &'a Task, change: fn(&mut Quantities, &Resources)) {
-        change(self.by_member.entry((id, &task.role)).or_default(), &task.resources());
-        ancestors(&task.role).for_each(|role| change(self.by_role.entry(role).or_default(), &task.resources()));
+        self.count_in(id, &task.role, &task.resources(), change);
+    }
+
+    fn count_in(
+        &mut self,
+        id: &'a FrameworkId,
+        role: &'a Role,
+        used: &Resources,
+        change: fn(&mut Quantities, &Resources),
+    ) {
+        change(self.by_member.entry((id, role)).or_default(), used);
+        ancestors(role).for_each(|role| change(self.by_role.entry(role).or_default(), used));
     }
 
     pub(super) fn of_member(&self, id: &FrameworkId, role: &Role) -> Quantities {
@@ -45,6 +73,7 @@ struct VictimSearch<'a> {
     /// Whether any scheduler releases tasks on request.
     may_ask: bool,
     chosen: BTreeMap<&'a TaskKey, Victim<'a>>,
+    executors: Vec<(&'a AgentId, &'a AgentExecutor)>,
     /// What the chosen and the reclaimed tasks use.
     losses: Losses<'a>,
     /// What the earmarks so far need on each agent.
@@ -52,25 +81,38 @@ struct VictimSearch<'a> {
 }
 
 impl Master {
-    /// All tasks that should end, each with the time that it gets if the master may kill it.
-    pub(super) fn choose_victims(&self, shares: &FairShares) -> BTreeMap<TaskKey, Option<Duration>> {
+    pub(super) fn choose_victims(&self, shares: &FairShares) -> Victims {
         let mut search = VictimSearch {
             master: self,
             shares,
             may_ask: self.demands.has_pools(),
             chosen: BTreeMap::new(),
+            executors: Vec::new(),
             losses: Losses::default(),
             claimed: BTreeMap::new(),
         };
         for (key, task) in self.demands.reclaimed.keys().filter_map(|key| Some((key, self.frameworks.task(key)?))) {
             search.losses.count(&key.framework, task, Quantities::add);
         }
+        for (agent, framework, id) in &self.demands.reclaimed_executors {
+            if let Some(one) =
+                self.agents.get(agent).and_then(|agent| agent.executors.get(&(framework.clone(), id.clone())))
+            {
+                search.losses.count_in(&one.framework, &one.role, &one.info.resources, Quantities::add);
+                search.executors.push((agent, one));
+            }
+        }
         let places = self.demands.lists.values().flat_map(|list| &list.places).map(|id| vec![*id]);
         let mut groups: Vec<Vec<EarmarkId>> =
             self.demands.iter().flat_map(|(_, waiting)| waiting.groups()).chain(places).collect();
         groups.sort_unstable();
         groups.iter().for_each(|group| search.serve(group));
-        search.chosen.into_iter().map(|(key, victim)| (key.clone(), victim.grace)).collect()
+        let key_of =
+            |(agent, one): (&AgentId, &AgentExecutor)| (agent.clone(), one.framework.clone(), one.info.id.clone());
+        Victims {
+            tasks: search.chosen.into_iter().map(|(key, victim)| (key.clone(), victim.grace)).collect(),
+            executors: search.executors.into_iter().map(key_of).collect(),
+        }
     }
 
     /// Whether `role` and the roles above it keep their guarantees if each gives its `lost` amounts to the role `taker`.
@@ -116,11 +158,14 @@ impl<'a> VictimSearch<'a> {
         if !is_due {
             return;
         }
-        let mut added = Vec::new();
+        let (mut added, executors) = (Vec::new(), self.executors.len());
         if !earmarks()
             .all(|earmark| earmark.state >= State::Full || self.make_room(earmark, guarantee.as_ref(), &mut added))
         {
             added.into_iter().for_each(|key| self.spare(key));
+            for (_, one) in self.executors.drain(executors..) {
+                self.losses.count_in(&one.framework, &one.role, &one.info.resources, Quantities::subtract);
+            }
         }
     }
 
@@ -147,14 +192,75 @@ impl<'a> VictimSearch<'a> {
                 self.chosen.insert(victim.key, victim);
             }
         }
+        if let Some(role) = guarantee {
+            freed.join(&self.choose_executors(earmark, agent, role, &lack.minus(&freed)));
+        }
         for key in &added[first..] {
             let without = freed.minus(&self.chosen[key].amounts);
-            if lack.fits_in(&without) {
+            if lack.fits_in(&without) && !self.loses_executor(key, self.chosen[key].task) {
                 freed = without;
                 self.spare(key);
             }
         }
+        for (key, task) in self.master.charged_tasks(agent).take_while(|_| guarantee.is_some()) {
+            if self.loses_executor(key, task) && !self.chosen.contains_key(key) && !agent.is_stopping(key, task) {
+                let grace = self.master.roles.reclaimable(&task.role);
+                added.push(key);
+                self.losses.count(&key.framework, task, Quantities::add);
+                self.chosen.insert(key, Victim { key, task, amounts: Quantities::default(), grace });
+            }
+        }
         lack.fits_in(&freed)
+    }
+
+    /// Chooses executors of reclaimable roles for what all tasks leave lacking, and returns what they free.
+    fn choose_executors(
+        &mut self,
+        earmark: &'a Earmark,
+        agent: &'a Agent,
+        guarantee: &Role,
+        lack: &Quantities,
+    ) -> Quantities {
+        let (master, mut freed) = (self.master, Quantities::default());
+        let amounts = |one: &AgentExecutor| agent.keepable(&one.info.resources, &earmark.role).quantities();
+        let mut candidates: Vec<_> = agent.executors.values().collect();
+        candidates.retain(|one| !one.role.is_within(guarantee) && master.roles.reclaimable(&one.role).is_some());
+        candidates.retain(|one| {
+            !master.cannot_shut_down_executors(&earmark.agent) && !self.executors.contains(&(&earmark.agent, one))
+        });
+        candidates.sort_by_cached_key(|one| Reverse(coverage(&amounts(one), lack)));
+        for one in candidates {
+            if coverage(&amounts(one), &lack.minus(&freed)) > 0 && self.may_lose_executor(agent, one, earmark) {
+                freed.join(&amounts(one));
+                self.losses.count_in(&one.framework, &one.role, &one.info.resources, Quantities::add);
+                self.executors.push((&earmark.agent, one));
+            }
+        }
+        freed
+    }
+
+    /// Its tasks end with it, so they must all be in its role, which keeps its guarantee.
+    fn may_lose_executor(&self, agent: &Agent, executor: &AgentExecutor, earmark: &Earmark) -> bool {
+        let mut lost = executor.info.resources.quantities();
+        for (key, task) in self.master.charged_tasks(agent) {
+            if (&key.framework, &task.executor) != (&executor.framework, &executor.info.id) {
+                continue;
+            }
+            if task.role != executor.role {
+                return false;
+            }
+            if !self.chosen.contains_key(key) && !agent.is_stopping(key, task) {
+                lost.add(&task.resources());
+            }
+        }
+        let lost_by = |above: &Role| self.losses.of_role(above).plus(&lost);
+        self.master.keeps_guarantees(self.shares, &executor.role, &earmark.role, lost_by)
+    }
+
+    fn loses_executor(&self, key: &TaskKey, task: &Task) -> bool {
+        let mut chosen = self.executors.iter();
+        chosen
+            .any(|(agent, one)| (*agent, &one.framework, &one.info.id) == (&task.agent, &key.framework, &task.executor))
     }
 
     /// Every task needs some CPUs, memory and disk. Other resources are only taken back if the guarantee names them.
@@ -176,6 +282,9 @@ impl<'a> VictimSearch<'a> {
         let (mut lack, mut candidates) = (earmark.relevant(&self.claimed[&earmark.agent]), Vec::new());
         lack.join(&earmark.relevant(&master.unlent_on(agent, &earmark.role)));
         lack.subtract(&agent.keepable(&agent.unused, &earmark.role));
+        for (_, one) in self.executors.iter().filter(|(agent, _)| **agent == earmark.agent) {
+            lack.subtract(&agent.keepable(&one.info.resources, &earmark.role));
+        }
         for (key, task) in master.charged_tasks(agent) {
             let amounts = agent.keepable(&task.resources(), &earmark.role).quantities();
             let grace =

@@ -51,12 +51,12 @@ impl Master {
         Ok(self.forward_message(id, agent, ToAgent::ShutdownExecutor(id.clone(), executor), None))
     }
 
-    fn cannot_shut_down_executors(&self, agent: &AgentId) -> bool {
+    pub(crate) fn cannot_shut_down_executors(&self, agent: &AgentId) -> bool {
         let connected = self.agents.get(agent).filter(|agent| agent.link.is_some());
         connected.is_some_and(|agent| !agent.capabilities.contains(Capability::ExecutorShutdown))
     }
 
-    fn has_active_tasks(&self, agent: &AgentId, id: &FrameworkId, executor: &ExecutorId) -> bool {
+    pub(crate) fn has_active_tasks(&self, agent: &AgentId, id: &FrameworkId, executor: &ExecutorId) -> bool {
         let keys = self.agents.get(agent).into_iter().flat_map(|agent| &agent.tasks);
         let mut tasks = keys.filter(|key| key.framework == *id).filter_map(|key| self.frameworks.task(key));
         tasks.any(|task| task.executor == *executor && !task.state().is_terminal())

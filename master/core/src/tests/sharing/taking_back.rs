@@ -255,3 +255,48 @@ fn a_replacement_leaves_the_room_of_a_guarantees_victims_alone() {
     cluster.run(3);
     assert_eq!(cluster.get("jobs").started, 4);
 }
+
+#[test]
+fn the_room_for_a_pools_next_worker_goes_to_somebody_who_has_less() {
+    let mut cluster = Cluster::of(&["cpus:2;mem:8192"; 2]);
+    let containers = cluster.add("containers", 2, "cpus:0.2", FOREVER);
+    containers.demand.per_agent = Some(1);
+    cluster.run(1);
+    cluster.add("pool", 50, "cpus:1", FOREVER).releases = true;
+    cluster.run(30);
+    let workers = cluster.running("pool");
+    cluster.add("small", 1, "cpus:0.2", FOREVER);
+    assert!(cluster.until_running("small", 1) <= secs(5));
+    assert_eq!(cluster.running("pool"), workers);
+}
+
+#[test]
+fn a_guarantee_takes_the_resources_of_an_executor_after_its_tasks() {
+    use proto_types::{
+        ExecutorId,
+        link::{FromAgent, ToAgent},
+        task::{Command, ExecutorInfo, Launch},
+    };
+    let mut cluster = Cluster::new(1);
+    cluster.guarantee("web", "cpus:1");
+    cluster.reclaimable("model", 5);
+    let (scheduler, id) =
+        (cluster.add("model", 0, "cpus:0.1", FOREVER).scheduler.clone(), ExecutorId::new("e").unwrap());
+    let (command, resources) =
+        (Command { value: "serve".to_owned(), ..Command::default() }, "cpus:3.5".parse().unwrap());
+    let executor = Some(ExecutorInfo { id: id.clone(), name: "e".to_owned(), command, resources, data: Vec::new() });
+    cluster.world.allocate();
+    let (offers, launch) = (cluster.world.offers(&scheduler), Launch { executor, ..launch(&[task("t", "cpus:0.1")]) });
+    assert_eq!(cluster.world.accept(&scheduler, &offers, vec![launch])[0].result, Ok(()));
+    let key = TaskKey { framework: scheduler.id.clone(), task: proto_types::TaskId::new("t").unwrap() };
+    cluster.tasks.push(Running { name: "model", key, agent: 0, end: cluster.world.now.monotonic + secs(FOREVER) });
+
+    cluster.add("web", 1, "cpus:1", FOREVER);
+    cluster.run(5);
+    let shutdown = ToAgent::ShutdownExecutor(scheduler.id.clone(), id.clone());
+    let sent = cluster.world.to_agents[&cluster.agents[0].link].iter().filter(|one| **one == shutdown).count();
+    assert_eq!((cluster.get("model").killed, sent), (1, 1));
+    let exited = FromAgent::ExecutorExited { framework: scheduler.id, executor: id, message: String::new() };
+    cluster.world.say(&cluster.agents[0], exited);
+    assert!(cluster.until_running("web", 1) <= secs(2));
+}
