@@ -121,7 +121,12 @@ fn privilege_of_container(docker: &Docker) -> Option<String> {
     let is_in_sandbox =
         |source: &str| source.contains('/') && !source.starts_with('/') && source.split('/').all(|name| name != "..");
     if let Some(mount) = docker.volumes.iter().find(|mount| !is_in_sandbox(&mount.source)) {
-        return Some(format!("mounting {}", mount.source));
+        let source = &mount.source;
+        return Some(if source.contains('/') {
+            format!("mounting {source}")
+        } else {
+            format!("mounting {source} of the engine's volumes instead of ./{source} in the sandbox")
+        });
     }
     if matches!(&docker.network, Network::Named(name) if name.starts_with("container:")) {
         return Some("the network of another container".to_owned());
@@ -137,6 +142,8 @@ pub fn is_harmless(option: &EngineOption) -> bool {
         "security-opt" => {
             ["no-new-privileges", "no-new-privileges:true", "no-new-privileges=true"].contains(&option.value.as_str())
         }
+        // The agent limits these, unless the task chooses a driver too.
+        "log-opt" => ["max-size=", "max-file="].iter().any(|name| option.value.starts_with(name)),
         name => HARMLESS_OPTIONS.contains(&name),
     }
 }
@@ -174,7 +181,12 @@ mod tests {
         for docker in privileged {
             assert!(privilege_of_container(&docker).is_some(), "{docker:?}");
         }
-        for docker in [mounting("./data"), with_option("shm-size", "1g"), with_option("ipc", "task:first")] {
+        for docker in [
+            mounting("./data"),
+            with_option("log-opt", "max-size=1g"),
+            with_option("shm-size", "1g"),
+            with_option("ipc", "task:first"),
+        ] {
             assert_eq!(privilege_of_container(&docker), None);
         }
         assert!(HARMLESS_OPTIONS.iter().all(|name| EngineOption::NAMES.contains(name)));

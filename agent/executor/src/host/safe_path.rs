@@ -115,6 +115,16 @@ pub(crate) fn make_directory(directory: &Path, path: &Path, owner: Option<Owner>
     Ok(at)
 }
 
+/// The same as [`make_directory`], but a regular file at the end of the path is fine too.
+pub(crate) fn make_mount_source(directory: &Path, path: &Path, owner: Option<Owner>) -> io::Result<()> {
+    let parent = make_directory(directory, path.parent().unwrap_or(path), owner)?;
+    let found = path.file_name().and_then(|name| openat(&parent, name, NAME | OFlag::O_NOFOLLOW, Mode::empty()).ok());
+    if found.is_some_and(|found| File::from(found).metadata().is_ok_and(|found| found.is_file())) {
+        return Ok(());
+    }
+    make_directory(directory, path, owner).map(drop)
+}
+
 fn open_with_openat2(root: &File, path: &str) -> nix::Result<OwnedFd> {
     let how = OpenHow::new().flags(NAME).resolve(ResolveFlag::RESOLVE_BENEATH);
     for _ in 1..TRIES {
@@ -221,5 +231,14 @@ mod tests {
             assert_eq!(error.kind(), io::ErrorKind::InvalidInput, "{wrong}");
         }
         open_regular(&place("in/file"), OpenOptions::new().append(true)).unwrap();
+    }
+
+    #[test]
+    fn the_source_of_a_mount_may_be_a_file_but_no_link() {
+        let directory = tempfile::tempdir().unwrap();
+        fs::write(directory.path().join("file"), "").unwrap();
+        std::os::unix::fs::symlink("/etc/passwd", directory.path().join("link")).unwrap();
+        let is_fine = |path: &str| make_mount_source(directory.path(), Path::new(path), None).is_ok();
+        assert_eq!(["./file", "new/below", "./link", "../file"].map(is_fine), [true, true, false, false]);
     }
 }

@@ -2,7 +2,7 @@
 
 use super::{sentence, wall};
 use crate::{
-    app::{Operator, Parameter, ReadMode, Timestamp, Volume, render},
+    app::{AppDefinition, HostVolume, Operator, Parameter, ReadMode, Timestamp, Volume, render},
     constraints::{AgentView, Placed, Rules},
     run_spec::RunSpec,
     scheduler::View,
@@ -21,6 +21,7 @@ impl View {
         let lost =
             self.image_volumes(spec).filter(|(_, is_mounted)| !is_mounted).map(|(path, _)| lost_data(spec, path));
         lost.chain(engine_volumes(spec))
+            .chain(spec.app().into_iter().flat_map(|app| shared_volumes(app)))
             .chain(unserved_pod(spec))
             .chain(spec.app().into_iter().flat_map(|app| crate::group::balancer_labels::warnings(app)))
             .chain(self.excluded_agent(spec))
@@ -159,6 +160,27 @@ fn mount_paths(spec: &RunSpec, container: &str) -> Vec<String> {
     }
 }
 
+/// The host volumes that name a volume of the engine.
+fn bare_names(app: &AppDefinition) -> impl Iterator<Item = &HostVolume> {
+    let hosts = app.volumes().iter().filter_map(|volume| match volume {
+        Volume::Host(host) => Some(host),
+        Volume::Persistent(_) | Volume::Secret(_) => None,
+    });
+    hosts.filter(move |host| {
+        !host.host_path.contains('/') && !host.is_fetched(app) && host.persistent_name(app).is_none()
+    })
+}
+
+/// Marathon gives each instance a directory of its own for a bare name.
+fn shared_volumes(app: &AppDefinition) -> impl Iterator<Item = String> {
+    bare_names(app).map(|HostVolume { host_path: name, container_path, .. }| {
+        format!(
+            "hostPath {name} is a volume of the engine, which all apps on an agent share; write ./{name} for a directory in \
+             the instance's sandbox, or keep the volume with the parameter volume={name}:{container_path}"
+        )
+    })
+}
+
 /// An engine's named volume stays on one agent, but an app that is tied to none may move.
 fn engine_volumes(spec: &RunSpec) -> Vec<String> {
     let names_agent = spec.constraints().iter().any(|one| {
@@ -169,11 +191,8 @@ fn engine_volumes(spec: &RunSpec) -> Vec<String> {
     let Some(app) = spec.app().filter(|_| may_move && parameters(spec).all(|one| one.key != "volume-driver")) else {
         return Vec::new();
     };
-    let listed = app.volumes().iter().filter_map(|volume| match volume {
-        Volume::Host(host) => Some(host.clone()),
-        Volume::Persistent(_) | Volume::Secret(_) => None,
-    });
-    let all = listed.chain(parameters(spec).filter(|one| one.key == "volume").filter_map(Parameter::volume));
+    let options = parameters(spec).filter(|one| one.key == "volume").filter_map(Parameter::volume);
+    let all = bare_names(app).cloned().chain(options);
     let named = all.filter(|one| one.mode == ReadMode::ReadWrite && !one.host_path.contains('/'));
     named
         .map(|one| {

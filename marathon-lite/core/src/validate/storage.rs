@@ -49,6 +49,14 @@ fn check_volume(
         Volume::Host(host) => {
             mount_path(&host.container_path, &format!("{path}/containerPath"), report);
             host_path(&host.host_path, image, &format!("{path}/hostPath"), report);
+            if let [name, _, ..] = host.relative_names()[..]
+                && crate::reservations::persistent(app).any(|(own, _)| own == name)
+            {
+                let why = format!(
+                    "the persistent volume can only be mounted as a whole; write '{name}', and let the program use a folder in it"
+                );
+                report.refuse(&format!("{path}/hostPath"), why);
+            }
             if host.mode == ReadMode::ReadOnly && !image && !host.container_path.starts_with('/') {
                 let why = "must be RW, because a process's sandbox cannot be made read-only; use an absolute \
                            'containerPath', or an image";

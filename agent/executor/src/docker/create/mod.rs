@@ -13,7 +13,7 @@ use crate::{
     cgroup::{CPU_PERIOD, PIDS_MAX_DEFAULT, cpu_quota},
     host::{
         oom_score,
-        safe_path::make_directory,
+        safe_path::make_mount_source,
         users::{self, Owner},
     },
     layout::Layout,
@@ -33,6 +33,10 @@ use std::{collections::HashMap, os::unix::fs::MetadataExt, path::Path};
 
 /// Where a container finds its sandbox.
 pub const SANDBOX: &str = "/mnt/proffer/sandbox";
+
+/// Where the containers of apps find it too, and the label that they have.
+const MESOS_SANDBOX: &str = "/mnt/mesos/sandbox";
+const MESOS_TASK_LABEL: &str = "MESOS_TASK_ID";
 
 /// The label with the sandbox of a container, by which its output is found again.
 pub const SANDBOX_LABEL: &str = "proffer.sandbox";
@@ -240,7 +244,33 @@ fn volumes(spec: &Spec) -> Result<(Vec<String>, Vec<Mount>), Error> {
     for volume in spec.docker.volumes.iter().filter(|volume| !volume.source.starts_with('/')) {
         mounts.push(mount(volume, &sandbox)?);
     }
+    if spec.docker.labels.contains_key(MESOS_TASK_LABEL) {
+        repeat_at_mesos_path(&mut binds, &mut mounts);
+    }
     Ok((binds, mounts))
+}
+
+/// Mounts the sandbox and all that is in it once more. What an app wrote to Mesos's path would otherwise be lost.
+fn repeat_at_mesos_path(binds: &mut Vec<String>, mounts: &mut Vec<Mount>) {
+    let targets = mounts.iter().filter_map(|mount| mount.target.as_deref());
+    let targets = targets.chain(binds.iter().filter_map(|bind| bind.split(':').nth(1)));
+    // The app has made its own arrangement.
+    if targets
+        .map(Path::new)
+        .any(|target| target.starts_with(MESOS_SANDBOX) || Path::new(MESOS_SANDBOX).starts_with(target))
+    {
+        return;
+    }
+    let moved =
+        |target: &str| Path::new(target).starts_with(SANDBOX).then(|| target.replacen(SANDBOX, MESOS_SANDBOX, 1));
+    let repeat_bind = |bind: &String| {
+        let (source, (target, mode)) =
+            bind.split_once(':').and_then(|(source, rest)| Some((source, rest.split_once(':')?)))?;
+        Some(format!("{source}:{}:{mode}", moved(target)?))
+    };
+    let repeat_mount = |mount: &Mount| Some(Mount { target: Some(moved(mount.target.as_deref()?)?), ..mount.clone() });
+    binds.extend(binds.iter().filter_map(repeat_bind).collect::<Vec<_>>());
+    mounts.extend(mounts.iter().filter_map(repeat_mount).collect::<Vec<_>>());
 }
 
 fn make_missing(source: &Path) -> Result<(), Error> {
@@ -248,11 +278,11 @@ fn make_missing(source: &Path) -> Result<(), Error> {
     made.map_err(|error| Error::Volume { volume: source.display().to_string(), reason: error.to_string() })
 }
 
-/// A directory of the sandbox, or a volume of the engine.
+/// A file or directory of the sandbox, or a volume of the engine.
 fn mount(volume: &container::Mount, sandbox: &Path) -> Result<Mount, Error> {
     let (kind, source) = if staging::is_in_sandbox(volume) {
         let owner = sandbox.metadata().ok().map(|found| Owner { uid: found.uid(), gid: found.gid() });
-        make_directory(sandbox, Path::new(&volume.source), owner.filter(|owner| owner.uid != users::own()))
+        make_mount_source(sandbox, Path::new(&volume.source), owner.filter(|owner| owner.uid != users::own()))
             .map_err(|error| Error::Volume { volume: volume.source.clone(), reason: error.to_string() })?;
         (MountType::BIND, sandbox.join(&volume.source).to_string_lossy().into_owned())
     } else {
@@ -269,5 +299,22 @@ fn bind(source: String, path: &str, read_only: bool) -> Mount {
         target: Some(in_container(path)),
         read_only: Some(read_only),
         ..Mount::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_sandbox_is_repeated_at_mesos_path_with_all_in_it() {
+        let mut mounts = vec![bind("/s".to_owned(), SANDBOX, false), bind("/v".to_owned(), "data", false)];
+        let mut binds = vec![format!("/h:{SANDBOX}/host:ro"), "/h:/etc/h:ro".to_owned()];
+        for _ in 0..2 {
+            repeat_at_mesos_path(&mut binds, &mut mounts);
+            let targets: Vec<_> = mounts[2..].iter().filter_map(|mount| mount.target.as_deref()).collect();
+            assert_eq!(targets, ["/mnt/mesos/sandbox", "/mnt/mesos/sandbox/data"]);
+            assert_eq!(binds[2..], ["/h:/mnt/mesos/sandbox/host:ro"]);
+        }
     }
 }

@@ -1,6 +1,11 @@
 //! Host, persistent and secret volumes.
 
-use crate::app::AppDefinition;
+use crate::{
+    app::{AppDefinition, Artifact},
+    reservations::persistent,
+};
+
+const ARCHIVES: [&str; 4] = [".tar", ".tgz", ".gz", ".zip"];
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Volume {
@@ -18,6 +23,34 @@ pub struct HostVolume {
     pub container_path: String,
     pub host_path: String,
     pub mode: ReadMode,
+}
+
+impl HostVolume {
+    /// The names in its source, if that is a relative path.
+    pub(crate) fn relative_names(&self) -> Vec<&str> {
+        let names = self.host_path.split('/').filter(|name| !matches!(*name, "" | "."));
+        if self.host_path.starts_with('/') { Vec::new() } else { names.collect() }
+    }
+
+    /// The name of the app's persistent volume, if that is its source.
+    pub(crate) fn persistent_name(&self, app: &AppDefinition) -> Option<&str> {
+        let [name] = self.relative_names()[..] else { return None };
+        persistent(app).any(|(own, _)| own == name).then_some(name)
+    }
+
+    /// Whether its source is a bare name for something that the app fetches into its sandbox. In Marathon, every bare name
+    /// is in the sandbox. Here the others are volumes of the engine, because apps keep their data in them.
+    pub(crate) fn is_fetched(&self, app: &AppDefinition) -> bool {
+        let fetches = |artifact: &Artifact| {
+            let address = artifact.uri.split(['?', '#']).next().unwrap_or_default();
+            let file = address.rsplit('/').next().unwrap_or_default();
+            let first = artifact.dest_path.as_deref().and_then(|path| path.split('/').next()).unwrap_or(file);
+            let is_archive = artifact.extract && ARCHIVES.iter().any(|ending| file.ends_with(ending));
+            // Nobody could fill a volume that is only read, so it means a part of the archive.
+            first == self.host_path || is_archive && self.mode == ReadMode::ReadOnly
+        };
+        !self.host_path.contains('/') && app.fetch.iter().any(fetches)
+    }
 }
 
 /// Disk that outlives the instance.

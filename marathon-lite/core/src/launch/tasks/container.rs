@@ -4,7 +4,7 @@ use super::{LaunchError, Secrets, port, secrets};
 use crate::{
     app::{self, AppDefinition, Container, Docker, Parameter, ReadMode, TaskPort, Volume},
     instances::Instance,
-    reservations::{persistent, volume_id},
+    reservations::volume_id,
 };
 use proto_types::{
     Labels,
@@ -56,8 +56,7 @@ pub(super) fn of_app<'a>(
     let network = network(&app.networks);
     let port_mappings = if network == Network::Host { Vec::new() } else { port::published(ports) };
     let volumes = volumes.iter().cloned().chain(option_volumes(docker));
-    let is_persistent = |path: &str| !path.starts_with('/') && persistent(app).any(|(own, _)| own == path);
-    let mounted = volumes.filter(|volume| !matches!(volume, Volume::Host(host) if is_persistent(&host.host_path)));
+    let mounted = volumes.filter(|volume| !matches!(volume, Volume::Host(host) if host.persistent_name(app).is_some()));
     let secret_file = |volume: &Volume| match volume {
         Volume::Secret(volume) => app.secret_on_agents(&volume.secret).map(str::to_owned),
         Volume::Host(_) | Volume::Persistent(_) => None,
@@ -94,7 +93,7 @@ pub(super) fn directories(app: &AppDefinition, instance: &Instance) -> Result<Ve
             Volume::Persistent(own) => {
                 (volume(&own.container_path)?, &own.container_path, own.mode == ReadMode::ReadOnly)
             }
-            Volume::Host(host) => match volume(&host.host_path).ok().filter(|_| !host.host_path.starts_with('/')) {
+            Volume::Host(host) => match host.persistent_name(app).and_then(|name| volume(name).ok()) {
                 Some(source) => (source, &host.container_path, host.mode == ReadMode::ReadOnly),
                 None if in_image => continue,
                 None => (
@@ -134,11 +133,14 @@ pub(super) fn parameters<'a>(docker: &'a Docker, key: &'a str) -> impl DoubleEnd
 /// How a volume is mounted; none: it is a directory or a secret file of the task.
 fn mount(app: &AppDefinition, volume: &Volume) -> Option<Mount> {
     let (source, read_only) = match volume {
-        Volume::Host(host) => (host.host_path.as_str(), host.mode == ReadMode::ReadOnly),
-        Volume::Secret(volume) => (app.secret_on_agents(&volume.secret)?, true),
+        Volume::Host(host) if app.volumes().contains(volume) && host.is_fetched(app) => {
+            (format!("./{}", host.host_path), host.mode == ReadMode::ReadOnly)
+        }
+        Volume::Host(host) => (host.host_path.clone(), host.mode == ReadMode::ReadOnly),
+        Volume::Secret(volume) => (app.secret_on_agents(&volume.secret)?.to_owned(), true),
         Volume::Persistent(_) => return None,
     };
-    Some(Mount { source: source.to_owned(), container_path: volume.container_path().to_owned(), read_only })
+    Some(Mount { source, container_path: volume.container_path().to_owned(), read_only })
 }
 
 /// The volume with this name in an instance's reservation.

@@ -107,6 +107,21 @@ fn a_container_in_a_bridge() {
 }
 
 #[test]
+fn a_bare_host_path_is_in_the_sandbox_if_the_app_fetches_it() {
+    for (uri, name, mode, source) in [
+        ("http://h/run.py?v=1", "run.py", "RW", "./run.py"),
+        ("http://h/site.tar.gz", "html", "RO", "./html"),
+        ("http://h/site.tar.gz", "data", "RW", "data"),
+        ("http://h/run.py", "data", "RO", "data"),
+    ] {
+        let volumes = json!([{"containerPath": "/in", "hostPath": name, "mode": mode}]);
+        let container = json!({"docker": {"image": "i"}, "volumes": volumes});
+        let task = task(json!({"id": "/a", "fetch": [{"uri": uri}], "container": container}));
+        assert_eq!(docker(&task).volumes[0].source, source);
+    }
+}
+
+#[test]
 fn options_of_the_engine_are_those_of_the_task() {
     let options = [
         ("env", "A=b=c"),
