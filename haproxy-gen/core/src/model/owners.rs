@@ -60,6 +60,10 @@ impl Owners {
         (place.unwrap_or(usize::MAX), claimant.started.is_none(), claimant.started)
     }
 
+    pub(super) fn has(&self, claim: &str, claimant: &Claimant<'_>) -> bool {
+        self.rank(claim, claimant).0 != usize::MAX
+    }
+
     /// The claims that start with `prefix`, without it, each with an app that has it.
     pub(super) fn claims_with<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
         let claims = self.claims.iter().filter_map(move |(claim, apps)| Some((claim.strip_prefix(prefix)?, apps)));

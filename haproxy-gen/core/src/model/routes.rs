@@ -1,6 +1,6 @@
 //! Which names and paths lead where.
 
-use super::{Owners, Report, Service, owners::Claimant};
+use super::{Owners, Report, ServerState, Service, owners::Claimant};
 use crate::labels::{Effect, Host, Mode, UrlPath};
 use std::{
     cmp::Reverse,
@@ -55,6 +55,12 @@ impl Claim<'_> {
         if self.path == "/" && !self.claimant.has_weight { 0 } else { self.service.precedence }
     }
 
+    /// Whether it is new to the route and has no server for it yet.
+    fn is_starting(&self, host: &Host, before: &Owners) -> bool {
+        !before.has(&self.name(host), self.claimant)
+            && self.service.servers.values().all(|server| server.state != ServerState::Ready)
+    }
+
     /// The name of the route among the [`Owners`].
     fn name(&self, host: &Host) -> String {
         format!("route {host}{}", self.path.to_ascii_lowercase())
@@ -107,16 +113,7 @@ pub(super) fn route<'a>(
         by_id.entry(service.asked_as.to_ascii_lowercase()).or_default().push(Claim { path: "/", service, claimant });
     }
     for (host, mut claims) in claims {
-        claims.sort_by_cached_key(|claim| {
-            let (service, rank) = (claim.service, before.rank(&claim.name(host), claim.claimant));
-            (
-                Reverse((claim.precedence(), claim.path.len())),
-                rank,
-                Reverse(service.precedence),
-                &service.app,
-                service.index,
-            )
-        });
+        sort(&mut claims, host, before);
         let mut granted = Granted::default();
         for claim in claims {
             match granted.holder(claim.path) {
@@ -141,6 +138,18 @@ pub(super) fn route<'a>(
     routes
 }
 
+/// Puts the winners first. A service that is starting outweighs none of the others, because it would only answer 503.
+fn sort(claims: &mut [Claim<'_>], host: &Host, before: &Owners) {
+    let lowest = claims.iter().filter(|claim| !claim.is_starting(host, before)).map(Claim::precedence).min();
+    claims.sort_by_cached_key(|claim| {
+        let (service, rank) = (claim.service, before.rank(&claim.name(host), claim.claimant));
+        let is_starting = claim.is_starting(host, before);
+        let most = lowest.filter(|_| is_starting).unwrap_or(i32::MAX);
+        let order = Reverse((claim.precedence().min(most), claim.path.len()));
+        (order, rank, is_starting, Reverse(service.precedence), &service.app, service.index)
+    });
+}
+
 /// Gives something that only one service can have to the one that had it first.
 fn first_owner<'a>(
     name: String,
@@ -163,7 +172,11 @@ fn lost(host: &Host, claim: Claim<'_>, winner: Claim<'_>) -> Report {
             "{host}{} is already routed to {}, which has the route {host}{}",
             claim.path, winner.service.app, winner.path
         ),
-        remedy: format!("choose another name or path, or set HAPROXY_{}_BACKEND_WEIGHT", claim.service.index),
+        remedy: if claim.precedence() > winner.precedence() {
+            "wait until one of its instances serves; then it takes over".to_owned()
+        } else {
+            format!("choose another name or path, or set HAPROXY_{}_BACKEND_WEIGHT", claim.service.index)
+        },
         effect: Effect::RouteLeftOut,
     }
 }
