@@ -45,7 +45,7 @@ pub(crate) struct Status {
     pub(crate) old_workers: Vec<Process>,
     /// The reports as the core made them.
     #[serde(skip)]
-    built_reports: Arc<[model::Report]>,
+    pub(crate) built_reports: Arc<[model::Report]>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]

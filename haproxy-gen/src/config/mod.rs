@@ -24,6 +24,7 @@ use crate::{
 };
 use certificates::Certificates;
 use haproxy_gen_core::{
+    apply::{Running, ServerKey},
     availability::Unreachable,
     certificates::Certificate,
     labels::{BindAddress, FileKind},
@@ -157,8 +158,21 @@ impl Generator {
     }
 
     /// The unfinished releases that this machine could not serve. `served` comes from [`Self::generate`].
-    pub(crate) fn objections(&self, apps: &Apps, served: &Model) -> model::Objections {
-        model::objections(apps, served, &self.options, &|(port, at)| is_taken_for(self.own_address(), at, port))
+    pub(crate) fn objections(&self, apps: &Apps, served: &Model, running: &Running) -> model::Objections {
+        // Otherwise HAProxy also has the instances that are still starting.
+        let is_down = |service: &model::Service, server: &model::Server| {
+            self.options.healthy_only
+                && running.down.contains(&ServerKey { backend: service.name.clone(), server: server.name.clone() })
+        };
+        let mut all = if running.down.is_empty() {
+            model::Objections::new()
+        } else {
+            model::failed_checks(apps, served, &is_down)
+        };
+        all.extend(model::objections(apps, served, &self.options, &|(port, at)| {
+            is_taken_for(self.own_address(), at, port)
+        }));
+        all
     }
 
     /// A `--certificate` that never worked has no copy. HAProxy then gets the original, and keeps its previous

@@ -1,8 +1,11 @@
 //! Measures the load of apps in each round, and passes it on every few seconds.
 
 use super::Driver;
-use crate::config::Apps;
-use haproxy_gen_core::{apply::Running, model::Model};
+use crate::{config::Apps, source::LoadReport};
+use haproxy_gen_core::{
+    apply::Running,
+    model::{Model, unserved},
+};
 use proto_types::time::Monotonic;
 
 impl Driver {
@@ -13,9 +16,11 @@ impl Driver {
             let earlier = self.old_workers.sessions(self.parts.haproxy.master(), &self.status.old_workers).await;
             let period = self.load_meter.finish_period(model, &earlier, read_at);
             self.parts.metrics.apps.add(&period);
-            self.parts
-                .load_reports
-                .send_replace((period.without_idle(apps), self.parts.generator.objections(apps, model)));
+            self.parts.load_reports.send_replace(LoadReport {
+                period: period.without_idle(apps),
+                objections: self.parts.generator.objections(apps, model, running),
+                unserved: unserved(&self.status.built_reports),
+            });
         }
     }
 }

@@ -1,5 +1,5 @@
 //! Reports the load of apps to marathon-lite, which scales them by it, charts it and notices failing requests.
-//! The same report has the objections to unfinished releases.
+//! The same report has the objections to unfinished releases, and says which apps are not served.
 
 use super::{
     Source,
@@ -13,14 +13,21 @@ use haproxy_gen_core::{
 };
 use proffer_server::shutdown::CancellationToken;
 use serde_json::{Map, Value, json};
-use std::{path::Path, time::Duration};
+use std::{collections::BTreeMap, path::Path, time::Duration};
 use tokio::sync::watch;
 
 /// A real Marathon refuses every report, and marathon-lite records each refused one in its audit log.
 const PAUSE_AFTER_REFUSAL: Duration = Duration::from_secs(60);
 
+#[derive(Debug, Default)]
+pub(crate) struct LoadReport {
+    pub(crate) period: Period,
+    pub(crate) objections: Objections,
+    pub(crate) unserved: BTreeMap<AppId, String>,
+}
+
 /// Takes the newest measurement. One that was not sent yet is replaced.
-pub(crate) type LoadReports = watch::Sender<(Period, Objections)>;
+pub(crate) type LoadReports = watch::Sender<LoadReport>;
 
 /// Sends each measurement to the source until it is asked to stop.
 pub(crate) fn report_load(
@@ -32,12 +39,12 @@ pub(crate) fn report_load(
     // marathon-lite adds up the reports by name, so the name must be unique and stay the same after a restart.
     let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     let name = format!("{}-{:016x}", host.trim(), Digest::of(&(&identity.balancer, directory)).number());
-    let (sender, loads) = watch::channel((Period::default(), Objections::new()));
+    let (sender, loads) = watch::channel(LoadReport::default());
     tokio::spawn(stop.run_until_cancelled_owned(keep_reporting(Api::new(source), name, loads)));
     sender
 }
 
-async fn keep_reporting(mut api: Api, name: String, mut reports: watch::Receiver<(Period, Objections)>) {
+async fn keep_reporting(mut api: Api, name: String, mut reports: watch::Receiver<LoadReport>) {
     let mut is_failing = false;
     while reports.changed().await.is_ok() {
         let Some(report) = render(&name, &reports.borrow_and_update()) else { continue };
@@ -59,13 +66,14 @@ async fn keep_reporting(mut api: Api, name: String, mut reports: watch::Receiver
 }
 
 /// None: there is nothing to report.
-fn render(name: &str, (period, objections): &(Period, Objections)) -> Option<Value> {
+fn render(name: &str, LoadReport { period, objections, unserved }: &LoadReport) -> Option<Value> {
     let entry = |(app, Objection { version, reason }): (&AppId, &Objection)| {
         (app.to_string(), json!({"version": version, "reason": reason}))
     };
     let (apps, objections) = (render_loads(period), objections.iter().map(entry).collect::<Map<_, _>>());
-    (!apps.is_empty() || !objections.is_empty())
-        .then(|| json!({"balancer": name, "apps": apps, "objections": objections}))
+    let unserved: Map<_, _> = unserved.iter().map(|(app, why)| (app.to_string(), why.as_str().into())).collect();
+    (!apps.is_empty() || !objections.is_empty() || !unserved.is_empty())
+        .then(|| json!({"balancer": name, "apps": apps, "objections": objections, "unserved": unserved}))
 }
 
 fn render_loads(period: &Period) -> Map<String, Value> {

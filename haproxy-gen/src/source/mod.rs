@@ -26,7 +26,7 @@ pub(crate) use acme::fetch_certificates;
 pub(crate) use api::no_credential;
 pub use backoff::BACKOFF;
 pub use drained::{BalancerCount, BalancerIdentity, DrainReports, report_drained};
-pub(crate) use load::{LoadReports, report_load};
+pub(crate) use load::{LoadReport, LoadReports, report_load};
 pub use metrics::SourceMetrics;
 
 use api::Api;

@@ -72,12 +72,21 @@ fn read_load(body: &Value) -> Result<Vec<Command>, Failure> {
     };
     let apps = fields.as_ref().and_then(|fields| fields.required("apps")?.object());
     let apps = apps.map(|apps| apps.entries().filter_map(traffic).collect()).unwrap_or_default();
+    let unserved = fields.as_ref().and_then(|fields| fields.get("unserved")?.object());
+    let unserved = unserved.map(|all| all.entries().filter_map(read_unserved).collect::<BTreeMap<_, _>>());
     let objections = fields.and_then(|fields| fields.get("objections")?.object());
     let objections = objections.map(|all| all.entries().filter_map(read_objection).collect::<BTreeMap<_, _>>());
     report.finish()?;
     let objections = objections.filter(|apps| !apps.is_empty());
     let objections = objections.map(|apps| Command::ReportObjections { balancer: balancer.clone(), apps });
-    Ok([Command::ReportTraffic { balancer, apps }].into_iter().chain(objections).collect())
+    let unserved = unserved.filter(|apps| !apps.is_empty());
+    let unserved = unserved.map(|apps| Command::ReportUnserved { balancer: balancer.clone(), apps });
+    Ok([Command::ReportTraffic { balancer, apps }].into_iter().chain(objections).chain(unserved).collect())
+}
+
+fn read_unserved((id, item): (&str, Item<'_>)) -> Option<(PathId, String)> {
+    let id = PathId::parse(id).map_err(|error| item.refuse(error.to_string())).ok()?;
+    Some((id, printable::line(&item.non_empty_text()?, REASON_CHARS_MAX).to_string()))
 }
 
 fn read_objection((id, item): (&str, Item<'_>)) -> Option<(PathId, Objection)> {

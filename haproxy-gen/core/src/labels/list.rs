@@ -21,8 +21,8 @@ Port labels (0 is the app's first port):
   HAPROXY_0_SSL_CERT          certificates below --certificate-root, separated by commas
   HAPROXY_0_ACME              whether to get certificates for the host names from marathon-lite's
                               --acme-server
-  HAPROXY_0_MODE              http or tcp. Default: http for ports with a VHOST or an HTTP health
-                              check
+  HAPROXY_0_MODE              http or tcp. Always http with a VHOST. Default: http with an HTTP
+                              health check
   HAPROXY_0_BALANCE           balancing method: roundrobin, leastconn, source, uri, random ...
   HAPROXY_0_STICKY            whether each client stays on the same instance
   HAPROXY_0_AUTH              basic authentication: realm:user:hash

@@ -1,7 +1,7 @@
 //! All labels of an app.
 
 use super::{
-    AppLabels, Effect, Fault, PortLabels,
+    AppLabels, Effect, Fault, Mode, PortLabels,
     fault::InvalidValue,
     value::{LONGEST, shown},
 };
@@ -72,6 +72,15 @@ pub fn parse(labels: &BTreeMap<String, String>, ports: usize, policy: &Policy) -
             }
         }
     }
+    let ports = parsed.labels.ports.iter();
+    let overruled = ports.filter(|(_, labels)| labels.mode == Some(Mode::Tcp) && !labels.vhosts.is_empty());
+    parsed.faults.extend(overruled.map(|(index, _)| Fault {
+        label: format!("HAPROXY_{index}_MODE"),
+        port: Some(*index),
+        why: "a port with a host name only accepts HTTP".to_owned(),
+        remedy: format!("remove this label, or HAPROXY_{index}_VHOST if the port speaks another protocol"),
+        effect: Effect::Ignored,
+    }));
     parsed
 }
 

@@ -109,7 +109,9 @@ fn admit(
     let rivals: Vec<&Service> = on_port.iter().filter_map(|name| model.services.get(name)).collect();
     let conflict = conflict(choice, port, options, &rivals);
     // A service with host names does not need its port, but it needs a backend of its own.
-    let needs_port = choice.labels.vhosts.is_empty() || on_port.contains(&choice.name(port));
+    // Its clients also reach it on ports 80 and 443, but not on the load balancer's other ports.
+    let is_internal = options.reserved_ports.contains(&port) && !matches!(port, 80 | 443);
+    let needs_port = choice.labels.vhosts.is_empty() || on_port.contains(&choice.name(port)) || is_internal;
     let fatal = conflict.clone().filter(|_| needs_port).map(|(why, remedy)| (choice.port_label(), why, remedy));
     if let Some((label, why, remedy)) = refusal(choice, port, options).or(fatal) {
         reports.push(choice.report(&label, why, remedy));
@@ -269,6 +271,10 @@ fn conflict(
     rivals: &[&Service],
 ) -> Option<(String, &'static str)> {
     let (address, name) = (choice.address(port, options), choice.name(port));
+    if options.reserved_ports.contains(&port) {
+        let why = format!("port {port} is used by the load balancer itself");
+        return Some((why, "choose another service port"));
+    }
     if options.taken_ports.contains(&(port, address)) && options.stable.is_some() {
         let why = format!("another process on this machine listens on port {port} of {address}, or of all addresses");
         return Some((why, "let that process listen on single addresses, or choose another port in the VIP label"));
@@ -301,10 +307,6 @@ fn conflict(
 /// Why a port cannot be served as it is asked for: label, reason and remedy.
 fn refusal(choice: &SelectedPort<'_>, port: u16, options: &Options) -> Option<(String, String, &'static str)> {
     let label = |name: &str| format!("HAPROXY_{}_{name}", choice.index);
-    if options.reserved_ports.contains(&port) {
-        let why = format!("port {port} is used by the load balancer itself");
-        return Some((choice.port_label(), why, "choose another service port"));
-    }
     if choice.labels.auth.is_some() && choice.mode() == Mode::Tcp {
         let why = "passwords do not work in mode tcp".to_owned();
         return Some((label("AUTH"), why, "set the port's MODE to http, or give it a VHOST"));

@@ -15,7 +15,7 @@ pub(super) enum CheckPort {
     Fixed(u16),
 }
 
-/// How much HAProxy understands of a port, by marathon-lb's rule: HTTP if it has a virtual host, else what its label says,
+/// How much HAProxy understands of a port, in this order: HTTP if it has a virtual host, else what its label says,
 /// else HTTP if an HTTP health check asks it.
 pub(super) fn mode_of(app: &App, index: u32, labels: &PortLabels) -> Mode {
     let is_asked = || {

@@ -24,7 +24,7 @@ pub use acme::{Acme, AcmeFiles};
 pub use build::{Built, Model, build};
 pub use certificates::{certificates_named, hosts_named};
 pub use listeners::{Listener, is_in_use, parse_listener};
-pub use objections::{Objection, Objections, objections};
+pub use objections::{Objection, Objections, failed_checks, objections, unserved};
 pub use options::{Options, PortKey};
 pub use owners::Owners;
 pub use report::Report;

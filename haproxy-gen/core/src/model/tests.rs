@@ -111,6 +111,18 @@ fn the_app_that_had_a_name_first_keeps_its_route_and_certificate() {
 }
 
 #[test]
+fn a_higher_weight_takes_a_route_over_once_it_has_a_server() {
+    let owner = app("/z", &[1], vhost("x.org"));
+    let serving = app("/a", &[2], json!({"HAPROXY_0_VHOST": "x.org", "HAPROXY_0_BACKEND_WEIGHT": "5"}));
+    let mut empty = serving.clone();
+    empty["tasks"] = json!([]);
+    let (starting, started) = ([owner.clone(), empty], [owner, serving]);
+    let holder = |lists: &[&[Value]]| in_turn(lists, Options::default()).model.routes.domains["x.org"].clone();
+    assert_eq!([holder(&[&starting]), holder(&[&starting[..1], &starting])], ["z_1", "z_1"]);
+    assert_eq!([holder(&[&starting, &started]), holder(&[&started, &starting])], ["a_2", "a_2"]);
+}
+
+#[test]
 fn an_owner_keeps_its_place_through_a_wrong_label_but_not_through_its_removal() {
     let (owner, rival) = (app("/z", &[1], vhost("x.org")), app("/a", &[2], vhost("x.org")));
     let both = [owner, rival.clone()];
@@ -554,4 +566,40 @@ proptest! {
         let routed = one.model.services.values().filter(|service| !service.vhosts.is_empty()).count();
         prop_assert_eq!(one.reports.len(), apps.len() - ports.len() + routed - hosts.len());
     }
+}
+
+#[test]
+fn a_host_name_is_served_although_its_port_is_the_load_balancers_own() {
+    let options = Options { reserved_ports: [80].into(), ..Options::default() };
+    let Built { model, reports } = built(&[app("/a", &[80], vhost("x.org"))], &options);
+    assert_eq!((model.routes.domains["x.org"].as_str(), model.services["a_80"].listens), ("a_80", false));
+    assert!(super::unserved(&reports).values().all(|why| why.contains("port 80 is used")) && reports.len() == 1);
+}
+
+#[test]
+fn an_agents_check_of_a_port_in_the_container_is_repeated_at_the_mapped_port() {
+    for (inner, is_checked) in [(8000, true), (9000, false)] {
+        let mut bridged = app("/a", &[1], json!({}));
+        bridged["networks"] = json!([{"mode": "container/bridge"}]);
+        bridged["container"] = json!({"portMappings": [{"containerPort": 8000, "hostPort": 0, "servicePort": 1}]});
+        bridged["healthChecks"] = json!([{"protocol": "MESOS_HTTP", "port": inner}]);
+        bridged["tasks"][0]["healthCheckResults"] = json!([{"alive": true}]);
+        let service = &built(&[bridged], &Options::default()).model.services["a_1"];
+        let ports: Vec<_> = service.servers.values().map(|server| server.check_port).collect();
+        assert_eq!((service.check.is_some(), ports), (is_checked, vec![None]));
+    }
+}
+
+#[test]
+fn a_version_that_fails_haproxys_check_gets_an_objection_unless_all_do() {
+    let mut web = app("/a", &[1], vhost("x.org"));
+    let task =
+        |id, port| json!({"id": id, "version": id, "host": "10.0.0.1", "ports": [port], "state": "TASK_RUNNING"});
+    web["releases"] = json!([{"versions": ["old"], "hasRoutes": true, "definition": web.clone()}]);
+    (web["version"], web["tasks"]) = (json!("new"), json!([task("old", 31000), task("new", 31001)]));
+    let known = known(&[web]);
+    let model = build(known.apps(), &Options::default()).model;
+    let objected =
+        |down: &[u16]| super::failed_checks(known.apps(), &model, &|_, server| down.contains(&server.port)).len();
+    assert_eq!([objected(&[]), objected(&[31001]), objected(&[31000, 31001])], [0, 1, 0]);
 }

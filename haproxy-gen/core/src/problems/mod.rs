@@ -262,13 +262,15 @@ fn misrouted(reports: &[&Report]) -> Option<PendingProblem> {
         0 => String::new(),
         others => format!(" haproxy-gen's page lists {} for this app.", count(others as u64, "more report")),
     };
+    // An empty label counts as none.
+    let value = if remedy.starts_with("remove the label") { "" } else { "VALUE" };
     Some(PendingProblem {
         cause: Cause::App(app.clone()),
         severity: if is_left_out(worst) { Severity::Critical } else { Severity::Warning },
         title,
         reason: format!("{label}: {why}. {}. {}.{more}", sentence(&effect.to_string()), sentence(remedy)),
         remedy: match label.starts_with("HAPROXY_") && *effect != Effect::Ignored {
-            true => format!("proffer app update {app} {}", shell_word(&format!("labels.{label}=VALUE"))),
+            true => format!("proffer app update {app} {}", shell_word(&format!("labels.{label}={value}"))),
             false => format!("proffer app show {app}"),
         },
     })

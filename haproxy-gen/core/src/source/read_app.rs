@@ -1,7 +1,7 @@
 //! One app of an answer.
 
 use super::{
-    App, AppId, CheckProtocol, HealthCheck, Release, Releases, SkippedPart, TaskId, TaskState,
+    App, AppId, AppPort, CheckProtocol, HealthCheck, Network, Release, Releases, SkippedPart, TaskId, TaskState,
     json::{JsonNode, Malformed},
     read::ParsedApp,
     read_ports::{network_at, ports_at},
@@ -45,13 +45,14 @@ pub(super) fn app_at(place: &JsonNode<'_>, id: AppId, refused: &mut Vec<SkippedP
 /// An app without its tasks. Its set of unready tasks only says whether it has a readiness check.
 fn definition_at(place: &JsonNode<'_>, id: &AppId) -> Result<App, Malformed> {
     let network = network_at(place)?;
+    let ports = ports_at(place, network)?;
     let app = App {
         id: id.clone(),
         instances: u32::try_from(place.count("instances", u64::from(u32::MAX))?.unwrap_or(1)).unwrap_or(u32::MAX),
         labels: labels_at(place)?,
         network,
-        ports: ports_at(place, network)?,
-        checks: checks_at(place)?,
+        checks: checks_at(place, (network == Network::Bridge).then_some(&ports[..]))?,
+        ports,
         tasks: OrdMap::new(),
         unready: (!place.list("readinessChecks")?.is_empty()).then(OrdSet::new),
         unreachable: OrdSet::new(),
@@ -125,11 +126,28 @@ fn labels_at(place: &JsonNode<'_>) -> Result<BTreeMap<String, String>, Malformed
     Ok(labels)
 }
 
-fn checks_at(place: &JsonNode<'_>) -> Result<Vec<HealthCheck>, Malformed> {
+/// `mapped` has the ports of an app in a bridge.
+fn checks_at(place: &JsonNode<'_>, mapped: Option<&[AppPort]>) -> Result<Vec<HealthCheck>, Malformed> {
     let Some(list) = place.get("healthChecks") else {
         return Ok(Vec::new());
     };
-    place.list("healthChecks")?.into_iter().map(|(index, value)| check_at(&list.element(index, value))).collect()
+    let read = |(index, value)| {
+        let place = list.element(index, value);
+        let (check, protocol) = (check_at(&place)?, place.text("protocol")?.unwrap_or_default());
+        Ok(match mapped.zip(check.port).filter(|_| protocol.starts_with("MESOS_")) {
+            Some((mapped, inner)) => from_outside(check, mapped, inner),
+            None => check,
+        })
+    };
+    place.list("healthChecks")?.into_iter().map(read).collect()
+}
+
+/// An agent asks a port inside the container. HAProxy can only repeat that where the port is mapped.
+fn from_outside(check: HealthCheck, mapped: &[AppPort], inner: u16) -> HealthCheck {
+    match (0..).zip(mapped).find(|(_, port)| port.container == Some(inner) && port.protocol.has_tcp()) {
+        Some((index, _)) => HealthCheck { port_index: Some(index), port: None, ..check },
+        None => HealthCheck { protocol: CheckProtocol::Other, ..check },
+    }
 }
 
 fn check_at(place: &JsonNode<'_>) -> Result<HealthCheck, Malformed> {

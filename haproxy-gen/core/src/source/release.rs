@@ -147,10 +147,18 @@ impl App {
         self.releases.version.as_deref().zip(self.releases.current.as_deref())
     }
 
+    pub(crate) fn version(&self) -> Option<&str> {
+        self.releases.version.as_deref()
+    }
+
+    pub(crate) fn is_of_current_release(&self, task: &Task) -> bool {
+        task.version.as_ref().is_none_or(|own| !self.releases.listed.contains_key(own))
+    }
+
     /// Whether the current release may get the routes at any time.
     pub(super) fn awaits_routes(&self) -> bool {
-        let is_current = |task: &Task| task.version.as_ref().is_none_or(|own| !self.releases.listed.contains_key(own));
-        self.releases.current.is_some() && self.tasks.values().any(|task| is_current(task) && self.is_healthy(task))
+        self.releases.current.is_some()
+            && self.tasks.values().any(|task| self.is_of_current_release(task) && self.is_healthy(task))
     }
 
     /// Marathon lists no releases. So tasks from before `changed_at` keep the definitions that they had in `before`.

@@ -26,7 +26,9 @@ pub(crate) fn warnings(app: &AppDefinition) -> Vec<String> {
     let warning = |Fault { label, why, remedy, .. }| {
         format!("load balancers may not serve it because of {label}: {why}; {remedy}")
     };
-    faults_with(app, &Policy::default()).into_iter().map(warning).collect()
+    let all = parse(&app.labels, app.service_ports().len(), &Policy::default()).faults.into_iter();
+    let modes = all.filter(|fault| fault.effect == Effect::Ignored && fault.label.ends_with("_MODE"));
+    faults_with(app, &Policy::default()).into_iter().chain(modes).map(warning).collect()
 }
 
 /// The faults for which every load balancer leaves something out, whatever its flags are.

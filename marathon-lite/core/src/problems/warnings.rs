@@ -23,6 +23,7 @@ impl View {
         lost.chain(engine_volumes(spec))
             .chain(spec.app().into_iter().flat_map(|app| shared_volumes(app)))
             .chain(unserved_pod(spec))
+            .chain(self.unserved_warning(spec, now))
             .chain(spec.app().into_iter().flat_map(|app| crate::group::balancer_labels::warnings(app)))
             .chain(self.excluded_agent(spec))
             .chain(self.user_hint(spec, now))

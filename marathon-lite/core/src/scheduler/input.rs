@@ -109,6 +109,8 @@ pub enum Command {
     ReportTraffic { balancer: String, apps: std::collections::BTreeMap<PathId, super::Traffic> },
     /// A load balancer names the unfinished releases that it could not serve.
     ReportObjections { balancer: String, apps: std::collections::BTreeMap<PathId, super::Objection> },
+    /// Why a load balancer does not serve these apps as they ask.
+    ReportUnserved { balancer: String, apps: std::collections::BTreeMap<PathId, String> },
     /// Spread the apps and pods at or below a path evenly. Without a limit: stop doing that.
     Rebalance { path: PathId, max_per_hour: Option<std::num::NonZeroU32> },
     /// Change a persistent volume.

@@ -45,6 +45,7 @@ fn data_that_will_not_be_kept_gives_a_warning() {
         (json!([persistent("data")]), "add the volume {containerPath: /var/db/data, hostPath: data, mode: RW}", true),
         (json!([persistent("/var/db")]), "remove the app, and create it with", true),
         (json!([host("named")]), "volume named exists on one agent only", false),
+        (json!([host("named")]), "write ./named for a directory in the instance's sandbox", false),
         (json!([persistent("/var/db/data/")]), "", false),
         (json!([persistent("data"), host("data")]), "", false),
         (json!([host("/srv/db")]), "", false),
@@ -126,4 +127,29 @@ fn a_host_name_on_a_pod_gives_a_warning() {
 fn a_new_app_that_load_balancers_would_leave_out_gives_a_warning() {
     let world = running(json!({"id": "/db", "cmd": "serve", "labels": {"HAPROXY_0_MODE": "htp"}}));
     assert!(warnings(&world).contains("HAPROXY_0_MODE"), "{}", warnings(&world));
+}
+
+#[test]
+fn what_a_load_balancer_leaves_out_is_a_warning_while_it_says_so() {
+    let mut world = running(database(&json!([persistent("/var/db/data")])));
+    let apps = [(path("/db"), "no file".to_owned())].into();
+    world.command(marathon_lite_core::scheduler::Command::ReportUnserved { balancer: "lb".to_owned(), apps }).unwrap();
+    assert_eq!(warnings(&world), "the load balancer lb does not serve it as it asks: no file");
+    world.pass(13);
+    assert_eq!(warnings(&world), "");
+}
+
+#[test]
+fn a_host_path_finds_the_persistent_volume_in_each_spelling_or_is_refused() {
+    let pair = |source: &str| {
+        database(&json!([persistent("data"), {"containerPath": "/var/db/data", "hostPath": source, "mode": "RW"}]))
+    };
+    for source in ["./data", "data/"] {
+        let mut world = running(pair(source));
+        let mounted = reservations::resident_hosts(&world).remove(0).1;
+        assert!(mounted.iter().any(|(path, _)| path == "/var/db/data"), "{source}: {mounted:?}");
+        let mut app = pair("data/pg");
+        app["id"] = json!("/other");
+        assert!(format!("{:?}", world.edit(Edit::CreateApp(app))).contains("as a whole"));
+    }
 }

@@ -37,7 +37,9 @@ pub(crate) fn describe(caller: &Caller, command: &Command) {
         Command::Promote(id) => caller.set_audit_object(id),
         Command::HoldSecrets { framework, .. } => caller.set_audit_object(framework),
         Command::Secret { name, .. } => caller.set_audit_object(&name.path),
-        Command::ReportTraffic { balancer, .. } | Command::ReportObjections { balancer, .. } => {
+        Command::ReportTraffic { balancer, .. }
+        | Command::ReportObjections { balancer, .. }
+        | Command::ReportUnserved { balancer, .. } => {
             caller.set_audit_object(balancer);
         }
         Command::Rebalance { path, .. } => caller.set_audit_object(path),

@@ -41,6 +41,8 @@ pub struct Releases {
     pub(crate) has_untouched_volumes: bool,
     /// A load balancer's objection to the current release, and the time until which it holds.
     pub(crate) objection: Option<(Objection, Timestamp)>,
+    /// Why a load balancer does not serve the app, and the time until which that holds.
+    pub(crate) unserved: Option<(String, Timestamp)>,
     /// Whether an instance has failed since the last check for a crash loop.
     pub(crate) has_new_failure: bool,
     /// When the last good version first failed after a provisional failure of the release.

@@ -70,7 +70,9 @@ impl Marathon {
             }
             Command::HoldSecrets { .. } => return holds_secrets(caller),
             Command::Secret { name, .. } => deploys(caller, &name.path)?,
-            Command::ReportTraffic { .. } | Command::ReportObjections { .. } => return reports_traffic(caller),
+            Command::ReportTraffic { .. } | Command::ReportObjections { .. } | Command::ReportUnserved { .. } => {
+                return reports_traffic(caller);
+            }
             Command::Rebalance { path, .. } => deploys(caller, path)?,
             Command::Volume(VolumeCommand::Create { app, .. } | VolumeCommand::Attach { app, .. }) => {
                 deploys(caller, app)?

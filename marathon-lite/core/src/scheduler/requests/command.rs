@@ -44,6 +44,7 @@ impl Marathon {
             Command::Secret { name, change, force } => self.change_secret(caller, &name, change, force),
             Command::ReportTraffic { balancer, apps } => Ok(self.on_traffic(&balancer, apps)),
             Command::ReportObjections { balancer, apps } => Ok(self.on_objections(&balancer, apps)),
+            Command::ReportUnserved { balancer, apps } => Ok(self.on_unserved(&balancer, apps)),
             Command::Rebalance { path, max_per_hour } => self.rebalance(&path, max_per_hour),
             Command::ResetDelay(app) => self.reset_delay(&app),
         };
