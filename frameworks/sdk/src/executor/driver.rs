@@ -71,8 +71,16 @@ async fn run_in<E: Executor>(environment: Environment, executor: &mut E) -> Resu
     }
 }
 
+/// `FailedPrecondition` means that the agent has replaced or forgotten this process.
 const fn is_final(code: Code) -> bool {
-    matches!(code, Code::InvalidArgument | Code::PermissionDenied | Code::Unauthenticated | Code::NotFound)
+    matches!(
+        code,
+        Code::FailedPrecondition
+            | Code::InvalidArgument
+            | Code::PermissionDenied
+            | Code::Unauthenticated
+            | Code::NotFound
+    )
 }
 
 struct Driver<'a, E> {
