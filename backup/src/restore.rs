@@ -20,7 +20,7 @@ use proto_types::release::{Release, VERSION};
 use proto_types::server::FRAMEWORK_ROLES;
 use setup::AsOwner;
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     fs::File,
     io::{BufReader, Seek},
     path::PathBuf,
@@ -64,6 +64,8 @@ struct Backup {
 struct Stores {
     master: Option<(MasterRestore, String)>,
     frameworks: Vec<(FrameworkRestore, String)>,
+    /// The role of each of those, by its name.
+    roles: BTreeMap<String, String>,
     /// With the name of its framework.
     accounting: Option<(batch::backup::Restore, String)>,
 }
@@ -98,6 +100,9 @@ pub async fn run(mut options: Options, report: Report) -> Result<()> {
     replaced.context("the restore is incomplete; remove the cause and run it again")?;
     set_paused(machine.as_ref().filter(|_| taken.is_ok() || !was_paused), false).await?;
     taken?;
+    if options.places.master().is_some() {
+        eprintln!("proffer: if you have withdrawn tokens, users or machines since the backup, withdraw them again");
+    }
     let first = if machine.is_some() {
         "The masters and frameworks are starting. Read"
     } else {
@@ -194,6 +199,7 @@ impl Stores {
         let accounted = frameworks.iter().find_map(|(framework, _)| backup.accounted.get(&framework.name));
         for (framework, place) in frameworks {
             let part = format!("{} in {}", framework.name, show(&place));
+            self.roles.insert(framework.name.clone(), framework.role.clone());
             self.frameworks.push((wait_for(&part, Box::pin(FrameworkRestore::begin(framework, place))).await?, part));
         }
         match (accounted, places.accounting()) {
@@ -237,6 +243,13 @@ impl Stores {
         for agent in self.master.iter().flat_map(|(master, _)| &master.deactivated) {
             report(&format!("agent {agent} was draining or in maintenance, and is now only deactivated"))?;
         }
+        for (id, name) in self.master.iter().flat_map(|(master, _)| &master.later_ids) {
+            let Some(role) = self.roles.get(name) else { continue };
+            report(&format!(
+                "{name} has had the id {id} since the backup, and {}",
+                remedy_for_later_id(role, id.as_str())
+            ))?;
+        }
         if self.master.as_ref().is_some_and(|(master, _)| !master.knows_later_machines) {
             report("if machines that have joined since the backup stay away, start them with --join and a new token")?;
         }
@@ -251,6 +264,17 @@ impl Stores {
             framework.close().await;
         }
     }
+}
+
+/// The restored framework has its earlier id, so it does not see the tasks of the later one.
+fn remedy_for_later_id(role: &str, id: &str) -> String {
+    if role == "docker" {
+        return format!(
+            "the containers from that time are removed with their anonymous volumes after 7 days, or by `proffer teardown \
+             {id}`; save their data first"
+        );
+    }
+    format!("its tasks would run twice; run `proffer teardown {id}` before `proffer backup release`")
 }
 
 /// Waits until no server uses a store.

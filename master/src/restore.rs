@@ -9,12 +9,12 @@ use membership::{Member, Setup, wire};
 use proffer_proto::v1::{BackupChunk, BackupCluster};
 use proffer_server::origin_check::HostOptions;
 use proto_types::{
-    AgentId, ClusterId, Epoch, Principal,
+    AgentId, ClusterId, Epoch, FrameworkId, Principal,
     registry::{Fact, RegistryChange},
     time::Wall,
 };
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     net::{Ipv4Addr, SocketAddr},
     path::{Path, PathBuf},
     time::Duration,
@@ -48,6 +48,8 @@ pub struct MasterRestore {
     pub deactivated: BTreeSet<AgentId>,
     /// Whether the machines that have joined since the backup are all known. Others must join again.
     pub knows_later_machines: bool,
+    /// The ids under which services of the backup have registered again since, as after a teardown, with their names.
+    pub later_ids: BTreeMap<FrameworkId, String>,
     cluster: BackupCluster,
     registry: Vec<RegistryChange>,
     log: Restore<RegistryChange>,
@@ -81,8 +83,10 @@ impl MasterRestore {
         let (later, knows_later_machines) =
             later_certificates(&cluster.key, &registry, &log.present, &directory.join(membership::DIRECTORY));
         registry.extend(later);
-        registry.extend(later_frameworks(&registry, &log.present));
-        Ok(Self { deactivated, knows_later_machines, cluster, registry, log, member })
+        let later = later_frameworks(&registry, &log.present);
+        let later_ids = later.iter().filter_map(service_of).collect();
+        registry.extend(later);
+        Ok(Self { deactivated, knows_later_machines, later_ids, cluster, registry, log, member })
     }
 
     /// Writes the cluster's key, and replaces the registry.
@@ -117,7 +121,14 @@ impl MasterRestore {
     }
 }
 
-/// The frameworks that users have registered since the backup. Agents report their tasks, but not whose they are.
+/// The id and the name, if this registers a service such as the batch framework.
+fn service_of(change: &RegistryChange) -> Option<(FrameworkId, String)> {
+    let Fact::FrameworkRegistered { info, .. } = &change.fact else { return None };
+    Some((info.id.clone().filter(|_| change.principal.is_service())?, info.name.clone()))
+}
+
+/// The frameworks that users have registered since the backup, and the later ids of its services. Agents report their
+/// tasks, but not whose they are.
 fn later_frameworks(backup: &[RegistryChange], present: &[RegistryChange]) -> Vec<RegistryChange> {
     let registered = |change: &RegistryChange| match &change.fact {
         Fact::FrameworkRegistered { info, .. } => info.id.clone(),
@@ -128,8 +139,10 @@ fn later_frameworks(backup: &[RegistryChange], present: &[RegistryChange]) -> Ve
         _ => None,
     });
     let settled: BTreeSet<_> = backup.iter().filter_map(registered).chain(removed).collect();
+    let services: BTreeSet<_> = backup.iter().filter_map(service_of).map(|(_, name)| name).collect();
     let is_later = |change: &&RegistryChange| {
-        change.principal.user().is_some() && registered(change).is_some_and(|id| !settled.contains(&id))
+        (change.principal.user().is_some() || service_of(change).is_some_and(|(_, name)| services.contains(&name)))
+            && registered(change).is_some_and(|id| !settled.contains(&id))
     };
     present.iter().filter(is_later).cloned().collect()
 }
@@ -205,5 +218,22 @@ mod tests {
         let kept: Vec<Fact> = kept.into_iter().map(|change| change.fact).collect();
         assert_eq!(kept, [off("drained"), off("present"), maintenance("future", 8, 9)]);
         assert_eq!(deactivated, [id("drained"), id("present")].into());
+    }
+
+    #[test]
+    fn the_later_id_of_a_service_in_the_backup_is_kept() {
+        let service = |id: &str, name: &str| {
+            let (user, roles, failover_timeout, webui_url, hostname, labels) = Default::default();
+            let (id, name) = (Some(FrameworkId::new(id).unwrap()), name.to_owned());
+            let info =
+                proto_types::FrameworkInfo { id, name, user, roles, failover_timeout, webui_url, hostname, labels }
+                    .into();
+            let (drain_policy, periods) = Default::default();
+            let fact = Fact::FrameworkRegistered { info, incarnation: 1, registered: Wall(0), drain_policy, periods };
+            RegistryChange { principal: Principal::new("service:one").unwrap(), fact }
+        };
+        let present = [service("F1", "batch"), service("F2", "batch"), service("F3", "docker")];
+        let later: Vec<_> = later_frameworks(&present[..1], &present).iter().filter_map(service_of).collect();
+        assert_eq!(later, [(FrameworkId::new("F2").unwrap(), "batch".to_owned())]);
     }
 }
