@@ -7,8 +7,14 @@ struct Hello;
 impl Scheduler for Hello {
     fn offers(&mut self, context: &mut Context<'_>, offers: Vec<Offer>) {
         let hello = task("hello").command(["echo", "hello"]).cpus(0.1).mem(32).build();
-        context.launch(&offers[0], [hello.expect("the id and the amounts are valid")]);
-        context.suppress();
+        let hello = hello.expect("the id and the amounts are valid");
+        match offers.iter().find(|offer| offer.resources.contains(&hello.resources)) {
+            Some(offer) => {
+                context.launch(offer, [hello]);
+                context.suppress();
+            }
+            None => offers.iter().for_each(|offer| context.decline(offer)),
+        }
     }
 
     fn update(&mut self, context: &mut Context<'_>, status: TaskStatus) {
