@@ -37,7 +37,8 @@ pub enum AgentError {
     Listen(#[from] proffer_server::listen::Error),
     #[error(
         "{why}; its tasks have ended, and it does not join the cluster again. To run a new agent on this machine, \
-         start the agent with --join-anew, which keeps the persistent volumes in its work directory {}", .directory.display()
+         start the agent with --join-anew, which keeps the persistent volumes in its work directory {}. \
+         After `proffer setup`, write `join-anew = true` in /etc/proffer/agent.toml instead", .directory.display()
     )]
     Gone { why: String, directory: PathBuf },
 }

@@ -149,7 +149,7 @@ async fn drain_all(drain: Drain) -> Result<()> {
     }
     if drain.wait {
         wait(&mut operator, &agent_ids(&agents)).await?;
-        eprintln!("nothing runs on {}", agent_names(&agents));
+        eprintln!("no task runs on {}", agent_names(&agents));
     }
     Ok(())
 }

@@ -1,5 +1,8 @@
 //! The errors of this crate.
 
+/// SQLite's words for a damaged file.
+const DAMAGE: [&str; 2] = ["database disk image is malformed", "file is not a database"];
+
 /// Why an operation on a log failed. No error contains the PostgreSQL URL.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
@@ -67,6 +70,25 @@ impl Error {
     }
 
     pub(crate) fn database(database: &str, reason: impl ToString) -> Self {
-        Self::Database { database: database.to_owned(), reason: reason.to_string() }
+        let mut reason = reason.to_string();
+        if DAMAGE.iter().any(|words| reason.contains(words)) {
+            reason += ". The file is damaged. Stop its server, move the file away with its -wal and -shm files, and start \
+                       the server again";
+        }
+        Self::Database { database: database.to_owned(), reason }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{event::Event, sql::record::Record, sqlite::Pools};
+
+    #[tokio::test]
+    async fn the_error_of_a_damaged_file_has_a_remedy() {
+        sqlx::any::install_default_drivers();
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(file.path(), [7; 8192]).unwrap();
+        let error = Pools::open(file.path(), "events.db", Event::SCHEMA).await.err().unwrap();
+        assert!(error.to_string().contains("The file is damaged. Stop its server"), "{error}");
     }
 }

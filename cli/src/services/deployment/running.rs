@@ -74,7 +74,9 @@ pub(super) async fn check(marathon: &Marathon, apps: &[String]) -> Result<()> {
             }
             let has_failed = explanations::is_loop(&one) || one["runs"]["failed"].as_u64() > Some(0);
             if !is_well && (has_failed || start.elapsed() >= TIMEOUT) {
-                bail!("{app} was deployed, but did not keep running: {summary}");
+                let has_run = has_failed || was_well || !one["restarts"].is_null();
+                let fault = if has_run { "did not keep running" } else { "does not run yet" };
+                bail!("{app} was deployed, but {fault}: {summary}");
             }
             // The successor of a failed instance may have started only a moment ago.
             if !(is_well && (was_well || one["restarts"].is_null())) {

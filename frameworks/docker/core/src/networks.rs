@@ -80,7 +80,10 @@ impl Pool {
         let (name, here) = (&container.name, &node.hostname);
         if let Some(agent) = network.agent.as_ref().filter(|agent| **agent != container.agent) {
             let (network, there) = (&network.name, self.view.hostname(agent));
-            return Err(Refusal::Conflict(format!("network {network} is on {there}, container {name} is on {here}")));
+            return Err(Refusal::Conflict(format!(
+                "network {network} is on {there}, container {name} is on {here}; create the container again with the \
+                 variable constraint:node=={there}"
+            )));
         }
         if network.is_overlay && !node.engine.is_in_swarm() {
             return Err(Refusal::Conflict(format!(

@@ -87,7 +87,8 @@ impl Directory {
 
     fn working_machine(&self, principal: &str) -> Result<&Machine, Refusal> {
         let kind = principal.split(':').next().unwrap_or_default();
-        let remedy = format!("start it with --join and a token from `proffer token create {kind}`");
+        let other = if kind == "master" { "; a control machine needs `proffer token create control`" } else { "" };
+        let remedy = format!("start it with --join and a token from `proffer token create {kind}`{other}");
         let Some(machine) = self.machines.get(principal) else {
             return Err(Refusal::Unauthenticated(format!("this cluster does not know {principal}; {remedy}")));
         };

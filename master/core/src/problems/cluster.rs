@@ -64,7 +64,7 @@ pub(super) fn zookeeper(servers: &[ZooKeeperServer], now: Wall) -> impl Iterator
             subjects: vec![Subject::new(SubjectKind::Server, address)],
             title: format!("ZooKeeper server {address} is unavailable"),
             reason: format!(
-                "{address}: {}. {serving} of {} servers are available. Without a majority, no master can lead.",
+                "{address}: {}. {serving} of {} servers are available, and a master can only lead while a majority is.",
                 fault.as_ref()?,
                 servers.len()
             ),
@@ -80,7 +80,10 @@ pub(super) fn history(error: &str, now: Wall) -> Problem {
         since: now,
         subjects: Vec::new(),
         title: "The history is behind".to_owned(),
-        reason: format!("{}. Make room on the leader's disk, or check --history.", error.trim_end_matches('.')),
+        reason: format!(
+            "{}. If the leader's disk is full, make room. If you use --history, check it.",
+            error.trim_end_matches('.')
+        ),
         remedy: "df -h".to_owned(),
     }
 }

@@ -47,7 +47,11 @@ pub(super) async fn apply(client: &BatchClient, words: &[String], change: &Chang
             None => send(client, &id, &parts, change).await,
         };
         if let Err(why) = done {
-            eprintln!("{} for job {}", printable::lines(&why.to_string()), id.text);
+            // Slurm ends its short phrases with the job. A sentence with a remedy cannot end that way.
+            match printable::lines(&why.to_string()) {
+                why if why.contains("; ") => eprintln!("Job {}: {why}", id.text),
+                why => eprintln!("{why} for job {}", id.text),
+            }
             code = 1;
         }
     }

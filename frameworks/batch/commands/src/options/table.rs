@@ -227,7 +227,7 @@ options! {
         Epilog "epilog|task-epilog=X" => "call it in the script",
         Prolog "prolog|task-prolog=X" => "call it in the script",
         ExportFile "export-file=X" => "use --export",
-        Gid "gid=X" => "use sg in the script",
+        Gid "gid=X" => "submit with sg GROUP -c 'sbatch ...'",
         GpusPerSocket "gpus-per-socket=X" => "use --gpus-per-node",
         HetGroup "het-group=X" => "submit the parts as separate jobs",
         Nodefile "F nodefile=X" => "use --nodelist",

@@ -155,7 +155,8 @@ fn networks_volumes_and_neighbours_pin() {
     let both = Placement { networks, ..with_volume("both", "data") };
     assert_eq!(refusal(world.create(both)), "409 network shop is on node1, volume data is on node2");
     let connect = Command::ConnectNetwork { id: network, key: db.key.clone() };
-    assert_eq!(refusal(world.ask(connect)), "409 network shop is on node1, container db is on node2");
+    let wanted = "409 network shop is on node1, container db is on node2; create the container again with the variable constraint:node==node1";
+    assert_eq!(refusal(world.ask(connect)), wanted);
     let large = Placement { amounts: Amounts { mem: 4000, ..db.amounts }, ..with_volume("large", "data") };
     let wanted = "503 no room for container large: volume data is on node2; it needs 4000 MiB of memory, and node2 has 3904 free";
     assert_eq!(refusal(world.create(large)), wanted);

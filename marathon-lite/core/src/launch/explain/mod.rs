@@ -126,7 +126,7 @@ impl<'a> Kind<'a> {
                 format!("each instance needs port {port}, which {agents} {does} not offer")
             }
             Shortage::Role => format!("{agents} offered nothing for the accepted resource roles"),
-            Shortage::Reservation => format!("{agents} {has} no volume of this app"),
+            Shortage::Reservation => format!("{agents} {has} no volume of this app on offer"),
             Shortage::Maintenance { .. } => format!("{agents} {is} scheduled for maintenance"),
             Shortage::Condition(kind) => {
                 format!("{host} {} ({agents}); `proffer why {host}` shows the cause", kind.title())
