@@ -28,7 +28,7 @@ use haproxy_gen_core::{
     availability::Unreachable,
     certificates::Certificate,
     labels::{BindAddress, FileKind},
-    model::{self, Built, Model, Service, build, certificates_named, hosts_named, is_in_use},
+    model::{self, Built, Model, PendingCheck, Service, build, certificates_named, hosts_named, is_in_use},
     render::{Params, Rendered},
     source::{App, AppId, Digest},
 };
@@ -157,17 +157,27 @@ impl Generator {
         Ok(Generated { built, rendered })
     }
 
+    pub(crate) fn pending_checks(&self, apps: &Apps, served: &Model) -> BTreeSet<PendingCheck> {
+        model::pending_checks(apps, served, &self.options)
+    }
+
     /// The unfinished releases that this machine could not serve. `served` comes from [`Self::generate`].
-    pub(crate) fn objections(&self, apps: &Apps, served: &Model, running: &Running) -> model::Objections {
+    pub(crate) fn objections(
+        &self,
+        apps: &Apps,
+        served: &Model,
+        running: &Running,
+        refused: &BTreeSet<PendingCheck>,
+    ) -> model::Objections {
         // Otherwise HAProxy also has the instances that are still starting.
         let is_down = |service: &model::Service, server: &model::Server| {
             self.options.healthy_only
                 && running.down.contains(&ServerKey { backend: service.name.clone(), server: server.name.clone() })
         };
-        let mut all = if running.down.is_empty() {
+        let mut all = if running.down.is_empty() && refused.is_empty() {
             model::Objections::new()
         } else {
-            model::failed_checks(apps, served, &is_down)
+            model::failed_checks(apps, served, &self.options, refused, &is_down)
         };
         all.extend(model::objections(apps, served, &self.options, &|(port, at)| {
             is_taken_for(self.own_address(), at, port)

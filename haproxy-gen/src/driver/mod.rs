@@ -5,6 +5,7 @@ mod commands;
 mod error;
 mod load;
 mod old_workers;
+mod pending_checks;
 mod probes;
 mod reload;
 mod validate;
@@ -13,6 +14,7 @@ pub(crate) use error::UpdateError;
 pub(crate) use validate::validate;
 
 use old_workers::OldWorkers;
+use pending_checks::PendingChecks;
 use probes::Probes;
 use reload::Rejected;
 
@@ -121,6 +123,7 @@ pub(crate) struct Driver {
     old_workers: OldWorkers,
     availability: Availability,
     probes: Probes,
+    pending_checks: PendingChecks,
     load_meter: LoadMeter,
     status: Status,
     /// Whether it has had a round with the source's apps.
@@ -142,6 +145,7 @@ impl Driver {
             old_workers: OldWorkers::default(),
             availability: Availability::default(),
             probes: Probes::start(),
+            pending_checks: PendingChecks::start(),
             load_meter: LoadMeter::default(),
             status: Status::default(),
             served: watch::Sender::new(false),

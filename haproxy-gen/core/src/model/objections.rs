@@ -1,7 +1,7 @@
 //! Tries the labels of unfinished releases before they decide the routes. Only a load balancer knows its own files and
 //! ports, so marathon-lite would otherwise replace the working instances with some that get no traffic.
 
-use super::{Listener, Model, Options, Report, Server, ServerState, Service, build, is_in_use};
+use super::{Listener, Model, Options, Report, build, is_in_use};
 use crate::{
     labels::Effect,
     source::{AppId, Apps},
@@ -39,45 +39,11 @@ pub fn objections(apps: &Apps, served: &Model, options: &Options, is_taken: &dyn
     for report in reports.iter().filter(|one| matches!(one.effect, Effect::PortLeftOut | Effect::AppLeftOut)) {
         let Some((version, ports)) = kept.get(&report.app) else { continue };
         if report.port.is_none_or(|port| ports.contains(&(port as usize))) {
-            let reason = reason_of(report);
+            let reason = report.reason();
             objections.entry(report.app.clone()).or_insert(Objection { version: (*version).to_owned(), reason });
         }
     }
     objections
-}
-
-/// Objects to each version whose servers all fail HAProxy's own check, while an earlier one passes it. That check asks
-/// from another machine and by the app's host name, so it can fail for instances that count as healthy.
-#[must_use]
-pub fn failed_checks(apps: &Apps, served: &Model, is_down: &dyn Fn(&Service, &Server) -> bool) -> Objections {
-    let objection = |service: &Service| {
-        let app = apps.get(&service.app)?;
-        let version = app.version()?;
-        let is_new = |server: &&Server| app.tasks.get(&server.task).is_some_and(|task| app.is_of_current_release(task));
-        let (new, old): (Vec<_>, Vec<_>) = service.servers.values().partition(is_new);
-        let fails = !new.is_empty()
-            && new.iter().all(|server| is_down(service, server))
-            && old.iter().any(|server| server.state == ServerState::Ready && !is_down(service, server));
-        fails.then(|| {
-            let host = service.check.as_ref().and_then(|check| check.host.as_ref());
-            let name = host.map(|host| format!(" for the host name {host}")).unwrap_or_default();
-            let reason = format!("its instances fail HAProxy's health check of port {}{name}", service.index);
-            (service.app.clone(), Objection { version: version.to_owned(), reason })
-        })
-    };
-    served.services.values().filter_map(objection).collect()
-}
-
-/// For each app that is not served as it asks, the first reason.
-#[must_use]
-pub fn unserved(reports: &[Report]) -> BTreeMap<AppId, String> {
-    let counts =
-        |report: &&Report| !matches!(report.effect, Effect::Ignored | Effect::TaskLeftOut | Effect::Ipv6LeftOut);
-    reports.iter().rev().filter(counts).map(|report| (report.app.clone(), reason_of(report))).collect()
-}
-
-fn reason_of(report: &Report) -> String {
-    format!("{}: {}; {}", report.label, report.why, report.remedy)
 }
 
 /// What the load balancer would report about these apps.

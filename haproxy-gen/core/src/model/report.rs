@@ -4,7 +4,7 @@ use crate::{
     labels::{Effect, Fault},
     source::AppId,
 };
-use std::fmt;
+use std::{collections::BTreeMap, fmt};
 
 /// Something about an app that is not done as it was asked for.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,6 +23,18 @@ impl Report {
         let Fault { label, port, why, remedy, effect } = fault;
         Self { app: app.clone(), port, label, why, remedy, effect }
     }
+
+    pub(super) fn reason(&self) -> String {
+        format!("{}: {}; {}", self.label, self.why, self.remedy)
+    }
+}
+
+/// For each app that is not served as it asks, the first reason.
+#[must_use]
+pub fn unserved(reports: &[Report]) -> BTreeMap<AppId, String> {
+    let counts =
+        |report: &&Report| !matches!(report.effect, Effect::Ignored | Effect::TaskLeftOut | Effect::Ipv6LeftOut);
+    reports.iter().rev().filter(counts).map(|report| (report.app.clone(), report.reason())).collect()
 }
 
 impl fmt::Display for Report {

@@ -599,7 +599,34 @@ fn a_version_that_fails_haproxys_check_gets_an_objection_unless_all_do() {
     (web["version"], web["tasks"]) = (json!("new"), json!([task("old", 31000), task("new", 31001)]));
     let known = known(&[web]);
     let model = build(known.apps(), &Options::default()).model;
-    let objected =
-        |down: &[u16]| super::failed_checks(known.apps(), &model, &|_, server| down.contains(&server.port)).len();
+    let (options, refused) = Default::default();
+    let objected = |down: &[u16]| {
+        super::failed_checks(known.apps(), &model, &options, &refused, &|_, server| down.contains(&server.port)).len()
+    };
     assert_eq!([objected(&[]), objected(&[31001]), objected(&[31000, 31001])], [0, 1, 0]);
+}
+
+#[test]
+fn a_new_path_or_host_name_is_checked_before_its_release_is_stable() {
+    let checked = |host, path| {
+        let mut web = app("/a", &[1], vhost(host));
+        web["healthChecks"] = json!([{"protocol": "HTTP", "path": path, "portIndex": 0}]);
+        web
+    };
+    let task = |id, port| {
+        json!({"id": id, "version": id, "host": "10.0.0.1", "ports": [port], "state": "TASK_RUNNING",
+               "healthCheckResults": [{"alive": true}]})
+    };
+    for (host, path, is_new) in [("x.org", "/old", false), ("x.org", "/new", true), ("y.org", "/old", true)] {
+        let (mut web, options) = (checked(host, path), Options::default());
+        web["releases"] = json!([{"versions": ["old"], "hasRoutes": true, "definition": checked("x.org", "/old")}]);
+        (web["version"], web["tasks"]) = (json!("new"), json!([task("old", 31000), task("new", 31001)]));
+        let known = known(&[web]);
+        let model = build(known.apps(), &options).model;
+        let pending = super::pending_checks(known.apps(), &model, &options);
+        let asked: Vec<_> = pending.iter().map(|one| (one.address.port(), one.host.as_deref(), &*one.path)).collect();
+        assert_eq!(asked, Vec::from_iter(is_new.then_some((31001, Some(host), path))));
+        let objections = super::failed_checks(known.apps(), &model, &options, &pending, &|_, _| false);
+        assert_eq!(objections.values().any(|one| one.reason.ends_with(host)), is_new);
+    }
 }

@@ -13,6 +13,7 @@ mod recover;
 mod rollback;
 mod routing;
 mod stability;
+mod unserved;
 
 pub use objections::Objection;
 

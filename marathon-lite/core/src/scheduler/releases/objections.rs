@@ -3,26 +3,18 @@
 use crate::{
     app::{PathId, Timestamp},
     run_spec::RunSpec,
-    scheduler::{Answer, Marathon, View},
+    scheduler::{Answer, Marathon},
 };
 use std::{collections::BTreeMap, time::Duration};
 
-/// A load balancer repeats its objection at least twice in this time.
-const VALID_FOR: Duration = Duration::from_secs(12);
+/// A load balancer repeats its reports at least twice in this time.
+pub(super) const VALID_FOR: Duration = Duration::from_secs(12);
 
 /// Why a load balancer would stop serving an app with the routes of this version.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Objection {
     pub version: Timestamp,
     pub reason: String,
-}
-
-impl View {
-    pub(crate) fn unserved_warning(&self, spec: &RunSpec, now: Timestamp) -> Option<String> {
-        let (warning, until) = self.releases.get(spec.id())?.unserved.as_ref()?;
-        // A report from before the last change may be about labels that are corrected now.
-        (now < *until && spec.version().after(VALID_FOR) < *until).then(|| warning.clone())
-    }
 }
 
 impl Marathon {
@@ -35,18 +27,6 @@ impl Marathon {
                 self.view.releases.entry(id.clone()).or_default().objection =
                     Some((Objection { version, reason }, until));
                 self.dirty.insert(id);
-            }
-        }
-        Answer::Done
-    }
-
-    /// This only gives a warning, because the app may have other clients, or other load balancers.
-    pub(crate) fn on_unserved(&mut self, balancer: &str, apps: BTreeMap<PathId, String>) -> Answer {
-        let until = self.wall().after(VALID_FOR);
-        for (id, why) in apps {
-            if self.view.root.app(&id).is_some() {
-                let warning = format!("the load balancer {balancer} does not serve it as it asks: {why}");
-                self.view.releases.entry(id).or_default().unserved = Some((warning, until));
             }
         }
         Answer::Done

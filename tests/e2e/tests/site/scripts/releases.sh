@@ -30,9 +30,14 @@ fails labels.HAPROXY_0_BACKEND_TLS=true
 grep 'plain HTTP' said
 fails "$(serve one)" "healthChecks=[$(check /health)]" labels.HAPROXY_0_SSL_CERT=/etc/ssl/missing.pem --timeout 25s
 grep 'could not serve the new version: HAPROXY_0_SSL_CERT' said
+# This release knows its old name and its address, but not the new name that it asks for.
+picky='cmd=echo one >index.html; mkdir cgi-bin; printf "#!/bin/sh\n%s\n" "[ \$HTTP_HOST != new.test ] || echo Status: 400 Bad; echo; echo" >cgi-bin/up'
+fails "$picky; chmod +x cgi-bin/up; exec busybox httpd -f -p \$PORT0" "healthChecks=[$(check /cgi-bin/up)]" \
+    labels.HAPROXY_0_SSL_CERT=null labels.HAPROXY_0_VHOST=new.test,shop.test --timeout 25s
+grep 'health check of port 0 for the host name new.test' said
 instances | grep -cFf first | is 2
 
-proffer app update /shop "$(serve two moved)" "healthChecks=[$(check /moved)]" labels.HAPROXY_0_SSL_CERT=null
+proffer app update /shop "$(serve two moved)" "healthChecks=[$(check /moved)]" labels.HAPROXY_0_VHOST=shop.test
 proffer app update /shop "$(serve three health 1)" 'portDefinitions=[{"name": "admin"}, {"name": "http"}]' \
     labels.HAPROXY_0_VHOST=null labels.HAPROXY_1_VHOST=shop.test "healthChecks=[$(check /health 1)]"
 get | is three

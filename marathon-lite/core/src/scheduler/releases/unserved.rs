@@ -1,0 +1,31 @@
+//! Warns of apps that a load balancer does not serve as they ask.
+
+use super::objections::VALID_FOR;
+use crate::{
+    app::{PathId, Timestamp},
+    run_spec::RunSpec,
+    scheduler::{Answer, Marathon, View},
+};
+use std::collections::BTreeMap;
+
+impl View {
+    pub(crate) fn unserved_warning(&self, spec: &RunSpec, now: Timestamp) -> Option<String> {
+        let (warning, until) = self.releases.get(spec.id())?.unserved.as_ref()?;
+        // A report from before the last change may be about labels that are corrected now.
+        (now < *until && spec.version().after(VALID_FOR) < *until).then(|| warning.clone())
+    }
+}
+
+impl Marathon {
+    /// This only gives a warning, because the app may have other clients, or other load balancers.
+    pub(crate) fn on_unserved(&mut self, balancer: &str, apps: BTreeMap<PathId, String>) -> Answer {
+        let until = self.wall().after(VALID_FOR);
+        for (id, why) in apps {
+            if self.view.root.app(&id).is_some() {
+                let warning = format!("the load balancer {balancer} does not serve it as it asks: {why}");
+                self.view.releases.entry(id).or_default().unserved = Some((warning, until));
+            }
+        }
+        Answer::Done
+    }
+}
