@@ -64,8 +64,8 @@ struct Backup {
 struct Stores {
     master: Option<(MasterRestore, String)>,
     frameworks: Vec<(FrameworkRestore, String)>,
-    /// The role of each of those, by its name.
-    roles: BTreeMap<String, String>,
+    /// The role of each of those and the id that it will use, by its name.
+    restored: BTreeMap<String, (String, Option<String>)>,
     /// With the name of its framework.
     accounting: Option<(batch::backup::Restore, String)>,
 }
@@ -199,8 +199,14 @@ impl Stores {
         let accounted = frameworks.iter().find_map(|(framework, _)| backup.accounted.get(&framework.name));
         for (framework, place) in frameworks {
             let part = format!("{} in {}", framework.name, show(&place));
-            self.roles.insert(framework.name.clone(), framework.role.clone());
-            self.frameworks.push((wait_for(&part, Box::pin(FrameworkRestore::begin(framework, place))).await?, part));
+            let (name, role) = (framework.name.clone(), framework.role.clone());
+            let mut restore = wait_for(&part, Box::pin(FrameworkRestore::begin(framework, place))).await?;
+            let id = restore.id_mut().map(|id| {
+                *id = self.successor_of(id).unwrap_or_else(|| id.clone());
+                id.clone()
+            });
+            self.restored.insert(name, (role, id));
+            self.frameworks.push((restore, part));
         }
         match (accounted, places.accounting()) {
             (Some(name), Some(directory)) => {
@@ -212,6 +218,12 @@ impl Stores {
             (None, _) => {}
         }
         Ok(())
+    }
+
+    /// The id under which a framework has gone on after its teardown, if the masters know one.
+    fn successor_of(&self, id: &str) -> Option<String> {
+        let (master, _) = self.master.as_ref()?;
+        master.successors.iter().find(|(earlier, _)| earlier.as_str() == id).map(|(_, later)| later.to_string())
     }
 
     async fn replace(&mut self, file: &File, report: Report) -> Result<()> {
@@ -244,7 +256,8 @@ impl Stores {
             report(&format!("agent {agent} was draining or in maintenance, and is now only deactivated"))?;
         }
         for (id, name) in self.master.iter().flat_map(|(master, _)| &master.later_ids) {
-            let Some(role) = self.roles.get(name) else { continue };
+            let unused = self.restored.get(name).filter(|(_, used)| used.as_deref() != Some(id.as_str()));
+            let Some((role, _)) = unused else { continue };
             report(&format!(
                 "{name} has had the id {id} since the backup, and {}",
                 remedy_for_later_id(role, id.as_str())
@@ -266,7 +279,7 @@ impl Stores {
     }
 }
 
-/// The restored framework has its earlier id, so it does not see the tasks of the later one.
+/// A framework that started from nothing got a second id. The restored one does not see the tasks of that id.
 fn remedy_for_later_id(role: &str, id: &str) -> String {
     if role == "docker" {
         return format!(

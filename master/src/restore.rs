@@ -48,8 +48,10 @@ pub struct MasterRestore {
     pub deactivated: BTreeSet<AgentId>,
     /// Whether the machines that have joined since the backup are all known. Others must join again.
     pub knows_later_machines: bool,
-    /// The ids under which services of the backup have registered again since, as after a teardown, with their names.
+    /// The ids under which services of the backup have registered again since, with their names.
     pub later_ids: BTreeMap<FrameworkId, String>,
+    /// The later id of each service that was torn down, by its id in the backup.
+    pub successors: BTreeMap<FrameworkId, FrameworkId>,
     cluster: BackupCluster,
     registry: Vec<RegistryChange>,
     log: Restore<RegistryChange>,
@@ -85,8 +87,11 @@ impl MasterRestore {
         registry.extend(later);
         let later = later_frameworks(&registry, &log.present);
         let later_ids = later.iter().filter_map(service_of).collect();
+        let successors = successors(&registry, &log.present, &later_ids);
         registry.extend(later);
-        Ok(Self { deactivated, knows_later_machines, later_ids, cluster, registry, log, member })
+        let removals = successors.keys().map(|id| Fact::FrameworkRemoved { framework: id.clone() });
+        registry.extend(removals.map(|fact| RegistryChange { principal: Principal::anonymous(), fact }));
+        Ok(Self { deactivated, knows_later_machines, later_ids, successors, cluster, registry, log, member })
     }
 
     /// Writes the cluster's key, and replaces the registry.
@@ -121,6 +126,16 @@ impl MasterRestore {
     }
 }
 
+fn registered(change: &RegistryChange) -> Option<FrameworkId> {
+    let Fact::FrameworkRegistered { info, .. } = &change.fact else { return None };
+    info.id.clone()
+}
+
+fn removed(change: &RegistryChange) -> Option<FrameworkId> {
+    let Fact::FrameworkRemoved { framework } = &change.fact else { return None };
+    Some(framework.clone())
+}
+
 /// The id and the name, if this registers a service such as the batch framework.
 fn service_of(change: &RegistryChange) -> Option<(FrameworkId, String)> {
     let Fact::FrameworkRegistered { info, .. } = &change.fact else { return None };
@@ -130,14 +145,7 @@ fn service_of(change: &RegistryChange) -> Option<(FrameworkId, String)> {
 /// The frameworks that users have registered since the backup, and the later ids of its services. Agents report their
 /// tasks, but not whose they are.
 fn later_frameworks(backup: &[RegistryChange], present: &[RegistryChange]) -> Vec<RegistryChange> {
-    let registered = |change: &RegistryChange| match &change.fact {
-        Fact::FrameworkRegistered { info, .. } => info.id.clone(),
-        _ => None,
-    };
-    let removed = backup.iter().chain(present).filter_map(|change| match &change.fact {
-        Fact::FrameworkRemoved { framework } => Some(framework.clone()),
-        _ => None,
-    });
+    let removed = backup.iter().chain(present).filter_map(removed);
     let settled: BTreeSet<_> = backup.iter().filter_map(registered).chain(removed).collect();
     let services: BTreeSet<_> = backup.iter().filter_map(service_of).map(|(_, name)| name).collect();
     let is_later = |change: &&RegistryChange| {
@@ -145,6 +153,21 @@ fn later_frameworks(backup: &[RegistryChange], present: &[RegistryChange]) -> Ve
             && registered(change).is_some_and(|id| !settled.contains(&id))
     };
     present.iter().filter(is_later).cloned().collect()
+}
+
+/// Pairs each service's id that no longer exists with its later one. An id that still exists may still have tasks.
+fn successors(
+    backup: &[RegistryChange],
+    present: &[RegistryChange],
+    later_ids: &BTreeMap<FrameworkId, String>,
+) -> BTreeMap<FrameworkId, FrameworkId> {
+    let ids = |select: fn(&RegistryChange) -> Option<FrameworkId>| -> BTreeSet<FrameworkId> {
+        present.iter().filter_map(select).collect()
+    };
+    let existing = &ids(registered) - &ids(removed);
+    let later_id = |name: &String| later_ids.iter().find(|(_, other)| *other == name).map(|(id, _)| id.clone());
+    let gone = backup.iter().filter_map(service_of).filter(|(id, _)| !existing.contains(id));
+    gone.filter_map(|(id, name)| Some((id, later_id(&name)?))).collect()
 }
 
 /// Removes everything that would end running tasks, because its cause may have gone since the backup. Also returns the
@@ -221,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn the_later_id_of_a_service_in_the_backup_is_kept() {
+    fn the_later_id_of_a_service_is_kept_and_replaces_one_that_was_torn_down() {
         let service = |id: &str, name: &str| {
             let (user, roles, failover_timeout, webui_url, hostname, labels) = Default::default();
             let (id, name) = (Some(FrameworkId::new(id).unwrap()), name.to_owned());
@@ -234,6 +257,9 @@ mod tests {
         };
         let present = [service("F1", "batch"), service("F2", "batch"), service("F3", "docker")];
         let later: Vec<_> = later_frameworks(&present[..1], &present).iter().filter_map(service_of).collect();
-        assert_eq!(later, [(FrameworkId::new("F2").unwrap(), "batch".to_owned())]);
+        let id = |text| FrameworkId::new(text).unwrap();
+        assert_eq!(later, [(id("F2"), "batch".to_owned())]);
+        let successors = |present| successors(&[service("F1", "batch")], present, &later.iter().cloned().collect());
+        assert_eq!([successors(&present), successors(&present[1..])], [[].into(), [(id("F1"), id("F2"))].into()]);
     }
 }

@@ -3,10 +3,11 @@
 use crate::{backup::StoreLocation, error::Cause, instance::ID_NAME};
 use coordination::{
     Embedded, IdFile, Node, ObjectChange, Store, ZooKeeper,
-    restore::{self, Restore},
+    restore::{self, Restore, UNFINISHED_KEY},
 };
 use durable_core::RESTORED_KEY;
-use proffer_proto::storage::v1::FrameworkBackup;
+use proffer_proto::storage::v1::{FrameworkBackup, FrameworkIdentity};
+use prost::Message;
 use proto_types::{ClusterId, Epoch};
 use std::path::PathBuf;
 
@@ -25,15 +26,16 @@ pub enum RestoreError {
     /// The store cannot be written.
     #[error(transparent)]
     Write(#[from] coordination::TermError),
-    /// The framework's id cannot be written.
-    #[error("cannot write the framework's id")]
+    /// The framework's id cannot be read or written.
+    #[error("cannot restore the framework's id")]
     Identity(#[source] Cause),
 }
 
 /// A restore of a framework's state. No instance can lead until it is closed.
 pub struct FrameworkRestore {
     location: StoreLocation,
-    identity: Vec<u8>,
+    /// None: the framework had never subscribed.
+    identity: Option<FrameworkIdentity>,
     objects: Vec<ObjectChange>,
     log: Restore<ObjectChange>,
 }
@@ -54,7 +56,21 @@ impl FrameworkRestore {
             StoreLocation::ZooKeeper(address) => Box::new(ZooKeeper::objects(address.clone())),
         };
         let log = Restore::begin(&*store, &id, Epoch(backup.epoch)).await?;
-        Ok(Self { location, identity: backup.identity, objects, log })
+        let mut identity = decode_identity(&backup.identity);
+        // A framework that was torn down has gone on with this store under a new id, which has the running tasks.
+        if log.present.iter().any(|object| object.key != UNFINISHED_KEY) {
+            let present = decode_identity(&Box::pin(location.read_identity()).await.map_err(RestoreError::Identity)?);
+            let is_usable = |present: &FrameworkIdentity| {
+                identity.as_ref().is_some_and(|earlier| cluster_of(earlier) == cluster_of(present))
+            };
+            identity = present.filter(is_usable).or(identity);
+        }
+        Ok(Self { location, identity, objects, log })
+    }
+
+    /// The id under which the framework will subscribe.
+    pub fn id_mut(&mut self) -> Option<&mut String> {
+        self.identity.as_mut().map(|identity| &mut identity.framework_id)
     }
 
     /// Writes the framework's id, and replaces its objects.
@@ -62,7 +78,7 @@ impl FrameworkRestore {
     /// # Errors
     /// The objects are either unchanged or restored.
     pub async fn replace(&mut self) -> Result<(), RestoreError> {
-        let identity = std::mem::take(&mut self.identity);
+        let identity = self.identity.as_ref().map(Message::encode_to_vec).unwrap_or_default();
         let written = match &self.location {
             _ if identity.is_empty() => Ok(()),
             StoreLocation::Directory(directory) => {
@@ -81,6 +97,15 @@ impl FrameworkRestore {
     pub async fn close(self) {
         self.log.close().await;
     }
+}
+
+/// None: the bytes are empty or damaged.
+fn decode_identity(bytes: &[u8]) -> Option<FrameworkIdentity> {
+    FrameworkIdentity::decode(bytes).ok().filter(|identity| !identity.framework_id.is_empty())
+}
+
+fn cluster_of(identity: &FrameworkIdentity) -> Option<&str> {
+    identity.header.as_ref().map(|header| header.cluster_id.as_str())
 }
 
 /// The value under [`RESTORED_KEY`].

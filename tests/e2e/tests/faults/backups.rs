@@ -182,6 +182,39 @@ async fn copied_directories_are_noticed_although_the_agent_returns_last() -> Res
 }
 
 #[harness::test]
+async fn a_job_that_started_again_after_a_teardown_is_found_by_every_kind_of_restore() -> Result<()> {
+    let site = site()?;
+    let master = site.found("").await?;
+    let token = site.run("token create service --quiet").await?;
+    let join = |role: &str| if role == "master" { "--secure".to_owned() } else { format!("--join {token}") };
+    let mut servers = Servers::new(&site, join)?;
+    servers.running.push(master);
+    servers.start(&site)?;
+    let _agent = site.agent("agent", &format!("--join {}", site.run("token create agent --quiet").await?))?;
+    let job = servers.submit(&site, "").await?;
+    servers.job_is(&site, job, "RUNNING").await?;
+    site.run("backup create file --without marathon").await?;
+    site.run("teardown batch").await?;
+    e2e::wait::until("the job runs again", || async { runs(&site).ok().filter(|runs| *runs == 2) }).await?;
+    let both = "--master-dir master --batch-dir batch";
+    for (damage, parts) in [("true", "--batch-dir batch"), ("true", both), ("rm batch/framework-id", both)] {
+        servers.stop().await?;
+        shell(&site, damage)?;
+        assert!(!site.run(&format!("backup restore file {parts}")).await?.contains("teardown"));
+        servers.start(&site)?;
+        site.eventually("status", |status| status.contains(HELD)).await?;
+        site.eventually(&format!("job show {} {job} --json", servers.batch), |job| job.contains("\"attempt\": 2"))
+            .await?;
+        assert_eq!(site.run("frameworks").await?.lines().filter(|line| line.contains("batch")).count(), 1);
+    }
+    site.eventually("backup release", |output| output.contains("batch: ")).await?;
+    fs::write(site.home().join("go"), "")?;
+    servers.job_is(&site, job, "COMPLETED").await?;
+    assert_eq!(runs(&site)?, 2);
+    Ok(())
+}
+
+#[harness::test]
 async fn later_machines_keep_their_certificates_and_later_frameworks_their_owners() -> Result<()> {
     let site = site()?;
     let mut master = site.found("").await?;
