@@ -345,12 +345,14 @@ def test_a_flood_of_prints_is_cut_but_kept_in_the_tasks_output(pool, capsys, sec
     until("the output is kept", lambda: "the end" in secured_cluster.run("logs", f"{pool.framework_id}/{task}"))
 
 
-def test_map_keeps_few_large_results_for_a_slow_reader(pool):
+def test_map_keeps_few_large_results_for_a_slow_reader(secured_cluster):
     counter = itertools.count()
-    results = pool.map(lambda _: bytes(4 << 20), counter)
-    next(results)
-    until("the pool is idle", lambda: pool.stats().waiting == pool.stats().running == 0)
-    results.close()
+    # A second worker would rightly run further ahead whenever the first call is slow.
+    with start(secured_cluster, 1) as pool:
+        results = pool.map(lambda _: bytes(4 << 20), counter)
+        next(results)
+        until("the pool is idle", lambda: pool.stats().waiting == pool.stats().running == 0)
+        results.close()
     assert next(counter) <= 10
 
 
