@@ -28,7 +28,10 @@ pub(crate) struct Report<'a> {
 
 pub(crate) fn without_resolver(address: Ipv4Addr, error: &io::Error) -> Problem {
     let (remedy, command) = match error.kind() {
-        io::ErrorKind::AddrInUse => ("Let the other name server listen on single addresses", "ss -lunp sport = :53"),
+        io::ErrorKind::AddrInUse => (
+            "Stop the resolver of an earlier agent on this machine, or let the other name server listen on single addresses",
+            "ss -lunp sport = :53",
+        ),
         _ => ("Run the agent as root", ""),
     };
     let reason = format!(

@@ -48,6 +48,12 @@ def test_a_job_is_submitted_awaited_and_read(jobs):
     assert [one["id"] for one in jobs.list(name="echo", ended=True)] == [job]
 
 
+def test_output_that_went_to_a_file_is_not_called_empty(jobs):
+    jobs.wait(job := jobs.submit("echo out", output="log"))
+    with pytest.raises(errors.NotFound, match="writes its stdout to the file log"):
+        jobs.output(job)
+
+
 def test_the_frameworks_warnings_about_a_job_are_logged(jobs, caplog):
     jobs.cancel(jobs.submit(script="#!/bin/sh\ntrue\n", nodes=2, held=True, run_as="root"))
     assert "HOME is its sandbox" in caplog.text

@@ -102,7 +102,11 @@ class Jobs:
             raise NotFound(f"job {job if index is None else f'{job}_{index}'} has not started", "404")
         task = runs[0]["tasks"][0]
         chunks = Operator(self.cluster).read_file(details["framework"], task["id"], stream, agent_id=task["agent"])
-        return b"".join(chunks).decode(errors="replace")
+        text, spec = b"".join(chunks).decode(errors="replace"), details["spec"]
+        file = (spec.get("error") if stream == "stderr" else None) or spec.get("output")
+        if file and not text:
+            raise NotFound(f"job {job} writes its {stream} to the file {file}, so read that", "404")
+        return text
 
     def cancel(self, job: int, elements: str | None = None) -> None:
         """Cancels a job, or elements of its array such as "1-5"."""

@@ -10,8 +10,8 @@ use tokio::{
     time::timeout,
 };
 
-/// The fault of a server that waits for the others.
-pub const NO_MAJORITY: &str = "runs, but its ensemble has no majority";
+/// The fault of a server that waits for the others. One that cannot write its data gives the same answer.
+pub const NO_MAJORITY: &str = "runs, but its ensemble has no majority, or its disk is full";
 
 /// How long a server may take to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);

@@ -40,7 +40,8 @@ pub fn app_change(before: &AppDefinition, after: &AppDefinition, at: &str, repor
         app.volumes().iter().filter(|volume| matches!(volume, Volume::Persistent(_))).cloned().collect()
     };
     if before.is_resident() && persistent(before) != persistent(after) {
-        report.refuse(&format!("{at}/container/volumes"), "Persistent volumes can not be changed!");
+        let why = "Persistent volumes can not be changed! Add another app with the new volumes, and copy the data.";
+        report.refuse(&format!("{at}/container/volumes"), why);
     }
     if before.is_resident() && !after.is_resident() {
         report.refuse(&format!("{at}/residency"), "Resident apps can not become apps without residency.");

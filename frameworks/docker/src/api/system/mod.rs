@@ -61,6 +61,7 @@ pub(super) async fn info(call: Call, _: Request) -> Result<Response, Failure> {
     let mut agents: Vec<[String; 2]> =
         view.nodes.values().map(|node| [node.hostname.clone(), describe(node)]).collect();
     agents.sort();
+    let expected = view.nodes.values().filter(|node| !view.gone.contains(&node.id));
     let of_pool = [
         ("ID", json!(view.pool())),
         ("Name", json!(call.term.name)),
@@ -74,10 +75,7 @@ pub(super) async fn info(call: Call, _: Request) -> Result<Response, Failure> {
         ("DriverStatus", json!(agents)),
         ("SystemTime", json!(proffer_client::datetime::show(proffer_client::datetime::now()))),
         ("Swarm", json!({"NodeID": "", "NodeAddr": "", "LocalNodeState": "inactive", "ControlAvailable": false})),
-        (
-            "Warnings",
-            view.nodes.values().filter_map(|node| node.trouble()).map(|why| format!("WARNING: {why}")).collect(),
-        ),
+        ("Warnings", expected.filter_map(|node| node.trouble()).map(|why| format!("WARNING: {why}")).collect()),
     ];
     for (key, value) in of_pool {
         info[key] = value;

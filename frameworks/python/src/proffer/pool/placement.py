@@ -54,7 +54,7 @@ class Placement:
         if demanded != self._demanded:
             self._demanded = demanded
             self._scheduler.set_demands(
-                Demand("workers", self._resources, max(count, 0), agents=self._only_agents, excluded_agents=avoided)
+                Demand("pool", self._resources, max(count, 0), agents=self._only_agents, excluded_agents=avoided)
             )
 
     def _want_offers(self, wanted: bool) -> None:
