@@ -269,6 +269,133 @@ def test_methods_see_the_initializers_globals_and_writable_memmaps_give_a_warnin
     assert "copy of a numpy.memmap" in done.stderr
 
 
+SWEEP = """
+import abc, enum, proffer, time
+SCALE = 0
+
+class Unit(enum.Enum):
+    METRE = 1
+
+class Base(abc.ABC):
+    rate = 1
+
+class Config(Base):
+    pass
+
+class Model:
+    def predict(self):
+        time.sleep(0.03)
+        return SCALE
+
+def assign(model):
+    global SCALE
+    SCALE = 7
+    return model.predict()
+
+with proffer.Pool(1, cpus=0.1, mem=128) as pool:
+    shared, runs = pool.share(Model()), []
+    for SCALE in (1, 2, 3):
+        if SCALE > 1:
+            Config.rate = SCALE
+        runs.append(pool.map(lambda _: (Config.rate, Model().predict(), Unit.METRE.value), range(9)))
+        runs.append(pool.map(lambda model: model.predict(), [Model()] * 9))
+    print(*(set(run) for run in runs))
+    print(pool.submit(assign, Model()).result(), *pool.map(assign, [Model()]), pool.submit(assign, shared).result())
+    print(pool.submit(lambda model: model.predict(), shared).result(), pool.submit(Model.predict, shared).result())
+"""
+
+
+def test_each_open_map_keeps_its_variables_and_a_call_has_one_set_of_them(open_cluster, tmp_path):
+    maps = " ".join(f"{{({scale}, {scale}, 1)}} {{{scale}}}" for scale in (1, 2, 3))
+    assert run(open_cluster, tmp_path, SWEEP).stdout.splitlines() == [maps, "7 7 7", "0 3"]
+
+
+ASSIGNED = """
+import datetime, pathlib, proffer, time
+count, SHAPE, DAY, FOLDER, SEEN = 0, (2, 2), datetime.date(2030, 1, 1), pathlib.Path("old"), []
+
+class Model:
+    weights, cache = None, {"a": 0}
+
+class Reader:
+    def never_called(self):
+        global SHAPE
+        SHAPE = None
+    def read(self):
+        return count
+
+def start():
+    global count, reader
+    count, reader, Model.weights, Model.cache["a"] = 0, Reader(), "loaded", 1
+    SEEN.append((SHAPE, DAY, FOLDER))
+
+def step(_=None):
+    global count
+    count += 1
+    time.sleep(0.03)
+    return reader.read()
+
+with proffer.Pool(1, cpus=0.1, mem=128, initializer=start) as pool:
+    print(*pool.map(step, range(4)), *(pool.submit(step).result() for _ in range(2)))
+    print(*pool.submit(lambda: (Model.weights, Model.cache, len(SEEN))).result())
+    SHAPE, DAY, FOLDER = (9, 9), datetime.date(2030, 1, 2), pathlib.Path("new")
+    class Model:
+        weights = "redefined"
+    print(*pool.submit(lambda: (SHAPE, DAY, FOLDER, Model.weights)).result())
+"""
+
+
+def test_what_the_initializer_assigns_is_the_workers_and_what_it_reads_follows_the_script(open_cluster, tmp_path):
+    expected = ["1 2 3 4 5 6", "loaded {'a': 1} 1", "(9, 9) 2030-01-02 new redefined"]
+    assert run(open_cluster, tmp_path, ASSIGNED).stdout.splitlines() == expected
+
+
+SEPARATE = """
+import cloudpickle, gc, proffer, sys
+UNSET, calls = object(), 0
+
+class Box:
+    def __init__(self):
+        self.value = UNSET
+    def count(self):
+        return calls
+
+def is_unset(box, default=UNSET):
+    return isinstance(box, Box) and box.value is UNSET is default
+
+def load(_):
+    global model
+    if "model" not in globals():
+        model = PATH
+    return model
+
+def step(_):
+    global calls
+    calls += 1
+    if calls == 2:
+        sys.modules["_proffer_worker.results"]._pickle_exception(ValueError(Box()))
+    return Box().count()
+
+saved = []
+for FACTOR in (1, 2):
+    saved.append(cloudpickle.loads(cloudpickle.dumps(lambda: FACTOR)))
+with proffer.Pool(1, cpus=0.1, mem=128) as pool:
+    print(pool.submit(is_unset, Box()).result(), *pool.map(is_unset, [Box()]))
+    print(*pool.submit(lambda: [function() for function in saved]).result(), *pool.map(step, range(4)))
+    for PATH in "ab":
+        print(*pool.map(load, range(2)), pool.submit(load, 0).result())
+    TABLE = bytes(2 << 20)
+    print(*pool.map(lambda _: len(TABLE), [0]))
+    while pool.submit(lambda: "TABLE" in globals()).result():
+        gc.collect()
+"""
+
+
+def test_sentinels_and_saved_functions_keep_their_meaning_and_no_variable_outlasts_its_map(open_cluster, tmp_path):
+    expected = ["True True", "1 2 1 2 3 4", "a a a", "b b b", "2097152"]
+    assert run(open_cluster, tmp_path, SEPARATE).stdout.splitlines() == expected
+
+
 def test_edits_of_imported_modules_are_named_unless_the_modules_are_shipped(tmp_path, monkeypatch):
     module = write_files(tmp_path, {"model.py": ""}) / "model.py"
     monkeypatch.setitem(sys.modules, "model", types.ModuleType("model"))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copyreg
 import dis
 import functools
 import importlib
@@ -26,6 +27,7 @@ from proffer.pool.function_state import FunctionState, state_of
 from proffer.pool.imports import modules_of
 from proffer.pool.remote.chunks import Piece, dump
 from proffer.pool.remote.dask_tasks import is_temporary_partd
+from proffer.pool.remote.protocol import OWN_GLOBALS
 from proffer.pool.unpickling import sent_classes
 
 T = TypeVar("T")
@@ -133,6 +135,11 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
     def reducer_override(self, value: object) -> Any:
         if is_temporary_partd(value):
             raise pickle.PicklingError("a shuffle through one worker's disk would lose rows; use the method 'tasks'")
+        if type(value) is object:
+            # Workers recognise a sentinel by this id. Other unpicklers ignore it.
+            return vars(copyreg)["_reconstructor"], (object, object, id(value))
+        if type(value) is FunctionType and _is_unpickled_script(value.__globals__):
+            self.globals_ref.setdefault(id(value.__globals__), {"__name__": "__main__", OWN_GLOBALS: True})
         if self.classes is not None and isinstance(value, type) and _is_pickled_by_value(value):
             if value not in self.classes:
                 self.classes[value] = Shared(pickle_value(value, lambda: "its class"))
@@ -155,6 +162,11 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         self.uses.append(shared)
         self.modules |= shared.pickled.modules
         return operator.methodcaller(method, shared.key), (_WorkersObjects(),)
+
+
+def _is_unpickled_script(variables: dict[str, Any]) -> bool:
+    """Whether these globals belong to a script's function that was loaded from a pickle, such as a saved model's."""
+    return variables.get("__name__") == "__main__" and "__spec__" not in variables and "__cached__" not in variables
 
 
 def _is_writable_memmap(value: object) -> bool:

@@ -174,3 +174,7 @@ class Channel:
         body = Chunks(self._input.take(self._lengths[1]))
         self._lengths = self._header = None
         return body
+
+
+OWN_GLOBALS = "__proffer_own_globals__"
+"""Marks the globals of a function that says it is from `__main__`, but that the client has unpickled."""

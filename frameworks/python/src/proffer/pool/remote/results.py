@@ -31,6 +31,14 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
         return reduced[:2] if is_known else reduced
 
 
+class _TrialUnpickler(pickle.Unpickler):
+    """cloudpickle would write a copy of each class's methods over those that calls use."""
+
+    def find_class(self, module: str, name: str) -> Any:
+        is_fill = name == "_class_setstate" and module.startswith("cloudpickle")
+        return (lambda kind, _: kind) if is_fill else super().find_class(module, name)
+
+
 def describe_worker() -> str:
     try:
         user = getpass.getuser()
@@ -132,7 +140,7 @@ def _pickle_exception(error: BaseException) -> list[Piece] | None:
     for form in (error, (type(error), error.args, vars(error))):
         try:
             pieces = dump(form, _Pickler)
-            load(Chunks(pieces))
+            load(Chunks(pieces), _TrialUnpickler)
         except BaseException:
             continue
         return pieces

@@ -1,82 +1,179 @@
-"""Lets all functions of the client's script see the globals that the initializer has set.
+"""Gives all functions of the client's script the same global variables, as they have in the script.
 
-cloudpickle gives the functions of each pickle their own globals, so the initializer's must be copied into them.
+A pickle contains the globals and class attributes of its time. cloudpickle would give its functions their own globals,
+and write its class attributes over those of all other pickles. So each pickle's values stay in `ScriptVariables`, and
+are put in place for the batches that use this pickle.
 """
 
 from __future__ import annotations
 
+import dis
 import functools
+import math
 import pickle
-from collections.abc import Callable
-from types import FunctionType
+import weakref
+from collections.abc import Callable, Iterator
+from types import CodeType, FunctionType, ModuleType
 from typing import Any
 
-from .chunks import Chunks, load
-from .results import IMMUTABLE, client_classes
+from .protocol import OWN_GLOBALS
+from .results import client_classes
 
-_initialized: list[dict[str, Any]] = []
-"""The initializer's own globals, once it has run. Its threads may still change them."""
-_constants: dict[str, Any] = {}
-"""What the initializer may have only read. It may have changed on the client since."""
+Variable = tuple[type | None, str]
+"""An attribute of a class, or with None a global variable."""
+
+MISSING = object()
+
+_STORE_GLOBAL = dis.opmap["STORE_GLOBAL"]
+
+shared_globals: dict[str, Any] = {"__name__": "__main__"}
+workers_own: set[Variable] = set()
+"""The variables that no pickle changes."""
+
+_sources: dict[Variable, ScriptVariables] = {}
+"""Where the present batch has each value from."""
+_applied: set[ScriptVariables] = set()
+_attributes: weakref.WeakKeyDictionary[type, set[str]] = weakref.WeakKeyDictionary()
+"""The names that any pickle has given a class."""
 
 
-def run_initializer(pickled: Chunks) -> None:
-    found: list[dict[str, Any]] = []
-    initializer, arguments = load(pickled, functools.partial(_Unpickler, on_globals=found.append))
-    if initializer is not None:
-        _constants.update((name, value) for own in found[:1] for name, value in own.items() if _has_no_state(value))
-        initializer(*arguments)
-        _initialized.extend(found[:1])
+class ScriptVariables:
+    """If several in a batch have a variable, the one with the highest `rank` decides, and among equals the first."""
 
+    def __init__(self, rank: float = math.inf) -> None:
+        self.rank = rank
+        self.values: dict[Variable, Any] = {}
+        self.uses: list[ScriptVariables] = []
+        """Those of the shared objects in its pickle."""
+        self.classes: set[type] = set()
 
-def unpickler(file: Any) -> pickle.Unpickler:
-    return _Unpickler(file, _add_initialized) if _initialized else pickle.Unpickler(file)
+    def unpickler(self, file: Any) -> pickle.Unpickler:
+        _applied.add(self)
+        unpickler = _Unpickler(file)
+        unpickler.variables = self
+        return unpickler
 
+    def apply(self) -> None:
+        if self in _applied:
+            return
+        _applied.add(self)
+        for variable, value in self.values.items():
+            if self._claim(variable) and read(variable) is not value:
+                _write(variable, value)
+        for kind in self.classes:
+            self._remove_other_attributes(kind)
+        for used in self.uses:
+            used.apply()
 
-def refresh(function: object) -> None:
-    """Gives a function that is kept for many batches the initializer's present values."""
-    while isinstance(function, functools.partial):
-        function = function.func
-    own = getattr(function, "__globals__", {})
-    if _initialized and own.get("__name__") == "__main__":
-        _add_initialized(own)
+    def is_in_use(self) -> bool:
+        return self in _applied
+
+    def release(self) -> None:
+        """Frees its data. Objects that outlast it may still use its code and its numbers."""
+        for (kind, name), value in self.values.items():
+            is_small = callable(value) or value is None or isinstance(value, ModuleType | int | float)
+            if kind is None and not is_small and shared_globals.get(name, MISSING) is value:
+                del shared_globals[name]
+        self.values.clear()
+
+    def fill_function(self, fill: Callable[..., None], function: FunctionType, state: tuple[Any, Any]) -> None:
+        if function.__globals__ is shared_globals:
+            # What the client lacks must not come from the calls of another pickle.
+            absent = dict.fromkeys(assigned_names(function.__code__), MISSING)
+            for name, value in self._add(None, absent | state[1]["__globals__"]).items():
+                _write((None, name), value)
+            state[1]["__globals__"] = {}
+        fill(function, state)
+
+    def fill_class(self, fill: Callable[..., object], kind: type, state: tuple[dict[str, Any], Any]) -> object:
+        attributes = dict(state[0])
+        # This entry is no attribute, but lists the subclasses to register.
+        subclasses = {"_abc_impl": attributes.pop("_abc_impl")} if "_abc_impl" in attributes else {}
+        if workers_own:
+            client_classes.add(kind)
+        self.classes.add(kind)
+        _attributes.setdefault(kind, set()).update(name for name in attributes if not name.startswith("__"))
+        filled = fill(kind, (self._add(kind, attributes) | subclasses, state[1]))
+        self._remove_other_attributes(kind)
+        return filled
+
+    def _remove_other_attributes(self, kind: type) -> None:
+        """An attribute from another pickle would hide the one that the class inherits in this one."""
+        for name in _attributes[kind] & vars(kind).keys():
+            if (kind, name) not in self.values and self._claim((kind, name)):
+                delattr(kind, name)
+
+    def _add(self, kind: type | None, values: dict[str, Any]) -> dict[str, Any]:
+        """Returns those to put in place now."""
+        self.values.update(((kind, name), value) for name, value in values.items() if (kind, name) not in workers_own)
+        return {name: value for name, value in values.items() if self._claim((kind, name))}
+
+    def _claim(self, variable: Variable) -> bool:
+        source = _sources.get(variable, self)
+        if variable in workers_own or (source is not self and source.rank >= self.rank):
+            return False
+        _sources[variable] = self
+        return True
 
 
 class _Unpickler(pickle.Unpickler):
-    def __init__(self, file: Any, on_globals: Callable[[dict[str, Any]], None]) -> None:
-        super().__init__(file)
-        self._on_globals = on_globals
+    variables: ScriptVariables
 
     def find_class(self, module: str, name: str) -> Any:
         found = super().find_class(module, name)
-        if name == "_function_setstate" and module.startswith("cloudpickle"):
-            return functools.partial(_fill_function, found, self._on_globals)
-        if name == "_class_setstate" and module.startswith("cloudpickle"):
-            return functools.partial(_fill_class, found)
-        return found
+        if (module, name) == ("copyreg", "_reconstructor"):
+            return lambda kind, base, state: _sentinel(state) if kind is object else found(kind, base, state)
+        if not module.startswith("cloudpickle"):
+            return found
+        if name == "_make_function":
+            return functools.partial(_make_function, found)
+        if name == "_function_setstate":
+            return functools.partial(self.variables.fill_function, found)
+        return functools.partial(self.variables.fill_class, found) if name == "_class_setstate" else found
 
 
-def _fill_class(fill: Callable[[type, object], object], kind: type, state: object) -> object:
-    client_classes.add(kind)
-    return fill(kind, state)
+def begin_batch() -> None:
+    """What the last batch has assigned stays with the pickles that it has used."""
+    for variable, source in _sources.items():
+        if (value := read(variable)) is not MISSING:
+            source.values[variable] = value
+    _sources.clear()
+    _applied.clear()
 
 
-def _fill_function(
-    fill: Callable[[FunctionType, object], None],
-    on_globals: Callable[[dict[str, Any]], None],
-    function: FunctionType,
-    state: object,
-) -> None:
-    fill(function, state)
-    if function.__globals__.get("__name__") == "__main__":
-        on_globals(function.__globals__)
+def read(variable: Variable) -> Any:
+    kind, name = variable
+    return (shared_globals if kind is None else vars(kind)).get(name, MISSING)
 
 
-def _add_initialized(own: dict[str, Any]) -> None:
-    for name, value in list(_initialized[0].items()):
-        if not (name in own and name in _constants and _constants[name] is value):
-            own[name] = value
+def _write(variable: Variable, value: object) -> None:
+    kind, name = variable
+    if kind is not None:
+        setattr(kind, name, value)
+    elif value is MISSING:
+        shared_globals.pop(name, None)
+    else:
+        shared_globals[name] = value
 
 
-def _has_no_state(value: object) -> bool:
-    return type(value) in IMMUTABLE or (type(value) is FunctionType and not value.__closure__ and not vars(value))
+def assigned_names(code: CodeType) -> Iterator[str]:
+    """The global variables that a function may assign."""
+    # Most functions assign none, and this check is much faster than `dis`.
+    if _STORE_GLOBAL in code.co_code[::2]:
+        yield from (one.argval for one in dis.get_instructions(code) if one.opcode == _STORE_GLOBAL)
+    for constant in code.co_consts:
+        if type(constant) is CodeType:
+            yield from assigned_names(constant)
+
+
+@functools.lru_cache(1024)
+def _sentinel(_id_on_client: int) -> object:
+    """A plain `object()` is compared by its identity, so all pickles get the same one."""
+    return object()
+
+
+def _make_function(make: Callable[..., FunctionType], code: CodeType, own: dict[str, Any], *rest: Any) -> FunctionType:
+    if own.get("__name__") != "__main__" or OWN_GLOBALS in own:
+        return make(code, own, *rest)
+    shared_globals.update(own)
+    return make(code, shared_globals, *rest)

@@ -40,13 +40,14 @@ from typing import Any
 from . import dask_tasks, objects  # noqa: F401 (pickles refer to dask_tasks)
 from .boot import unpack
 from .chunks import Chunks, load_each
+from .initializer import InitialVariables
 from .inventory import take_inventory
 from .link import Link
 from .memory import MemoryWatch, raise_oom_score
 from .output import Output
 from .protocol import NO_CALL, POSITION, SLOW
 from .results import IMMUTABLE, Results, format_traceback, snapshot, summarize
-from .script_globals import refresh, run_initializer, unpickler
+from .script_globals import ScriptVariables, begin_batch
 from .shipped import ShippedModules
 from .written import WrittenFiles
 
@@ -80,6 +81,7 @@ class Worker:
         self._delay = 0.0
         self._recalls = 0
         self._is_leaking = False
+        self._initial = InitialVariables()
 
     def run(self) -> None:
         threading.Thread(target=self._watch, name="proffer-watch", daemon=True).start()
@@ -112,7 +114,7 @@ class Worker:
 
     def _initialize(self, body: Chunks) -> None:
         try:
-            run_initializer(body)
+            self._initial.run(body)
         except BaseException as error:
             self._output.finish()
             self._link.send(("failed", format_traceback(error)))
@@ -134,18 +136,20 @@ class Worker:
     ) -> None:
         if recalls != self._recalls or self._is_leaking:
             return
+        begin_batch()
         try:
             function = self._load_function(key, shape, timeout)
         except BaseException as error:
             message = f"cannot be unpickled on the worker: {summarize(error)}"
             return Results(self._link, batch).send_failure(count, message, error)
         try:
-            unstarted = iter([item for items in load_each(body, unpickler) for item in items])
+            unstarted = iter([item for items in load_each(body, ScriptVariables().unpickler) for item in items])
         except BaseException as error:
             if count > 1:
                 return self._link.send(("split", batch))
             message = f"has an argument that cannot be unpickled on the worker: {summarize(error)}"
             return Results(self._link, batch).send_failure(count, message, error)
+        self._initial.apply()
         results = Results(self._link, batch)
         due = time.monotonic() + 2 * expected - self._delay
         self._running = _Running(batch, count, unstarted, results, due)
@@ -160,8 +164,7 @@ class Worker:
 
     def _load_function(self, key: int, shape: str, timeout: float | None) -> Callable[[Any], Any]:
         """Returns a function of one item of a batch."""
-        function: Callable[..., Any] = objects.copy(key) if shape == "call" else objects.get(key)
-        refresh(function)
+        function: Callable[..., Any] = objects.copy(key) if shape == "call" else objects.get(key, is_function=True)
         if timeout is not None:
             function = functools.partial(self._call_with_timeout, timeout, function)
         if shape == "call":
