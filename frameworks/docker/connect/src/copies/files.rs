@@ -41,7 +41,7 @@ pub(super) type Listing = BTreeMap<String, LocalState>;
 pub(super) type Versions = BTreeMap<String, u64>;
 
 impl LocalState {
-    /// A directory is only sent once, so that it keeps the owner that a container has given it.
+    /// A directory is not sent again when its files change, so that it keeps the owner that a container has given it.
     fn of(found: &Metadata) -> Self {
         let changed = i128::from(found.mtime()) * NANOSECONDS + i128::from(found.mtime_nsec());
         let (size, modified_ns) = if found.is_dir() { (0, 0) } else { (found.len(), changed) };
@@ -146,13 +146,21 @@ pub(super) fn deleted(root: &Path, before: &Listing, now: &Listing) -> Vec<Strin
 }
 
 /// For each file, a number that changes when it is written or replaced. Archives and `cp -a` can keep its size and time.
+/// A directory's number changes with its owner.
 pub(super) fn versions(root: &Path, listing: &Listing) -> Versions {
     let version = |(name, _): (&String, _)| {
         let found = if name.is_empty() { fs::metadata(root) } else { fs::symlink_metadata(root.join(name)) }.ok()?;
         let changed = found.ctime().wrapping_mul(1_000_000_000).wrapping_add(found.ctime_nsec());
-        Some((name.clone(), changed.cast_unsigned() ^ found.ino()))
+        let owner = u64::from(found.uid()) << 32 | u64::from(found.gid());
+        Some((name.clone(), if found.is_dir() { owner } else { changed.cast_unsigned() ^ found.ino() }))
     };
-    listing.iter().filter(|(_, state)| !state.is_directory()).filter_map(version).collect()
+    listing.iter().filter_map(version).collect()
+}
+
+/// Whether the user has let everybody write to a directory, or has given it to another owner.
+pub(super) fn is_opened_up(root: &Path, name: &str) -> bool {
+    let is_foreign = |found: &Metadata| found.uid() != nix::unistd::getuid().as_raw();
+    fs::metadata(path_of(root, name)).is_ok_and(|found| found.mode() & 0o002 != 0 || is_foreign(&found))
 }
 
 pub(super) fn pack(root: &Path, names: &[String]) -> Result<File> {

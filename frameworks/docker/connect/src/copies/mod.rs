@@ -2,6 +2,7 @@
 //!
 //! Only files that have changed here are sent again, and never over what a container has written.
 
+mod databases;
 mod files;
 mod mounts;
 mod names;
@@ -151,7 +152,9 @@ impl Copies {
         let before = fs::read(&file).ok().and_then(|bytes| serde_json::from_slice::<Record>(&bytes).ok());
         let (root, expected) = if let Some(NewMounts { finder, paths, unplaced }) = new {
             let Some(CopiedPath { path, is_read_only }) = paths.get(volume).cloned() else { return Ok(None) };
-            notes.extend(creation_note(finder, volume, &path, before.is_none()));
+            // Each `docker run` that may write could be a backup whose file the user expects here.
+            let is_due = before.is_none() || !is_read_only && !finder.has_project();
+            notes.extend(creation_note(finder, volume, &path, is_due));
             let earlier = before.as_ref().and_then(|before| before.root.as_ref()).filter(|earlier| **earlier != path);
             notes.extend(earlier.map(|earlier| {
                 format!(
@@ -225,9 +228,9 @@ fn volumes_of_version_04(listed: &Value) -> Volumes {
 }
 
 /// Two copies of the very same path are named every time, because the user takes them for one folder.
-fn creation_note(finder: &CopyFinder, volume: &str, root: &Path, is_first: bool) -> Option<String> {
-    let other = finder.overlapping(volume, root).filter(|(_, path)| is_first || *path == root && root.is_dir());
-    if !is_first && other.is_none() {
+fn creation_note(finder: &CopyFinder, volume: &str, root: &Path, is_due: bool) -> Option<String> {
+    let other = finder.overlapping(volume, root).filter(|(_, path)| is_due || *path == root && root.is_dir());
+    if !is_due && other.is_none() {
         return None;
     }
     let without = if root.join(".git").exists() { " without .git" } else { "" };

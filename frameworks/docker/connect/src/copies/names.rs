@@ -42,6 +42,10 @@ impl CopyFinder {
         Self { secret, owner, copies, local_paths, project: project.map(str::to_owned), directory, scope }
     }
 
+    pub(super) const fn has_project(&self) -> bool {
+        self.project.is_some()
+    }
+
     pub(super) fn volume(&self, kind: &str, path: &Path) -> Result<String> {
         let machine_volume =
             || copies::volume_name(kind, &signed_key(&self.scope, &path.to_string_lossy(), &self.secret));

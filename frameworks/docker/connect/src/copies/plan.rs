@@ -56,8 +56,27 @@ impl Record {
 
     /// The files that were replaced here by others of the same size and time.
     pub(super) fn replaced(&self, now: &Listing, versions: &Versions) -> Vec<String> {
-        let changed = versions.iter().filter(|(name, own)| self.versions.get(*name).is_some_and(|known| known != *own));
-        changed.map(|(name, _)| name).filter(|name| self.files.get(*name) == now.get(*name)).cloned().collect()
+        let same = now.iter().filter(|(name, own)| !own.is_directory() && self.files.get(*name) == Some(own));
+        same.map(|(name, _)| name).filter(|name| self.has_other_version(name, versions)).cloned().collect()
+    }
+
+    /// The directories whose mode or owner the user has changed. That counts even if a container has made the directory,
+    /// because it is the usual remedy for "Permission denied".
+    pub(super) fn with_new_access(
+        &self,
+        now: &Listing,
+        versions: &Versions,
+        is_opened_up: impl Fn(&str) -> bool,
+    ) -> Vec<String> {
+        let is_changed = |(name, own): &(&String, &LocalState)| match self.files.get(*name) {
+            Some(earlier) => earlier.mode != own.mode || self.has_other_version(name, versions),
+            None => self.root.is_some() && is_opened_up(name),
+        };
+        now.iter().filter(|(_, own)| own.is_directory()).filter(is_changed).map(|(name, _)| name.clone()).collect()
+    }
+
+    fn has_other_version(&self, name: &str, versions: &Versions) -> bool {
+        self.versions.get(name).zip(versions.get(name)).is_some_and(|(known, own)| known != own)
     }
 
     fn sent(&self, name: &str) -> Option<&LocalState> {
@@ -100,11 +119,15 @@ impl Plan {
         let (untouched, changed): (Vec<_>, Vec<_>) =
             present.partition(|(name, copied)| before.is_untouched(name, copied));
         if changed.is_empty() {
-            self.send.extend(untouched.into_iter().map(|(name, _)| name.clone()));
-            self.send.sort();
-            self.send.dedup();
+            self.add_sent(untouched.into_iter().map(|(name, _)| name.clone()));
         }
         changed.into_iter().map(|(name, _)| name.clone()).collect()
+    }
+
+    pub(super) fn add_sent(&mut self, names: impl IntoIterator<Item = String>) {
+        self.send.extend(names);
+        self.send.sort();
+        self.send.dedup();
     }
 
     fn add(&mut self, before: &Record, name: &str, own: &LocalState, copied: Option<&FileState>) {
@@ -263,5 +286,18 @@ mod tests {
             let named = plan.add_replaced(&record, &replaced, &[(name(), copied)].into());
             assert_eq!((plan.send.len(), named.len()), counts);
         }
+    }
+
+    #[test]
+    fn a_directory_is_sent_again_when_the_user_changes_who_may_write_there() {
+        let listing = |mode| Listing::from([("f".to_owned(), LocalState { mode, ..DIRECTORY })]);
+        let owner = |id| Versions::from([("f".to_owned(), id)]);
+        let known = Record { files: listing(0o40755), versions: owner(1), ..Record::default() };
+        let sent = |mode, id| known.with_new_access(&listing(mode), &owner(id), |_| true).len();
+        assert_eq!([sent(0o40755, 1), sent(0o40775, 1), sent(0o40755, 472)], [0, 1, 1]);
+        assert!(known.replaced(&known.files, &owner(472)).is_empty());
+        let without = Record { root: Some("/shop".into()), ..Record::default() };
+        let new = |record: &Record, is_open| record.with_new_access(&known.files, &owner(1), |_| is_open).len();
+        assert_eq!([new(&without, true), new(&without, false), new(&Record::default(), true)], [1, 0, 0]);
     }
 }

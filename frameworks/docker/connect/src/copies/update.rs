@@ -1,6 +1,7 @@
 //! Brings one copy up to date with this machine's files.
 
 use super::{
+    databases,
     files::{self, Listing, Versions},
     invalid,
     plan::{Plan, Record, States},
@@ -78,7 +79,7 @@ impl Update {
         }
         let absent: Vec<String> = deleted.iter().chain(&before.kept).cloned().collect();
         let replaced = before.replaced(&now, &versions);
-        let states = match self.all_states(front, &now, &absent).await? {
+        let mut states = match self.all_states(front, &now, &absent).await? {
             Some(states) => {
                 notes.extend(missing_note(&self.root, &before.files, &now, &states));
                 states
@@ -88,7 +89,13 @@ impl Update {
         if self.before.is_none() && self.expected == (Expected::Anything { is_read_only: true }) {
             before.assume_sent(&now, &states);
         }
+        let edited = now.iter().filter(|(name, own)| before.files.get(*name) != Some(own)).map(|(name, _)| name);
+        let present = edited.chain(&replaced).chain(&deleted).filter(|name| states.contains_key(*name));
+        let logs = databases::possible_logs(&self.root, present);
+        let found = self.states_of(front, logs.iter().map(|(log, _)| log).collect()).await?;
+        databases::mark_changed(&mut states, &logs, &found);
         let mut plan = Plan::new(&before, &now, &deleted, &states);
+        plan.add_sent(before.with_new_access(&now, &versions, |name| files::is_opened_up(&self.root, name)));
         if !plan.conflicts.is_empty() {
             return Err(Refusal(StatusCode::CONFLICT, self.conflict(&plan.conflicts)).into());
         }
@@ -152,7 +159,10 @@ impl Update {
         others: &[String],
     ) -> Result<States> {
         let changed = now.iter().filter(|(name, own)| before.get(*name) != Some(own)).map(|(name, _)| name);
-        let paths: Vec<&String> = changed.chain(others).collect();
+        self.states_of(front, changed.chain(others).collect()).await
+    }
+
+    async fn states_of(&self, front: &mut Front, paths: Vec<&String>) -> Result<States> {
         match self.describe(front, paths.clone(), "").await? {
             Some(states) => Ok(states),
             None => self.describe_through_container(front, paths).await,

@@ -128,6 +128,24 @@ conflicts() {
     docker cp app:/single single
     docker restart app
 
+    # A database whose log has the container's data is not replaced.
+    echo first >settings/app.db
+    docker restart app
+    docker exec app sh -c 'echo rows >/settings/app.db-wal; mkdir /settings/made'
+    echo second >settings/app.db
+    exits 1 'changed its copy of .*/settings/app.db\. ' docker restart app
+    rm settings/app.db
+
+    # The mode of a folder follows the user's, even if a container has made that folder.
+    mkdir -m 777 settings/made
+    docker restart app
+    prints first docker exec app cat /settings/app.db
+    prints 777 docker exec app busybox stat -c %a /settings/made
+    chmod 750 settings/made
+    docker restart app
+    prints 750 docker exec app busybox stat -c %a /settings/made
+    exits 0 'their changes stay on the agent' docker run --rm -v "$PWD/settings:/settings" "$IMAGE" true
+
     # The remedy for a single file also holds for a new container.
     mv single moved
     prints inner docker run --rm -v "$PWD/single:/single" "$IMAGE" cat /single
