@@ -95,7 +95,10 @@ class Jobs:
             time.sleep(_POLL_INTERVAL)
 
     def output(self, job: int, index: int | None = None, *, stream: str = "stdout") -> str:
-        """The "stdout" or "stderr" in the sandbox of a job's first task. `index` selects an element of an array."""
+        """The "stdout" or "stderr" in the sandbox of a job's first task. `index` selects an element of an array.
+
+        It is that of the last attempt that has started, so `wait` first after a requeue.
+        """
         details = self.get(job)
         runs = [run for run in details["runs"] if index in (None, run["index"]) and run["tasks"]]
         if not runs:

@@ -70,7 +70,7 @@ class Verifier:
         except (ssl.SSLError, ConnectionResetError):
             if may_be_plain:
                 return None
-            raise OSError(f"{_NO_TLS} (with {tokens[0].origin}; without security, set PROFFER_TOKEN=none)") from None
+            raise OSError(f"{_NO_TLS} (with {tokens[0].origin}; if it is unsecured, set PROFFER_TOKEN=none)") from None
         if match := _find_authority(chain, tokens):
             return _connect_by_authority(address, roles, protocols, *match)
         if may_be_plain:

@@ -126,7 +126,7 @@ class Framework:
             self._give_up(Unschedulable(f"{subject} {text}"))
         elif codes != self._explained:
             self._explained = codes
-            log.warning("waiting for room for %s: %s", subject, text)
+            log.warning("waiting for %s: %s", subject, text)
 
     def on_offers(self, offers: list[Offer]) -> None:
         by_agent: dict[str, list[Offer]] = {}
