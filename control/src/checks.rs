@@ -144,13 +144,23 @@ async fn connect(machine: &Machine, port: u16) -> Result<(), ErrorKind> {
     connected.map_err(|_| ErrorKind::TimedOut)?.map(drop).map_err(|error| error.kind())
 }
 
+/// A server keeps serving while it closes and opens its election port, which it does whenever the voters change.
+async fn connect_after_restart(machine: &Machine, port: u16) -> Result<(), ErrorKind> {
+    let connected = connect(machine, port).await;
+    if connected != Err(ErrorKind::ConnectionRefused) {
+        return connected;
+    }
+    sleep(FAULT_TIME).await;
+    connect(machine, port).await
+}
+
 /// None: the server has stopped meanwhile.
 async fn closed_ports(state: &State, machine: &Machine, leads: bool) -> Option<BTreeSet<u16>> {
     let [_, following, election] = PORTS;
     // Only the leader listens for followers, and it would log each check as a failed login.
     let may_follow =
         async { leads || matches!(connect(machine, following).await, Ok(()) | Err(ErrorKind::ConnectionRefused)) };
-    let (may_follow, elects) = tokio::join!(may_follow, connect(machine, election));
+    let (may_follow, elects) = tokio::join!(may_follow, connect_after_restart(machine, election));
     let open = [(following, may_follow), (election, elects.is_ok())];
     let closed: BTreeSet<u16> = open.into_iter().filter(|(_, is_open)| !is_open).map(|(port, _)| port).collect();
     let serves = async || {
