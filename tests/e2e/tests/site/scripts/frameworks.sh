@@ -11,7 +11,7 @@ run frameworks/python.md Squares | grep -c FINISHED | is 20
 run run/python.md jobs.submit | grep . | is 'COMPLETED element 2'
 
 example frameworks/python.md AsyncExecutor >timer.py
-example frameworks/python.md ExecutorInfo | sed 's/^/        /; s/(offer,/(offers[0],/' >launch
+example frameworks/python.md ExecutorInfo | sed 's/^/                /' >launch
 example frameworks/python.md proffer.Scheduler | sed -e '/self.launch/{r launch' -e 'd}' >scheduler.py
 python scheduler.py | grep 'wait-1.*FINISHED'
 
