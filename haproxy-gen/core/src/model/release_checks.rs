@@ -1,10 +1,7 @@
 //! Finds unfinished releases that fail HAProxy's own health check. That check asks from another machine and by the app's
 //! host name, so it can fail for instances that count as healthy.
 
-use super::{
-    Check, Model, Objection, Objections, Options, Server, ServerState, Service,
-    health::{check_of, upstream_of},
-};
+use super::{Check, Model, Objection, Objections, Options, Server, ServerState, Service, health::check_of};
 use crate::{
     labels::parse,
     source::{App, Apps},
@@ -79,13 +76,12 @@ pub fn failed_checks(
     served.services.values().filter_map(objection).collect()
 }
 
-/// The check of an unfinished release, unless HAProxy runs it already, or it is more than a plain request.
+/// The check of an unfinished release, unless HAProxy runs it already. It needs no PROXY protocol, because a healthy
+/// instance has passed the app's own check without it.
 fn next_check(app: &App, service: &Service, options: &Options) -> Option<Check> {
     let (_, release) = app.pending_release()?;
     let (definition, index) = (&release.definition, release.index_of(service.index as usize)?.try_into().ok()?);
     let ports = parse(&definition.labels, definition.ports.len(), &options.policy).labels.ports;
     let (check, _) = check_of(definition, index, &ports, &mut Vec::new())?;
-    let upstream = ports.get(&index).map(|labels| upstream_of(definition, index, labels));
-    let has_proxy_header = upstream.is_some_and(|upstream| upstream.proxy_protocol.is_some());
-    (!has_proxy_header && service.check.as_ref() != Some(&check)).then_some(check)
+    (service.check.as_ref() != Some(&check)).then_some(check)
 }

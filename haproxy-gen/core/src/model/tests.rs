@@ -611,6 +611,7 @@ fn a_new_path_or_host_name_is_checked_before_its_release_is_stable() {
     let checked = |host, path| {
         let mut web = app("/a", &[1], vhost(host));
         web["healthChecks"] = json!([{"protocol": "HTTP", "path": path, "portIndex": 0}]);
+        web["labels"]["HAPROXY_0_BACKEND_PROXY_PROTOCOL"] = json!("v2");
         web
     };
     let task = |id, port| {
