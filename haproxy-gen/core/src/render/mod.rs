@@ -5,6 +5,7 @@ mod blame;
 mod lines;
 mod maps;
 mod params;
+mod path_rules;
 mod renderer;
 mod sections;
 mod templates;

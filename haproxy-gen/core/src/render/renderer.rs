@@ -142,7 +142,9 @@ impl<'t> ConfigBuilder<'t> {
         }
         let crt_list = self.rendered.certificates.as_ref().map(|(path, _)| path.clone());
         let (params, maps) = (self.params_value.clone(), self.maps_value.clone());
-        let routing = self.part(Part::Routing, context! { params => params.clone(), maps => maps.clone() })?;
+        let path_rules = minijinja::Value::from(Serde(super::path_rules::of(&model.routes)));
+        let context = context! { params => params.clone(), maps => maps.clone(), path_rules => path_rules };
+        let routing = self.part(Part::Routing, context)?;
         let routing = super::acme::challenge_rules(model) + &routing;
         let routing = routing.trim_end_matches('\n');
         let encrypted = crt_list.is_some() || !self.params.certificates.is_empty();

@@ -180,6 +180,41 @@ fn requests_go_where_the_labels_say() {
 }
 
 #[harness::test]
+fn the_longest_path_wins_in_any_case() {
+    let routed = |name: &str, hosts: &str, path: &str| {
+        let labels = json!({"HAPROXY_0_VHOST": hosts, "HAPROXY_0_PATH": path});
+        app(&format!("/{name}"), free_port(), &[serve(name)], &labels)
+    };
+    let both = "a.org,*.b.org";
+    let apps = [
+        routed("api", both, "-i /api"),
+        routed("orders", both, "-i /api/orders /shop/cart"),
+        routed("old", both, "/api/Orders/old"),
+        routed("oldest", both, "-i /api/orders/old/first"),
+        routed("shop", both, "/shop"),
+        routed("own", "own.b.org", "/"),
+    ];
+    for program in haproxies() {
+        let http = free_port();
+        let _haproxy = Haproxy::start(&program, &built(&apps), http);
+        let answering = |host: &str, path: &str| get(http, host, path, "").2.split(' ').next().map(str::to_owned);
+        for (path, expected) in [
+            ("/API/x", "api"),
+            ("/api/Orders/1", "orders"),
+            ("/api/Orders/old/1", "old"),
+            ("/api/orders/old/1", "orders"),
+            ("/api/Orders/old/First", "oldest"),
+            ("/shop/Cart", "orders"),
+            ("/shop/x", "shop"),
+        ] {
+            for (host, expected) in [("a.org", expected), ("www.b.org", expected), ("own.b.org", "own")] {
+                assert_eq!(answering(host, path).as_deref(), Some(expected), "{host}{path}");
+            }
+        }
+    }
+}
+
+#[harness::test]
 fn health_checks_ask_for_a_name_that_the_app_knows() {
     for program in haproxies() {
         let checked = |port: u16, labels: Value| {
