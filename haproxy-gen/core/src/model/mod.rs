@@ -30,7 +30,7 @@ pub use options::{Options, PortKey};
 pub use owners::Owners;
 pub use release_checks::{PendingCheck, failed_checks, pending_checks};
 pub use report::{Report, unserved};
-pub use routes::Routes;
+pub use routes::{PathRoute, Routes};
 pub use service::{Check, Server, ServerState, Service};
 pub use stable::StableOptions;
 

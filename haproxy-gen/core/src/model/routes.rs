@@ -15,8 +15,10 @@ pub struct Routes {
     /// By name and the beginning of the path, as in `www.example.com/books`; the longest wins.
     pub paths: BTreeMap<String, String>,
     /// The same in lower case, for services that ignore the case of paths. `paths` also has the original spelling, so
-    /// that the longest path wins there.
+    /// that it wins over a shorter path there.
     pub any_case_paths: BTreeMap<String, String>,
+    /// The routes in those two maps, for the rules that decide where the maps cannot.
+    pub with_paths: BTreeSet<PathRoute>,
     /// By the header `X-Marathon-App-Id`.
     pub apps: BTreeMap<String, String>,
     /// For each name, the service whose certificates clients see. This is not a map of HAProxy.
@@ -25,14 +27,27 @@ pub struct Routes {
     pub clients: BTreeSet<String>,
 }
 
+/// A route with a path.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct PathRoute {
+    /// The host name and the beginning of the path.
+    pub place: String,
+    pub any_case: bool,
+    /// The highest wins among the routes that match a request.
+    pub weight: i32,
+    pub backend: String,
+}
+
 impl Routes {
-    fn add(&mut self, host: &Host, Claim { path, service, .. }: Claim<'_>) {
+    fn add(&mut self, host: &Host, Claim { path, service, weight, .. }: Claim<'_>) {
         if path == "/" {
             self.domains.insert(host.to_string(), service.name.clone());
             return;
         }
         let key = format!("{host}{path}");
-        if service.paths.any_case {
+        let any_case = service.paths.any_case;
+        self.with_paths.insert(PathRoute { place: key.clone(), any_case, weight, backend: service.name.clone() });
+        if any_case {
             let lower = key.to_ascii_lowercase();
             self.paths.entry(lower.clone()).or_insert_with(|| service.name.clone());
             self.any_case_paths.insert(lower, service.name.clone());
@@ -47,9 +62,15 @@ struct Claim<'a> {
     path: &'a str,
     service: &'a Service,
     claimant: &'a Claimant<'a>,
+    /// The precedence that counts now. [`sort`] lowers it while the service is starting.
+    weight: i32,
 }
 
-impl Claim<'_> {
+impl<'a> Claim<'a> {
+    fn new(path: &'a str, service: &'a Service, claimant: &'a Claimant<'a>) -> Self {
+        Self { path, service, claimant, weight: service.precedence }
+    }
+
     /// A path gives precedence over services without one. The path `/` must not, or it would take their whole name.
     fn precedence(&self) -> i32 {
         if self.path == "/" && !self.claimant.has_weight { 0 } else { self.service.precedence }
@@ -108,9 +129,9 @@ pub(super) fn route<'a>(
         let beginnings = service.paths.beginnings.iter().map(UrlPath::as_str);
         let paths: Vec<&str> = if service.paths.beginnings.is_empty() { vec!["/"] } else { beginnings.collect() };
         for host in &service.vhosts {
-            claims.entry(host).or_default().extend(paths.iter().map(|path| Claim { path, service, claimant }));
+            claims.entry(host).or_default().extend(paths.iter().map(|path| Claim::new(path, service, claimant)));
         }
-        by_id.entry(service.asked_as.to_ascii_lowercase()).or_default().push(Claim { path: "/", service, claimant });
+        by_id.entry(service.asked_as.to_ascii_lowercase()).or_default().push(Claim::new("/", service, claimant));
     }
     for (host, mut claims) in claims {
         sort(&mut claims, host, before);
@@ -141,12 +162,14 @@ pub(super) fn route<'a>(
 /// Puts the winners first. A service that is starting outweighs none of the others, because it would only answer 503.
 fn sort(claims: &mut [Claim<'_>], host: &Host, before: &Owners) {
     let lowest = claims.iter().filter(|claim| !claim.is_starting(host, before)).map(Claim::precedence).min();
+    for claim in &mut *claims {
+        let most = lowest.filter(|_| claim.is_starting(host, before)).unwrap_or(i32::MAX);
+        claim.weight = claim.precedence().min(most);
+    }
     claims.sort_by_cached_key(|claim| {
         let (service, rank) = (claim.service, before.rank(&claim.name(host), claim.claimant));
-        let is_starting = claim.is_starting(host, before);
-        let most = lowest.filter(|_| is_starting).unwrap_or(i32::MAX);
-        let order = Reverse((claim.precedence().min(most), claim.path.len()));
-        (order, rank, is_starting, Reverse(service.precedence), &service.app, service.index)
+        let order = Reverse((claim.weight, claim.path.len()));
+        (order, rank, claim.is_starting(host, before), Reverse(service.precedence), &service.app, service.index)
     });
 }
 

@@ -3,36 +3,53 @@
 //! HAProxy asks the map of exact paths first, and cannot tell the length of a match. So `/api` would take a request for
 //! `/api/Orders` from `-i /api/orders`.
 
-use crate::model::Routes;
+use crate::model::{PathRoute, Routes};
 use serde::Serialize;
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
 
 #[derive(Debug, Serialize)]
 pub(super) struct PathRule<'a> {
     /// The host name and the beginning of the path.
     place: &'a str,
+    is_wildcard: bool,
     any_case: bool,
     backend: &'a str,
 }
 
-/// A rule for each `-i` path below another backend's path, and for all paths below it. The first match must win.
+/// Routes by their place in lower case.
+type ByPlace<'a> = BTreeMap<String, Vec<&'a PathRoute>>;
+
+/// The rules, of which the first match must win.
 pub(super) fn of(routes: &Routes) -> Vec<PathRule<'_>> {
-    let mut by_lower: BTreeMap<String, Vec<PathRule<'_>>> = BTreeMap::new();
-    for (place, backend) in &routes.paths {
-        let lower = place.to_ascii_lowercase();
-        if routes.any_case_paths.get(&lower) != Some(backend) {
-            by_lower.entry(lower).or_default().push(PathRule { place, any_case: false, backend });
+    let mut by_place = ByPlace::new();
+    for route in &routes.with_paths {
+        by_place.entry(route.place.to_ascii_lowercase()).or_default().push(route);
+    }
+    let winners = winning_places(&by_place);
+    // A rule comes before the maps, so all paths below it need one too.
+    let needs_rule = |place: &str| (1..=place.len()).any(|end| winners.contains(&place[..end]));
+    let needed = by_place.iter().filter(|(place, _)| needs_rule(place));
+    let mut needed: Vec<&PathRoute> = needed.flat_map(|(_, routes)| routes).copied().collect();
+    needed.sort_by_key(|route| (Reverse((route.weight, route.place.len())), route.any_case));
+    needed.into_iter().map(rule).collect()
+}
+
+/// The place that must win, wherever a path with `-i` is below another backend's path.
+fn winning_places<'a>(by_place: &'a ByPlace<'_>) -> BTreeSet<&'a str> {
+    let mut winners = BTreeSet::new();
+    for (place, routes) in by_place {
+        let Some(route) = routes.iter().find(|route| route.any_case) else { continue };
+        for (shorter, others) in (1..place.len()).filter_map(|end| by_place.get_key_value(&place[..end])) {
+            let others = others.iter().filter(|other| other.backend != route.backend);
+            winners.extend(others.map(|other| if other.weight > route.weight { shorter } else { place }.as_str()));
         }
     }
-    for (place, backend) in &routes.any_case_paths {
-        by_lower.entry(place.clone()).or_default().push(PathRule { place, any_case: true, backend });
-    }
-    let is_nested = |(place, backend): &(&String, &String)| {
-        let mut above = (1..place.len()).filter_map(|end| by_lower.get(&place[..end])).flatten();
-        above.any(|rule| rule.backend != backend.as_str())
-    };
-    let nested: BTreeSet<&str> = routes.any_case_paths.iter().filter(is_nested).map(|(place, _)| &**place).collect();
-    let needs_rule = |lower: &str| (1..=lower.len()).any(|end| nested.contains(&lower[..end]));
-    // In reverse order, each path comes before those that it begins with.
-    by_lower.into_iter().rev().filter(|(lower, _)| needs_rule(lower)).flat_map(|(_, rules)| rules).collect()
+    winners
+}
+
+fn rule(PathRoute { place, any_case, backend, .. }: &PathRoute) -> PathRule<'_> {
+    PathRule { place, is_wildcard: place.starts_with('*'), any_case: *any_case, backend }
 }

@@ -215,6 +215,34 @@ fn the_longest_path_wins_in_any_case() {
 }
 
 #[harness::test]
+fn a_higher_weight_wins_over_a_longer_path_in_any_case() {
+    let routed = |name: &str, path: &str, weight: &str| {
+        let labels = json!({"HAPROXY_0_VHOST": "a.org", "HAPROXY_0_PATH": path, "HAPROXY_0_BACKEND_WEIGHT": weight});
+        app(&format!("/{name}"), free_port(), &[serve(name)], &labels)
+    };
+    let apps = [
+        routed("heavy", "/API /shop", "5"),
+        routed("heaviest", "/API/admin", "9"),
+        routed("light", "-i /api/orders /SHOP/cart", "1"),
+        routed("exact", "/api/Orders", "2"),
+    ];
+    for program in haproxies() {
+        let http = free_port();
+        let _haproxy = Haproxy::start(&program, &built(&apps), http);
+        for (path, expected) in [
+            ("/API/orders", "heavy"),
+            ("/API/admin", "heaviest"),
+            ("/api/orders", "light"),
+            ("/api/Orders", "exact"),
+            ("/shop/cart", "heavy"),
+            ("/Shop/cart", "light"),
+        ] {
+            assert_eq!(get(http, "a.org", path, "").2.split(' ').next(), Some(expected), "{path}");
+        }
+    }
+}
+
+#[harness::test]
 fn health_checks_ask_for_a_name_that_the_app_knows() {
     for program in haproxies() {
         let checked = |port: u16, labels: Value| {
