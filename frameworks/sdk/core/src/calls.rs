@@ -113,6 +113,11 @@ impl Outgoing {
         !matches!(self, Self::Acknowledge(_) | Self::Reconcile(_) | Self::Ask { question: Question::Explain(_), .. })
     }
 
+    /// Whether it changes one of these tasks. Their kill waits for it, so that they learn why they end.
+    fn controls(&self, tasks: &[TaskId]) -> bool {
+        matches!(self, Self::Ask { question: Question::ControlTask { control, .. }, .. } if tasks.contains(&control.task))
+    }
+
     fn to_call(&self) -> Call {
         match self {
             Self::Accept { accept, .. } => Call::Accept(accept.clone()),
@@ -241,13 +246,22 @@ impl Calls {
 
     /// Adds to a Kill that has not left yet.
     pub(crate) fn kill(&mut self, added: Vec<TaskId>, wanted: KillPolicy) {
-        for call in self.open() {
-            if let Outgoing::Kill { tasks, policy } = call
-                && *policy == wanted
-                && tasks.len() + added.len() <= ITEMS_MAX
-            {
-                return tasks.extend(added);
+        let (mut passes_control, waiting) = (false, self.queue.len());
+        let open = self.open().enumerate().find_map(|(from_back, call)| {
+            passes_control |= call.controls(&added);
+            let Outgoing::Kill { tasks, policy } = call else { return None };
+            let position = waiting - 1 - from_back;
+            // The first in line does not move behind a control, or a stream of them would hold it back for ever.
+            let may_grow = tasks.len() + added.len() <= ITEMS_MAX && !(passes_control && position == 0);
+            (*policy == wanted && may_grow).then_some((position, tasks))
+        });
+        if let Some((position, tasks)) = open {
+            tasks.extend(added);
+            if passes_control {
+                let kill = self.queue.remove(position);
+                self.queue.extend(kill);
             }
+            return;
         }
         self.queue.extend(added.chunks(ITEMS_MAX).map(|part| Outgoing::Kill { tasks: part.to_vec(), policy: wanted }));
     }
@@ -296,11 +310,15 @@ impl Calls {
     }
 
     /// The next call in line, if it may leave now.
-    fn next(&mut self) -> Option<Outgoing> {
+    fn next(&mut self, session: Option<&SessionId>) -> Option<Outgoing> {
         let head = self.queue.front()?;
         let ordered = self.count(Outgoing::is_ordered);
         let blocked = if head.is_barrier() { ordered > 0 } else { self.count(Outgoing::is_barrier) > 0 };
-        if blocked || ordered >= IN_FLIGHT_MAX {
+        // The master of an earlier session may never answer.
+        let mut current = self.in_flight.values().filter(|sent| Some(&sent.session) == session);
+        let awaits_control =
+            matches!(head, Outgoing::Kill { tasks, .. } if current.any(|sent| sent.call.controls(tasks)));
+        if blocked || awaits_control || ordered >= IN_FLIGHT_MAX {
             return None;
         }
         self.queue.pop_front()
@@ -340,7 +358,7 @@ impl Session {
             return;
         }
         self.calls.held_until = None;
-        while let Some(mut call) = self.calls.next() {
+        while let Some(mut call) = self.calls.next(self.subscription.as_ref().map(|one| &one.session)) {
             if matches!(call, Outgoing::SetDemands { .. }) && !self.master_has_demands() {
                 continue;
             }

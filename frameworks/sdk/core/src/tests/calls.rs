@@ -1,6 +1,8 @@
 //! Launches, kills and other calls, and what comes of them.
 
 use super::*;
+use crate::{Question, Ticket};
+use proto_types::control::{PreemptionSignal, TaskControl};
 
 fn rejected(world: &mut World) -> Vec<(String, RejectionKind)> {
     world
@@ -300,6 +302,48 @@ fn a_kill_waits_for_the_launch() {
     world.reply(call, verdicts(&[("t", None)]));
     let (_, kill) = world.call();
     assert_eq!(kill, Call::Kill { tasks: vec![id("t")], policy: KillPolicy::default() });
+}
+
+/// One handler preempts these tasks.
+fn preempt(world: &mut World, tasks: &[&str]) {
+    for task in tasks {
+        let control = TaskControl {
+            task: id(task),
+            number: 1,
+            time_limit_seconds: None,
+            is_suspended: false,
+            preemption: Some(PreemptionSignal { signal: PreemptionSignal::TERM, grace_seconds: 5 }),
+            drops_successors: false,
+        };
+        let question = Question::ControlTask { agent: agent(), control };
+        world.handle(Input::User(UserCall::Ask { ticket: Ticket(0), question }));
+        world.handle(Input::User(UserCall::Kill { tasks: vec![id(task)], policy: KillPolicy::default() }));
+    }
+    world.handle(Input::Handled);
+}
+
+#[test]
+fn kills_wait_for_the_controls_of_their_tasks_and_leave_together() {
+    let mut world = World::subscribed();
+    preempt(&mut world, &["a", "b"]);
+    let controls = [world.call(), world.call()];
+    preempt(&mut world, &["later"]);
+    for (control, call) in controls {
+        assert!(matches!(call, Call::ControlTask { .. }), "{call:?}");
+        world.no_call();
+        world.reply(control, Reply::Sent(true));
+    }
+    assert_eq!(world.call().1, Call::Kill { tasks: vec![id("a"), id("b")], policy: KillPolicy::default() });
+}
+
+#[test]
+fn a_kill_does_not_wait_for_a_control_of_an_earlier_session() {
+    let mut world = World::subscribed();
+    preempt(&mut world, &["t"]);
+    world.break_stream();
+    world.reconnect();
+    world.accept_subscription();
+    assert!(world.calls.iter().any(|(_, _, call)| matches!(call, Call::Kill { .. })), "{:?}", world.calls);
 }
 
 #[test]
