@@ -69,8 +69,9 @@ pub(crate) enum Message {
     Registering {
         link: LinkId,
     },
-    Misunderstood {
+    RefuseAgent {
         link: LinkId,
+        reason: RefusedReason,
         message: String,
     },
     Subscribe {
@@ -259,8 +260,8 @@ impl Driver {
             Message::Registering { link } => {
                 self.send_agent(link, LinkMessage::Control(ToAgent::Ping(REGISTRATION_PING)))
             }
-            Message::Misunderstood { link, message } => {
-                let refused = ToAgent::Refused { reason: RefusedReason::Invalid, message };
+            Message::RefuseAgent { link, reason, message } => {
+                let refused = ToAgent::Refused { reason, message };
                 self.send_agent(link, LinkMessage::Control(refused));
                 self.close_link(link);
                 self.handle(Input::AgentLinkClosed { link });

@@ -17,7 +17,7 @@ use proffer_proto::{
 };
 use proffer_server::serve::Peer;
 use proto_types::{
-    Epoch, Principal,
+    AgentId, Epoch, Principal,
     link::{FromAgent, RefusedReason, ToAgent},
 };
 use std::{
@@ -137,14 +137,22 @@ impl AgentReader {
             if let Some(whole) = self.parts.join(message).map_err(|invalid| self.refuse(invalid))? {
                 let message = FromAgent::try_from(whole).map_err(|invalid| self.refuse(invalid))?;
                 if let FromAgent::Register(registration) = &message {
-                    self.access
-                        .check_claim(&self.principal, registration.id.as_ref())
-                        .map_err(|why| self.refuse(why))?;
+                    self.check_id(registration.id.as_ref())?;
                 }
                 return Ok(Input::Agent { link: self.link, principal: self.principal.clone(), message });
             }
             self.show_progress();
         }
+    }
+
+    /// Checks that the agent's certificate may register under this id, or get a new one.
+    fn check_id(&self, id: Option<&AgentId>) -> Result<(), Box<Message>> {
+        if id.is_none() && self.access.has_only_gone_agents(&self.principal) {
+            let remedy = "start it with --join and a token from `proffer token create agent`";
+            let message = format!("the certificate of {} belongs to an agent that is gone; {remedy}", self.principal);
+            return Err(Box::new(Message::RefuseAgent { link: self.link, reason: RefusedReason::Gone, message }));
+        }
+        self.access.check_claim(&self.principal, id).map_err(|why| self.refuse(why))
     }
 
     fn show_progress(&mut self) {
@@ -158,7 +166,7 @@ impl AgentReader {
     fn refuse(&self, reason: impl std::fmt::Display) -> Box<Message> {
         let peer = self.peer.map(tracing::field::display);
         tracing::warn!(link = self.link.0, peer, "refused a message of an agent: {reason}");
-        Box::new(Message::Misunderstood { link: self.link, message: reason.to_string() })
+        Box::new(Message::RefuseAgent { link: self.link, reason: RefusedReason::Invalid, message: reason.to_string() })
     }
 }
 

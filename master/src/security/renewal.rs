@@ -3,6 +3,7 @@
 
 use super::{AccessStore, Error, access_store::Records, bootstrap::ADMINISTRATOR_FILE, local_copy};
 use access::{
+    Kind,
     directory::{Change, Directory, Settings},
     token::Token,
 };
@@ -148,12 +149,24 @@ impl AccessStore {
         let (left, present): (Vec<_>, Vec<_>) =
             snapshot.agents.values().partition(|agent| agent.state == AgentState::Gone);
         let mut gone: BTreeSet<&Principal> = left.iter().map(|agent| &agent.principal).collect();
-        // With --join-anew it may be back already, as another agent.
+        // Another agent may have the same certificate.
         for agent in present {
             gone.remove(&agent.principal);
         }
         let revoked = gone.into_iter().filter_map(|principal| directory.revoke_gone(principal.as_str()));
         revoked.chain(directory.forget_machines(proffer_client::datetime::now())).collect()
+    }
+
+    /// Whether this is an agent's certificate whose agents are all gone. The next round revokes it, but an agent with
+    /// `--join-anew` asks for a new id before that.
+    pub(crate) fn has_only_gone_agents(&self, principal: &Principal) -> bool {
+        let snapshot = self.model.snapshot();
+        let is_agents = self.directory().machines.get(principal.as_str()).is_some_and(|one| one.kind == Kind::Agent);
+        if !is_agents || snapshot.counts.agents.get(&AgentState::Gone).is_none_or(|gone| *gone == 0) {
+            return false;
+        }
+        let mut own = snapshot.agents.values().filter(|agent| agent.principal == *principal).peekable();
+        own.peek().is_some() && own.all(|agent| agent.state == AgentState::Gone)
     }
 
     fn principal(&self) -> Principal {

@@ -93,6 +93,25 @@ async fn an_agent_that_is_marked_gone_while_it_is_away_is_revoked_and_still_told
 }
 
 #[harness::test]
+async fn an_agent_that_joins_anew_at_once_needs_a_new_certificate() -> Result<()> {
+    let site = ManualCluster::new()?;
+    let _master = site.found("").await?;
+    let token = site.run("token create agent --quiet").await?;
+    let _agent = site.agent("agent", &format!("--join-anew --join {token}"))?;
+    // The agent's delay is random, so one round might miss the time before the revocation.
+    for gone in 0..4 {
+        site.connected(1).await?;
+        let machines = site.run(MACHINES).await?;
+        assert_eq!(machines.matches("its agent was marked gone").count(), gone, "{machines}");
+        let agents = json(&site, "agents").await?;
+        let present: Vec<_> = agents.as_array().unwrap().iter().filter(|agent| agent["state"] != "GONE").collect();
+        assert_eq!(present.len(), 1, "{agents}");
+        site.run(&format!("agent gone {}", present[0]["id"].as_str().unwrap())).await?;
+    }
+    Ok(())
+}
+
+#[harness::test]
 async fn an_agent_cannot_register_under_the_id_of_another() -> Result<()> {
     let Small { site, master: _master, mut agent } = Small::start("").await?;
     let owner = agent_machine(&site).await?["principal"].as_str().unwrap().to_owned();
