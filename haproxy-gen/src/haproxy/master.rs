@@ -19,6 +19,9 @@ const SESSIONS_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often to check how a reload does.
 const PAUSE: Duration = Duration::from_millis(20);
 
+/// HAProxy 3.2 refuses a reload with this while a worker still reads its file, also at its start.
+const BUSY: &str = "Success=0\n--\nAnother reload is still in progress";
+
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error(transparent)]
@@ -69,20 +72,10 @@ impl Master {
         Ok(self.0.ask_within(SESSIONS_TIMEOUT, &format!("experimental-mode on;{commands}quit")).await?)
     }
 
-    /// Has it read its file anew; the worker that did.
+    /// Makes HAProxy read its file again, and returns the new worker.
     pub(crate) async fn reload(&self) -> Result<Process, Error> {
-        let before = self.processes().await?;
+        let before = self.begin_reload().await?;
         let reloads = |processes: &Processes| processes.master.as_ref().map(|master| master.reloads);
-        match self.0.ask("reload").await {
-            // Since 2.7 it answers when it is over, with what there was to complain about, if it has kept that.
-            Ok(answer) if answer.starts_with("Success=0") => {
-                let said = answer.split_once("--\n").map_or("", |(_, said)| said);
-                return Err(Error::Refused(said.to_owned()));
-            }
-            // It may take long, and connections break when the master begins anew.
-            Ok(_) | Err(socket::Error::Hung(..) | socket::Error::Broken { .. }) => {}
-            Err(error) => return Err(error.into()),
-        }
         let begun = Instant::now();
         while begun.elapsed() < RELOAD_TIMEOUT {
             if let Ok(now) = self.processes().await
@@ -100,6 +93,26 @@ impl Master {
         Err(Error::Slow)
     }
 
+    /// Asks for a reload until HAProxy takes the request, and returns its processes from before.
+    async fn begin_reload(&self) -> Result<Processes, Error> {
+        let begun = Instant::now();
+        while begun.elapsed() < RELOAD_TIMEOUT {
+            let before = self.processes().await?;
+            match self.0.ask("reload;quit").await {
+                Ok(answer) if answer.starts_with(BUSY) => sleep(PAUSE).await,
+                // Since 2.7, HAProxy answers after the reload, with the alerts that it has kept.
+                Ok(answer) if answer.starts_with("Success=0") => {
+                    let said = answer.split_once("--\n").map_or("", |(_, said)| said);
+                    return Err(Error::Refused(said.to_owned()));
+                }
+                // A reload may take long, and connections break when the master restarts.
+                Ok(_) | Err(socket::Error::Hung(..) | socket::Error::Broken { .. }) => return Ok(before),
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Err(Error::Slow)
+    }
+
     /// Waits for the first worker of a master that was just started.
     pub(crate) async fn started(&self) -> Process {
         loop {
@@ -110,5 +123,45 @@ impl Master {
             }
             sleep(PAUSE).await;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use tokio::{
+        io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader},
+        net::UnixListener,
+    };
+
+    /// Answers like the master of HAProxy 3.2, whose worker still reads its file at the first two requests to reload.
+    async fn starting_master(listener: UnixListener) {
+        let mut requests = 0_u32;
+        loop {
+            let (mut stream, mut line) = (BufReader::new(listener.accept().await.unwrap().0), String::new());
+            stream.read_line(&mut line).await.unwrap();
+            requests += u32::from(line.starts_with("reload"));
+            let reloads = requests.saturating_sub(2);
+            let answer = match (line.starts_with("reload"), reloads) {
+                (true, 0) => "Success=0\n--\nAnother reload is still in progress.\n\n".to_owned(),
+                (true, _) => "Success=1\n--\n\n".to_owned(),
+                (false, _) => format!(
+                    "#<PID> <type> <reloads> <uptime> <version>\n9 master {reloads} [failed: 0] 0d00h00m03s 3.2.26\n\
+                     # workers\n1{reloads} worker 0 0d00h00m03s 3.2.26\n\n"
+                ),
+            };
+            stream.write_all(answer.as_bytes()).await.unwrap();
+            if !line.ends_with(";quit\n") {
+                stream.read_to_end(&mut Vec::new()).await.unwrap();
+            }
+        }
+    }
+
+    #[tokio::test]
+    async fn a_reload_waits_for_one_that_is_in_progress() {
+        let directory = tempfile::tempdir().unwrap();
+        let master = Master(Socket(directory.path().join("master.sock")));
+        tokio::spawn(starting_master(UnixListener::bind(&master.0.0).unwrap()));
+        assert_eq!(master.reload().await.unwrap().pid, 11);
     }
 }
