@@ -72,6 +72,7 @@ async fn check(array: Array, limits: Limits) -> Result<()> {
         ("threads", counts.threads, 0.3, 2.0),
         ("connections", counts.connections, limits.connections, 1.0),
         ("file operations", counts.file_operations(), limits.file_operations, 40.0),
+        ("listings of all processes", counts.process_listings, 0.05, 1.5),
         ("syncs", counts.syncs(), 4.0, 5.0),
     ] {
         let limit: f64 = per_element + per_second * seconds / ELEMENTS as f64;

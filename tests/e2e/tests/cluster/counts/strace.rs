@@ -29,6 +29,8 @@ pub(super) struct Counts {
     pub(super) threads: usize,
     /// New connections over IP.
     pub(super) connections: usize,
+    /// Listings of `/proc`.
+    pub(super) process_listings: usize,
     /// The number of calls by name.
     pub(super) calls: BTreeMap<String, usize>,
 }
@@ -65,6 +67,7 @@ impl Counts {
     pub(super) fn of(log: &str) -> Self {
         let mut counts = Self::default();
         let (mut processes, mut tasks) = (BTreeSet::new(), BTreeSet::new());
+        let traced: BTreeSet<&str> = log.lines().filter_map(call).map(|(pid, ..)| pid).collect();
         for (pid, name, arguments) in log.lines().filter_map(call) {
             if matches!(name, "execve" | "execveat" | "exit_group") {
                 processes.insert(pid);
@@ -78,7 +81,10 @@ impl Counts {
                     counts.other_programs += 1;
                 }
             }
-            if !tasks.contains(pid) {
+            // How many other processes a listing finds depends on the machine, so the listings are counted instead.
+            let is_of_another = process_of_stat(arguments).is_some_and(|pid| !traced.contains(pid));
+            if !tasks.contains(pid) && !is_of_another {
+                counts.process_listings += usize::from(name.starts_with("open") && arguments.contains("\"/proc\""));
                 counts.threads += usize::from(name.starts_with("clone") && arguments.contains("CLONE_THREAD"));
                 counts.connections += usize::from(name == "connect" && arguments.contains("AF_INET"));
                 *counts.calls.entry(name_by_use(name, arguments).to_owned()).or_default() += 1;
@@ -107,6 +113,12 @@ fn call(line: &str) -> Option<(&str, &str, &str)> {
     (!name.contains(' ')).then_some((pid, name, arguments))
 }
 
+/// The pid in a path such as `/proc/7/stat`.
+fn process_of_stat(arguments: &str) -> Option<&str> {
+    let pid = arguments.split('"').nth(1)?.strip_prefix("/proc/")?.strip_suffix("/stat")?;
+    pid.parse::<u32>().is_ok().then_some(pid)
+}
+
 /// Some C libraries implement `fstat` with a call that usually looks up a name.
 fn name_by_use<'a>(name: &'a str, arguments: &str) -> &'a str {
     if matches!(name, "newfstatat" | "statx") && arguments.split(", ").nth(1) == Some("\"\"") { "fstat" } else { name }
@@ -120,6 +132,9 @@ fn calls_are_counted_once_and_those_of_tasks_not_at_all() {
 7     <... mkdir resumed>) = -1 EEXIST (File exists)
 7     statx(3, "", AT_EMPTY_PATH, STATX_ALL, {stx_size=1}) = 0
 7     clone3({flags=CLONE_VM|CLONE_THREAD}, 88) = 11
+7     openat(AT_FDCWD, "/proc", O_RDONLY|O_DIRECTORY) = 4
+7     openat(AT_FDCWD, "/proc/8/stat", O_RDONLY) = 5
+7     openat(AT_FDCWD, "/proc/99/stat", O_RDONLY) = 5
 9     execve("/proc/self/exe", ["proffer"], 0x1 /* 1 var */) = 0
 9     openat(AT_FDCWD, "stdout", O_WRONLY) = 1
 10    execve("/usr/local/bin/true", ["true"], 0x1 /* 1 var */) = -1 ENOENT (No such file or directory)
@@ -128,5 +143,5 @@ fn calls_are_counted_once_and_those_of_tasks_not_at_all() {
 10    exit_group(0) = ?"#,
     );
     assert_eq!((counts.processes, counts.other_programs, counts.threads), (2, 1, 1));
-    assert_eq!((counts.file_operations(), counts.syncs()), (2, 1));
+    assert_eq!((counts.file_operations(), counts.process_listings, counts.syncs()), (4, 1, 1));
 }
