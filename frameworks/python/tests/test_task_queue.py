@@ -27,6 +27,10 @@ class Runner(proffer.Scheduler):
         if (status := self.queue.on_update(status)) and status.state.is_terminal:
             self.ended.append((status.task_id, status.state))
 
+    def on_rejected(self, task_id, rejection):
+        if task_id := self.queue.on_rejected(task_id, rejection):
+            self.ended.append((task_id, rejection.kind))
+
     def after_events(self):
         self.queue.after_events()
 
@@ -65,6 +69,38 @@ def test_successors_leave_an_unreachable_agent_and_a_cancelled_task_is_forgotten
         finish(world, len(NAMES))
         assert sorted(runner.ended) == [(name, proffer.TaskState.FINISHED) for name in NAMES if name not in cancelled]
         assert not runner.queue
+
+
+@pytest.mark.parametrize("has_file", [False, True])
+def test_a_task_keeps_its_id_if_its_offer_is_gone(tmp_path, has_file):
+    file = tmp_path / "queue" if has_file else None
+    with World() as world:
+        world.start(Runner(["t"], file), id_file=tmp_path / "id")
+        world.delay_calls()
+        world.add_agent("a", "cpus:1;mem:1024")
+        world.expire_offers()
+        world.deliver_calls()
+        world.advance(10)
+        assert world.running() == ["t"]
+        world.kill_scheduler()
+        runner = world.restart_scheduler(Runner([], file))
+        world.advance(10)
+        world.finish("t")
+        assert (runner.ended, world.started()) == ([("t", proffer.TaskState.FINISHED)], ["t"])
+
+
+def test_a_rejected_task_takes_a_new_id_if_a_reconciliation_has_ended_its_own():
+    with World() as world:
+        runner = world.start(Runner(["t"]))
+        world.delay_calls()
+        agent = world.add_agent("a", "cpus:1;mem:1024")
+        world.drain_agent("a")
+        world.deliver_calls()
+        runner.reconcile({"t": agent})
+        world.advance(10)
+        world.reactivate_agent("a")
+        world.advance(10)
+        assert world.running() == ["t.launch-2"]
 
 
 def test_a_timer_pushes_more_than_fits_one_launch():

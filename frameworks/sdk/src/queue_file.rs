@@ -52,7 +52,7 @@ pub(crate) struct StoredTask {
     pub(crate) follows: Option<TaskId>,
 }
 
-/// Each launch needs a new id. None: the id would be too long.
+/// Each launch after an accepted one needs a new id. None: the id would be too long.
 pub(crate) fn launch_id(task: &TaskId, launches: u32) -> Option<TaskId> {
     if launches == 1 { Some(task.clone()) } else { TaskId::new(format!("{task}.launch-{launches}")).ok() }
 }

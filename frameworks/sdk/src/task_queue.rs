@@ -61,7 +61,9 @@ pub struct TaskQueue {
 #[derive(Debug)]
 struct Entry {
     task: TaskInfo,
+    /// The number of ids that its launches have used up.
     launches: u32,
+    reuses_id: bool,
     /// The first task of its chain, if it is a successor.
     follows: Option<TaskId>,
     has_run: bool,
@@ -87,6 +89,16 @@ impl Launch {
 impl Entry {
     fn next_id(&self) -> Option<TaskId> {
         launch_id(&self.task.id, self.launches + 1)
+    }
+
+    /// Frees the id of its launch, which the scheduler may have stored. Returns whether the task itself is wrong.
+    fn reject(&mut self, kind: RejectionKind) -> bool {
+        let was_reused = std::mem::replace(&mut self.reuses_id, kind != RejectionKind::Invalid);
+        if self.reuses_id {
+            self.launches -= 1;
+        }
+        // A reused id is invalid if a reconciliation has reported its end in the meantime.
+        kind == RejectionKind::Unauthorized || (kind == RejectionKind::Invalid && !was_reused)
     }
 
     /// Whether the cluster has ended it before its start, or has lost it while it waited on its agent.
@@ -131,7 +143,7 @@ impl TaskQueue {
             let refuse = |why: &_| warn(&format!("the stored task {name} is left out, because it is invalid: {why}"));
             let Ok(task) = TaskInfo::try_from(task).inspect_err(refuse) else { continue };
             queue.restored.insert(task.id.clone());
-            let entry = Entry { task, launches, follows, has_run: false, is_restored: true };
+            let entry = Entry { task, launches, reuses_id: false, follows, has_run: false, is_restored: true };
             let Some((id, agent)) = launch else {
                 queue.append(entry);
                 continue;
@@ -152,7 +164,14 @@ impl TaskQueue {
     /// Adds a task at the end.
     pub fn push(&mut self, task: TaskInfo) {
         if self.file.as_mut().is_none_or(|file| file.push(&task)) {
-            self.append(Entry { task, launches: 0, follows: None, has_run: false, is_restored: false });
+            self.append(Entry {
+                task,
+                launches: 0,
+                reuses_id: false,
+                follows: None,
+                has_run: false,
+                is_restored: false,
+            });
         } else if self.restored.remove(&task.id) {
             self.corrections.insert(task.id.clone(), task);
         }
@@ -242,13 +261,14 @@ impl TaskQueue {
         if self.killed.remove(&task) {
             return None;
         }
-        let Some(entry) = self.launched.get(&task) else { return Some(task) };
+        let Some(entry) = self.launched.get_mut(&task) else { return Some(task) };
+        let is_wrong = entry.reject(rejection.kind);
         let (pushed, is_successor) = (entry.task.id.clone(), entry.follows.is_some());
         // Old masters and agents refuse successors. If the task itself is wrong, its next launch shows that.
         if is_successor && matches!(rejection.kind, RejectionKind::Invalid | RejectionKind::Conflict) {
             self.chains.refuse();
         }
-        let is_final = !is_successor && matches!(rejection.kind, RejectionKind::Invalid | RejectionKind::Unauthorized);
+        let is_final = !is_successor && is_wrong;
         (!self.end(context, &task, !is_final)).then_some(pushed)
     }
 

@@ -1,7 +1,7 @@
 //! The SDK's queue runs each task once, and lets short ones follow each other without offers.
 
 use proffer_framework::{
-    Context, Framework, Offer, Rejection, Scheduler, TaskId, TaskQueue, TaskStatus, task, testing::World,
+    Context, Framework, Offer, Query, Rejection, Scheduler, TaskId, TaskQueue, TaskStatus, task, testing::World,
 };
 use std::{fs, io::Write, time::Duration};
 
@@ -9,6 +9,7 @@ use std::{fs, io::Write, time::Duration};
 struct Runner {
     queue: TaskQueue,
     cancelled: Vec<TaskId>,
+    queries: Vec<Query>,
     offers: usize,
     ended: Vec<String>,
 }
@@ -30,6 +31,7 @@ impl Scheduler for Runner {
 
     fn after_events(&mut self, context: &mut Context<'_>) {
         self.cancelled.drain(..).for_each(|task| self.queue.cancel(context, &task));
+        self.queries.drain(..).for_each(|query| context.reconcile([query]));
         self.queue.after_events(context);
     }
 
@@ -112,6 +114,41 @@ fn successors_leave_an_unreachable_agent_and_a_cancelled_task_is_forgotten() {
     let others = (0..TASKS).map(|number| format!("t{number:03}")).filter(|id| !cancelled.contains(id));
     assert_eq!(world.scheduler().ended, Vec::from_iter(others.map(|id| format!("{id} FINISHED"))));
     assert!(world.scheduler().queue.is_empty());
+}
+
+#[test]
+fn a_task_keeps_its_id_if_its_offer_is_gone() {
+    let directory = tempfile::tempdir().unwrap();
+    let (mut world, file) = (World::new(), directory.path().join("queue"));
+    let runner = || filled(TaskQueue::open(&file).unwrap());
+    world.start(Framework::builder("queue").id_file(directory.path().join("id")), runner());
+    world.delay_calls();
+    world.add_agent("a", "cpus:1;mem:1024");
+    world.expire_offers();
+    world.deliver_calls();
+    world.advance(Duration::from_secs(10));
+    assert_eq!(world.running(), ["t000"]);
+    world.kill_scheduler();
+    world.restart_scheduler(runner());
+    world.advance(Duration::from_secs(10));
+    finish(&mut world, TASKS);
+    assert_each_has_finished_once(&mut world);
+}
+
+#[test]
+fn a_rejected_task_takes_a_new_id_if_a_reconciliation_has_ended_its_own() {
+    let mut world = World::new();
+    world.start(Framework::builder("queue"), filled(TaskQueue::default()));
+    world.delay_calls();
+    let agent = Some(world.add_agent("a", "cpus:1;mem:1024"));
+    world.drain_agent("a", None);
+    world.deliver_calls();
+    world.scheduler_mut().queries.push(Query { task: TaskId::new("t000").unwrap(), agent });
+    world.wake();
+    world.advance(Duration::from_secs(10));
+    world.reactivate_agent("a");
+    world.advance(Duration::from_secs(10));
+    assert_eq!(world.running(), ["t000.launch-2"]);
 }
 
 #[test]

@@ -30,7 +30,7 @@ class StoredTask:
 
 
 def launch_id(task_id: str, launches: int) -> str:
-    """Each launch needs a new id."""
+    """Each launch after an accepted one needs a new id."""
     return task_id if launches == 1 else f"{task_id}.launch-{launches}"
 
 

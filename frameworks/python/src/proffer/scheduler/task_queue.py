@@ -32,6 +32,8 @@ _EXPLAIN_SECONDS = 60
 class _Entry:
     task: Task
     launches: int = 0
+    """The number of ids that its launches have used up."""
+    reuses_id: bool = False
     follows: str | None = None
     """The first task of its chain, if it is a successor."""
     has_run: bool = False
@@ -50,6 +52,14 @@ class _Entry:
             return status.reason in (Reason.AGENT_DRAINING, Reason.CONTAINER_PREEMPTED)
         is_result = status.state in (TaskState.FINISHED, TaskState.FAILED, TaskState.ERROR)
         return not is_result and (_has_ended(status) or status.state is TaskState.UNREACHABLE)
+
+    def reject(self, kind: RejectionKind) -> bool:
+        """Frees the id of its launch, which the scheduler may have stored. Returns whether the task itself is wrong."""
+        was_reused, self.reuses_id = self.reuses_id, kind is not RejectionKind.INVALID
+        if self.reuses_id:
+            self.launches -= 1
+        # A reused id is invalid if a reconciliation has reported its end in the meantime.
+        return kind is RejectionKind.UNAUTHORIZED or (kind is RejectionKind.INVALID and not was_reused)
 
     @property
     def launch_id(self) -> str:
@@ -198,10 +208,11 @@ class TaskQueue:
             return None
         if (entry := self._launched.get(task_id)) is None:
             return task_id
+        is_wrong = entry.reject(rejection.kind)
         # Old masters and agents refuse successors. If the task itself is wrong, its next launch shows that.
         if entry.follows and rejection.kind in (RejectionKind.INVALID, RejectionKind.CONFLICT):
             self._chains.is_refused = True
-        is_final = not entry.follows and rejection.kind in (RejectionKind.INVALID, RejectionKind.UNAUTHORIZED)
+        is_final = not entry.follows and is_wrong
         self._end(task_id, not is_final)
         return entry.task.id if is_final else None
 
