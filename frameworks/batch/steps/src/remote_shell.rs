@@ -23,18 +23,21 @@ const WITH_VALUE: [&str; 6] = ["-l", "-p", "-o", "-i", "-F", "-E"];
 /// The exit code is the command's.
 pub async fn shell(arguments: &[String]) -> Result<i32, Error> {
     server_signals::ignore_if_marked();
-    let running = Box::pin(run_arguments(arguments));
+    // The other proxies stay until mpiexec has printed why one failed, because their end also ends mpiexec.
+    let mut proxies = JoinSet::new();
+    let running = Box::pin(run_arguments(arguments, &mut proxies));
     if hydra::starts_proxy(arguments) { Ok(hydra::watch(running).await) } else { running.await }
 }
 
-async fn run_arguments(arguments: &[String]) -> Result<i32, Error> {
+async fn run_arguments(arguments: &[String], proxies: &mut JoinSet<Result<i32, Error>>) -> Result<i32, Error> {
     let job = Allocation::of(&inherited::variables());
     if let Ok(job) = &job
         && let Some(Proxies { nodes, line }) = Proxies::of(arguments, job)?
     {
         let numbered = |number: usize| BTreeMap::from([("SLURM_NODEID".to_owned(), number.to_string())]);
         let places = nodes.into_iter().enumerate().map(|(number, node)| (node, numbered(number))).collect();
-        return first_failure(&mut start_each(job.clone(), &line, places)).await;
+        *proxies = start_each(job.clone(), &line, places);
+        return first_failure(proxies).await;
     }
     let mut rest = arguments.iter();
     let host = loop {

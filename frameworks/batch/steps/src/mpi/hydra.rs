@@ -8,12 +8,13 @@ use nix::{
     sys::signal::{Signal, kill},
     unistd::getppid,
 };
+use rustix::io::ioctl_fionread;
 use std::{
     io::{self, Write},
     time::Duration,
 };
 
-/// Time for `mpiexec` to print why a proxy has failed.
+/// Time for `mpiexec` to end by itself, and to read why a proxy has failed.
 const PRINT_TIME: Duration = Duration::from_secs(1);
 
 /// Whether Hydra has called the replacement for `ssh` with these arguments.
@@ -34,11 +35,19 @@ pub(crate) async fn watch(proxies: impl Future<Output = Result<i32, Error>>) -> 
     // After an abort, mpiexec has ended and nobody reads this.
     if writeln!(io::stderr(), "proffer: stopping mpiexec: {why}").is_ok() {
         tokio::time::sleep(PRINT_TIME).await;
+        // On a busy machine it takes longer, and mpiexec would end without printing what is still in the pipe.
+        while getppid() == mpiexec && has_unread_errors() {
+            tokio::time::sleep(PRINT_TIME).await;
+        }
         if getppid() == mpiexec {
             let _ = kill(mpiexec, Signal::SIGTERM);
         }
     }
     code
+}
+
+fn has_unread_errors() -> bool {
+    ioctl_fionread(io::stderr()).is_ok_and(|bytes| bytes > 0)
 }
 
 /// One proxy on each of some agents.

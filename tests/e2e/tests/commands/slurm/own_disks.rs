@@ -23,6 +23,15 @@ fails 'not found' "$PROFFER_SANDBOX/mpiexec.hydra"
 fails 'not found' "$PROFFER_SANDBOX/mpiexec.hydra" -bootstrap slurm
 fails 'not an agent' mpirun.mpich -hosts 10.0.0.1
 fails nowhere mpirun.openmpi --launch-agent 'orted --mca routed nowhere'
+# mpiexec stands still for a while, as on a busy machine, when one proxy fails.
+cd SHARED && cp /usr/bin/mpiexec.hydra . && rm -f stopped
+cat >hydra_pmi_proxy <<'END' && chmod +x hydra_pmi_proxy
+#!/bin/sh
+[ "$(hostname)" = n2 ] || exec /usr/bin/hydra_pmi_proxy "$@"
+cd SHARED && kill -STOP "$(cat pid)" && touch stopped && echo 'no room' >&2 && exit 1
+END
+resume='{ while [ ! -e stopped ] && kill -0 $$; do sleep 0.1; done; sleep 2; kill -CONT $$; } &'
+fails 'no room' sh -c "$resume"' echo $$ >pid; exec SHARED/mpiexec.hydra -bootstrap slurm "$@"' sh
 "#;
 
 #[harness::test]
@@ -31,7 +40,7 @@ async fn mpirun_starts_ranks_or_fails_with_the_reason() -> Result<()> {
     let (network, files) = (Network::enter()?, harness::directory("files")?);
     let mut plan = Plan { security: Security::Insecure, host: TEST_HOST, ..Plan::agents(2, "cpus:2;mem:2048") };
     fs::write(files.path().join("hosts"), "127.0.0.1 localhost\n10.0.0.11 n1\n10.0.0.12 n2\n")?;
-    fs::write(files.path().join("job"), SCRIPT)?;
+    fs::write(files.path().join("job"), SCRIPT.replace("SHARED", &files.path().to_string_lossy()))?;
     for (name, host) in [("n1", 11), ("n2", 12)] {
         let machine = MachinePlan { name, host, has_own_pids: false, setup: "mount --bind hosts /etc/hosts" };
         plan.machines.push(network.boot(machine, files.path()).await?);
@@ -47,7 +56,7 @@ async fn mpirun_starts_ranks_or_fails_with_the_reason() -> Result<()> {
         // Open MPI warns of a harmless race between its own processes.
         let printed = fs::read_to_string(&output)?;
         let printed: String = printed.split_inclusive('\n').filter(|line| !line.contains("Warning: setpgid")).collect();
-        assert_eq!(printed, "n1 n2\n".repeat(4) + &"fails\n".repeat(4), "{words:?}");
+        assert_eq!(printed, "n1 n2\n".repeat(4) + &"fails\n".repeat(5), "{words:?}");
     }
     Ok(())
 }
