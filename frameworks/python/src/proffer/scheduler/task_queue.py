@@ -33,10 +33,10 @@ class _Entry:
     task: Task
     launches: int = 0
     """The number of ids that its launches have used up."""
-    reuses_id: bool = False
     follows: str | None = None
     """The first task of its chain, if it is a successor."""
     has_run: bool = False
+    reuses_id: bool = False
     is_restored: bool = False
     """Whether an earlier scheduler has stored its launch, and may have crashed before it was sent."""
 
