@@ -8,9 +8,13 @@ use nix::{
     sys::signal::{Signal, kill},
     unistd::getppid,
 };
-use rustix::io::ioctl_fionread;
+use rustix::{
+    fs::{FileType, fstat},
+    io::ioctl_fionread,
+};
 use std::{
     io::{self, Write},
+    os::fd::AsFd,
     time::Duration,
 };
 
@@ -36,7 +40,7 @@ pub(crate) async fn watch(proxies: impl Future<Output = Result<i32, Error>>) -> 
     if writeln!(io::stderr(), "proffer: stopping mpiexec: {why}").is_ok() {
         tokio::time::sleep(PRINT_TIME).await;
         // On a busy machine it takes longer, and mpiexec would end without printing what is still in the pipe.
-        while getppid() == mpiexec && has_unread_errors() {
+        while getppid() == mpiexec && is_pipe_with_unread_bytes(io::stderr()) {
             tokio::time::sleep(PRINT_TIME).await;
         }
         if getppid() == mpiexec {
@@ -46,8 +50,10 @@ pub(crate) async fn watch(proxies: impl Future<Output = Result<i32, Error>>) -> 
     code
 }
 
-fn has_unread_errors() -> bool {
-    ioctl_fionread(io::stderr()).is_ok_and(|bytes| bytes > 0)
+/// In a log file, the kernel would count what other processes have appended, and that never shrinks.
+fn is_pipe_with_unread_bytes(output: impl AsFd) -> bool {
+    fstat(&output).is_ok_and(|status| FileType::from_raw_mode(status.st_mode) == FileType::Fifo)
+        && ioctl_fionread(&output).is_ok_and(|bytes| bytes > 0)
 }
 
 /// One proxy on each of some agents.
@@ -85,6 +91,7 @@ impl Proxies {
 mod tests {
     use super::*;
     use batch_core::slurm::{STEP_HOSTS, STEP_KEY};
+    use std::{fs, io::Read};
 
     fn read(line: &str) -> Result<Option<Proxies>, Error> {
         let variables = [(STEP_HOSTS, "n1:1:2,n2:1:2,n3:1:2"), (STEP_KEY, "key")];
@@ -102,5 +109,18 @@ mod tests {
         assert_eq!(read("-x n2 /bin/hydra_pmi_proxy -N 2").unwrap(), None);
         assert_eq!(read("n2 srun -N 2 true").unwrap(), None);
         assert!(read("-N 4 hydra_pmi_proxy").is_err() && read("--nodelist n4 -N 1 hydra_pmi_proxy").is_err());
+    }
+
+    #[test]
+    fn only_unread_bytes_in_a_pipe_delay_the_stop() {
+        let (mut reader, mut writer) = io::pipe().unwrap();
+        writer.write_all(b"why").unwrap();
+        assert!(is_pipe_with_unread_bytes(&writer));
+        reader.read_exact(&mut [0; 3]).unwrap();
+        assert!(!is_pipe_with_unread_bytes(&writer));
+
+        let log = tempfile::NamedTempFile::new().unwrap();
+        fs::write(log.path(), "from another process").unwrap();
+        assert!(!is_pipe_with_unread_bytes(&log));
     }
 }
