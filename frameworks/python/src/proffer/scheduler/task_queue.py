@@ -226,7 +226,7 @@ class TaskQueue:
     def _restore(self, file: QueueFile) -> None:
         tasks, self._given_up = file.read()
         for stored in tasks:
-            entry = _Entry(stored.task, stored.launches, stored.follows, is_restored=True)
+            entry = _Entry(stored.task, launches=stored.launches, follows=stored.follows, is_restored=True)
             self._restored[stored.task.id] = entry
             if stored.agent_id:
                 self._launched[entry.launch_id] = entry
