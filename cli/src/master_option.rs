@@ -1,6 +1,6 @@
 //! Which cluster a client command talks to.
 
-use crate::security::login::{LOGIN, or};
+use crate::security::login::LOGIN;
 use clap::Args;
 use proffer_client::discovery::{RESTART_TIME, Retry};
 use proffer_framework::{
@@ -14,19 +14,20 @@ use std::time::Duration;
 pub(crate) struct MasterOption {
     /// Address of any master, or several separated by commas. Proffer finds the leader through them. A ZooKeeper
     /// address also works: zk://[USER:PASSWORD@]HOST:PORT[,HOST:PORT ...]/PATH. Default: the address of your latest
-    /// login.
+    /// login, or 127.0.0.1:5050.
     #[arg(
         long = "master",
         value_name = "HOST:PORT",
         env = "PROFFER_MASTER",
         hide_env_values = true,
-        default_value = or(&LOGIN.master, "127.0.0.1:5050"),
+        default_value = LOGIN.master.as_str(),
+        hide_default_value = LOGIN.master.is_empty(),
         value_parser = masters
     )]
     pub(crate) masters: Masters,
 }
 
-/// Masters, or their election.
+/// Masters, or their election. Empty: nothing names a cluster.
 #[derive(Debug, Clone)]
 pub(crate) struct Masters(Vec<MasterAddress>);
 
@@ -39,7 +40,7 @@ impl std::ops::Deref for Masters {
 }
 
 fn masters(text: &str) -> Result<Masters, proffer_framework::Error> {
-    MasterAddress::list(text).map(Masters)
+    MasterAddress::list(if text.trim().is_empty() { &LOGIN.master } else { text }).map(Masters)
 }
 
 impl MasterOption {

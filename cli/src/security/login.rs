@@ -31,11 +31,6 @@ const MASTER_PORT: u16 = 5050;
 /// The addresses of the user's latest login, which are the defaults of all client commands.
 pub(crate) static LOGIN: LazyLock<Addresses> = LazyLock::new(logins::addresses);
 
-/// An address of the login, or else the usual one.
-pub(crate) fn or(of_login: &'static str, usual: &'static str) -> &'static str {
-    if of_login.is_empty() { usual } else { of_login }
-}
-
 /// What `login` takes.
 #[derive(Debug, Args)]
 pub(crate) struct Options {

@@ -11,8 +11,8 @@ use clap::Args;
 use nix::unistd::{Uid, User};
 use proffer_client::{
     credentials::{
-        Credential,
-        login_node::{Claim, SOCKET},
+        Credential, is_loopback,
+        login_node::{Claim, SOCKET, masters_file},
         logins::{Addresses, Login},
     },
     datetime,
@@ -88,6 +88,8 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let signer = Arc::new(Signer::new(&options)?);
     let socket = options.socket.display();
     let listener = listen(&options.socket).with_context(|| format!("--socket: cannot listen at {socket}"))?;
+    let record = masters_file(&options.socket);
+    record_masters(&record, &signer.given).with_context(|| format!("cannot write {}", record.display()))?;
     tracing::info!(%socket, "Unix users are logged in");
     stop.run_until_cancelled(async { tokio::join!(serve(&listener, &signer), Box::pin(signer.follow_masters())) })
         .await;
@@ -122,6 +124,15 @@ fn listen(path: &Path) -> Result<UnixListener> {
     let listener = UnixListener::bind(path)?;
     fs::set_permissions(path, fs::Permissions::from_mode(0o666))?;
     Ok(listener)
+}
+
+/// Tells commands their cluster for the time when this service is down. Loopback addresses are left out, because any user
+/// can take them while the cluster is down too.
+fn record_masters(file: &Path, masters: &[String]) -> io::Result<()> {
+    let is_remote = |master: &&str| master.rsplit_once(':').is_some_and(|(host, _)| !is_loopback(host));
+    let remote: Vec<&str> = masters.iter().map(String::as_str).filter(is_remote).collect();
+    secrets::write(file, remote.join(",").as_bytes())?;
+    fs::set_permissions(file, fs::Permissions::from_mode(0o644))
 }
 
 async fn serve(listener: &UnixListener, signer: &Arc<Signer>) {

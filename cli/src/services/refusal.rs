@@ -16,7 +16,7 @@ const NOT_ALLOWED: &str = "error.unknown.enum.literal";
 pub(crate) enum Refusal {
     #[error(
         "no marathon-lite answers at {addresses} ({why}). Check the network and `proffer status`. For another \
-         cluster, set --master or --marathon. `proffer up` starts one on this machine"
+         cluster, set --master or --marathon"
     )]
     Unreachable {
         /// Where it was looked for.

@@ -145,3 +145,9 @@ def test_damaged_texts_are_read_or_refused():
             assert len(read.token.fingerprints[0]) == 32
             addresses = parse_addresses(read.master, "here")
             assert parse_addresses(addresses, "here") == addresses
+
+
+def test_a_stopped_login_node_still_names_its_masters(config, monkeypatch):
+    monkeypatch.setenv("PROFFER_LOGIN_NODE_SOCKET", str(config / "socket"))
+    (config / "socket.masters").write_text(REMOTE + "\n")
+    assert proffer.Cluster().masters == [REMOTE]

@@ -1,5 +1,6 @@
 """A Unix user of a login node needs no step before Python reaches the cluster."""
 
+import os
 import pwd
 import socket
 import subprocess
@@ -10,6 +11,7 @@ import pytest
 
 from processes import until
 from proffer.connection.credentials import Credentials
+from proffer.connection.listeners import other_person
 
 PROGRAM = """
 import getpass, os, proffer
@@ -51,3 +53,14 @@ def test_a_new_token_replaces_the_old_one_and_outlasts_an_outage(evidence, monke
         given = [credentials.for_address("10.0.0.5:5050")[0][0] for _ in range(3)]
     assert [token.text for token in given] == [*tokens, tokens[1]]
     assert credentials.renewed(given[0]) == given[1]
+
+
+@pytest.mark.requires("root")
+@pytest.mark.parametrize(
+    ("host", "owner", "expected"),
+    [("127.0.0.1", 54321, 54321), ("127.0.0.1", 0, None), ("127.0.0.1", 1, None), ("127.0.0.2", 54321, None)],
+)
+def test_only_the_listener_of_another_person_is_foreign(host, owner, expected):
+    with socket.create_server((host, 0)) as listener:
+        os.fchown(listener.fileno(), owner, -1)
+        assert other_person(f"127.0.0.1:{listener.getsockname()[1]}") == expected

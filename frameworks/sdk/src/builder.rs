@@ -27,6 +27,8 @@ use tokio::sync::mpsc;
 #[derive(Debug)]
 pub struct Framework {
     pub(crate) config: Config,
+    /// Empty: nothing names a cluster.
+    masters: Vec<MasterAddress>,
     pub(crate) id_store: Option<IdStore>,
     pub(crate) credential: Option<Credential>,
     /// The incarnation was chosen, and not by the clock.
@@ -109,7 +111,11 @@ impl Framework {
                 self.config.incarnation = self.config.incarnation.max(incarnation + 1);
             }
         }
-        Box::pin(Driver::run(self.config, self.id_store, self.credential, self.handle, self.commands, scheduler)).await
+        let mut discovery = crate::connect::discovery(&self.masters);
+        if let Some(credential) = self.credential {
+            discovery = discovery.with_credential(credential);
+        }
+        Box::pin(Driver::run(self.config, self.id_store, discovery, self.handle, self.commands, scheduler)).await
     }
 }
 
@@ -125,7 +131,7 @@ impl Builder {
     /// Sets the address of any master, `host:port`, or several separated by commas. The driver finds the leader through
     /// them, and learns and stores the other masters.
     /// With the feature `zookeeper`, `zk://host:port[,host:port ...]/path` also works. Default: `PROFFER_MASTER`,
-    /// or else the masters of the latest login, or else 127.0.0.1:5050.
+    /// or else the masters of the latest login, or else 127.0.0.1:5050 unless another person's cluster listens there.
     #[must_use]
     pub fn master(mut self, addresses: impl Into<String>) -> Self {
         self.masters.push(addresses.into());
@@ -312,7 +318,7 @@ impl Builder {
             small_offers: self.small_offers,
             skips_reservations: self.skips_reservations,
             drain_policy: self.drain_policy,
-            masters,
+            masters: addresses(&masters),
             request_prefix: format!("{now:x}-{:x}", u64::from_be_bytes(proffer_client::secrets::random())),
             check: invalid_tasks,
             explicit_acknowledgements: self.explicit_acknowledgements,
@@ -320,7 +326,7 @@ impl Builder {
             connect_timeout: self.connect_timeout,
         };
         let (handle, commands) = Handle::new();
-        Ok(Framework { config, id_store, credential: self.credential, chosen, handle, commands })
+        Ok(Framework { config, masters, id_store, credential: self.credential, chosen, handle, commands })
     }
 
     /// Builds the framework and runs the scheduler.
@@ -339,24 +345,27 @@ impl Builder {
         Ok(self.id_file.clone().map(|path| IdStore::File(IdFile::new(path))))
     }
 
-    fn masters(&self) -> Result<Vec<String>, Error> {
+    fn masters(&self) -> Result<Vec<MasterAddress>, Error> {
         let mut masters = Vec::new();
         for list in &self.masters {
-            masters.extend(MasterAddress::list(list)?.iter().map(|master| master.as_str().to_owned()));
+            masters.extend(MasterAddress::list(list)?);
         }
         if masters.is_empty() {
-            let of_variable = MasterAddress::list(&std::env::var("PROFFER_MASTER").unwrap_or_default())?;
-            masters.extend(of_variable.iter().map(|master| master.as_str().to_owned()));
+            masters = MasterAddress::list(&std::env::var("PROFFER_MASTER").unwrap_or_default())?;
         }
         if masters.is_empty() {
-            let of_login = MasterAddress::list(&proffer_client::credentials::logins::addresses().master)?;
-            masters.extend(of_login.iter().map(|master| master.as_str().to_owned()));
-        }
-        if masters.is_empty() {
-            masters.push(MasterAddress::default().to_string());
+            masters = MasterAddress::list(&proffer_client::credentials::logins::addresses().master)?;
         }
         Ok(masters)
     }
+}
+
+/// The addresses of these masters, or else the default one.
+fn addresses(masters: &[MasterAddress]) -> Vec<String> {
+    if masters.is_empty() {
+        return vec![MasterAddress::default().to_string()];
+    }
+    masters.iter().map(|master| master.as_str().to_owned()).collect()
 }
 
 /// The name of this machine, for people; empty where it is not to be had.

@@ -2,7 +2,7 @@
 
 use crate::Error;
 pub(crate) use proffer_client::discovery::describe;
-use proffer_client::discovery::{Discovery, Store};
+use proffer_client::discovery::{DEFAULT_MASTER, Discovery, Store};
 use std::{fmt, str::FromStr};
 use tonic::transport::Channel;
 
@@ -20,7 +20,7 @@ pub struct MasterAddress(String);
 impl Default for MasterAddress {
     /// Where a master listens if nobody says otherwise.
     fn default() -> Self {
-        Self("127.0.0.1:5050".to_owned())
+        Self(DEFAULT_MASTER.to_owned())
     }
 }
 
@@ -115,10 +115,11 @@ pub fn channel(master: &MasterAddress) -> Channel {
     proffer_client::channel::lazy_to_master(&endpoint, None)
 }
 
-/// Finds the leader through these masters, or through their election.
+/// Finds the leader through these masters, or through their election. An empty list means the default address.
 pub(crate) fn discovery(masters: &[MasterAddress]) -> Discovery {
     match masters.iter().find_map(|address| Some((address, crate::election::of(address)?))) {
         Some((address, election)) => Discovery::elected(address.to_string(), election, Store::of_process()),
+        None if masters.is_empty() => Discovery::by_default(Store::of_process()),
         None => Discovery::new(masters.iter().map(ToString::to_string).collect(), Store::of_process()),
     }
 }

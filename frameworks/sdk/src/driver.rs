@@ -1,7 +1,7 @@
 //! The loop that connects a session, a scheduler and the network.
 
 use crate::{
-    Error, Handle, MasterAddress, Scheduler, connect,
+    Error, Handle, MasterAddress, Scheduler,
     handle::Command,
     handlers::Handlers,
     identity::{IdStore, Identity},
@@ -64,7 +64,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
     pub(crate) async fn run(
         config: Config,
         id_store: Option<IdStore>,
-        credential: Option<crate::operator::Credential>,
+        discovery: Discovery,
         handle: Handle,
         mut commands: mpsc::Receiver<Command>,
         scheduler: &'a mut S,
@@ -81,7 +81,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         let masters = given.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         let started = Instant::now();
         let mut driver = Self {
-            discovery: credential.into_iter().fold(connect::discovery(&given), |all, one| all.with_credential(one)),
+            discovery,
             given: config.masters.clone(),
             handlers: Handlers::new(handle, masters, Clock::Since(started)),
             session: Session::new(config),

@@ -3,7 +3,8 @@
 //! The futures are boxed, because each crate that awaits an `async fn` compiles it again, here with HTTP/2 and TLS.
 
 use crate::{
-    credentials::{AuthMethods, Credential},
+    credentials::{AuthMethods, Credential, is_loopback, logins},
+    listeners,
     tls::{self, Expected},
     unix_stream,
 };
@@ -126,11 +127,17 @@ pub fn stream(
                 Err(error) => drop(first_error.get_or_insert(error)),
             }
         }
-        match first_error.filter(|_| !auth_methods.may_be_plain) {
+        match first_error.filter(|_| !auth_methods.may_be_plain || is_taken_over(host, port)) {
             Some(error) => Err(error),
             None => Ok(Either::Left(connect().await?)),
         }
     })
+}
+
+/// Whether another person listens at the loopback address of a login's master. Only TLS shows that it is that master.
+fn is_taken_over(host: &str, port: u16) -> bool {
+    let address = format!("{host}:{port}");
+    is_loopback(host) && logins::has_master(&address) && listeners::other_person(&address).is_some()
 }
 
 pub fn unix(path: PathBuf) -> BoxFuture<'static, Result<Channel, Error>> {

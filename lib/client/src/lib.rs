@@ -16,6 +16,7 @@ pub mod discovery;
 pub mod exit;
 #[cfg(feature = "full")]
 pub mod framework_api;
+mod listeners;
 #[cfg(feature = "full")]
 pub mod local_socket;
 pub mod own_address;

@@ -3,17 +3,10 @@
 //! The socket has an abstract name that is made from the TCP address. So clients need no further setting, nothing is left
 //! after a crash, and each network namespace has its own. Any user can take such a name, so clients check its owner.
 
-use crate::{api_address::ApiAddress, own_address::is_here};
+use crate::{api_address::ApiAddress, listeners, own_address::is_here};
 use nix::unistd::Uid;
-use std::{
-    fs::File,
-    io::{BufRead, BufReader},
-    net::{Ipv4Addr, Ipv6Addr, SocketAddr},
-};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use tokio::net::{UnixStream, lookup_host};
-
-/// The state of a listener in the kernel's tables of TCP sockets.
-const LISTENING: &str = "0A";
 
 /// The name of the socket beside the TCP listener at this address.
 #[must_use]
@@ -45,18 +38,8 @@ fn is_trusted(uid: u32, port: u16) -> bool {
 
 /// Whether all TCP listeners on a port belong to this user, and there is one.
 fn listens(uid: u32, port: u16) -> bool {
-    let suffix = format!(":{port:04X}");
-    let listener = |line: String| match line.split_whitespace().collect::<Vec<_>>()[..] {
-        [_, address, _, LISTENING, _, _, _, owner, ..] => {
-            Some((address.ends_with(&suffix), owner.parse::<u32>().ok()?))
-        }
-        _ => None,
-    };
-    // The kernel lists listeners first, and the connections of a busy machine take long to read.
-    let tables = ["/proc/net/tcp", "/proc/net/tcp6"].into_iter().filter_map(|path| File::open(path).ok());
-    let rows = tables.flat_map(|table| BufReader::new(table).lines().skip(1).map_while(|line| listener(line.ok()?)));
-    let owners: Vec<u32> = rows.filter(|(has_port, _)| *has_port).map(|(_, owner)| owner).collect();
-    !owners.is_empty() && owners.iter().all(|owner| *owner == uid)
+    let listeners = listeners::on_port(port);
+    !listeners.is_empty() && listeners.iter().all(|listener| listener.uid == uid)
 }
 
 #[cfg(test)]

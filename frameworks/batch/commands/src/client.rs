@@ -59,7 +59,7 @@ pub enum Refusal {
     /// Nobody accepts a connection.
     #[error(
         "no batch framework answers at {addresses} ({why}). Check the network and `proffer status`. For another \
-         cluster, set --master or PROFFER_MASTER, or --batch or PROFFER_BATCH. `proffer up` starts one on this machine"
+         cluster, set --master or PROFFER_MASTER, or --batch or PROFFER_BATCH"
     )]
     Unreachable {
         /// Where it was looked for.

@@ -88,12 +88,12 @@ impl Operator {
         Self::of(vec![master])
     }
 
-    /// Creates a client that finds the leader through these masters. An empty list means the default address.
+    /// Creates a client that finds the leader through these masters. An empty list means the default address,
+    /// unless another person's cluster listens there.
     /// The client learns and stores the other masters. A call waits up to 45 seconds while they elect a leader.
     #[must_use]
     pub fn of(masters: Vec<MasterAddress>) -> Self {
-        let masters = if masters.is_empty() { vec![MasterAddress::default()] } else { masters };
-        Self { discovery: discovery(&masters), master: masters[0].clone(), on_wait: None }
+        Self { discovery: discovery(&masters), master: masters.into_iter().next().unwrap_or_default(), on_wait: None }
     }
 
     /// Uses this credential instead of the one that [`crate::channel`] would find.

@@ -12,7 +12,7 @@ use access::{
 use std::{
     io::Read,
     os::unix::net::UnixStream,
-    path::Path,
+    path::{Path, PathBuf},
     sync::{Mutex, PoisonError},
     time::Duration,
 };
@@ -75,7 +75,22 @@ impl Claim {
 
 /// The login of this process's Unix user. None: this is no login node, or it has never accepted the user.
 pub(super) fn ask() -> Option<Login> {
-    ask_at(variable(SOCKET_VARIABLE).as_deref().unwrap_or(SOCKET).as_ref())
+    ask_at(&socket())
+}
+
+/// The file in which a login node records its masters. It stays when the service stops.
+#[must_use]
+pub fn masters_file(socket: &Path) -> PathBuf {
+    socket.with_added_extension("masters")
+}
+
+/// The masters of this machine's cluster, separated by commas. None: this is no login node.
+pub(super) fn recorded_masters() -> Option<String> {
+    Some(super::read(masters_file(&socket())).ok()?.trim().to_owned())
+}
+
+fn socket() -> PathBuf {
+    variable(SOCKET_VARIABLE).as_deref().unwrap_or(SOCKET).into()
 }
 
 fn ask_at(socket: &Path) -> Option<Login> {

@@ -1,6 +1,6 @@
 //! The tokens that `proffer login` stores: one file for each cluster, in `~/.config/proffer/logins`.
 
-use super::{Credential, is_loopback, variable};
+use super::{Credential, is_loopback, login_node, variable};
 use access::token::Token;
 use serde::{Deserialize, Serialize};
 use std::{fs, io, path::PathBuf};
@@ -78,11 +78,23 @@ pub fn all() -> Vec<Login> {
     files().into_iter().take(LOGINS_MAX).map(|(_, login)| login).collect()
 }
 
-/// The addresses of the latest login that has some, or else those from the login node.
+/// The addresses of the latest login that has some, or else those of the login node, even if its service is down.
 #[must_use]
 pub fn addresses() -> Addresses {
-    let logins = all().into_iter().chain(std::iter::once_with(super::login_node::ask).flatten());
-    logins.map(|login| login.addresses).find(|addresses| !addresses.master.is_empty()).unwrap_or_default()
+    let of_login = with_login_node().map(|login| login.addresses).find(|addresses| !addresses.master.is_empty());
+    of_login.unwrap_or_else(|| Addresses {
+        master: login_node::recorded_masters().unwrap_or_default(),
+        ..Addresses::default()
+    })
+}
+
+/// Whether a login is to a cluster with a master at this `host:port`.
+pub(crate) fn has_master(address: &str) -> bool {
+    with_login_node().any(|login| login.addresses.master.split(',').any(|master| master == address))
+}
+
+fn with_login_node() -> impl Iterator<Item = Login> {
+    all().into_iter().chain(std::iter::once_with(login_node::ask).flatten())
 }
 
 /// Removes the logins to the cluster whose authorities have these fingerprints.

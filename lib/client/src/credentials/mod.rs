@@ -155,7 +155,7 @@ fn variable(name: &str) -> Option<String> {
 }
 
 /// The start of a file, which may be a device without end.
-fn read(path: &str) -> std::io::Result<String> {
+fn read(path: impl AsRef<std::path::Path>) -> std::io::Result<String> {
     let file = std::fs::File::open(path)?;
     std::io::read_to_string(std::io::Read::take(file, 4 * token::BYTES_MAX as u64))
 }

@@ -1,7 +1,7 @@
 //! Finds an instance of marathon-lite, the batch framework or the Docker front.
 
 use super::{
-    Description, Discovery, FAILOVER_TIME, NotFound, RESTART_TIME, Unreachable, distinct,
+    Description, Discovery, FAILOVER_TIME, NotFound, OtherPerson, RESTART_TIME, Unreachable, distinct,
     known::{Framework, KnownCluster},
     lock,
     race::{Race, STAGGER_DELAY},
@@ -35,10 +35,10 @@ pub struct Wanted {
     pub of_login: Vec<ApiAddress>,
     /// Without either: the framework's name. If it is that of the role, the masters' only framework of the role will do.
     pub name: String,
-    /// The address to try if the masters list no instance.
+    /// The address to try if the masters list no instance. If a cluster is configured, its server must name that one.
     pub default: Option<ApiAddress>,
-    /// Whether the user has named other masters than those of the login. Then `of_login` and `default` may belong to
-    /// another cluster, and only count once the masters have named theirs.
+    /// Whether the user has named other masters than those of the login. Then `of_login` may belong to another
+    /// cluster, and only counts once the masters have named theirs.
     pub needs_cluster: bool,
 }
 
@@ -102,6 +102,8 @@ enum Unsuitable {
     UnconfirmedCluster,
     #[error("it belongs to another cluster")]
     OtherCluster,
+    #[error(transparent)]
+    OtherPerson(OtherPerson),
     #[error("it is another framework")]
     OtherFramework,
     #[error("it does not name its cluster, and no master confirms its address")]
@@ -257,7 +259,10 @@ impl Instances {
                 _ => Duration::ZERO,
             };
             match leader {
-                Err(masters) if is_meant => missing.failures.extend(masters.failures),
+                Err(masters) if is_meant => {
+                    missing.failures.extend(masters.failures);
+                    missing.is_default = masters.is_default;
+                }
                 Ok(leader) if is_meant && listing.instances.is_empty() => {
                     missing.failures.push((leader.address, listing.explain()));
                 }
@@ -350,9 +355,26 @@ impl Instances {
             {
                 Unsuitable::UnconfirmedAddress
             }
-            _ => return Ok(()),
+            _ if of_login.contains(address) || is_listed && listing.is_fresh => return Ok(()),
+            _ => return self.check_unconfirmed(address, description, listing),
         };
         Err(why)
+    }
+
+    /// Checks a stored or default address, which neither the user nor the leading master has named.
+    fn check_unconfirmed(
+        &self,
+        address: &ApiAddress,
+        description: Option<&Description>,
+        listing: &Listing,
+    ) -> Result<(), Unsuitable> {
+        if self.masters.as_ref().is_none_or(|masters| masters.is_default) {
+            return OtherPerson::at(&address.authority()).map_or(Ok(()), |owner| Err(Unsuitable::OtherPerson(owner)));
+        }
+        match description {
+            Some(description) if listing.cluster.as_ref() == Some(&description.cluster) => Ok(()),
+            _ => Err(Unsuitable::UnconfirmedCluster),
+        }
     }
 
     /// Stores which framework the named addresses stand for, since the masters stop listing an instance that is gone.
@@ -388,14 +410,29 @@ mod tests {
 
     #[test]
     fn the_default_address_only_counts_for_the_cluster_of_the_named_masters() {
-        let address: ApiAddress = "127.0.0.1:8081".parse().unwrap();
+        let address: ApiAddress = "default:8081".parse().unwrap();
         let description = Description { cluster: "local".to_owned(), ..Description::default() };
         let counts = |needs_cluster: bool, cluster: Option<&str>| {
-            let wanted = Wanted { needs_cluster, ..Wanted::usual("batch", Vec::new(), "127.0.0.1:8081") };
+            let wanted = Wanted { needs_cluster, ..Wanted::usual("batch", Vec::new(), "default:8081") };
             let listing = Listing { cluster: cluster.map(str::to_owned), ..Listing::default() };
             Instances::new(wanted, None).check(&address, Some(&description), &listing).is_ok()
         };
         assert!(counts(false, None) && counts(true, Some("local")));
         assert!(!counts(true, None) && !counts(true, Some("other")));
+    }
+
+    #[test]
+    fn a_client_with_masters_only_uses_the_default_address_if_it_names_their_cluster() {
+        let address: ApiAddress = "127.0.0.1:8081".parse().unwrap();
+        let masters = Discovery::new(vec!["control:5050".to_owned()], crate::discovery::Store::default());
+        let instances = Instances::new(Wanted::usual("batch", Vec::new(), "127.0.0.1:8081"), Some(masters));
+        let counts = |of_masters: Option<&str>, of_server: &str| {
+            let listing = Listing { cluster: of_masters.map(str::to_owned), ..Listing::default() };
+            let description = Description { cluster: of_server.to_owned(), ..Description::default() };
+            instances.check(&address, Some(&description), &listing).is_ok()
+        };
+        assert!(counts(Some("site"), "site"));
+        assert!(!counts(None, "trial"), "the masters are down");
+        assert!(!counts(Some("site"), ""), "the server has not reached its own master yet");
     }
 }

@@ -21,6 +21,9 @@ use std::{
 use tokio::time::{Instant, sleep, timeout};
 use tonic_health::pb::{HealthCheckRequest, health_check_response::ServingStatus, health_client::HealthClient};
 
+/// Where a master listens by default.
+pub const DEFAULT_MASTER: &str = "127.0.0.1:5050";
+
 /// How late a heartbeat or an answer may be before the other masters are asked who leads.
 const LATENESS_MAX: Duration = Duration::from_secs(1);
 
@@ -41,6 +44,8 @@ pub struct Discovery {
     pub(super) store: Store,
     /// Whether masters of other clusters are refused even at the given addresses.
     pub(super) is_strict: bool,
+    /// Whether nothing names a cluster, so that `given` is only the default address.
+    pub(super) is_default: bool,
     state: Arc<Mutex<State>>,
 }
 
@@ -65,7 +70,21 @@ impl fmt::Debug for Discovery {
 impl Discovery {
     #[must_use]
     pub fn new(given: Vec<String>, store: Store) -> Self {
-        Self { given: given.into(), election: None, credential: None, store, is_strict: false, state: Arc::default() }
+        Self {
+            given: given.into(),
+            election: None,
+            credential: None,
+            store,
+            is_strict: false,
+            is_default: false,
+            state: Arc::default(),
+        }
+    }
+
+    /// Starts from the default address, for a client that knows no cluster.
+    #[must_use]
+    pub fn by_default(store: Store) -> Self {
+        Self { is_default: true, ..Self::new(vec![DEFAULT_MASTER.to_owned()], store) }
     }
 
     /// Starts from an election. Its name is shown and stored, so it must not contain a password.

@@ -5,6 +5,9 @@
 //!
 //! **Architecture invariant:** a stored address is only a hint. It is used if its server names the same cluster, and
 //! credentials are shown to it under the same checks as to an address that the user gave.
+//!
+//! **Architecture invariant:** a client that knows its cluster never uses another one. A client that knows none tries the
+//! default addresses, but not the servers of another person.
 
 #[cfg(feature = "full")]
 mod description;
@@ -22,12 +25,25 @@ mod store;
 pub use description::{Description, Unreachable};
 #[cfg(feature = "full")]
 pub use instances::{Instances, Wanted};
-pub use masters::{Discovery, Election};
+pub use masters::{DEFAULT_MASTER, Discovery, Election};
 pub use probe::{Leader, describe};
 pub use retry::{FAILOVER_TIME, NotFound, RESTART_TIME, Retry};
 pub use store::{Store, VARIABLE};
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// Why a client that knows no cluster does not use a server.
+#[derive(Debug, thiserror::Error)]
+#[error("it belongs to another Unix user (id {uid}); to use that cluster, name its master in PROFFER_MASTER")]
+struct OtherPerson {
+    uid: u32,
+}
+
+impl OtherPerson {
+    fn at(address: &str) -> Option<Self> {
+        crate::listeners::other_person(address).map(|uid| Self { uid })
+    }
+}
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)

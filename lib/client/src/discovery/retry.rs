@@ -24,6 +24,8 @@ pub struct NotFound {
     /// How long it is worth trying again. Zero: nothing shows that there is such a server.
     pub retry_for: Duration,
     pub is_rejection: bool,
+    /// Whether nothing names a cluster, and no master was found at the default address.
+    pub is_default: bool,
 }
 
 impl NotFound {

@@ -1,7 +1,7 @@
 //! One search for the leading master, among the given and the stored addresses.
 
 use super::{
-    Discovery, FAILOVER_TIME, Leader, NotFound, RESTART_TIME,
+    Discovery, FAILOVER_TIME, Leader, NotFound, OtherPerson, RESTART_TIME,
     known::KnownCluster,
     probe::{Reply, probe},
     race::Race,
@@ -97,6 +97,11 @@ impl<'a> Search<'a> {
     }
 
     async fn ask(&self, address: String) -> Reply {
+        if self.discovery.is_default
+            && let Some(owner) = OtherPerson::at(&address)
+        {
+            return Reply::Failed(owner.to_string());
+        }
         match self.discovery.election.as_ref().filter(|_| self.discovery.given.contains(&address)) {
             Some(election) => match election().await {
                 Ok(leader) => Reply::Standby(Some(leader)),
@@ -143,6 +148,6 @@ impl<'a> Search<'a> {
             () if self.known.is_some() => RESTART_TIME,
             () => Duration::ZERO,
         };
-        Err(NotFound { failures, retry_for, is_rejection })
+        Err(NotFound { failures, retry_for, is_rejection, is_default: self.discovery.is_default })
     }
 }

@@ -4,6 +4,7 @@ mod broken_agents;
 mod control_machines;
 mod machines;
 mod stateful;
+mod trial_clusters;
 mod units;
 
 use anyhow::{Context, Result, ensure};

@@ -14,7 +14,7 @@ import grpc
 from proffer.connection import store
 from proffer.connection.addresses import as_seen_from_here, parse_addresses
 from proffer.connection.channels import AsyncConnection, Connection
-from proffer.connection.credentials import Credentials
+from proffer.connection.credentials import Credentials, recorded_masters
 from proffer.connection.search import FAILOVER_TIME, STAGGER_DELAY, Search, discover, without_lists
 from proffer.connection.tls import CONNECT_TIMEOUT, Verifier
 from proffer.errors import ConfigurationError, NotLeader, ProfferError, Unavailable, UntrustedServer, from_rpc
@@ -37,7 +37,8 @@ class Cluster:
     """Finds a cluster's leading master, and connects to it. Threads may share one object.
 
     master: addresses of masters as host:port. One is enough. Default: PROFFER_MASTER, the latest login, the masters of
-        the task that runs this program, those of the login node, or 127.0.0.1:5050.
+        the task that runs this program, those of the login node, or 127.0.0.1:5050 unless another person's cluster
+        listens there.
     token: a token, or "none". Default: PROFFER_TOKEN, PROFFER_TOKEN_FILE, a login, the task's token, or a token from
         the login node.
     ca: a file or text with PEM certificates, to verify servers by host name. Default: the CA that the token names.
@@ -51,7 +52,9 @@ class Cluster:
     ) -> None:
         check_grpc_is_usable()
         credentials = Credentials(token)
-        self._given, self._known = _find_masters(master, credentials)
+        configured = _find_masters(master, credentials)
+        self._is_default = configured is None
+        self._given, self._known = configured or ([_DEFAULT_MASTER], store.find([_DEFAULT_MASTER]))
         self.verifier = Verifier(credentials, ca, self._given or self.masters)
         self._last_leader: str | None = None
         self._shared: Connection | None = None
@@ -205,7 +208,7 @@ class Cluster:
     def _connect(self, timeout: float | None, cancelled: threading.Event) -> Connection:
         begun, patience = time.monotonic(), timeout or 0.0
         while True:
-            search = Search(self.verifier, self._given, self._known, self._last_leader)
+            search = Search(self.verifier, self._given, self._known, self._last_leader, self._is_default)
             if leader := search.run():
                 address = self._last_leader = leader.connection.address
                 self.verifier.keep(leader.connection.target.token)
@@ -249,7 +252,8 @@ def _term(connection: Connection | AsyncConnection) -> tuple[str, int | str]:
 
 def _find_masters(
     master: str | Sequence[str] | None, credentials: Credentials
-) -> tuple[list[str], store.KnownCluster | None]:
+) -> tuple[list[str], store.KnownCluster | None] | None:
+    """The given addresses, and the cluster that is stored for them. None: nothing names a cluster."""
     sources = [
         (master, "the argument master"),
         (os.environ.get("PROFFER_MASTER"), "PROFFER_MASTER"),
@@ -258,7 +262,10 @@ def _find_masters(
     ]
     if not any(given for given, _ in sources):
         sources += [(login.master, "the login node") for login in credentials.of_login_node()]
-    given, origin = next(((given, origin) for given, origin in sources if given), (_DEFAULT_MASTER, "the default"))
+        sources.append((recorded_masters(), "the login node"))
+    given, origin = next(((given, origin) for given, origin in sources if given), (None, ""))
+    if given is None:
+        return None
     if isinstance(given, str) and given.startswith("zk://"):
         # The command stores the masters under this name, which has no password.
         known = store.find([re.sub("^zk://.*@", "zk://***@", given)])

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from proffer.connection.addresses import is_loopback
+from proffer.connection.listeners import other_person
 from proffer.errors import ConfigurationError
 
 _TOKEN = re.compile(r"proffer\.(user|service|agent|master|task)\.((?:[0-9a-f]{32}_)*[0-9a-f]{32})\.([0-9a-f]{48,})")
@@ -88,11 +89,22 @@ def read_logins() -> list[Login]:
     return [login for _, login in sorted(logins, key=lambda pair: -pair[0])[:_LOGINS_MAX]]
 
 
+def _login_node_socket() -> str:
+    return os.environ.get("PROFFER_LOGIN_NODE_SOCKET") or _LOGIN_NODE_SOCKET
+
+
+def recorded_masters() -> str:
+    """The masters that a login node has recorded for the time when its service is down. Empty: there are none."""
+    with contextlib.suppress(OSError, ValueError), open(f"{_login_node_socket()}.masters", encoding="utf-8") as file:
+        return file.read(_LOGIN_BYTES_MAX).strip()
+    return ""
+
+
 def _ask_login_node() -> Login | None:
     """The login of this program's Unix user. None: this is no login node, or it does not accept the user."""
     with contextlib.suppress(OSError, ValueError), socket.socket(socket.AF_UNIX) as node:
         node.settimeout(_LOGIN_NODE_TIMEOUT)
-        node.connect(os.environ.get("PROFFER_LOGIN_NODE_SOCKET") or _LOGIN_NODE_SOCKET)
+        node.connect(_login_node_socket())
         with node.makefile(encoding="utf-8") as answer:
             login = parse_login(answer.read(_LOGIN_BYTES_MAX))
         return Login(replace(login.token, origin=_LOGIN_NODE_ORIGIN), login.master)
@@ -130,7 +142,12 @@ class Credentials:
         is_local = is_loopback(address)
         tokens = [login.token for login in self.logins if is_local or not login.is_local] + self._of_task
         tokens += [login.token for login in self.of_login_node() if is_local or not login.is_local]
-        return tokens, is_local or all(token.is_optional for token in tokens)
+        return tokens, (is_local and not self._is_taken_over(address)) or all(token.is_optional for token in tokens)
+
+    def _is_taken_over(self, address: str) -> bool:
+        """Whether another person listens at the address of a login's master. Only TLS shows that it is that master."""
+        is_of_login = any(address in login.master.split(",") for login in [*self.logins, *self._of_login_node])
+        return is_of_login and other_person(address) is not None
 
     def for_masters(self, masters: list[str]) -> Token | None:
         """The named token, or else that of a login or a task whose own masters include one of these."""

@@ -8,6 +8,7 @@ import grpc
 
 from proffer.connection.addresses import is_address
 from proffer.connection.channels import Connection, Target
+from proffer.connection.listeners import other_person
 from proffer.connection.store import KnownCluster
 from proffer.connection.tls import CONNECT_TIMEOUT, MASTER, Verifier
 from proffer.errors import CallError, NoLeader, NotLeader, ProfferError, Unavailable, UntrustedServer, from_rpc
@@ -67,8 +68,14 @@ class Search:
     """Asks the addresses in order, without waiting long for a silent one, and follows the standbys' redirects."""
 
     def __init__(
-        self, verifier: Verifier, given: list[str], known: KnownCluster | None, last_leader: str | None
+        self,
+        verifier: Verifier,
+        given: list[str],
+        known: KnownCluster | None,
+        last_leader: str | None,
+        is_default: bool,
     ) -> None:
+        self._is_default = is_default
         self._verifier = verifier
         self._given = given
         self._known = known
@@ -134,6 +141,7 @@ class Search:
         def ask() -> None:
             reply: Leader | Exception
             try:
+                self._check_owner(address)
                 reply = _probe(address, self._verifier)
             except Exception as error:
                 reply = error
@@ -145,6 +153,12 @@ class Search:
 
         self._pending.add(address)
         threading.Thread(target=ask, name="proffer-search", daemon=True).start()
+
+    def _check_owner(self, address: str) -> None:
+        """A program that names no cluster does not mean that of a colleague."""
+        if self._is_default and (uid := other_person(address)) is not None:
+            advice = "to use that cluster, name its master in PROFFER_MASTER"
+            raise ProfferError(f"it belongs to another Unix user (id {uid}); {advice}")
 
     def _fail(self, address: str, error: Exception) -> None:
         before, self._failures[address] = self._failures.get(address), error
