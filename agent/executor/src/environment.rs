@@ -5,6 +5,7 @@ use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
     sync::LazyLock,
+    time::Duration,
 };
 
 /// What all tasks of an executor have in common.
@@ -15,6 +16,8 @@ pub(crate) struct ExecutorContext {
     pub(crate) hostname: String,
     /// The most processes and threads of a task that names no limit; 0: unlimited.
     pub(crate) pids_max: u32,
+    /// The grace period of a task that names none.
+    pub(crate) kill_grace: Duration,
 }
 
 /// The environment of a task whose sandbox it knows by this path: what Proffer says, then what its framework says.

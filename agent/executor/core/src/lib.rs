@@ -20,6 +20,7 @@ mod launch;
 mod memory;
 mod scripts;
 mod status_updates;
+mod stop_order;
 mod task;
 mod tasks;
 mod termination;
@@ -28,6 +29,7 @@ pub use control::ControlAction;
 pub use input::{Adoption, Effect, Exit, Input};
 pub use memory::{oom_cause, task_oom_cause};
 pub use scripts::{Script, ScriptError};
+pub use stop_order::StopOrder;
 
 use proto_types::{
     AgentId, ExecutorId, FrameworkId, Now, TaskId, TaskInfo, executor_messages::TaskLaunch, time::Monotonic,

@@ -3,7 +3,11 @@
 //! A task holds its resources until its epilog has ended. Neither script is interrupted by a kill, so that nothing which a
 //! job's owner does can make them fail.
 
-use crate::{Effect, Executor, status_updates::status, task::Phase};
+use crate::{
+    Effect, Executor,
+    status_updates::status,
+    task::{Phase, is_job},
+};
 use proto_types::{ConditionKind, TaskId, TaskState, TaskStatus, executor_messages::TaskLaunch, status::Reason};
 use std::sync::Arc;
 
@@ -29,8 +33,7 @@ impl Executor {
     }
 
     pub(crate) fn needs(&self, script: Script, launch: &TaskLaunch) -> bool {
-        // Whoever deploys an app chooses its labels, and could name the job of another user.
-        self.scripts.contains(&script) && launch.task.job_id().is_some() && launch.task.app_id().is_none()
+        self.scripts.contains(&script) && is_job(&launch.task)
     }
 
     /// Starts the epilog of a task that ends with this status. Returns the status if there is no epilog to wait for.

@@ -2,7 +2,7 @@
 
 use crate::health::Health;
 use proto_types::{
-    KillPolicy, ResolvedImage, TaskStatus,
+    KillPolicy, ResolvedImage, TaskInfo, TaskStatus,
     executor_messages::{NumberedStatus, TaskLaunch},
     metering::Usage,
     status::ContainerStatus,
@@ -78,6 +78,11 @@ pub(crate) enum KillReason {
     NoAgent,
     /// Its health check failed too often; with the last answer.
     Unhealthy(String),
+}
+
+/// Whether a task belongs to a batch job. The owner of an app chooses its labels, and could name the job of another user.
+pub(crate) fn is_job(task: &TaskInfo) -> bool {
+    task.job_id().is_some() && task.app_id().is_none()
 }
 
 impl Task {

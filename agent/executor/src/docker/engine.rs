@@ -4,10 +4,10 @@ use super::{
     error::{Error, has_ended, status},
     logs::follow::Follow,
     outside_stops,
-    processes::Process,
     state::{self, Exit},
     version::{self, EngineKind},
 };
+use crate::host::processes::Process;
 use crate::output::retention::Rotation;
 use bollard::{API_DEFAULT_VERSION, Docker, query_parameters::KillContainerOptionsBuilder};
 use std::{

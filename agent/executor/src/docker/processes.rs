@@ -1,29 +1,13 @@
-//! Finds and signals the processes of a container on this machine.
+//! Finds the processes of a container on this machine.
 
-use crate::host::procfs::{Parents, Stat, pids};
+use crate::host::{processes::Process, procfs::pids};
 use bollard::models::ContainerInspectResponse;
-use nix::{
-    sys::signal::{Signal, kill},
-    unistd::Pid,
-};
 use std::{collections::BTreeSet, fs, time::Duration};
 
 /// Between looks at processes that were asked to end.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// A process of a container, by its number on this machine.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Process {
-    start_ticks: u64,
-    pub(super) pid: i32,
-}
-
 impl Process {
-    /// None: it has ended.
-    pub(super) fn of(pid: i32) -> Option<Self> {
-        Stat::of(pid).filter(|stat| !stat.ended).map(|stat| Self { start_ticks: stat.start_ticks, pid })
-    }
-
     /// The first process of a container. None: it has ended, or is out of this process's sight.
     pub(super) fn init_of(found: &ContainerInspectResponse) -> Option<Self> {
         let pid = i32::try_from(found.state.as_ref()?.pid?).ok()?;
@@ -38,30 +22,9 @@ impl Process {
         tokio::task::spawn_blocking(list).await.unwrap_or_default().into_iter().collect()
     }
 
-    fn is_alive(self) -> bool {
-        Self::of(self.pid) == Some(self)
-    }
-
-    pub(super) fn descendants(self) -> Vec<Self> {
-        let all = if self.is_alive() { Parents::default().descendants(self.pid) } else { Vec::new() };
-        all.into_iter().filter_map(Self::of).collect()
-    }
-
-    pub(super) fn words(self) -> Vec<String> {
-        let line = fs::read(format!("/proc/{}/cmdline", self.pid)).unwrap_or_default();
-        String::from_utf8_lossy(&line).split_terminator('\0').map(str::to_owned).collect()
-    }
-
-    pub(super) fn handles_signal(self, signal: Signal) -> bool {
-        let status = fs::read_to_string(format!("/proc/{}/status", self.pid)).unwrap_or_default();
-        let mask = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigCgt:")?.trim(), 16).ok());
-        mask.is_some_and(|mask| mask & (1 << (signal as i32 - 1)) != 0)
-    }
-
-    pub(super) fn send(self, signal: Signal) {
-        if self.is_alive() {
-            let _ = kill(Pid::from_raw(self.pid), signal);
-        }
+    /// Its number inside its container.
+    pub(super) fn inner_pid(self) -> Option<i32> {
+        self.status("NSpid")?.split_whitespace().next_back()?.parse().ok()
     }
 
     pub(super) async fn wait(self) {

@@ -3,8 +3,8 @@
 use super::{
     error::{Error, status},
     logs::timestamp,
-    processes::Process,
 };
+use crate::host::processes::Process;
 use bollard::{
     Docker, errors::Error as Api, models::ContainerInspectResponse, query_parameters::WaitContainerOptionsBuilder,
 };

@@ -121,8 +121,8 @@ impl Driver {
                 Some(Input::Disconnected)
             }
             Event::Agent(message) => {
-                if let ToExecutor::Subscribed { agent, hostname, .. } = &message {
-                    self.runtimes.on_subscribed(agent.clone(), hostname.clone());
+                if let ToExecutor::Subscribed { agent, hostname, kill_grace } = &message {
+                    self.runtimes.on_subscribed(agent.clone(), hostname.clone(), *kill_grace);
                     self.core.set_scripts(self.runtimes.read_scripts());
                 }
                 Some(Input::FromAgent(message))
@@ -156,7 +156,7 @@ impl Driver {
             Effect::Start(launch) => self.runtimes.start(self.core.sharing_with(&launch.task), launch),
             Effect::Adopt(launch) => self.runtimes.adopt(launch),
             Effect::Abandon(task) => self.runtimes.abandon(&task),
-            Effect::Signal { task, hard } => self.runtimes.signal(&task, hard),
+            Effect::Signal { task, hard } => self.runtimes.signal(&task, hard, self.core.stop_order(&task)),
             Effect::Control(task, action) => {
                 self.core.launch_of(&task).into_iter().for_each(|launch| self.runtimes.control(launch, &action));
             }

@@ -19,7 +19,7 @@ use crate::{
     scripts::Scripts,
     start_failure::StartFailure,
 };
-use executor_core::{Input, Script};
+use executor_core::{Input, Script, StopOrder};
 use nix::sys::signal::Signal;
 use proffer_client::exit::chain;
 use proto_types::{AgentId, TaskId, executor_messages::TaskLaunch, status::ContainerStatus};
@@ -27,6 +27,7 @@ use std::{
     collections::BTreeMap,
     net::{IpAddr, Ipv4Addr},
     sync::Arc,
+    time::Duration,
 };
 use tokio::{sync::mpsc, task::AbortHandle};
 
@@ -56,6 +57,7 @@ impl Runtimes {
             agent: None,
             hostname: String::new(),
             pids_max: options.pids_max,
+            kill_grace: Duration::ZERO,
         };
         let engine = Engine::new(options.docker.clone());
         let sandboxes = options.layout().sandboxes().join(context.framework.as_str());
@@ -76,8 +78,10 @@ impl Runtimes {
         }
     }
 
-    pub(crate) fn on_subscribed(&mut self, agent: AgentId, hostname: String) {
-        (self.context.agent, self.context.hostname) = (Some(agent), hostname);
+    pub(crate) fn on_subscribed(&mut self, agent: AgentId, hostname: String, kill_grace: Duration) {
+        self.context.agent = Some(agent);
+        self.context.hostname = hostname;
+        self.context.kill_grace = kill_grace;
         self.containers.on_subscribed();
     }
 
@@ -203,14 +207,16 @@ impl Runtimes {
         });
     }
 
-    pub(crate) fn signal(&mut self, task: &TaskId, hard: bool) {
+    pub(crate) fn signal(&mut self, task: &TaskId, hard: bool, order: StopOrder) {
         if self.contained.contains_key(task) {
-            self.containers.stop(task, hard);
+            self.containers.stop(task, hard, order);
             return;
         }
-        let signal = if hard { Signal::SIGKILL } else { Signal::SIGTERM };
-        let (client, task) = (self.processes().clone(), task.clone());
-        tokio::spawn(async move { client.signal(&task, signal as i32).await });
+        let client = self.processes().clone();
+        let task = task.clone();
+        tokio::spawn(async move {
+            if hard { client.signal(&task, Signal::SIGKILL as i32).await } else { client.stop(&task, order).await }
+        });
     }
 
     pub(crate) fn control(&mut self, launch: &TaskLaunch, action: &executor_core::ControlAction) {

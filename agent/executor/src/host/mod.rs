@@ -7,6 +7,7 @@ pub mod file_mounts;
 pub mod gpus;
 pub mod oom_score;
 pub mod private_tmp;
+pub(crate) mod processes;
 pub mod procfs;
 pub(crate) mod recent_users;
 pub mod resolver;

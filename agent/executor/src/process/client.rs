@@ -5,7 +5,7 @@ use super::{
     launcher::{ARGUMENTS, Frames, SOCKET, read_records},
 };
 use crate::{event::Event, isolation::Choice, start_failure};
-use executor_core::{Exit, Input};
+use executor_core::{Exit, Input, StopOrder};
 use proffer_client::{
     exit::chain,
     unix_stream::{self, Reader, Writer},
@@ -102,7 +102,15 @@ impl Client {
     }
 
     pub(crate) async fn signal(&self, task: &TaskId, signal: i32) {
-        let _ = self.requests.send(Request::Signal(ProcessSignal { task_id: task.to_string(), signal })).await;
+        let signal = ProcessSignal { task_id: task.to_string(), signal, main_first: false };
+        let _ = self.requests.send(Request::Signal(signal)).await;
+    }
+
+    /// Asks a task to end.
+    pub(crate) async fn stop(&self, task: &TaskId, order: StopOrder) {
+        let main_first = order == StopOrder::MainFirst;
+        let signal = ProcessSignal { task_id: task.to_string(), signal: nix::libc::SIGTERM, main_first };
+        let _ = self.requests.send(Request::Signal(signal)).await;
     }
 
     pub(crate) async fn forget(&self, task: &TaskId) {

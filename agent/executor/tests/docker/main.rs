@@ -1,6 +1,7 @@
 //! Containers of a real Docker engine.
 
 mod registry;
+mod stop_order;
 
 use agent_executor::docker::{Engine, Error, Exit, Rotation, SANDBOX, Settings, Spec, Started};
 use bollard::{
@@ -10,6 +11,7 @@ use bollard::{
     },
 };
 use bytes::Bytes;
+use executor_core::StopOrder;
 use futures::StreamExt;
 use harness::require;
 use harness::wait::{WAIT_TIMEOUT, until_true};
@@ -480,7 +482,7 @@ async fn what_a_shell_waits_for_has_the_grace_period_too() {
     spec.environment = vec![("SERVER".to_owned(), server)];
     let started = bench.start(&spec).await.unwrap();
     bench.says("ready\n").await;
-    bench.engine.stop(&started.id).await.unwrap();
+    bench.engine.stop(&started.id, StopOrder::MainFirst).await.unwrap();
     bench.says("asked\n").await;
     std::fs::write(bench.sandbox.path().join("go"), "").unwrap();
     assert_eq!(bench.wait(&started.id).await.code, 143);
@@ -495,7 +497,7 @@ async fn a_script_with_a_trap_ends_its_server_itself() {
     let script = "sleep 1000 & server=$!; trap 'kill -USR1 $server; wait $server; exit $?' TERM; echo ready; wait";
     let started = bench.start(&bench.spec(script)).await.unwrap();
     bench.says("ready\n").await;
-    bench.engine.stop(&started.id).await.unwrap();
+    bench.engine.stop(&started.id, StopOrder::MainFirst).await.unwrap();
     assert_eq!(bench.wait(&started.id).await.code, 138, "the server got no SIGTERM");
     bench.end().await;
 }
@@ -511,7 +513,7 @@ async fn programs_that_ignore_signals_as_the_first_process_end_when_asked() {
         spec.docker.options =
             init.map(|value| EngineOption { name: "init".to_owned(), value: value.to_owned() }).into_iter().collect();
         let started = bench.start(&spec).await.unwrap();
-        bench.engine.stop(&started.id).await.unwrap();
+        bench.engine.stop(&started.id, StopOrder::MainFirst).await.unwrap();
         if init.is_some() {
             // It ignores the polite signal.
             bench.engine.signal(&started.id, "SIGKILL").await.unwrap();
@@ -650,7 +652,7 @@ async fn options_of_the_engine_are_felt() {
     spec.docker.network = Network::Bridge;
     let started = bench.start(&spec).await.unwrap();
     bench.says("ready\n").await;
-    bench.engine.stop(&started.id).await.unwrap();
+    bench.engine.stop(&started.id, StopOrder::MainFirst).await.unwrap();
     assert_eq!(bench.wait(&started.id).await.code, 0);
     let stdout = bench.file("stdout");
     assert!(stdout.starts_with("1\n") && stdout.ends_with("ready\nasked to end\n"), "{stdout}");

@@ -6,6 +6,7 @@ mod metering;
 mod output;
 mod runner;
 mod secured;
+mod stop_order;
 mod taking_over;
 mod tasks;
 mod world;
@@ -34,6 +35,7 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
                 &[
                     tasks::TESTS,
                     taking_over::TESTS,
+                    stop_order::TESTS,
                     metering::TESTS,
                     output::TESTS,
                     secured::TESTS,

@@ -38,7 +38,7 @@ impl World {
         fs::write(self.sandbox(task).join("go"), "").unwrap();
     }
 
-    fn kill_launcher(&self) {
+    pub(crate) fn kill_launcher(&self) {
         kill(Pid::from_raw(self.launcher_pid()), Signal::SIGKILL).unwrap();
     }
 }

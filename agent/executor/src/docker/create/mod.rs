@@ -29,7 +29,7 @@ use proto_types::{
     metering,
     task::DirectorySource,
 };
-use std::{collections::HashMap, os::unix::fs::MetadataExt, path::Path};
+use std::{collections::HashMap, os::unix::fs::MetadataExt, path::Path, time::Duration};
 
 /// Where a container finds its sandbox.
 pub const SANDBOX: &str = "/mnt/proffer/sandbox";
@@ -48,6 +48,8 @@ pub(crate) const KEEP_OUTPUT_LABEL: &str = "proffer.keep-output";
 pub(crate) const LOG_BYTES_MAX: u64 = 1 << 30;
 /// The least memory that the engine accepts, MiB.
 const LEAST_MEMORY: i64 = 6;
+/// The engine's own time between its stop signal and SIGKILL, in seconds.
+const STOP_TIMEOUT_DEFAULT: i32 = 10;
 
 /// What the engine is asked to create. Makes the directories for volumes in the sandbox.
 pub(crate) fn body(spec: &Spec, engine_kind: EngineKind) -> Result<ContainerCreateBody, Error> {
@@ -63,6 +65,7 @@ pub(crate) fn body(spec: &Spec, engine_kind: EngineKind) -> Result<ContainerCrea
         working_dir: command.working_directory.as_ref().map(|path| in_container(path)),
         labels: Some(labels(spec)),
         exposed_ports: Some(ports.iter().map(port).collect()),
+        stop_timeout: spec.task.kill_policy.grace.map(stop_timeout),
         host_config: Some(host(spec, ports, engine_kind)?),
         ..ContainerCreateBody::default()
     };
@@ -76,6 +79,11 @@ pub(crate) fn body(spec: &Spec, engine_kind: EngineKind) -> Result<ContainerCrea
         confine(body.host_config.get_or_insert_default(), user);
     }
     Ok(body)
+}
+
+/// The seconds that a container gets when the engine stops it, as during a reboot. It never gets less than the default.
+fn stop_timeout(grace: Duration) -> i64 {
+    i32::try_from(grace.as_millis().div_ceil(1000)).unwrap_or(i32::MAX).max(STOP_TIMEOUT_DEFAULT).into()
 }
 
 fn host(spec: &Spec, ports: &[container::PortMapping], engine_kind: EngineKind) -> Result<HostConfig, Error> {

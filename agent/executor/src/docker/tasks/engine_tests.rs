@@ -100,12 +100,19 @@ impl Bench {
         })
     }
 
+    fn executor_context(&self) -> ExecutorContext {
+        ExecutorContext {
+            framework: self.framework.clone(),
+            agent: Some("new".parse().unwrap()),
+            hostname: String::new(),
+            pids_max: 0,
+            kill_grace: Duration::from_secs(60),
+        }
+    }
+
     /// Adopts a task's container as an executor does whose agent has another id now.
     async fn adopt(&self, containers: &Containers, incoming: &mut mpsc::Receiver<Event>, task: &str) -> Input {
-        let agent = Some("new".parse().unwrap());
-        let context =
-            ExecutorContext { framework: self.framework.clone(), agent, hostname: String::new(), pids_max: 0 };
-        containers.adopt(&context, self.launch(task));
+        containers.adopt(&self.executor_context(), self.launch(task));
         match incoming.recv().await {
             Some(Event::Input(input)) => input,
             other => panic!("an adoption has an outcome, not {other:?}"),
@@ -179,4 +186,12 @@ async fn a_container_is_removed_when_the_engine_can_again() {
     std::os::unix::fs::symlink("/var/run/docker.sock", &socket).unwrap();
     containers.end().await;
     assert_eq!(bench.left().await, Vec::<String>::new());
+}
+
+#[harness::test]
+async fn a_container_without_its_own_grace_period_gets_that_of_the_agent() {
+    require!(Docker);
+    let bench = Bench::new().await;
+    let spec = super::spec(&bench.executor_context(), &bench.launch("plain"));
+    assert_eq!(spec.task.kill_policy.grace, Some(Duration::from_secs(60)));
 }

@@ -12,7 +12,7 @@ use crate::{
     sandbox::{prepare::make_sandbox, staging, substitute_in_container},
     start_failure::StartFailure,
 };
-use executor_core::{Adoption, Exit, Input, task_oom_cause};
+use executor_core::{Adoption, Exit, Input, StopOrder, task_oom_cause};
 use orphans::{OrphanCleanup, Orphans};
 use proffer_client::exit::chain;
 use proffer_server::shutdown::CancellationToken;
@@ -194,15 +194,15 @@ impl Containers {
         Some((self.engine.clone(), lock(&self.known).get(task)?.clone()?))
     }
 
-    pub(crate) fn stop(&self, task: &TaskId, hard: bool) {
+    pub(crate) fn stop(&self, task: &TaskId, hard: bool, order: StopOrder) {
         let Some(id) = lock(&self.known).get(task).cloned().flatten() else { return };
         self.engine.ending().insert(id.clone());
         let (engine, events, task) = (self.engine.clone(), self.events.clone(), task.clone());
         tokio::spawn(async move {
-            let stopped = if hard { engine.signal(&id, "SIGKILL").await } else { engine.stop(&id).await };
+            let stopped = if hard { engine.signal(&id, "SIGKILL").await } else { engine.stop(&id, order).await };
             let Err(error) = stopped else { return };
             tracing::warn!(error = %chain(&error), %task, hard, "the engine cannot signal a container");
-            if error.is_transient() && engine.stop_without_engine(&id, hard).await {
+            if error.is_transient() && engine.stop_without_engine(&id, hard, order).await {
                 let exit = Exit::Unknown(format!("exit code unknown: {}", chain(&error)));
                 let _ = events.send(Event::Input(Input::Exited { task, exit })).await;
             }
@@ -256,6 +256,7 @@ fn spec(context: &ExecutorContext, launch: &Arc<TaskLaunch>) -> Spec {
     let environment = environment(context, launch, Path::new(SANDBOX));
     let mut task = Arc::clone(&launch.task);
     Arc::make_mut(&mut task).command.pids_max.get_or_insert(context.pids_max);
+    Arc::make_mut(&mut task).kill_policy.grace.get_or_insert(context.kill_grace);
     Spec {
         name: name(&context.framework, &launch.task.id),
         task,

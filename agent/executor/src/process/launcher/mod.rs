@@ -17,6 +17,7 @@ mod requests;
 mod server;
 mod shim;
 mod spawn;
+mod stop;
 
 pub use built_in::BuiltIn;
 pub(crate) use fork_server::receive;

@@ -4,6 +4,7 @@ use super::{
     pool::controllers::remove_everywhere,
     records::{Contents, Recorded},
     spawn::{TICKS_TOLERANCE, is_running},
+    stop::Asked,
 };
 use crate::{
     cgroup::Hierarchy,
@@ -45,6 +46,7 @@ struct Orphan {
     ran: bool,
     /// Its fork server or shim, which copies its output and ends after that.
     copier: Pid,
+    asked: Asked,
     ended: Option<Instant>,
 }
 
@@ -61,7 +63,8 @@ impl Orphans {
                 let ran = is_running(started.pid, start_ticks);
                 let shim = Some(started.guardian_pid).filter(|shim| *shim > 0);
                 let copier = Pid::from_raw(shim.unwrap_or(started.nursery_pid));
-                let orphan = Orphan { pid, start_ticks, cgroup: None, shim, ran, copier, ended: None };
+                let orphan =
+                    Orphan { pid, start_ticks, cgroup: None, shim, ran, copier, asked: Asked::Nobody, ended: None };
                 orphans.tasks.insert(task.clone(), orphan);
             }
         }
@@ -84,17 +87,45 @@ impl Orphans {
         self.tasks.contains_key(task)
     }
 
-    pub(crate) fn signal(&self, task: &str, signal: Signal, parents: &Parents) {
-        if let Some(orphan) = self.tasks.get(task).filter(|orphan| orphan.is_running()) {
-            self.signal_all(orphan, signal, parents);
+    pub(crate) fn ask_main_programs(&mut self, task: &str, parents: &Parents) {
+        let Some(orphan) = self.tasks.get(task).filter(|orphan| orphan.is_running()) else { return };
+        let members: Vec<i32> = self.members(orphan, parents).into_iter().map(Pid::as_raw).collect();
+        if let Some(orphan) = self.tasks.get_mut(task) {
+            orphan.asked.ask_main_programs(orphan.pid, &members);
         }
+    }
+
+    pub(crate) fn signal(&mut self, task: &str, signal: Signal, parents: &Parents) {
+        let Some(orphan) = self.tasks.get(task).filter(|orphan| !self.has_ended(orphan, parents)) else { return };
+        self.signal_all(orphan, signal, parents);
+        if let Some(orphan) = self.tasks.get_mut(task) {
+            orphan.asked.on_signal(signal);
+        }
+    }
+
+    /// Asks the rest of each task to end whose main programs have ended.
+    pub(crate) fn ask_rest(&mut self) {
+        let due = self.tasks.iter().filter(|(_, orphan)| orphan.asked.is_rest_due());
+        let due: Vec<String> = due.map(|(task, _)| task.clone()).collect();
+        let parents = Parents::default();
+        for task in due {
+            self.signal(&task, Signal::SIGTERM, &parents);
+        }
+    }
+
+    /// A task ends with its first process. If it was asked to end, the others can use the grace period too.
+    fn has_ended(&self, orphan: &Orphan, parents: &Parents) -> bool {
+        !orphan.is_running() && (orphan.asked == Asked::Nobody || self.members(orphan, parents).is_empty())
     }
 
     /// The tasks that have ended since this was last asked. Nothing of them runs on.
     pub(crate) fn take_ended(&mut self) -> Vec<String> {
-        let ended = self.tasks.extract_if(.., |_, orphan| !orphan.is_running()).collect::<Vec<_>>();
-        let (parents, mut over) = (Parents::default(), Vec::new());
-        for (task, mut orphan) in ended {
+        let parents = Parents::default();
+        let ended = self.tasks.iter().filter(|(_, orphan)| self.has_ended(orphan, &parents));
+        let ended: Vec<String> = ended.map(|(task, _)| task.clone()).collect();
+        let mut over = Vec::new();
+        for task in ended {
+            let Some(mut orphan) = self.tasks.remove(&task) else { continue };
             self.signal_all(&orphan, Signal::SIGKILL, &parents);
             orphan.ran = false;
             if orphan.is_copying() && orphan.ended.get_or_insert_with(Instant::now).elapsed() < OUTPUT_TIMEOUT {
@@ -113,8 +144,12 @@ impl Orphans {
         if orphan.ran {
             let _ = killpg(orphan.pid, signal);
         }
+        signal_others(self.members(orphan, parents), orphan.pid, signal);
+    }
+
+    fn members(&self, orphan: &Orphan, parents: &Parents) -> Vec<Pid> {
         let cgroup = orphan.cgroup.iter().flat_map(|name| self.processes(name)).filter(|pid| *pid != orphan.copier);
-        signal_others(cgroup.chain(orphan.shim_descendants(parents)), orphan.pid, signal);
+        cgroup.chain(orphan.shim_descendants(parents)).collect()
     }
 
     /// The directories of earlier launchers that are there.

@@ -3,6 +3,7 @@
 use super::{
     pool::{Pool, Slot},
     shim::Shim,
+    stop::Asked,
 };
 use crate::host::procfs::Parents;
 use nix::{errno::Errno, sys::signal::killpg, unistd::Pid};
@@ -21,8 +22,7 @@ pub(crate) struct Process {
     /// Whether it may use more memory than it has requested.
     pub(crate) may_exceed_memory: bool,
     pub(crate) begun: Instant,
-    /// Whether it was asked to end.
-    pub(crate) asked: bool,
+    pub(crate) asked: Asked,
     /// How the first one ended, while others still take the time that they have.
     pub(crate) ended: Option<ProcessExited>,
     /// How it ended, while its fork server copies the rest of its output.
@@ -46,7 +46,7 @@ impl Process {
             memory_bytes,
             may_exceed_memory: false,
             begun: Instant::now(),
-            asked: false,
+            asked: Asked::Nobody,
             ended: None,
             flushing: None,
         }

@@ -14,6 +14,7 @@ use super::{
     records::Records,
     requests::{Incoming, Start},
     shim::Shim,
+    stop::Asked,
 };
 use crate::host::procfs::Parents;
 use batching::Batching;
@@ -157,6 +158,7 @@ impl Server {
 
     fn on_request(&mut self, request: Option<Request>, parents: &Parents) {
         match request {
+            Some(Request::Signal(signal)) if signal.main_first => self.ask_main_programs(&signal.task_id, parents),
             Some(Request::Signal(signal)) => self.signal(&signal.task_id, signal.signal, parents),
             Some(Request::Forget(forgotten)) => {
                 let record = Record::Forgotten(ProcessForgotten { task_id: forgotten.task_id });
@@ -221,6 +223,18 @@ impl Server {
         self.fresh.push(LauncherRecord { record: Some(Record::Failed(failed)) });
     }
 
+    fn ask_main_programs(&mut self, task: &str, parents: &Parents) {
+        self.orphans.ask_main_programs(task, parents);
+        let Some(process) = self.processes.get_mut(task) else { return };
+        match process.pid {
+            Some(first) if process.flushing.is_none() => {
+                let members = process.all(self.pool.as_ref(), parents);
+                process.asked.ask_main_programs(first, &members);
+            }
+            _ => self.signal(task, Signal::SIGTERM as i32, parents),
+        }
+    }
+
     fn signal(&mut self, task: &str, signal: i32, parents: &Parents) {
         let Ok(signal) = Signal::try_from(signal) else { return };
         self.orphans.signal(task, signal, parents);
@@ -229,7 +243,7 @@ impl Server {
         if process.flushing.is_some() {
             return process.slot.iter().for_each(|slot| slot.fork_server.resume());
         }
-        process.asked |= signal == Signal::SIGTERM;
+        process.asked.on_signal(signal);
         let all = process.all(self.pool.as_ref(), parents).into_iter().map(Pid::from_raw);
         if process.ended.is_some() && (process.slot.is_some() || process.shim.is_some()) {
             // The first one's number may be another group's by now.
@@ -317,11 +331,15 @@ impl Server {
         }
     }
 
-    /// Tells the end of those of which nothing is left.
+    /// Asks the rest of a task to end after its main programs, and reports the tasks of which nothing is left.
     fn finish_left(&mut self) {
+        let parents = Parents::default();
         for task in std::mem::take(&mut self.leaving) {
             let Some(process) = self.processes.get_mut(&task) else { continue };
             if process.has_others(self.pool.as_ref()) {
+                if process.asked.is_rest_due() {
+                    self.signal(&task, Signal::SIGTERM as i32, &parents);
+                }
                 self.leaving.push(task);
             } else if let Some(ended) = process.ended.take() {
                 self.flush(&task, ended);
@@ -343,7 +361,7 @@ impl Server {
         let Some(process) = self.processes.get_mut(task) else { return };
         let Some(pid) = process.pid else { return };
         self.by_pid.remove(&pid);
-        if process.asked && !children::was_killed(&ended) {
+        if process.asked != Asked::Nobody && !children::was_killed(&ended) {
             // A shell ends at once when it is asked to; what it waited for has the same time as if there were no shell.
             process.ended = Some(ended);
             self.leaving.push(task.to_owned());
@@ -393,6 +411,7 @@ impl Server {
         if self.orphans.is_empty() {
             return;
         }
+        self.orphans.ask_rest();
         for task_id in self.orphans.take_ended() {
             // Neither code nor signal: nobody saw how it ended.
             let exited = ProcessExited { task_id, ..ProcessExited::default() };
