@@ -6,9 +6,11 @@ use super::{
     image::{repository, short},
     image_notes::PulledImage,
     pull::{self, credentials},
+    version::EngineKind,
 };
 use bollard::{
     Docker,
+    auth::DockerCredentials,
     query_parameters::{ListContainersOptionsBuilder, RemoveImageOptions},
 };
 use std::collections::BTreeSet;
@@ -37,7 +39,7 @@ impl Engine {
     /// # Errors
     /// Its registry does not confirm that it has the image, or the engine fails.
     pub async fn remove_image(&self, image: &PulledImage) -> Result<Removal, Error> {
-        let docker = self.ready().await?;
+        let (docker, engine_kind) = self.connect().await?;
         let found = match call(SHORT_TIMEOUT, docker.inspect_image(&image.id)).await? {
             Err(error) if lacks_image(&error) => return Ok(Removal::Absent),
             found => found.map_err(|error| Error::of("inspect the image", &error))?,
@@ -46,7 +48,7 @@ impl Engine {
         if !found.repo_tags.iter().flatten().all(is_own) {
             return Ok(Removal::Needed);
         }
-        Box::pin(self.check_registry(&docker, image)).await?;
+        Box::pin(self.check_registry(&docker, engine_kind, image)).await?;
         // Without force, the engine refuses if a container has come meanwhile.
         match call(LONG_TIMEOUT, docker.remove_image(&image.id, None::<RemoveImageOptions>, None)).await? {
             Ok(_) => Ok(Removal::Removed),
@@ -55,18 +57,32 @@ impl Engine {
         }
     }
 
-    /// Pulls the image by its digest, which only fetches the manifest. Podman has no other call that asks a registry.
-    async fn check_registry(&self, docker: &Docker, image: &PulledImage) -> Result<(), Error> {
+    /// Checks that the registry still has the image's digest.
+    async fn check_registry(&self, docker: &Docker, engine_kind: EngineKind, image: &PulledImage) -> Result<(), Error> {
         let source = format!("{}@{}", repository(&image.name), image.digest);
-        let (name, of_agent) = (image.name.clone(), self.shared.settings.credentials.clone());
-        let login = credentials::search_of_agent(&self.shared.searches, name, of_agent).await;
+        let of_agent = self.shared.settings.credentials.clone();
+        let login = credentials::search_of_agent(&self.shared.searches, image.name.clone(), of_agent).await;
         let lacks_login = image.had_login && login.is_err();
-        match call(SHORT_TIMEOUT, pull::pull(docker, &source, login, false, &|_| {})).await? {
+        let answer = match engine_kind {
+            EngineKind::Docker => fetch_manifest(docker, &source, login.ok()).await,
+            // Podman has no call that only asks a registry, but its pulls always do.
+            EngineKind::Podman => call(SHORT_TIMEOUT, pull::pull(docker, &source, login, false, &|_| {})).await?,
+        };
+        match answer {
             // The credentials of a task end with it. All that can be known then is that the registry answers.
             Err(Error::Pull { reason, .. }) if lacks_login && pull::wants_login(&reason) => Ok(()),
-            // The engine only writes after the registry has answered.
-            Err(error) if error.lacks_space() => Ok(()),
-            checked => checked,
+            // Podman only writes after the registry has answered.
+            Err(error) if engine_kind == EngineKind::Podman && error.lacks_space() => Ok(()),
+            answer => answer,
         }
     }
+}
+
+/// Fetches a manifest from its registry. A pull would not do, because Docker's classic store takes it from its cache.
+async fn fetch_manifest(docker: &Docker, source: &str, login: Option<DockerCredentials>) -> Result<(), Error> {
+    let answer = call(SHORT_TIMEOUT, Box::pin(docker.inspect_registry_image(source, login))).await?;
+    answer.map(drop).map_err(|error| match Error::of("ask the registry", &error) {
+        Error::Refused { reason, .. } => Error::Pull { image: source.to_owned(), reason },
+        other => other,
+    })
 }

@@ -24,7 +24,7 @@ const LOGIN: &str = "bWU6Pz8/fn5+Pj4+";
 struct Registry {
     _process: Process,
     port: u16,
-    _directory: tempfile::TempDir,
+    directory: tempfile::TempDir,
 }
 
 impl Registry {
@@ -46,7 +46,11 @@ impl Registry {
         let mut command = Command::new("docker-registry");
         let process = Process::spawn("registry", directory.path(), command.arg("serve").arg(file)).unwrap().watched();
         until_true("the registry listens", || TcpStream::connect(("127.0.0.1", port)).is_ok()).await;
-        Self { _process: process, port, _directory: directory }
+        Self { _process: process, port, directory }
+    }
+
+    fn delete_images(&self) {
+        fs::remove_dir_all(self.directory.path().join("images/docker/registry/v2/repositories")).unwrap();
     }
 
     /// Docker's file for those who are logged in here.
@@ -228,6 +232,13 @@ async fn a_pulled_image_is_removed_only_if_it_is_unused_and_can_be_pulled_again(
 
     let image = pull().await;
     bench.clear().await;
+    assert_eq!(bench.engine.remove_image(&image).await.unwrap(), Removal::Removed, "only its task had a login");
+
+    let image = pull().await;
+    bench.clear().await;
+    registry.delete_images();
+    let error = agent.remove_image(&image).await.unwrap_err().to_string();
+    assert!(error.contains("manifest unknown"), "{error}");
     drop(registry);
     agent.remove_image(&image).await.unwrap_err();
     forget(&bench, &name).await;
