@@ -9,8 +9,8 @@ cd "$(dirname "$0")/.."
 tools=(buf=1.66.0 cargo-deny=0.19.0)
 prefix=${XDG_CACHE_HOME:-$HOME/.cache}/proffer-tests/linters/$(sha256sum <<<"${tools[*]}" | cut -c 1-12)
 PATH=$prefix/bin:$PATH
-# The commit of each release and one of 0.5, with buf's rules for it. 0.1 and 0.2 lacked the options that name generated code.
-releases=(33647d6:WIRE_JSON b906483:WIRE_JSON 91698004:PACKAGE 54baa1b5:PACKAGE 88b5242c:PACKAGE)
+# The commit of each release, with buf's rules for it. 0.1 and 0.2 lacked the options that name generated code.
+releases=(33647d6:WIRE_JSON b906483:WIRE_JSON 91698004:PACKAGE 54baa1b5:PACKAGE 44c55f30:PACKAGE)
 
 say() {
     echo "tests/lint.sh: $1" >&2

@@ -3,7 +3,7 @@
 from importlib import import_module
 from typing import TYPE_CHECKING
 
-__version__ = "0.5.0"
+__version__ = "0.6.0"
 
 # Each name is imported when it is first used, because grpcio starts slowly and warns on fork.
 _EXPORTS = {

@@ -1,4 +1,4 @@
-//! Masters, agents, executors and schedulers of the release of 2026-12-31 work with today's in every combination.
+//! Masters, agents, executors and schedulers of the release of 2027-01-04 work with today's in every combination.
 
 mod rolling;
 
@@ -23,7 +23,7 @@ use std::{
 use tokio::process::Command;
 
 /// The commit of the release.
-const RELEASE: &str = "54baa1b5";
+const RELEASE: &str = "44c55f30";
 
 /// Both versions, and the file from which masters and agents are started.
 struct Versions {
