@@ -72,6 +72,7 @@ download_for_main() {
     optional_download tests/site/image.sh &
     local status=0 image=$!
     tests/python.sh fetch || status=$?
+    "$scratch/download" tests/e2e/tests/commands/releases/requirements.txt || status=$?
     wait $image && return $status
 }
 

@@ -6,6 +6,7 @@ mod version_0_1;
 mod version_0_2;
 mod version_0_3;
 mod version_0_4;
+mod version_0_5;
 
 use e2e::{
     cluster::up::LocalCluster,
@@ -23,24 +24,22 @@ use tempfile::TempDir;
 
 /// Unpacks the state of the release of this date into the subdirectory `state`.
 fn unpack(date: &str, agents: &[&str]) -> TempDir {
-    let home = harness::directory("files").unwrap();
-    // Tasks of other Unix users must reach their sandboxes.
-    fs::set_permissions(&home, Permissions::from_mode(0o711)).unwrap();
-    let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../fixtures/releases/{date}/up-state.tgz"));
-    assert!(
-        Command::new("tar")
-            .args(["--numeric-owner", "-xzf"])
-            .arg(stored)
-            .arg("-C")
-            .arg(home.path())
-            .status()
-            .unwrap()
-            .success()
-    );
+    let home = unpack_archive(&format!("{date}/up-state.tgz"));
     for agent in agents {
         // An agent refuses a copied work directory.
         fs::remove_file(home.path().join("state").join(agent).join("origin")).unwrap();
     }
+    home
+}
+
+/// Unpacks a file of `tests/fixtures/releases` into a new directory.
+fn unpack_archive(archive: &str) -> TempDir {
+    let home = harness::directory("files").unwrap();
+    // Tasks of other Unix users must reach their sandboxes.
+    fs::set_permissions(&home, Permissions::from_mode(0o711)).unwrap();
+    let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join("../fixtures/releases").join(archive);
+    let status = Command::new("tar").args(["--numeric-owner", "-xzf"]).arg(stored).arg("-C").arg(home.path()).status();
+    assert!(status.unwrap().success());
     home
 }
 

@@ -19,10 +19,18 @@ const FAKETIME: &str = "/usr/$LIB/faketime/libfaketimeMT.so.1";
 
 /// Starts the cluster in this subdirectory. It and its clients have clocks that show this time, in seconds.
 pub(super) fn up_at(time: i64, home: &Path, directory: &str) -> LocalCluster {
-    harness::require!(Root, Program("faketime"), Program("python3"));
+    harness::require!(Root, Program("python3"));
+    let variables = variables_at(time, home, &home.join("state/master/security/administrator.token"));
+    let environment: Vec<(&str, &str)> = variables.iter().map(|(name, value)| (*name, value.as_str())).collect();
+    LocalCluster::up_with(1, &["--dir", home.join(directory).to_str().unwrap()], &environment)
+}
+
+/// The variables of servers and clients whose clocks show this time, in seconds. The servers keep all their history.
+pub(super) fn variables_at(time: i64, home: &Path, token: &Path) -> Vec<(&'static str, String)> {
+    harness::require!(Program("faketime"));
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs().cast_signed();
-    let (offset, token) = (format!("{:+}", time - now), home.join("state/master/security/administrator.token"));
-    let environment = [
+    let offset = format!("{:+}", time - now);
+    let variables = [
         ("PROFFER_MASTER_EVENTS_KEEP", "9000days"),
         ("PROFFER_MASTER_HISTORY_KEEP", "9000days"),
         ("PROFFER_BATCH_KEEP", "9000days"),
@@ -32,7 +40,7 @@ pub(super) fn up_at(time: i64, home: &Path, directory: &str) -> LocalCluster {
         ("FAKETIME", &offset),
         ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
     ];
-    LocalCluster::up_with(1, &["--dir", home.join(directory).to_str().unwrap()], &environment)
+    variables.map(|(name, value)| (name, value.to_owned())).into()
 }
 
 pub(super) fn text(cluster: &LocalCluster, arguments: &[&str]) -> String {
