@@ -22,6 +22,8 @@ mod transition;
 mod tests;
 
 pub use condition::{Condition, task_state};
+pub(crate) use failure::agents::AgentFailures;
+pub use failure::agents::FailedAgents;
 pub use failure::restarts::Restarts;
 pub(crate) use failure::streak::HOSTS_MAX;
 pub use failure::streak::Streak;

@@ -152,6 +152,8 @@ impl Simulation<'_> {
             now: self.now,
             instances: &self.instances,
             reservations: &self.reservations,
+            // Rebalancing may return to an agent that has been repaired.
+            restarts: &OrdMap::new(),
             secrets: self.secrets,
         };
         let uses = queue.use_offers(self.scenario.offers(&framework, role), &KeptForApps::new(), &input, next_id);

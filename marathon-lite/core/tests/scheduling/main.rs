@@ -10,6 +10,7 @@ mod crashes;
 mod deployments;
 mod draining;
 mod dry_runs;
+mod failed_agents;
 mod failures;
 mod images;
 mod large;

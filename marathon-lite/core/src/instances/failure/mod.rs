@@ -1,5 +1,6 @@
 //! Decides whether the end of a task is a failure, and whether it delays the next launch.
 
+pub(crate) mod agents;
 pub(crate) mod restarts;
 pub(crate) mod streak;
 

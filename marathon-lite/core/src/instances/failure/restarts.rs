@@ -2,7 +2,7 @@
 
 use crate::{
     app::Timestamp,
-    instances::{Instance, Streak, TaskFailure},
+    instances::{FailedAgents, Instance, Streak, TaskFailure},
 };
 use std::time::Duration;
 
@@ -15,6 +15,7 @@ pub struct Restarts {
     /// The latest early failures in a row, if any.
     pub streak: Option<Streak>,
     pub last: TaskFailure,
+    pub failed_agents: FailedAgents,
 }
 
 impl Restarts {
@@ -23,8 +24,12 @@ impl Restarts {
     pub fn with(before: Option<&Self>, instance: &Instance, last: TaskFailure, delay_max: Duration) -> Self {
         let config_version = instance.config_version;
         let before = before.filter(|before| before.config_version == config_version);
-        let streak = Streak::with(before.and_then(|before| before.streak.as_ref()), instance, &last, delay_max);
-        Self { config_version, count: before.map_or(1, |before| before.count.saturating_add(1)), streak, last }
+        let count = before.map_or(1, |before| before.count.saturating_add(1));
+        let earlier = before.and_then(|before| before.streak.as_ref());
+        let streak = Streak::with(earlier, instance, &last, delay_max);
+        let mut failed_agents = before.map(|before| before.failed_agents.clone()).unwrap_or_default();
+        failed_agents.note_end(instance, &last, Streak::time_to_prove(earlier, instance, delay_max));
+        Self { config_version, count, streak, last, failed_agents }
     }
 }
 

@@ -55,6 +55,11 @@ impl Streak {
         }
     }
 
+    /// How long an instance must run to show that it works, after this streak if there is one.
+    pub(super) fn time_to_prove(before: Option<&Self>, instance: &Instance, delay_max: Duration) -> Duration {
+        before.filter(|before| before.is_recent(instance.staged_at, delay_max)).map_or(PROOF_MIN, Self::stable_time)
+    }
+
     fn first(host: &str, ran: Duration, now: Timestamp) -> Self {
         Self {
             count: 1,

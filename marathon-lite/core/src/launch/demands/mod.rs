@@ -4,10 +4,11 @@ mod scope;
 
 use super::{
     LaunchQueue, MatchInput,
-    matching::{needs::amounts_of, reservations::vacant},
+    matching::{held_offers::LIST_AGE_MAX, needs::amounts_of, reservations::vacant},
 };
 use crate::{
     app::{PathId, Timestamp},
+    instances::FailedAgents,
     run_spec::RunSpec,
 };
 use imbl::OrdMap;
@@ -75,6 +76,7 @@ impl LaunchQueue {
             if steps < STEPS_MAX {
                 steps += self.renew_scope(id, input);
             }
+            self.prepare_retry(id, input);
             self.demand(id, input)
         });
         for demand in first.into_iter().chain(queued).filter(|demand| is_valid(demand, roles)).take(DEMANDS_MAX) {
@@ -85,6 +87,20 @@ impl LaunchQueue {
             }
         }
         demands
+    }
+
+    /// Keeps the list of agents current while an app may have to look for an agent on which it has not failed. Otherwise
+    /// each retry would wait for that list.
+    fn prepare_retry(&mut self, id: &PathId, input: &MatchInput<'_>) {
+        let Some((item, state)) = self.items.get(id).zip(self.states.get(id)) else { return };
+        let ahead = LIST_AGE_MAX / 2;
+        let is_due = match item.delayed_until {
+            Some(until) => until.since(input.now) <= ahead,
+            None => state.may_await_offer(input.now),
+        };
+        if is_due && input.failed_agents(&item.spec).is_some_and(FailedAgents::has_any) {
+            self.agent_list.get_or_request(ahead, input.now);
+        }
     }
 
     /// Moves a queued app to its position in the order of demands.

@@ -3,9 +3,10 @@
 //! The apps come in the order in which they began to wait. Each instance takes the best candidate where it fits: first
 //! by its constraints' preferences and the spread that they ask for, then by its placement strategy. Without
 //! one, it takes the agent with the fewest of its instances, and among those avoids the last whole agent. Agents with GPUs
-//! come last for apps that need none. Only its own app sees room that the master has kept.
+//! come last for apps that need none. Agents on which the release has failed come after all others. Only its own app sees
+//! room that the master has kept.
 
-mod held_offers;
+pub(crate) mod held_offers;
 pub(crate) mod needs;
 pub(crate) mod ports;
 pub(crate) mod ranking;
@@ -26,9 +27,10 @@ use super::{
 };
 use crate::{
     app::{PathId, Timestamp},
-    constraints::{AgentView, Penalty, Rules},
-    instances::Instance,
+    constraints::{AgentView, Penalty},
+    instances::{FailedAgents, Instance, Restarts},
     reservations::Reservations,
+    run_spec::RunSpec,
 };
 use held_offers::HeldOffers;
 use imbl::OrdMap;
@@ -49,7 +51,16 @@ pub struct MatchInput<'a> {
     pub now: Timestamp,
     pub instances: &'a OrdMap<PathId, OrdMap<TaskId, Arc<Instance>>>,
     pub reservations: &'a Reservations,
+    pub restarts: &'a OrdMap<PathId, Restarts>,
     pub secrets: Secrets<'a>,
+}
+
+impl<'a> MatchInput<'a> {
+    /// The agents on which this release has failed.
+    pub(crate) fn failed_agents(&self, spec: &RunSpec) -> Option<&'a FailedAgents> {
+        let restarts = self.restarts.get(spec.id())?;
+        (restarts.config_version == spec.config_version()).then_some(&restarts.failed_agents)
+    }
 }
 
 /// How far one app came.
@@ -171,7 +182,7 @@ impl LaunchQueue {
             && let Some(rank) = ranking.best(batch, &state.needs, &placing.tally)
         {
             let kept = ranking.prefer_kept(rank, room, batch, &state.needs, &placing.tally);
-            let find = || elsewhere(&item, state, &placing.tally.rules, &self.agents, batch);
+            let find = || elsewhere(&item, state, &placing.tally, &self.agents, batch);
             if rank.penalty == Penalty::default()
                 || placing.is_best(rank.penalty, others.get_or_insert_with(find).as_slice())
             {
@@ -180,7 +191,8 @@ impl LaunchQueue {
                 placing.waits = true;
                 break;
             }
-            if kept.is_none() && may_await_offer && held.may_beat(rank, batch, &state.needs, &placing.tally) {
+            let has_good_place = kept.is_some() && rank.attempts == 0;
+            if !has_good_place && may_await_offer && held.may_beat(rank, batch, &state.needs, &placing.tally) {
                 (placing.waits, state.awaits_offer) = (true, true);
                 break;
             }
@@ -246,11 +258,11 @@ fn seed(item: &QueueItem, now: Timestamp) -> u64 {
 }
 
 /// The agents that are not in this batch and might do, one of each kind that the constraints tell apart: those that are
-/// large enough, and were not found to lack anything when they were offered last.
+/// large enough, have not failed the release, and were not found to lack anything when they were offered last.
 fn elsewhere<'a>(
     item: &QueueItem,
     state: &MatchState,
-    rules: &Rules,
+    tally: &InstanceCounts,
     agents: &'a KnownAgents,
     batch: &mut Batch,
 ) -> Vec<&'a AgentInfo> {
@@ -260,8 +272,8 @@ fn elsewhere<'a>(
     };
     let mut kinds: BTreeMap<Vec<Option<String>>, &AgentInfo> = BTreeMap::new();
     for (id, agent) in batch.absent(agents).iter().filter_map(|id| Some((id, agents.get(id)?))) {
-        if state.needs.fits_in(&agent.resources) && !lacking(id) {
-            kinds.entry(rules.signature(&AgentView::from(agent))).or_insert(agent);
+        if state.needs.fits_in(&agent.resources) && !lacking(id) && tally.attempts_on(id) == 0 {
+            kinds.entry(tally.rules.signature(&AgentView::from(agent))).or_insert(agent);
         }
     }
     kinds.into_values().collect()

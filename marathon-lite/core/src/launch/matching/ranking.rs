@@ -22,6 +22,8 @@ use std::{cmp::Reverse, collections::BinaryHeap};
 /// How good a candidate is for one more instance. The least rank is the best.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Rank {
+    /// See [`InstanceCounts::attempts_on`].
+    pub(crate) attempts: u32,
     pub(crate) penalty: Penalty,
     stranger: bool,
     /// Whether the agent has GPUs that the app does not use.
@@ -91,6 +93,7 @@ impl Rank {
         };
         let wastes_gpus = needs.needs_no_gpus && candidate.has_gpus;
         Some(Self {
+            attempts: tally.attempts_on(&candidate.offer().agent),
             penalty: verdict.penalty,
             stranger: verdict.stranger,
             own,
@@ -102,9 +105,9 @@ impl Rank {
         })
     }
 
-    /// Whether this is at least as good for the app's constraints, for GPUs and for its spread.
+    /// Whether this is at least as good by the release's failures, the app's constraints, GPUs and its spread.
     fn is_as_good_as(&self, other: &Self) -> bool {
-        let key = |rank: &Self| (rank.penalty, rank.stranger, rank.wastes_gpus, rank.own);
+        let key = |rank: &Self| (rank.attempts, rank.penalty, rank.stranger, rank.wastes_gpus, rank.own);
         key(self) <= key(other)
     }
 

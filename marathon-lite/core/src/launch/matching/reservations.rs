@@ -47,9 +47,7 @@ impl LaunchQueue {
             tasks::blocked(&item.spec, input.secrets).or_else(|| input.reservations.blocked(id).map(str::to_owned));
         let none = OrdMap::new();
         let instances = input.instances.get(id).unwrap_or(&none);
-        let mut tally = InstanceCounts::new(&item.spec);
-        tally.update(instances);
-        let mut placing = Placing::new(tally);
+        let mut placing = Placing::new(InstanceCounts::updated(None, &item.spec, input));
         let context = LaunchContext { now: input.now, settings: &self.settings, secrets: input.secrets };
         let resident = Resident { spec: &item.spec, role: &role, framework: &self.settings.framework_name, state };
         let (mut missing, mut others) = (item.count, Vec::new());

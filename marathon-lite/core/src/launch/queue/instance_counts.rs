@@ -4,7 +4,7 @@
 use crate::{
     app::{Constraint, Timestamp},
     constraints::{AgentView, Placed, Rules},
-    instances::Instance,
+    instances::{FailedAgents, Instance},
     launch::MatchInput,
     run_spec::RunSpec,
 };
@@ -19,6 +19,7 @@ pub(crate) struct InstanceCounts {
     pub(crate) placed: Placed,
     /// By agent: instances of this version that are to stay, and the others.
     pub(crate) on_agents: BTreeMap<AgentId, (u32, u32)>,
+    failed_agents: FailedAgents,
     constraints: Vec<Constraint>,
     config_version: Timestamp,
     counted: OrdMap<TaskId, Arc<Instance>>,
@@ -32,6 +33,7 @@ impl InstanceCounts {
             placed: Placed::new(&rules),
             rules,
             on_agents: BTreeMap::new(),
+            failed_agents: FailedAgents::default(),
             constraints: spec.constraints().to_vec(),
             config_version: spec.config_version(),
             counted: OrdMap::new(),
@@ -42,6 +44,7 @@ impl InstanceCounts {
     pub(crate) fn updated(earlier: Option<Self>, spec: &RunSpec, input: &MatchInput<'_>) -> Self {
         let mut tally = earlier.filter(|tally| tally.is_of(spec)).unwrap_or_else(|| Self::new(spec));
         tally.update(input.instances.get(spec.id()).unwrap_or(&OrdMap::new()));
+        tally.failed_agents = input.failed_agents(spec).cloned().unwrap_or_default();
         tally
     }
 
@@ -53,6 +56,15 @@ impl InstanceCounts {
     /// How many instances of this version are to stay on an agent.
     pub(crate) fn own_on(&self, agent: &AgentId) -> u32 {
         self.on_agents.get(agent).map_or(0, |(own, _)| *own)
+    }
+
+    /// 0 unless this version has failed on the agent. Then it counts the failures and the instances there, so that a
+    /// version that fails everywhere still spreads, and tries each agent in turn.
+    pub(crate) fn attempts_on(&self, agent: &AgentId) -> u32 {
+        match self.failed_agents.failures_on(agent) {
+            0 => 0,
+            failures => failures.saturating_add(self.own_on(agent)),
+        }
     }
 
     /// Counts what there is now. What did not change since the last time is not looked at.

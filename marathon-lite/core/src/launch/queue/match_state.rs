@@ -7,7 +7,7 @@ use crate::{
 };
 use std::time::Duration;
 
-/// For this long after it is queued, an app waits for a better agent that is on offer to another framework.
+/// For this long after it is queued or its delay ends, an app waits for a better agent that is on offer to another framework.
 const HELD_OFFER_WAIT: Duration = Duration::from_secs(2);
 
 /// What is worked out once for an app that wants instances, and how long it has waited for a better agent.
@@ -20,7 +20,8 @@ pub(crate) struct MatchState {
     pub(crate) asked_again: Option<Timestamp>,
     pub(crate) query: QueryState,
     wait: PreferenceWait,
-    queued_at: Timestamp,
+    /// Since when it may launch.
+    ready_at: Timestamp,
     /// Whether it declined the last batch for an agent that is on offer to another framework.
     pub(crate) awaits_offer: bool,
     pub(crate) demand: DemandState,
@@ -54,7 +55,7 @@ impl MatchState {
             asked_again: None,
             query: QueryState::NotAsked,
             wait: PreferenceWait::NotWaiting,
-            queued_at: now,
+            ready_at: now,
             awaits_offer: false,
             demand: DemandState::default(),
         }
@@ -66,8 +67,13 @@ impl MatchState {
         self.demand.invalidate();
     }
 
+    pub(crate) fn end_delay(&mut self, now: Timestamp) {
+        self.ready_at = now;
+        self.searches(now);
+    }
+
     pub(crate) fn may_await_offer(&self, now: Timestamp) -> bool {
-        (self.queued_at..self.queued_at.after(HELD_OFFER_WAIT)).contains(&now)
+        (self.ready_at..self.ready_at.after(HELD_OFFER_WAIT)).contains(&now)
     }
 
     /// Whether it declines usable offers, because it expects a better one.

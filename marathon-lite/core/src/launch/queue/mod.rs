@@ -313,7 +313,7 @@ impl LaunchQueue {
                 self.news = true;
             }
             if let Some(state) = self.states.get_mut(&key.1) {
-                state.searches(now);
+                state.end_delay(now);
             }
         }
     }

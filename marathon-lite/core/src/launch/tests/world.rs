@@ -101,6 +101,7 @@ impl World {
             now: self.now,
             instances: &self.instances,
             reservations: &self.reservations,
+            restarts: &OrdMap::new(),
             secrets: &secrets,
         };
         let tasks = &mut self.tasks;

@@ -48,6 +48,7 @@ impl Marathon {
         } else if transition.started_running() {
             self.view.dropped_since.remove(&instance.app);
         }
+        self.note_recovered_agent(instance);
         if let Some(end) = &transition.restart {
             self.restarted(instance, end.clone());
         }
@@ -86,6 +87,19 @@ impl Marathon {
             self.note_failure(id);
         } else if !matches!(end.state, TaskState::Gone | TaskState::Dropped) {
             self.note_fallback_failure(instance);
+        }
+    }
+
+    /// An agent no longer comes last once a new instance of the release serves there.
+    fn note_recovered_agent(&mut self, instance: &Instance) {
+        let has_recovered = |restarts: &Restarts| {
+            restarts.config_version == instance.config_version && restarts.failed_agents.is_recovery(instance)
+        };
+        if self.view.restarts.get(&instance.app).is_some_and(has_recovered)
+            && let Some(restarts) = self.view.restarts.get_mut(&instance.app)
+        {
+            restarts.failed_agents.note_recovery(&instance.agent);
+            self.outbox.put(&Key::Restarts(instance.app.clone()), stored::restarts(restarts));
         }
     }
 

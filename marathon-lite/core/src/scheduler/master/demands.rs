@@ -55,8 +55,13 @@ impl Marathon {
         }
         let (roles, now) = (self.roles(), self.wall());
         let secrets = |source: &str| self.config.secrets.resolve(&self.view.secrets, source);
-        let input =
-            MatchInput { now, instances: self.instances.by_app(), reservations: &self.reservations, secrets: &secrets };
+        let input = MatchInput {
+            now,
+            instances: self.instances.by_app(),
+            reservations: &self.reservations,
+            restarts: &self.view.restarts,
+            secrets: &secrets,
+        };
         let demands = self.queue.demands(of_places, &roles, &input);
         if self.demands.sent.as_ref() != Some(&demands) {
             self.demands.sent = Some(demands.clone());

@@ -17,7 +17,13 @@ impl Marathon {
         let Self { queue, instances, reservations, ids, config, view, .. } = self;
         let secrets = |source: &str| config.secrets.resolve(&view.secrets, source);
         let now = crate::app::Timestamp::from_millis(self.now.wall.0);
-        let input = MatchInput { now, instances: instances.by_app(), reservations, secrets: &secrets };
+        let input = MatchInput {
+            now,
+            instances: instances.by_app(),
+            reservations,
+            restarts: &view.restarts,
+            secrets: &secrets,
+        };
         let uses = queue.use_offers(offers, &kept, &input, &mut |app| ids.instance(app));
         for mut one in uses {
             if let Some(claim) = one.claim {

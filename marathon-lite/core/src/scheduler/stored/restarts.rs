@@ -2,19 +2,21 @@
 
 use super::failure::{failure_of, failure_value};
 use crate::{
-    instances::{Restarts, Streak},
+    instances::{AgentFailures, FailedAgents, Restarts, Streak},
     stored::{Read, Stored, bytes, moment, number, or_malformed, parse, text},
 };
+use proto_types::AgentId;
 use serde_json::{Value, json};
 use std::time::Duration;
 
 pub(crate) fn restarts(restarts: &Restarts) -> Vec<u8> {
-    let Restarts { config_version, count, streak, last } = restarts;
+    let Restarts { config_version, count, streak, last, failed_agents } = restarts;
     // Earlier releases need `inARow`.
     let in_a_row = streak.as_ref().map_or(1, |streak| streak.count);
     bytes(&json!({
         "configVersion": config_version.millis(), "count": count, "inARow": in_a_row, "last": failure_value(last),
         "streak": streak.as_ref().map(streak_value),
+        "failedAgents": failed_agents.0.iter().map(failed_agent_value).collect::<Vec<_>>(),
     }))
 }
 
@@ -26,7 +28,23 @@ pub(crate) fn read_restarts(bytes: &[u8]) -> Read<Restarts> {
         count: stored.need("count", number)?,
         streak: stored.get("streak").map(streak_of).transpose()?,
         last: failure_of(stored.need("last", Some)?)?,
+        failed_agents: FailedAgents(stored.each_if_any("failedAgents", failed_agent_of)?.into_iter().collect()),
     })
+}
+
+fn failed_agent_value((agent, failures): (&AgentId, &AgentFailures)) -> Value {
+    let AgentFailures { count, last_at, has_recovered } = failures;
+    json!({"agent": agent.as_str(), "count": count, "lastAt": last_at.millis(), "hasRecovered": has_recovered})
+}
+
+fn failed_agent_of(value: &Value) -> Read<(AgentId, AgentFailures)> {
+    let stored = Stored::of(value)?;
+    let failures = AgentFailures {
+        count: stored.need("count", number)?,
+        last_at: stored.need("lastAt", moment)?,
+        has_recovered: stored.need("hasRecovered", Value::as_bool)?,
+    };
+    Ok((stored.need("agent", |value| AgentId::new(value.as_str()?).ok())?, failures))
 }
 
 fn streak_value(streak: &Streak) -> Value {
