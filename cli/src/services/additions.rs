@@ -16,6 +16,10 @@ const ADDITIONS: [(&str, &str, Option<&str>); 8] = [
     (RUN_ONCE, "runOncePolicy", Some("maxAttempts")),
 ];
 
+pub(super) fn is_label(name: &str) -> bool {
+    ADDITIONS.iter().any(|(label, ..)| *label == name)
+}
+
 /// Moves the labels that belong to a top-level field of an app into that field. Returns whether there were any.
 pub(super) fn move_into(app: &mut Value, name: &str) -> bool {
     let mut has_moved = false;

@@ -58,6 +58,12 @@ impl Field {
         self.path.join(".")
     }
 
+    /// The label of an addition that this removes. The server keeps an addition that a partial update leaves out.
+    fn removed_addition(&self) -> Option<&String> {
+        let [field, label] = self.path.as_slice() else { return None };
+        (field == "labels" && self.value.is_null() && additions::is_label(label)).then_some(label)
+    }
+
     /// The same field with a value, if it is reset although the app lacks it. The server then tells whether it exists.
     pub(super) fn probe(&self, app: &Value) -> Option<Self> {
         let is_absent = self.path.iter().fold(app, |place, part| &place[part]).is_null();
@@ -84,9 +90,24 @@ pub(super) fn update(app: &mut Value, fields: &[Field]) -> anyhow::Result<(Map<S
     if let Some(instances) = changed.get_mut("instances").filter(|instances| instances.is_null()) {
         *instances = 1.into();
     }
-    changed.iter().for_each(|(key, value)| app[key] = value.clone());
-    let is_enough = !has_moved && !changed.values().any(Value::is_null);
+    let removed: Vec<&String> = fields.iter().filter_map(Field::removed_addition).collect();
+    let mut kept = app["labels"].as_object().cloned().unwrap_or_default();
+    kept.retain(|label, _| additions::is_label(label) && !removed.contains(&label));
+    for (key, value) in &changed {
+        app[key] = value.clone();
+    }
+    restore_labels(app, kept);
+    let is_enough = !has_moved && removed.is_empty() && !changed.values().any(Value::is_null);
     Ok((changed, is_enough))
+}
+
+/// Adds the labels that the app lacks. Labels that are no object stay as they are, so that the server refuses them.
+fn restore_labels(app: &mut Value, labels: Map<String, Value>) {
+    for (name, value) in labels {
+        if (app["labels"].is_null() || app["labels"].is_object()) && app["labels"][&name].is_null() {
+            app["labels"][name] = value;
+        }
+    }
 }
 
 /// JSON is taken as what it is, and everything else as a text.
@@ -194,6 +215,7 @@ mod tests {
             (&once, "runOnce=null", json!({})),
             (&once, "runOncePolicy=null", json!({"runOnce": true})),
             (&json!({"PROFFER_EVERY_AGENT": "true"}), "everyAgent=null", json!({})),
+            (&autoscale, "labels.PROFFER_AUTOSCALE=null", json!({})),
             (&json!({"PROFFER_PLACEMENT_STRATEGY": "spread"}), "placementStrategy=null", json!({})),
         ] {
             assert_eq!(updated(labels, field), left, "{field}");
@@ -201,6 +223,19 @@ mod tests {
         let mut app = json!({"instances": 5});
         assert_eq!(update(&mut app, &["instances=null".parse().unwrap()]).unwrap().0["instances"], 1);
         assert!(update(&mut app, &["uris=null".parse().unwrap()]).unwrap_err().to_string().contains("fetch=null"));
+    }
+
+    #[test]
+    fn new_labels_keep_the_additions() {
+        for (field, labels) in [
+            ("labels=null", json!({"PROFFER_EVERY_AGENT": "true"})),
+            (r#"labels={"a": "b"}"#, json!({"PROFFER_EVERY_AGENT": "true", "a": "b"})),
+            (r#"labels={"PROFFER_EVERY_AGENT": "false"}"#, json!({"PROFFER_EVERY_AGENT": "false"})),
+        ] {
+            let mut app = json!({"labels": {"PROFFER_EVERY_AGENT": "true", "team": "shop"}});
+            update(&mut app, &[field.parse().unwrap()]).unwrap();
+            assert_eq!(app["labels"], labels, "{field}");
+        }
     }
 
     #[test]

@@ -2,7 +2,9 @@
 //! written as labels, and may be asked for in either way.
 
 use super::{
-    AppDefinition, AppUpdate, MIN_HEALTHY_LABEL, RunOnce, placement_strategy, read::canary_steps,
+    AppDefinition, AppUpdate, CanaryStep, MIN_HEALTHY_LABEL, RunOnce, placement_strategy,
+    policy::scaling::{self, AUTOSCALE_LABEL, EVERY_AGENT_LABEL},
+    read::canary_steps,
     read_min_healthy_time, render,
 };
 use crate::json::{Fields, Item};
@@ -25,7 +27,7 @@ impl AppDefinition {
     pub fn shown_labels(&self) -> Labels {
         let mut labels = self.labels.clone();
         add(self, &mut labels);
-        super::policy::scaling::add_labels(self, &mut labels);
+        scaling::add_labels(self, &mut labels);
         labels
     }
 }
@@ -42,41 +44,67 @@ fn add(app: &AppDefinition, labels: &mut Labels) {
     put(CANARY_STEPS, (!steps.is_empty()).then(|| render::canary_steps(steps).to_string()));
 }
 
-/// Reads such labels. All labels of an app are sent together: what they do not ask for is not wanted any more, unless a field
-/// beside them asks for it. Only a run-once app must be changed explicitly, because it would otherwise run again and again.
+/// Takes such labels out of an update. Each counts exactly as its field: the field takes precedence, and without either the
+/// app keeps its setting. A client that sends its own labels need not know those that the server has added.
 pub(super) fn read(fields: &Fields<'_>, update: &mut AppUpdate) {
     let (Some(labels), Some(item)) = (&mut update.labels, fields.get("labels")) else { return };
-    let mut take =
-        |name: &str| Some((labels.remove(name)?, Item { path: format!("{}/{name}", item.path), ..item.clone() }));
-    let run_once = take(RUN_ONCE).map(|(text, item)| match text.parse() {
-        Ok(max_attempts @ 1..=10_000) => Some(RunOnce { max_attempts }),
-        _ if text == "false" => None,
-        _ => refuse(&item, "the maximum number of attempts per instance, from 1 to 10000, or false", &text),
+    let mut sent = SentLabels { labels, item };
+    sent.fill(&mut update.run_once, RUN_ONCE, run_once);
+    sent.fill(&mut update.placement_strategy, placement_strategy::LABEL, |item, text| {
+        Some(placement_strategy::read_label(item, text))
     });
-    let min_healthy_time = take(MIN_HEALTHY_LABEL)
-        .and_then(|(text, item)| read_min_healthy_time(&text).map_err(|why| item.refuse(why)).ok());
-    let progress_deadline = take(PROGRESS_DEADLINE).and_then(|(text, item)| {
-        let seconds = text.parse::<u32>().ok().filter(|seconds| *seconds > 0);
-        let deadline = seconds.map(|seconds| Duration::from_secs(seconds.into()));
-        deadline.or_else(|| refuse(&item, "a whole number of seconds above 0", &text))
-    });
-    let rollback_on_failure = take(ROLLBACK)
-        .and_then(|(text, item)| text.parse().ok().or_else(|| refuse(&item, "true or false", &text)))
-        .unwrap_or(false);
-    let steps = take(CANARY_STEPS).and_then(|(text, item)| {
-        let value: Value = serde_json::from_str(&text).ok().filter(Value::is_array).or_else(|| {
-            refuse(&item, r#"a list such as [{"instances": 1, "pauseSeconds": 60}, {"share": 0.5}]"#, &text)
-        })?;
-        canary_steps(&Item { value: &value, ..item })
-    });
-    let placement =
-        take(placement_strategy::LABEL).and_then(|(text, item)| placement_strategy::read_label(&item, &text));
-    update.placement_strategy.get_or_insert(placement);
-    update.run_once = update.run_once.or(run_once);
-    update.extensions.min_healthy_time.get_or_insert(min_healthy_time);
-    update.extensions.progress_deadline.get_or_insert(progress_deadline);
-    update.extensions.rollback_on_failure.get_or_insert(rollback_on_failure);
-    update.extensions.canary_steps.get_or_insert(steps.unwrap_or_default());
+    sent.fill(&mut update.autoscale, AUTOSCALE_LABEL, scaling::read_autoscale_label);
+    sent.fill(&mut update.every_agent, EVERY_AGENT_LABEL, |item, text| flag(item, &text.to_ascii_lowercase()));
+    let upgrade = &mut update.extensions;
+    sent.fill(&mut upgrade.min_healthy_time, MIN_HEALTHY_LABEL, min_healthy_time);
+    sent.fill(&mut upgrade.progress_deadline, PROGRESS_DEADLINE, progress_deadline);
+    sent.fill(&mut upgrade.rollback_on_failure, ROLLBACK, flag);
+    sent.fill(&mut upgrade.canary_steps, CANARY_STEPS, steps);
+}
+
+struct SentLabels<'a, 'b> {
+    labels: &'a mut Labels,
+    item: Item<'b>,
+}
+
+impl SentLabels<'_, '_> {
+    /// Removes a label, and puts its value into the field unless that was sent too.
+    fn fill<T>(&mut self, field: &mut Option<T>, name: &str, read: impl FnOnce(&Item<'_>, &str) -> Option<T>) {
+        let Some(text) = self.labels.remove(name) else { return };
+        let labelled = read(&Item { path: format!("{}/{name}", self.item.path), ..self.item.clone() }, &text);
+        *field = field.take().or(labelled);
+    }
+}
+
+fn run_once(item: &Item<'_>, text: &str) -> Option<Option<RunOnce>> {
+    match text.parse() {
+        Ok(max_attempts @ 1..=10_000) => Some(Some(RunOnce { max_attempts })),
+        _ if text == "false" => Some(None),
+        _ => refuse(item, "the maximum number of attempts per instance, from 1 to 10000, or false", text),
+    }
+}
+
+fn min_healthy_time(item: &Item<'_>, text: &str) -> Option<Option<Duration>> {
+    if text == "default" {
+        return Some(None);
+    }
+    read_min_healthy_time(text).map(Some).map_err(|why| item.refuse(why)).ok()
+}
+
+fn progress_deadline(item: &Item<'_>, text: &str) -> Option<Option<Duration>> {
+    let Ok(seconds) = text.parse::<u32>() else { return refuse(item, "a whole number of seconds", text) };
+    Some((seconds > 0).then(|| Duration::from_secs(seconds.into())))
+}
+
+fn flag(item: &Item<'_>, text: &str) -> Option<bool> {
+    text.parse().ok().or_else(|| refuse(item, "true or false", text))
+}
+
+fn steps(item: &Item<'_>, text: &str) -> Option<Vec<CanaryStep>> {
+    let Some(value) = serde_json::from_str(text).ok().filter(Value::is_array) else {
+        return refuse(item, r#"a list such as [{"instances": 1, "pauseSeconds": 60}, {"share": 0.5}]"#, text);
+    };
+    canary_steps(&Item { value: &value, ..item.clone() })
 }
 
 fn refuse<T>(item: &Item<'_>, expected: &str, text: &str) -> Option<T> {

@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use std::{collections::BTreeMap, time::Duration};
 
 /// `autoscale`, in JSON.
-const AUTOSCALE_LABEL: &str = "PROFFER_AUTOSCALE";
-const EVERY_AGENT_LABEL: &str = "PROFFER_EVERY_AGENT";
+pub(in crate::app) const AUTOSCALE_LABEL: &str = "PROFFER_AUTOSCALE";
+pub(in crate::app) const EVERY_AGENT_LABEL: &str = "PROFFER_EVERY_AGENT";
 
 /// The value with which an update removes `autoscale`.
 const DISABLED: &str = "disabled";
@@ -94,28 +94,23 @@ pub(crate) fn add_labels(app: &AppDefinition, labels: &mut Labels) {
     labels.extend(app.every_agent.then(|| (EVERY_AGENT_LABEL.to_owned(), true.to_string())));
 }
 
-/// Reads the fields, and takes the labels out of the update's. A field takes precedence.
+/// Reads the fields.
 pub(in crate::app) fn read(fields: &Fields<'_>, update: &mut AppUpdate) {
     update.autoscale = fields.read("autoscale", autoscale);
     update.every_agent = fields.read("everyAgent", Item::flag);
-    let (Some(labels), Some(item)) = (&mut update.labels, fields.get("labels")) else { return };
-    let at = |name: &str| Item { path: format!("{}/{name}", item.path), ..item.clone() };
-    let labelled = labels.remove(AUTOSCALE_LABEL).and_then(|text| {
-        let Some(value) = serde_json::from_str::<Value>(&text).ok().filter(Value::is_object) else {
-            let example = r#"{"maxInstances": 10, "cpuPercent": 70}"#;
-            at(AUTOSCALE_LABEL).refuse(format!("must be an object such as {example}, but is '{text}'"));
-            return None;
-        };
-        autoscale(&Item { value: &value, ..at(AUTOSCALE_LABEL) })?
-    });
-    let every_agent = labels.remove(EVERY_AGENT_LABEL).is_some_and(|text| {
-        text.to_ascii_lowercase().parse::<bool>().unwrap_or_else(|_| {
-            at(EVERY_AGENT_LABEL).refuse(format!("must be true or false, but is '{text}'"));
-            false
-        })
-    });
-    update.autoscale.get_or_insert(labelled);
-    update.every_agent.get_or_insert(every_agent);
+}
+
+/// Reads the label's text. `item` is where an error is reported.
+pub(in crate::app) fn read_autoscale_label(item: &Item<'_>, text: &str) -> Option<Option<Autoscale>> {
+    if text == DISABLED {
+        return Some(None);
+    }
+    let Some(value) = serde_json::from_str::<Value>(text).ok().filter(Value::is_object) else {
+        let example = r#"{"maxInstances": 10, "cpuPercent": 70}"#;
+        item.refuse(format!("must be an object such as {example}, or {DISABLED}, but is '{text}'"));
+        return None;
+    };
+    autoscale(&Item { value: &value, ..item.clone() })
 }
 
 /// `Some(None)` turns autoscaling off.

@@ -55,8 +55,8 @@ pub fn read(
     update.dependencies =
         fields.read("dependencies", |item| item.each(|one| one.path_id(base))).map(|ids| ids.into_iter().collect());
     run_once(&fields, &mut update);
-    extensions::read(&fields, &mut update);
     super::policy::scaling::read(&fields, &mut update);
+    extensions::read(&fields, &mut update);
     update.balanced_drain = Some(capabilities.drain);
     strategy::executor_resources(&fields);
     version(&fields, &mut update, purpose);

@@ -386,12 +386,33 @@ fn extensions_are_asked_for_by_fields_or_labels_and_shown_as_labels() {
     assert!(by_labels.labels.is_empty() && changed(&app, json!({"instances": 2})).run_once.is_some());
     let after = changed(&app, json!({"runOnce": false}));
     assert!(after.run_once.is_none() && after.upgrade_strategy == app.upgrade_strategy);
-    let after = changed(&app, json!({"labels": {"a": "b"}}));
-    assert!(after.run_once.is_some() && after.upgrade_strategy == UpgradeStrategy::of_services());
     let after = changed(&app, json!({"upgradeStrategy": {"maximumOverCapacity": 0.5}})).upgrade_strategy;
     assert_eq!((after.maximum_over_capacity, &after.canary_steps), (0.5, &app.upgrade_strategy.canary_steps));
     let nothing = json!({"progressDeadlineSeconds": 0, "rollbackOnFailure": false, "canarySteps": []});
     assert_eq!(changed(&app, json!({"upgradeStrategy": nothing})).upgrade_strategy, UpgradeStrategy::of_services());
+}
+
+#[test]
+fn an_extension_stays_until_its_field_or_label_turns_it_off() {
+    for (label, on, off) in [
+        ("PROFFER_RUN_ONCE", "3", "false"),
+        ("PROFFER_PLACEMENT_STRATEGY", "binpack", "default"),
+        ("PROFFER_AUTOSCALE", r#"{"maxInstances": 8, "cpuPercent": 70}"#, "disabled"),
+        ("PROFFER_EVERY_AGENT", "true", "false"),
+        ("PROFFER_MIN_HEALTHY_SECONDS", "60", "default"),
+        ("PROFFER_PROGRESS_DEADLINE_SECONDS", "600", "0"),
+        ("PROFFER_CANARY_STEPS", r#"[{"instances": 1}]"#, "[]"),
+    ] {
+        let before = app(json!({"id": "a", "cmd": "x", "labels": {label: on, "team": "shop"}}));
+        let kept = changed(&before, json!({"labels": {"commit": "abc"}})).shown_labels();
+        assert_eq!(Vec::from_iter(kept.keys()), [label, "commit"]);
+        assert_eq!(kept[label], before.shown_labels()[label]);
+        assert!(changed(&before, json!({"labels": {label: off}})).shown_labels().is_empty(), "{label}");
+    }
+    let strategy = json!({"progressDeadlineSeconds": 600, "rollbackOnFailure": true});
+    let before = app(json!({"id": "a", "cmd": "x", "upgradeStrategy": strategy}));
+    let rolls_back = |labels| changed(&before, json!({"labels": labels})).upgrade_strategy.rollback_on_failure;
+    assert!(rolls_back(json!({})) && !rolls_back(json!({"PROFFER_ROLLBACK_ON_FAILURE": "false"})));
 }
 
 #[test]
