@@ -2,7 +2,7 @@
 
 use super::redirect_variable;
 use crate::{
-    labels::{BackendProtocol, Mode, ProxyProtocol},
+    labels::{BackendProtocol, Host, Mode, ProxyProtocol},
     model::{Check, Service},
 };
 use serde::Serialize;
@@ -88,11 +88,16 @@ fn texts<T: ToString>(items: &[T]) -> Vec<String> {
     items.iter().map(T::to_string).collect()
 }
 
+/// The regular expression for the names that a virtual host stands for.
+fn pattern_of(host: &Host) -> String {
+    host.as_str().replace('.', "[.]").replace('*', "[^./]+")
+}
+
 impl ServiceView {
     pub(super) fn of(service: &Service, hosts_without_certificate: Vec<String>) -> Self {
         let hosts: Vec<String> =
             service.vhosts.iter().filter(|host| !host.is_wildcard()).map(ToString::to_string).collect();
-        let host_pattern = hosts.iter().map(|host| host.replace('.', "[.]")).collect::<Vec<_>>().join("|");
+        let host_pattern = service.vhosts.iter().map(pattern_of).collect::<Vec<_>>().join("|");
         let bind_options = texts(&service.bind_options);
         let upstream = service.upstream;
         let is_grpc = upstream.protocol == Some(BackendProtocol::Grpc);

@@ -161,7 +161,7 @@ fn labelled() -> Vec<Value> {
             "/pass",
             free_port(),
             &server("pass"),
-            &json!({"HAPROXY_0_VHOST": "p.org,q.org", "HAPROXY_0_HTTP_BACKEND_PROXYPASS_PATH": "/v1.0",
+            &json!({"HAPROXY_0_VHOST": "p.org,q.org,*.q.org", "HAPROXY_0_HTTP_BACKEND_PROXYPASS_PATH": "/v1.0",
             "HAPROXY_0_HTTP_BACKEND_REVPROXY_PATH": "/v1.0", "HAPROXY_0_HTTP_BACKEND_REDIR": "/start"}),
         ),
     ]
@@ -301,10 +301,13 @@ fn expect_access(http: u16) {
 
 fn expect_rewriting(http: u16) {
     let (_, head, body) = get(http, "q.org", "/v1.0/a/b", "");
-    assert_eq!(body, "pass /a/b p.org");
+    assert_eq!(body, "pass /a/b q.org");
     assert!(head.contains("location: /v1.0/back"), "{head}");
-    assert_eq!(get(http, "q.org", "/v1x0/a", "").2, "pass /v1x0/a p.org");
-    assert_eq!(get(http, "q.org", "/v1.0", "").2, "pass / p.org");
+    assert_eq!(get(http, "q.org", "/v1x0/a", "").2, "pass /v1x0/a q.org");
+    assert_eq!(get(http, "q.org", "/v1.0", "").2, "pass / q.org");
+    let (_, head, body) = get(http, "ann.q.org", "/v1.0/a", "");
+    assert_eq!(body, "pass /a ann.q.org");
+    assert!(head.contains("location: /v1.0/back"), "{head}");
     let (status, head, _) = get(http, "q.org", "/", "");
     assert!(status == 301 && head.contains("location: /start"), "{head}");
 }
