@@ -185,11 +185,9 @@ impl Generator {
         all
     }
 
-    /// A `--certificate` that never worked has no copy. HAProxy then gets the original, and keeps its previous
-    /// configuration if it rejects that.
     fn params_with_copies(&self) -> Params {
-        let copy = |name| self.options.certificate_copies.get(name).unwrap_or(name).clone();
-        Params { certificates: self.params.certificates.iter().map(copy).collect(), ..self.params.clone() }
+        let certificates = self.certificates.default_paths(&self.params.certificates, &self.options);
+        Params { certificates, ..self.params.clone() }
     }
 
     /// Changes whenever HAProxy gets another version of a file.
@@ -295,7 +293,7 @@ impl Generator {
 
     /// Removes the copies of certificates that are not needed once this configuration is on disk.
     pub(crate) fn prune(&self, written: &Rendered) {
-        self.certificates.prune(written);
+        self.certificates.prune(written, &self.options);
     }
 
     /// Looks up the names of unreachable agents sooner, because their addresses may have changed.

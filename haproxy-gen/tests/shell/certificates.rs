@@ -131,3 +131,32 @@ async fn directories(haproxy: PathBuf) {
     assert_eq!(renewed.is_served("b.org", https).await, Some(true));
     balancer.stop().await;
 }
+
+#[harness::test(multi_thread)]
+async fn forty_certificates_are_served_and_the_first_is_the_default() {
+    with_all_versions(forty_certificates).await;
+}
+
+async fn forty_certificates(haproxy: PathBuf) {
+    let directory = harness::directory("files").unwrap();
+    let root = directory.path();
+    let https = own_port().unwrap();
+    let mut flags = vec!["--https-port".to_owned(), https.to_string()];
+    let mut issued = Vec::new();
+    // The order of the flags counts, and not that of the files' names.
+    for number in (0..40).rev() {
+        let certificate = Issued::new(root, &format!("site{number}.org"), 90);
+        let file = root.join(format!("site{number}.pem"));
+        fs::write(&file, certificate.both()).unwrap();
+        flags.extend(["--certificate".to_owned(), file.display().to_string()]);
+        issued.push(certificate);
+    }
+    let api = FakeApi::start().await;
+    let instance = server("one").await;
+    api.has(&[app("site0", &[instance], json!({})), app("other", &[instance], json!({}))]);
+    let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
+    let balancer = Balancer::start(&haproxy, root, &api.address, &flags).await;
+    issued[39].await_served("site0.org", https).await;
+    assert_eq!(issued[0].is_served("other.org", https).await, Some(true));
+    balancer.stop().await;
+}

@@ -60,6 +60,13 @@ impl Copies {
         Ok(self.0.join(joined).display().to_string())
     }
 
+    /// Joins copies so that HAProxy, which sorts a directory by name, loads them in this order.
+    pub(super) fn join_in_order(&self, copies: &[&str]) -> io::Result<String> {
+        let files: Vec<String> = copies.iter().enumerate().map(|(at, copy)| format!("{at:06}-{copy}.pem")).collect();
+        let members: Vec<(&str, &str)> = files.iter().map(String::as_str).zip(copies.iter().copied()).collect();
+        self.join("default", &members)
+    }
+
     /// Takes over the copies of another directory, for a dry run.
     pub(crate) fn import(&self, other: &Self) -> io::Result<()> {
         for copy in fs::read_dir(&other.0)? {

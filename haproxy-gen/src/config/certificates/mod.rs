@@ -123,6 +123,24 @@ impl Certificates {
         self.states = states.into_values().collect();
     }
 
+    /// The paths that HAProxy gets for the names of `--certificate`, after [`Self::update`].
+    ///
+    /// A line of its configuration has at most 64 words, so all copies go into one directory. A name that never worked has
+    /// no copy. HAProxy then gets the original, and keeps its previous configuration if it rejects that.
+    pub(crate) fn default_paths(&self, names: &[String], options: &model::Options) -> Vec<String> {
+        let (usable, unusable): (Vec<&String>, Vec<&String>) =
+            names.iter().partition(|name| options.certificate_copies.contains_key(*name));
+        let files = usable.iter().flat_map(|name| self.members(name));
+        let copies: Vec<&str> = files.filter_map(|file| Some(self.served.get(&file)?.copy.as_str())).collect();
+        match (!copies.is_empty()).then(|| self.copies.join_in_order(&copies)).transpose() {
+            Ok(joined) => joined.into_iter().chain(unusable.into_iter().cloned()).collect(),
+            Err(error) => {
+                tracing::warn!(%error, "cannot join the certificates in --dir, so HAProxy gets them one by one");
+                names.iter().map(|name| options.certificate_copies.get(name).unwrap_or(name).clone()).collect()
+            }
+        }
+    }
+
     pub(crate) fn states(&self) -> &[Certificate] {
         &self.states
     }
@@ -140,11 +158,14 @@ impl Certificates {
     }
 
     /// Removes the copies that neither a named file nor the configuration on disk needs.
-    pub(crate) fn prune(&self, written: &Rendered) {
+    pub(crate) fn prune(&self, written: &Rendered, options: &model::Options) {
         let found = self.seen.values().filter_map(|seen| seen.found.as_ref().ok());
         let needed: BTreeSet<&str> = self.served.values().chain(found).map(|version| version.copy.as_str()).collect();
         let list = written.certificates.as_ref().map_or("", |(_, list)| list);
-        self.copies.retain(|copy| needed.contains(copy) || written.config.contains(copy) || list.contains(copy));
+        let is_named = |copy: &str| options.certificate_copies.values().any(|path| path.ends_with(copy));
+        self.copies.retain(|copy| {
+            needed.contains(copy) || is_named(copy) || written.config.contains(copy) || list.contains(copy)
+        });
     }
 
     /// The files that a name stands for: itself, or the certificates in it if it is or was a directory.
