@@ -243,6 +243,20 @@ fn a_job_is_recognised_by_its_field_or_by_its_old_line() {
 }
 
 #[test]
+fn a_permission_error_is_only_a_field_on_the_wire() {
+    let wire = v1::TaskStatus {
+        task_id: "t".to_owned(),
+        state: v1::TaskState::TaskFailed.into(),
+        source: v1::Source::Executor.into(),
+        permission_error: true,
+        ..Default::default()
+    };
+    let read = TaskStatus::try_from(wire.clone()).unwrap();
+    assert!(read.permission_error());
+    assert_eq!(v1::TaskStatus::from(read), wire);
+}
+
+#[test]
 fn either_form_of_a_node_failure_is_read_and_both_are_written() {
     let status = |labels: &[(&str, &str)], why: &str| v1::TaskStatus {
         task_id: "t".to_owned(),

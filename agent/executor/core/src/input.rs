@@ -97,6 +97,8 @@ pub enum Exit {
         code: i32,
         why: String,
     },
+    /// By itself, with a code other than 0, shortly after it printed a permission error.
+    AfterPermissionError(i32),
     Signal(i32),
     /// The kernel killed it for lack of memory; why, for people.
     OutOfMemory(String),

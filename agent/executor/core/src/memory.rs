@@ -40,7 +40,11 @@ impl Exit {
     pub fn oom_cause(&self) -> Option<&str> {
         match self {
             Self::OutOfMemory(why) | Self::AfterOomKill { why, .. } => Some(why),
-            Self::Code(_) | Self::Explained { .. } | Self::Signal(_) | Self::Unknown(_) => None,
+            Self::Code(_)
+            | Self::Explained { .. }
+            | Self::AfterPermissionError(_)
+            | Self::Signal(_)
+            | Self::Unknown(_) => None,
         }
     }
 }

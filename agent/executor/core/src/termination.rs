@@ -100,6 +100,11 @@ impl Executor {
             Exit::Explained { code, ref why } => {
                 status = status.because(Reason::CommandExecutorFailed, format!("exited with code {code}: {why}"));
             }
+            Exit::AfterPermissionError(code) => {
+                let message = format!("exited with code {code} after it printed a permission error");
+                status = status.because(Reason::CommandExecutorFailed, message);
+                status.set_permission_error();
+            }
             Exit::Signal(signal) => {
                 status = status.because(Reason::CommandExecutorFailed, killed_by(signal));
             }
@@ -189,7 +194,9 @@ impl Executor {
 
 fn note(status: &mut TaskStatus, exit: &Exit) {
     match exit {
-        Exit::Code(code) | Exit::Explained { code, .. } => status.exit_code = Some(*code),
+        Exit::Code(code) | Exit::Explained { code, .. } | Exit::AfterPermissionError(code) => {
+            status.exit_code = Some(*code)
+        }
         Exit::Signal(signal) => status.signal = Some(*signal),
         Exit::OutOfMemory(_) => status.signal = Some(SIGKILL),
         Exit::AfterOomKill { code, signal, .. } => (status.exit_code, status.signal) = (*code, *signal),

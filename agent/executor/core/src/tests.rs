@@ -209,6 +209,7 @@ fn a_failure_says_how() {
     let mut world = World::new();
     for (name, exit, message) in [
         ("a", Exit::Code(3), "exited with code 3"),
+        ("e", Exit::AfterPermissionError(1), "exited with code 1 after it printed a permission error"),
         ("b", Exit::Signal(9), "ended by signal 9 (SIGKILL)"),
         ("c", Exit::OutOfMemory("used 33 of 32 MiB".to_owned()), "used 33 of 32 MiB"),
         (
@@ -223,6 +224,7 @@ fn a_failure_says_how() {
     }
     assert_eq!(world.last("c").reason, Some(Reason::ContainerLimitationMemory));
     assert_eq!([world.last("c").signal, world.last("d").exit_code], [Some(9), Some(7)]);
+    assert!(world.last("e").permission_error() && !world.last("a").permission_error());
 }
 
 #[test]

@@ -12,6 +12,7 @@ mod engine;
 mod error;
 mod image;
 pub mod image_notes;
+mod last_output;
 mod list;
 mod logs;
 mod outside_stops;

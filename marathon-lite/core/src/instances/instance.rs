@@ -47,6 +47,8 @@ pub struct Instance {
     pub volumes: Vec<String>,
     /// The tasks of a pod's instance, one for each container; empty for an app's, whose only task has the instance's id.
     pub containers: Vec<ContainerTask>,
+    /// Its task that failed after it had printed a permission error. The app's restarts store this once it has ended.
+    pub denied_task: Option<TaskId>,
 }
 
 /// The task of one container of a pod's instance.
@@ -125,6 +127,7 @@ impl Instance {
             reservation: None,
             volumes: Vec::new(),
             containers: Vec::new(),
+            denied_task: None,
         }
     }
 

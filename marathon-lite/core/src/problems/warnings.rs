@@ -70,15 +70,21 @@ impl View {
         })
     }
 
-    /// Why the containers of an app or pod that fails may lack permissions.
+    /// Why a container may lack permissions, if it has printed a permission error and failed.
     pub(super) fn user_hint(&self, spec: &RunSpec, now: Timestamp) -> Option<String> {
-        let streak = self.restarts_of(spec)?.streak.as_ref()?;
+        let restarts = self.restarts_of(spec).filter(|restarts| restarts.has_permission_error)?;
+        let streak = restarts.streak.as_ref()?;
         let own = self.instances_of(spec.id()).filter(|one| one.config_version == spec.config_version());
         if !streak.goes_on(own, self.queue.contains_key(spec.id()), spec.backoff().max, now) {
             return None;
         }
+        // The id of a task of a pod ends with the name of its container.
+        let has_failed =
+            |container: &str| !spec.is_pod() || restarts.last.task.as_str().ends_with(&format!(".{container}"));
         let mut images = self.images_of(spec.id(), spec.config_version());
-        images.find_map(|(container, image)| hint(user_of(spec, container)?, image.user.as_deref()?))
+        let (container, image) = images.find(|(container, _)| has_failed(container))?;
+        let advice = hint(user_of(spec, container)?, image.user.as_deref()?)?;
+        Some(format!("its container printed a permission error before it failed; {advice}"))
     }
 }
 
@@ -114,8 +120,8 @@ fn hint(user: &str, expected: &str) -> Option<String> {
         let who = if user == OWNER { "its owner's Unix id" } else { user };
         return (expected != user).then(|| {
             format!(
-                "its container runs as {who}, but the image expects {expected}; if it lacks permissions, set `user: \
-                 {expected}`, which needs the permission run-as:{expected}"
+                "it runs as {who}, but the image expects {expected}; allow the access, or set `user: {expected}`, which \
+                 needs the permission run-as:{expected}"
             )
         });
     }

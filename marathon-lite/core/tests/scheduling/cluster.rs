@@ -406,11 +406,16 @@ impl Cluster {
     }
 
     pub(crate) fn update_because(&mut self, id: &TaskId, state: TaskState, reason: Option<Reason>, wall: Wall) {
+        self.update_with(id, state, wall, |status| status.reason = reason);
+    }
+
+    /// The same with more in the update.
+    pub(crate) fn update_with(&mut self, id: &TaskId, state: TaskState, wall: Wall, add: impl FnOnce(&mut TaskStatus)) {
         let Some(task) = self.tasks.get_mut(id) else { return };
         task.state = state;
         task.sequence += 1;
         let mut status = TaskStatus::new(id.clone(), state, Source::Executor, wall);
-        status.reason = reason;
+        add(&mut status);
         status.set_machine_fault(self.machine_fault.as_ref().filter(|_| state == TaskState::Dropped));
         status.sequence = task.sequence;
         status.set_image(task.image.as_ref().filter(|_| state == TaskState::Running));

@@ -5,7 +5,7 @@ use crate::{
     world::{World, path},
 };
 use marathon_lite_core::{app::Timestamp, run_spec::RunSpec, scheduler::Edit};
-use proto_types::TaskState;
+use proto_types::{TaskState, TaskStatus};
 use serde_json::{Value, json};
 
 fn database(volumes: &Value) -> Value {
@@ -84,7 +84,7 @@ fn a_persistent_volume_takes_an_absolute_path_of_the_image() {
 }
 
 #[test]
-fn a_container_that_fails_as_another_user_than_its_image_expects_gets_a_hint() {
+fn only_a_container_that_fails_with_a_permission_error_gets_a_hint_about_its_user() {
     for (user, hint) in [("proffer-owner", "set `user: root`"), ("redis", "`id -u redis`"), ("root", ""), ("7", "")] {
         let mut app = database(&json!([persistent("/var/db/data")]));
         app["user"] = json!(user);
@@ -92,6 +92,11 @@ fn a_container_that_fails_as_another_user_than_its_image_expects_gets_a_hint() {
         assert_eq!(warnings(&world), "");
         world.cluster.update(&world.instances()[0].id, TaskState::Failed, world.now.wall);
         world.pass(5);
+        assert_eq!(warnings(&world), "", "nothing points to the user");
+        let task = world.instances()[0].id.clone();
+        world.cluster.update_with(&task, TaskState::Failed, world.now.wall, TaskStatus::set_permission_error);
+        world.pass(5);
+        world.crash();
         assert!(
             warnings(&world).contains(hint) && warnings(&world).is_empty() == hint.is_empty(),
             "{}",

@@ -163,8 +163,14 @@ async fn apps_are_explained() {
 async fn restarts_are_told_of_one_app_and_of_all() {
     let mut view = view();
     let last = view.failures[&path("/shop/web")].clone();
-    let restarts =
-        Restarts { config_version: at(1000), count: 12, streak: None, last, failed_agents: Default::default() };
+    let restarts = Restarts {
+        config_version: at(1000),
+        count: 12,
+        streak: None,
+        last,
+        has_permission_error: false,
+        failed_agents: Default::default(),
+    };
     view.restarts.insert(path("/shop/web"), restarts);
     let world = World::with(view, None);
     let one = world.get("/v2/explain/shop/web").await.json()["restarts"].take();

@@ -73,6 +73,9 @@ fn task_status(mut wire: v1::TaskStatus, unsaid: Source, at: &FieldPath<'_>) -> 
     status.set_image(optional(wire.image, &at.field("image"), resolved_image)?.as_ref());
     status
         .set_machine_fault(wire.machine_fault.as_ref().and_then(crate::convert::agent::condition::condition).as_ref());
+    if wire.permission_error {
+        status.set_permission_error();
+    }
     if let Some(output) = wire.output {
         status.set_output(&TaskOutput::new(output.stdout, output.stderr));
     }
@@ -182,6 +185,7 @@ impl From<TaskStatus> for v1::TaskStatus {
         Self {
             image,
             machine_fault,
+            permission_error: status.take_permission_error(),
             output: status.take_output().map(|output| v1::TaskOutput { stdout: output.stdout, stderr: output.stderr }),
             usage: status.usage().map(usage_to_wire),
             node_failure: status.node_failure().unwrap_or_default().to_owned(),

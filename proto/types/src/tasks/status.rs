@@ -111,6 +111,9 @@ pub struct TaskStatus {
     pub labels: Labels,
 }
 
+/// [`TaskStatus`] keeps its fields, so it holds this fact as a label. On the wire, it is a field.
+const PERMISSION_ERROR_LABEL: &str = "proffer.permission_error";
+
 impl TaskStatus {
     /// A bare report; the rest of its fields say nothing.
     #[must_use]
@@ -141,6 +144,24 @@ impl TaskStatus {
         self.reason = Some(reason);
         self.message = message.into();
         self
+    }
+
+    /// Whether a container that has failed printed a permission error near the end of its output.
+    #[must_use]
+    pub fn permission_error(&self) -> bool {
+        self.labels.contains_key(PERMISSION_ERROR_LABEL)
+    }
+
+    /// Makes [`Self::permission_error`] true.
+    #[doc(hidden)]
+    pub fn set_permission_error(&mut self) {
+        self.labels.insert(PERMISSION_ERROR_LABEL.to_owned(), String::new());
+    }
+
+    /// Returns [`Self::permission_error`], and makes it false.
+    #[doc(hidden)]
+    pub fn take_permission_error(&mut self) -> bool {
+        self.labels.remove(PERMISSION_ERROR_LABEL).is_some()
     }
 
     /// If the update reports a kill, names the reason: the master has taken the task's room back.

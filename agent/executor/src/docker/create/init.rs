@@ -1,8 +1,9 @@
 //! Gives a container an init process. The kernel ignores unhandled signals for the first process, so a shell or `sleep`
 //! would not stop on request. The engine's init process passes signals on, and reaps orphans.
 
+use crate::docker::last_output;
 use bollard::models::{ContainerCreateBody, ImageConfig};
-use std::{io::Read, path::Path};
+use std::path::Path;
 
 /// Programs that do this themselves. Some of them refuse to run as any other process than the first.
 const INITS: [&str; 12] = [
@@ -19,9 +20,6 @@ const INITS: [&str; 12] = [
     "openrc-init",
     "pid1",
 ];
-
-/// How much of the end of the output is searched for the words of an init process, in bytes.
-const TAIL_BYTES: u64 = 4096;
 
 /// Asks the engine for an init process, unless the task says otherwise or the image brings one. With another process
 /// namespace than its own, a container has no first process.
@@ -46,12 +44,7 @@ fn program<'a>(body: &'a ContainerCreateBody, image: &'a ImageConfig) -> Option<
 /// The last message of an init process that could not start the program: the program's name and the reason. Its exit
 /// code is then 126 or 127.
 pub(crate) fn not_started(sandbox: &Path) -> Option<(String, String)> {
-    let mut file = crate::host::safe_path::open_file(sandbox, "stderr").ok()?;
-    let length = file.metadata().ok()?.len();
-    std::io::Seek::seek(&mut file, std::io::SeekFrom::Start(length.saturating_sub(TAIL_BYTES))).ok()?;
-    let mut said = Vec::new();
-    file.take(TAIL_BYTES).read_to_end(&mut said).ok()?;
-    init_error(&String::from_utf8_lossy(&said))
+    init_error(&last_output::tail(sandbox, "stderr")?)
 }
 
 /// `[FATAL tini (7)] exec /no/such failed: No such file or directory`

@@ -5,7 +5,9 @@ mod engine_tests;
 mod orphans;
 
 use crate::{
-    docker::{Engine, Exit as ContainerExit, SANDBOX, SANDBOX_LABEL, Spec, not_started},
+    docker::{
+        Engine, Exit as ContainerExit, SANDBOX, SANDBOX_LABEL, Spec, last_output::has_permission_error, not_started,
+    },
     environment::{ExecutorContext, environment},
     event::Event,
     fetch::hex,
@@ -342,6 +344,7 @@ fn explain(exit: &ContainerExit, oom_cause: impl FnOnce() -> String, sandbox: &P
         },
         // The engine tells of a signal as a shell does.
         129..=159 => Exit::Signal(code - 128),
+        1.. if has_permission_error(sandbox) => Exit::AfterPermissionError(code),
         _ => Exit::Code(code),
     }
 }
@@ -368,6 +371,23 @@ mod tests {
             .unwrap();
         let why = "command \"/x\" cannot be executed in the container: No such file or directory".to_owned();
         assert_eq!(exit(127, false), Exit::Explained { code: 127, why });
+    }
+
+    #[test]
+    fn only_a_recent_permission_error_explains_a_failure() {
+        let long_ago = format!("Permission denied{}", "\nserving".repeat(1000));
+        for (stream, text, code, expected) in [
+            ("stderr", "mkdir: /data: Permission denied", 1, Exit::AfterPermissionError(1)),
+            ("stdout", "chown /data: operation not permitted", 2, Exit::AfterPermissionError(2)),
+            ("stderr", "mkdir: /data: Permission denied", 0, Exit::Code(0)),
+            ("stderr", "connection refused", 1, Exit::Code(1)),
+            ("stderr", long_ago.as_str(), 1, Exit::Code(1)),
+        ] {
+            let sandbox = tempfile::tempdir().unwrap();
+            std::fs::write(sandbox.path().join(stream), text).unwrap();
+            let exit = ContainerExit { code, oom_killed: false, error: String::new() };
+            assert_eq!(explain(&exit, String::new, sandbox.path()), expected);
+        }
     }
 
     #[test]

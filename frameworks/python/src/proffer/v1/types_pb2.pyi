@@ -787,7 +787,7 @@ class TaskOutput(_message.Message):
     def __init__(self, stdout: _Optional[bytes] = ..., stderr: _Optional[bytes] = ...) -> None: ...
 
 class TaskStatus(_message.Message):
-    __slots__ = ["agent_id", "container", "data", "executor_id", "exit_code", "healthy", "image", "labels", "machine_fault", "message", "node_failure", "output", "reason", "sequence", "signal", "source", "state", "task_id", "timestamp_ms", "unreachable_since_ms", "usage"]
+    __slots__ = ["agent_id", "container", "data", "executor_id", "exit_code", "healthy", "image", "labels", "machine_fault", "message", "node_failure", "output", "permission_error", "reason", "sequence", "signal", "source", "state", "task_id", "timestamp_ms", "unreachable_since_ms", "usage"]
     class LabelsEntry(_message.Message):
         __slots__ = ["key", "value"]
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -807,6 +807,7 @@ class TaskStatus(_message.Message):
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     NODE_FAILURE_FIELD_NUMBER: _ClassVar[int]
     OUTPUT_FIELD_NUMBER: _ClassVar[int]
+    PERMISSION_ERROR_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
     SIGNAL_FIELD_NUMBER: _ClassVar[int]
@@ -828,6 +829,7 @@ class TaskStatus(_message.Message):
     message: str
     node_failure: str
     output: TaskOutput
+    permission_error: bool
     reason: Reason
     sequence: int
     signal: int
@@ -837,7 +839,7 @@ class TaskStatus(_message.Message):
     timestamp_ms: int
     unreachable_since_ms: int
     usage: TaskUsage
-    def __init__(self, task_id: _Optional[str] = ..., state: _Optional[_Union[TaskState, str]] = ..., sequence: _Optional[int] = ..., source: _Optional[_Union[Source, str]] = ..., reason: _Optional[_Union[Reason, str]] = ..., message: _Optional[str] = ..., agent_id: _Optional[str] = ..., executor_id: _Optional[str] = ..., timestamp_ms: _Optional[int] = ..., healthy: bool = ..., exit_code: _Optional[int] = ..., signal: _Optional[int] = ..., container: _Optional[_Union[ContainerStatus, _Mapping]] = ..., unreachable_since_ms: _Optional[int] = ..., data: _Optional[bytes] = ..., labels: _Optional[_Mapping[str, str]] = ..., usage: _Optional[_Union[TaskUsage, _Mapping]] = ..., output: _Optional[_Union[TaskOutput, _Mapping]] = ..., node_failure: _Optional[str] = ..., image: _Optional[_Union[ResolvedImage, _Mapping]] = ..., machine_fault: _Optional[_Union[AgentCondition, _Mapping]] = ...) -> None: ...
+    def __init__(self, task_id: _Optional[str] = ..., state: _Optional[_Union[TaskState, str]] = ..., sequence: _Optional[int] = ..., source: _Optional[_Union[Source, str]] = ..., reason: _Optional[_Union[Reason, str]] = ..., message: _Optional[str] = ..., agent_id: _Optional[str] = ..., executor_id: _Optional[str] = ..., timestamp_ms: _Optional[int] = ..., healthy: bool = ..., exit_code: _Optional[int] = ..., signal: _Optional[int] = ..., container: _Optional[_Union[ContainerStatus, _Mapping]] = ..., unreachable_since_ms: _Optional[int] = ..., data: _Optional[bytes] = ..., labels: _Optional[_Mapping[str, str]] = ..., usage: _Optional[_Union[TaskUsage, _Mapping]] = ..., output: _Optional[_Union[TaskOutput, _Mapping]] = ..., node_failure: _Optional[str] = ..., image: _Optional[_Union[ResolvedImage, _Mapping]] = ..., machine_fault: _Optional[_Union[AgentCondition, _Mapping]] = ..., permission_error: bool = ...) -> None: ...
 
 class TaskUsage(_message.Message):
     __slots__ = ["cpu_system_ms", "cpu_user_ms", "memory_peak_bytes"]

@@ -15,6 +15,8 @@ pub struct Restarts {
     /// The latest early failures in a row, if any.
     pub streak: Option<Streak>,
     pub last: TaskFailure,
+    /// Whether the last one printed a permission error before it failed.
+    pub has_permission_error: bool,
     pub failed_agents: FailedAgents,
 }
 
@@ -29,7 +31,8 @@ impl Restarts {
         let streak = Streak::with(earlier, instance, &last, delay_max);
         let mut failed_agents = before.map(|before| before.failed_agents.clone()).unwrap_or_default();
         failed_agents.note_end(instance, &last, Streak::time_to_prove(earlier, instance, delay_max));
-        Self { config_version, count, streak, last, failed_agents }
+        let has_permission_error = instance.denied_task.as_ref() == Some(&last.task);
+        Self { config_version, count, streak, last, has_permission_error, failed_agents }
     }
 }
 

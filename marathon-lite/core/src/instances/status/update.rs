@@ -31,6 +31,9 @@ impl Instances {
         let repeated = self.seen.is_repeated(status) && !before.is_unreachable();
         let at = moment(status.timestamp, &before, now);
         let mut after = Instance::clone(&before);
+        if status.permission_error() {
+            after.denied_task = Some(status.task.clone());
+        }
         match if repeated { Step::Stay } else { apply_status(&mut after, status, at) } {
             Step::Stay => unchanged(before),
             Step::End(state) => self.end(before, after, state, status, rules, now),

@@ -137,6 +137,7 @@ mod tests {
                 reservation: reservation.map(|reservation| reservation.parse().unwrap()),
                 volumes,
                 containers,
+                denied_task: None,
             }
         }
     }

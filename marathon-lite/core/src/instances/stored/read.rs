@@ -40,6 +40,7 @@ pub(crate) fn read_instance(id: &TaskId, bytes: &[u8]) -> Read<Instance> {
         reservation: stored.may("home", |value| value.as_str()?.parse().ok())?,
         volumes: stored.each_if_any("volumes", |value| or_malformed(value, text))?,
         containers: stored.each_if_any("containers", container)?,
+        denied_task: None,
     })
 }
 

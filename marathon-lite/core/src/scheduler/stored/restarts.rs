@@ -10,12 +10,13 @@ use serde_json::{Value, json};
 use std::time::Duration;
 
 pub(crate) fn restarts(restarts: &Restarts) -> Vec<u8> {
-    let Restarts { config_version, count, streak, last, failed_agents } = restarts;
+    let Restarts { config_version, count, streak, last, has_permission_error, failed_agents } = restarts;
     // Earlier releases need `inARow`.
     let in_a_row = streak.as_ref().map_or(1, |streak| streak.count);
     bytes(&json!({
         "configVersion": config_version.millis(), "count": count, "inARow": in_a_row, "last": failure_value(last),
         "streak": streak.as_ref().map(streak_value),
+        "permissionError": has_permission_error,
         "failedAgents": failed_agents.0.iter().map(failed_agent_value).collect::<Vec<_>>(),
     }))
 }
@@ -28,6 +29,7 @@ pub(crate) fn read_restarts(bytes: &[u8]) -> Read<Restarts> {
         count: stored.need("count", number)?,
         streak: stored.get("streak").map(streak_of).transpose()?,
         last: failure_of(stored.need("last", Some)?)?,
+        has_permission_error: stored.may("permissionError", Value::as_bool)?.unwrap_or(false),
         failed_agents: FailedAgents(stored.each_if_any("failedAgents", failed_agent_of)?.into_iter().collect()),
     })
 }
