@@ -76,6 +76,21 @@ pub fn task_cgroup(pid: u32) -> Option<PathBuf> {
     Some(tree().join(path.trim_start_matches('/')))
 }
 
+/// The memory cgroup of a container, wherever its engine has put it. None if the process is not in that container.
+#[must_use]
+pub fn cgroup_in_container(pid: u32, container_id: &str) -> Option<PathBuf> {
+    let text = fs::read_to_string(format!("/proc/{pid}/cgroup")).ok()?;
+    Some(tree().join(container_path(&text, container_id)?)).filter(|cgroup| cgroup.is_dir())
+}
+
+/// The container's own cgroup in the text of `/proc/PID/cgroup`, relative to the tree. The process may be further down.
+fn container_path<'a>(text: &'a str, container_id: &str) -> Option<&'a Path> {
+    let of_version_1 = text.lines().find_map(|line| Some(line.split_once(":memory:/")?.1));
+    let path = of_version_1.or_else(|| text.lines().find_map(|line| line.strip_prefix("0::/")))?;
+    let is_own = |cgroup: &&Path| cgroup.file_name().is_some_and(|name| name.to_string_lossy().contains(container_id));
+    Path::new(path).ancestors().find(is_own)
+}
+
 /// A cgroup's memory without the part that the kernel can drop. `stat` looks a field of `memory.stat` up.
 pub fn without_cache(bytes: u64, stat: impl Fn(&str) -> Option<u64>) -> u64 {
     let amount = |name| stat(name).unwrap_or(0);
@@ -114,6 +129,17 @@ mod tests {
         files.iter().for_each(|(file, text)| fs::write(cgroup.path().join(file), text).unwrap());
         let kills = OomKills::read(cgroup.path());
         (kills.count, kills.is_machine_full())
+    }
+
+    #[test]
+    fn a_container_is_found_in_both_versions_of_cgroups() {
+        for (text, expected) in [
+            ("5:cpu:/other\n4:memory:/docker/c0ffee\n0::/\n", Some("docker/c0ffee")),
+            ("0::/user.slice/libpod-c0ffee.scope/container\n", Some("user.slice/libpod-c0ffee.scope")),
+            ("0::/system.slice/cron.service\n", None),
+        ] {
+            assert_eq!(container_path(text, "c0ffee"), expected.map(Path::new));
+        }
     }
 
     #[test]

@@ -51,13 +51,16 @@ impl Exit {
 
 impl Executor {
     pub(crate) fn on_oom_killed(&mut self, id: &TaskId, count: u64, is_machine_full: bool) {
-        let task = self.tasks.get(id).filter(|task| matches!(task.phase, Phase::Running { .. }) && task.kill.is_none());
+        let task = self.tasks.get_mut(id).filter(|task| matches!(task.phase, Phase::Running { .. }));
         let Some(task) = task else { return };
         let limit_mib = task.launch.task.memory_limit().map_or(0, |limit| limit.milli() / 1000);
         let why = task_oom_cause(limit_mib, task.launch.task.may_exceed_memory(), is_machine_full);
         let message = format!("the kernel killed {count} of its processes because {why}");
-        let status = running(task, self.now.wall).because(Reason::ContainerLimitationMemory, message);
-        self.report(id, status);
+        task.oom_cause = Some(why);
+        if task.kill.is_none() {
+            let status = running(task, self.now.wall).because(Reason::ContainerLimitationMemory, message);
+            self.report(id, status);
+        }
     }
 }
 

@@ -25,6 +25,8 @@ pub(crate) struct Task {
     pub(crate) progress: String,
     /// The message of its reports while it runs.
     pub(crate) warning: String,
+    /// Why the kernel last killed one of its processes for lack of memory.
+    pub(crate) oom_cause: Option<String>,
     pub(crate) image: Option<Box<ResolvedImage>>,
     pub(crate) updates: VecDeque<NumberedStatus>,
     pub(crate) number: u64,
@@ -96,6 +98,7 @@ impl Task {
             control: crate::control::Controlled::default(),
             progress: String::new(),
             warning: String::new(),
+            oom_cause: None,
             image: None,
             updates: VecDeque::new(),
             number: 0,

@@ -154,7 +154,13 @@ impl Executor {
             }
             (KillReason::Unhealthy(answer), _) => {
                 let message = format!("killed because its health check failed: {answer}");
-                status = status.because(Reason::TaskHealthCheckStatusUpdated, message);
+                status = match exit.as_ref().and_then(Exit::oom_cause).or(task.oom_cause.as_deref()) {
+                    Some(why) => {
+                        let message = format!("{message}; one of its processes was killed before, because {why}");
+                        status.because(Reason::ContainerLimitationMemory, message)
+                    }
+                    None => status.because(Reason::TaskHealthCheckStatusUpdated, message),
+                };
                 status.healthy = Some(false);
             }
         }

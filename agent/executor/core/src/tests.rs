@@ -464,6 +464,30 @@ fn health_is_told_when_it_changes_and_kills_when_it_stays_bad() {
 }
 
 #[test]
+fn a_kill_for_health_names_an_earlier_kill_for_memory() {
+    let why = "the machine ran out of memory";
+    // Some engines forget the kill of a process other than the first.
+    for (was_reported, exit) in [(true, Exit::Signal(15)), (false, Exit::with_oom_kill(None, Some(15), why.into()))] {
+        let mut world = World::new();
+        world.run(checked("t"));
+        if was_reported {
+            world.give(Input::OomKilled { task: id("t"), count: 1, is_machine_full: true });
+        }
+        for _ in 0..2 {
+            world.advance(20);
+            world.probed("t", false);
+        }
+        world.exited("t", exit);
+        let last = world.last("t");
+        let start = format!(
+            "killed because its health check failed: refused; one of its processes was killed before, because {why}"
+        );
+        assert!(last.message.starts_with(&start), "{}", last.message);
+        assert_eq!((last.reason, last.healthy), (Some(Reason::ContainerLimitationMemory), Some(false)));
+    }
+}
+
+#[test]
 fn failures_are_forgiven_only_until_it_is_healthy() {
     let mut world = World::new();
     let mut task = checked("t");

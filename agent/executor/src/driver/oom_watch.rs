@@ -2,7 +2,7 @@
 
 use crate::{cgroup::container_cgroup, event::Event, host::safe_path::open_regular, options::Options};
 use executor_core::{Adoption, Exit, Input};
-use proffer_os::memory::{OomKills, task_cgroup};
+use proffer_os::memory::{OomKills, cgroup_in_container, task_cgroup};
 use proto_types::{TaskId, status::ContainerStatus};
 use std::{
     collections::BTreeMap,
@@ -82,7 +82,9 @@ impl OomWatch {
         if container.container_id.is_empty() {
             return task_cgroup(container.pid);
         }
-        container_cgroup(self.options.docker.cgroup_parent.as_deref()?, &container.container_id)
+        let id = &container.container_id;
+        let parent = self.options.docker.cgroup_parent.as_deref();
+        parent.and_then(|parent| container_cgroup(parent, id)).or_else(|| cgroup_in_container(container.pid, id))
     }
 
     /// Users and tools search the output for `oom-kill`.

@@ -49,6 +49,18 @@ pub struct Instance {
     pub containers: Vec<ContainerTask>,
     /// Its task that failed after it had printed a permission error. The app's restarts store this once it has ended.
     pub denied_task: Option<TaskId>,
+    /// The latest kill of one of its processes for lack of memory, which the instance has survived.
+    pub oom_kill: Option<OomKill>,
+}
+
+/// The kernel has killed a process of a running task for lack of memory.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OomKill {
+    pub task: TaskId,
+    /// When the executor noticed it.
+    pub at: Timestamp,
+    /// The executor's words, with the number of kills and the limit.
+    pub message: String,
 }
 
 /// The task of one container of a pod's instance.
@@ -128,6 +140,7 @@ impl Instance {
             volumes: Vec::new(),
             containers: Vec::new(),
             denied_task: None,
+            oom_kill: None,
         }
     }
 

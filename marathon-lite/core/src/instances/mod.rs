@@ -27,7 +27,7 @@ pub use failure::agents::FailedAgents;
 pub use failure::restarts::Restarts;
 pub(crate) use failure::streak::HOSTS_MAX;
 pub use failure::streak::Streak;
-pub use instance::{CheckHealth, ContainerTask, Instance, Readiness, TaskFailure};
+pub use instance::{CheckHealth, ContainerTask, Instance, OomKill, Readiness, TaskFailure};
 pub use render::ip_addresses;
 pub use render::statistics::statistics;
 pub use render::task_info::{TaskInfo, Volumes};

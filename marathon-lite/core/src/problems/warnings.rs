@@ -11,6 +11,7 @@ use access::{NOBODY, OWNER};
 use proto_types::{
     problem::{Problem, ProblemKind, Severity},
     subject::SubjectKind,
+    wording::span,
 };
 use std::path::Path;
 
@@ -27,6 +28,7 @@ impl View {
             .chain(spec.app().into_iter().flat_map(|app| crate::group::balancer_labels::warnings(app)))
             .chain(self.excluded_agent(spec))
             .chain(self.user_hint(spec, now))
+            .chain(self.oom_warning(spec, now))
             .collect()
     }
 
@@ -68,6 +70,13 @@ impl View {
                 "it runs on {host}, where its volume is, although the constraint {constraint} excludes that agent"
             ))
         })
+    }
+
+    /// The latest kill for lack of memory in a running instance of the current release. No health check need notice it.
+    fn oom_warning(&self, spec: &RunSpec, now: Timestamp) -> Option<String> {
+        let own = self.instances_of(spec.id()).filter(|instance| instance.config_version == spec.config_version());
+        let kill = own.filter_map(|instance| instance.oom_kill.as_ref()).max_by_key(|kill| kill.at)?;
+        Some(format!("{} lost a process {} ago: {}", kill.task, span(now.since(kill.at)), kill.message))
     }
 
     /// Why a container may lack permissions, if it has printed a permission error and failed.

@@ -16,6 +16,7 @@ mod images;
 mod large;
 mod limits;
 mod make_room;
+mod memory;
 mod migrations;
 mod permissions;
 mod problems;

@@ -7,7 +7,7 @@ use crate::{
     health::{
         Evaluation, Outcome, ProbeResult, ReadinessResponse, Subject, evaluate, evaluate_readiness, evaluate_reported,
     },
-    instances::{Instance, Instances, Rules, Transition, TransitionKind},
+    instances::{Instance, Instances, OomKill, Rules, Transition, TransitionKind},
 };
 use proto_types::{KillPolicy, TaskId, TaskStatus};
 use std::{sync::Arc, time::Duration};
@@ -28,6 +28,10 @@ impl Instances {
             return Transition::nothing(id, TransitionKind::Unchanged);
         };
         let subject = Subject { condition: before.condition, started_at: before.started_at };
+        let result = match result {
+            ProbeResult::Failed(answer) => &ProbeResult::Failed(cause_of_failure(&before, id, index, answer)),
+            other => other,
+        };
         let evaluation = evaluate(check, &before.health[index], subject, now, result);
         let mut after = Instance::clone(&before);
         let killed =
@@ -71,8 +75,20 @@ pub(crate) fn apply_reported_health(
     let Some(index) = rules.reported_check(instance, &status.task) else { return Vec::new() };
     // An instance whose version is not kept any more may have had others.
     let Some(before) = instance.health.get(index) else { return Vec::new() };
-    let evaluation = evaluate_reported(before, healthy, at, &status.message);
+    let evaluation =
+        evaluate_reported(before, healthy, at, &cause_of_failure(instance, &status.task, index, &status.message));
     apply_status(instance, index, evaluation, rules.health_checks.get(index), now)
+}
+
+/// The answer to a failed check of a task, with the kill for lack of memory if the check has not passed since then.
+fn cause_of_failure(instance: &Instance, task: &TaskId, index: usize, answer: &str) -> String {
+    let last_success = instance.health[index].last_success;
+    let is_cause = |kill: &&OomKill| kill.task == *task && last_success.is_none_or(|success| success <= kill.at);
+    // The executor's report of the kill may itself be the answer.
+    match instance.oom_kill.as_ref().filter(is_cause).filter(|kill| kill.message != answer) {
+        Some(kill) => format!("{}; the check says: {answer}", kill.message),
+        None => answer.to_owned(),
+    }
 }
 
 /// Takes a judgement in, and tells what there is to tell of it.

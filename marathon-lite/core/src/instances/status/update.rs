@@ -5,7 +5,7 @@ use crate::{
     app::Timestamp,
     events::{Event, instance_changed, instance_health_changed, status_update, unknown_instance_terminated},
     instances::{
-        Condition, Instance, Instances, Rules, Transition, TransitionKind, Write, app_of,
+        Condition, Instance, Instances, OomKill, Rules, Transition, TransitionKind, Write, app_of,
         failure::{
             delays_launch, failure, failure_for_restart, is_failure, is_killed_for_health, is_lost_with_agent, message,
         },
@@ -97,6 +97,9 @@ impl Instances {
         });
         let mut health_events = Vec::new();
         if status.state == TaskState::Running {
+            if status.reason == Some(Reason::ContainerLimitationMemory) {
+                after.oom_kill = Some(OomKill { task: status.task.clone(), at, message: status.message.clone() });
+            }
             health_events = apply_reported_health(&mut after, rules, status, at, now);
         }
         if after == *before {
@@ -240,6 +243,7 @@ fn is_worth_storing(before: &Instance, after: &Instance) -> bool {
         || before.unreachable_since != after.unreachable_since
         || before.ip_addresses != after.ip_addresses
         || before.containers != after.containers
+        || before.oom_kill != after.oom_kill
         || alive(before) != alive(after)
 }
 

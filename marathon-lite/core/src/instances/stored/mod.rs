@@ -138,6 +138,7 @@ mod tests {
                 volumes,
                 containers,
                 denied_task: None,
+                oom_kill: None,
             }
         }
     }

@@ -2,7 +2,7 @@
 
 use super::{FORMAT, condition_of};
 use crate::{
-    instances::{CheckHealth, ContainerTask, Instance, Readiness},
+    instances::{CheckHealth, ContainerTask, Instance, OomKill, Readiness},
     stored::{Malformed, Read, Stored, moment, number, or_malformed, parse, path, text},
 };
 use proto_types::{AgentId, Attribute, Attributes, Scalar, TaskId, attributes::AttributeValue, resources::Ranges};
@@ -41,6 +41,16 @@ pub(crate) fn read_instance(id: &TaskId, bytes: &[u8]) -> Read<Instance> {
         volumes: stored.each_if_any("volumes", |value| or_malformed(value, text))?,
         containers: stored.each_if_any("containers", container)?,
         denied_task: None,
+        oom_kill: stored.get("oomKill").map(oom_kill).transpose()?,
+    })
+}
+
+fn oom_kill(value: &Value) -> Read<OomKill> {
+    let stored = Stored::of(value)?;
+    Ok(OomKill {
+        task: stored.need("task", |value| TaskId::new(value.as_str()?).ok())?,
+        at: stored.need("at", moment)?,
+        message: stored.need("message", text)?,
     })
 }
 

@@ -4,7 +4,7 @@ use super::{FORMAT, condition_name};
 use crate::{
     app::Timestamp,
     app::render::{put_list, put_some},
-    instances::{CheckHealth, ContainerTask, Instance},
+    instances::{CheckHealth, ContainerTask, Instance, OomKill},
     stored::bytes,
 };
 use proto_types::{Attribute, attributes::AttributeValue};
@@ -39,7 +39,12 @@ pub(crate) fn instance_fields(instance: &Instance) -> Map<String, Value> {
     put_some(&mut out, "home", instance.reservation.as_ref().map(ToString::to_string));
     put_list(&mut out, "volumes", instance.volumes.iter().map(|path| path.clone().into()));
     put_list(&mut out, "containers", instance.containers.iter().map(container));
+    put_some(&mut out, "oomKill", instance.oom_kill.as_ref().map(oom_kill));
     out
+}
+
+fn oom_kill(kill: &OomKill) -> Value {
+    json!({"task": kill.task.as_str(), "at": kill.at.millis(), "message": kill.message})
 }
 
 /// A list of name, kind and value: an attribute of text may look like a number.
