@@ -260,7 +260,8 @@ async fn ask_readiness(prober: Prober, probe: Probe) {
 /// The error says why there is no answer.
 async fn health(prober: &Prober, target: &ProbeTarget) -> Result<ProbeResult, String> {
     match target {
-        ProbeTarget::Http { url, ignore_1xx } => match prober.client.get(url).send().await {
+        ProbeTarget::Http { url, host, ignore_1xx } => match request(&prober.client, url, host.as_deref()).send().await
+        {
             Ok(response) => Ok(ProbeResult::of_status(response.status().as_u16(), *ignore_1xx)),
             Err(error) => Err(proffer_client::exit::chain(&error)),
         },
@@ -270,10 +271,17 @@ async fn health(prober: &Prober, target: &ProbeTarget) -> Result<ProbeResult, St
     }
 }
 
+fn request(client: &Client, url: &str, host: Option<&str>) -> reqwest::RequestBuilder {
+    match host {
+        Some(host) => client.get(url).header(header::HOST, host),
+        None => client.get(url),
+    }
+}
+
 async fn readiness(client: &Client, target: &ProbeTarget) -> ReadinessResponse {
-    let ProbeTarget::Http { url, .. } = target else { return Err(ReadinessError::NotHttp) };
+    let ProbeTarget::Http { url, host, .. } = target else { return Err(ReadinessError::NotHttp) };
     let failed = |error: reqwest::Error| ReadinessError::Request(proffer_client::exit::chain(&error));
-    let mut response = client.get(url).send().await.map_err(failed)?;
+    let mut response = request(client, url, host.as_deref()).send().await.map_err(failed)?;
     let kind = response.headers().get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
     let kind = kind.unwrap_or("text/plain").to_owned();
     let mut body = Vec::new();
@@ -305,7 +313,11 @@ mod tests {
     }
 
     fn http(address: &str, path: &str) -> Probe {
-        probe(ProbeTarget::Http { url: format!("http://{address}{path}"), ignore_1xx: true })
+        probe(ProbeTarget::Http { url: format!("http://{address}{path}"), host: None, ignore_1xx: true })
+    }
+
+    async fn named(headers: header::HeaderMap) -> StatusCode {
+        if headers[header::HOST] == "shop.org" { StatusCode::OK } else { StatusCode::BAD_REQUEST }
     }
 
     async fn server() -> String {
@@ -316,6 +328,7 @@ mod tests {
             .route("/ok", get(|| async { "ready" }))
             .route("/moved", get(|| async { StatusCode::FOUND }))
             .route("/sick", get(|| async { (StatusCode::SERVICE_UNAVAILABLE, "not yet") }))
+            .route("/named", get(named))
             .route("/slow", get(slow));
         tokio::spawn(async move { axum::serve(listener, router).await });
         address
@@ -325,6 +338,18 @@ mod tests {
         match tokio::time::timeout(Duration::from_secs(10), messages.recv()).await.unwrap().unwrap() {
             Message::Input(input) => input,
             other => panic!("{other:?}"),
+        }
+    }
+
+    #[tokio::test]
+    async fn checks_send_the_apps_host_name() {
+        let (mut probes, _messages) = probes();
+        let prober = probes.prober(&TaskId::new("web.1").unwrap());
+        let url = format!("http://{}/named", server().await);
+        for (host, status) in [(None, 400), (Some("shop.org".to_owned()), 200)] {
+            let target = ProbeTarget::Http { url: url.clone(), host, ignore_1xx: false };
+            assert_eq!(health(&prober, &target).await, Ok(ProbeResult::of_status(status, false)));
+            assert_eq!(readiness(&prober.client, &target).await.unwrap().0, status);
         }
     }
 

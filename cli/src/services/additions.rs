@@ -5,7 +5,7 @@ use serde_json::Value;
 const RUN_ONCE: &str = "PROFFER_RUN_ONCE";
 
 /// Each label with its field and subfield.
-const ADDITIONS: [(&str, &str, Option<&str>); 8] = [
+const ADDITIONS: [(&str, &str, Option<&str>); 9] = [
     ("PROFFER_MIN_HEALTHY_SECONDS", "upgradeStrategy", Some("minHealthySeconds")),
     ("PROFFER_PROGRESS_DEADLINE_SECONDS", "upgradeStrategy", Some("progressDeadlineSeconds")),
     ("PROFFER_ROLLBACK_ON_FAILURE", "upgradeStrategy", Some("rollbackOnFailure")),
@@ -13,6 +13,7 @@ const ADDITIONS: [(&str, &str, Option<&str>); 8] = [
     ("PROFFER_PLACEMENT_STRATEGY", "placementStrategy", None),
     ("PROFFER_AUTOSCALE", "autoscale", None),
     ("PROFFER_EVERY_AGENT", "everyAgent", None),
+    ("PROFFER_HEALTH_CHECK_HOST", "healthCheckHost", None),
     (RUN_ONCE, "runOncePolicy", Some("maxAttempts")),
 ];
 

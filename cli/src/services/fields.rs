@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 use std::str::FromStr;
 
 /// Fields that are texts, whatever they look like; so is everything in `env` and `labels`.
-const TEXTS: [&str; 6] = ["cmd", "executor", "id", "image", "role", "user"];
+const TEXTS: [&str; 7] = ["cmd", "executor", "healthCheckHost", "id", "image", "role", "user"];
 
 /// Fields that have no default, and the field that holds their content, if any.
 const WITHOUT_DEFAULT: [(&str, Option<&str>); 7] = [

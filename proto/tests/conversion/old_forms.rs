@@ -327,3 +327,12 @@ fn an_empty_list_of_avoided_gpus_differs_from_none() {
     }
     assert_eq!(refusal(avoiding(&["a b"])).field, "avoided_gpus.gpus[0]");
 }
+
+#[test]
+fn the_host_of_a_health_check_must_be_a_host_name() {
+    let task = |host: &str| v1::TaskInfo { health_check_host: host.to_owned(), ..old(&[], &[]) };
+    assert_eq!(v1::TaskInfo::from(&TaskInfo::try_from(task("shop.org")).unwrap()), task("shop.org"));
+    for wrong in ["shop.org:80", "shop..org", "shop.org\r\nX-Admin: yes"] {
+        assert_eq!(refusal(task(wrong)).field, "health_check_host");
+    }
+}

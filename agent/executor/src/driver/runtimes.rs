@@ -268,7 +268,7 @@ impl Runtimes {
                 has_gpus: !launch.gpus.is_empty(),
             }
         };
-        Ok(Target { address, commands })
+        Ok(Target { address, host: launch.task.options.health_check_host.clone(), commands })
     }
 
     /// The task's agent knows its end: nothing of it is needed any more.

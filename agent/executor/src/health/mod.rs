@@ -69,6 +69,8 @@ impl Error {
 
 pub(crate) struct Target {
     pub(crate) address: IpAddr,
+    /// The header `Host` of an HTTP probe. None: the address.
+    pub(crate) host: Option<String>,
     pub(crate) commands: Commands,
 }
 
@@ -92,7 +94,9 @@ pub(crate) enum Commands {
 /// Asks once. The caller ends it by dropping it; nothing of it is left running then.
 pub(crate) async fn probe(probe: &Probe, target: &Target) -> Result<(), Error> {
     match probe {
-        Probe::Http { scheme, port, path } => http(scheme, SocketAddr::new(target.address, *port), path).await,
+        Probe::Http { scheme, port, path } => {
+            http(scheme, SocketAddr::new(target.address, *port), target.host.as_deref(), path).await
+        }
         Probe::Tcp { port } => {
             let opened = tokio::net::TcpStream::connect(SocketAddr::new(target.address, *port)).await;
             opened.map(drop).map_err(Error::Io)
@@ -116,7 +120,7 @@ pub(crate) async fn probe(probe: &Probe, target: &Target) -> Result<(), Error> {
     }
 }
 
-async fn http(scheme: &str, address: SocketAddr, path: &str) -> Result<(), Error> {
+async fn http(scheme: &str, address: SocketAddr, host: Option<&str>, path: &str) -> Result<(), Error> {
     static CLIENT: OnceLock<reqwest::Result<reqwest::Client>> = OnceLock::new();
     let made = CLIENT.get_or_init(|| {
         crate::tls();
@@ -128,7 +132,11 @@ async fn http(scheme: &str, address: SocketAddr, path: &str) -> Result<(), Error
     });
     let client = made.as_ref().map_err(Error::connection)?;
     let slash = if path.starts_with('/') { "" } else { "/" };
-    let response = client.get(format!("{scheme}://{address}{slash}{path}")).send().await.map_err(Error::connection)?;
+    let mut request = client.get(format!("{scheme}://{address}{slash}{path}"));
+    if let Some(host) = host {
+        request = request.header(reqwest::header::HOST, host);
+    }
+    let response = request.send().await.map_err(Error::connection)?;
     let status = response.status();
     if (200..400).contains(&status.as_u16()) { Ok(()) } else { Err(Error::HttpStatus(status)) }
 }

@@ -46,7 +46,7 @@ fn at(sandbox: &tempfile::TempDir) -> Target {
         namespace: None,
         has_gpus: false,
     };
-    Target { address: IpAddr::V4(Ipv4Addr::LOCALHOST), commands }
+    Target { address: IpAddr::V4(Ipv4Addr::LOCALHOST), host: None, commands }
 }
 
 async fn probe(probe: &Probe, target: &Target) -> Result<(), String> {
@@ -87,6 +87,24 @@ async fn server(status: &'static str) -> u16 {
         }
     });
     address.port()
+}
+
+#[tokio::test]
+async fn an_http_probe_sends_the_tasks_host_name() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let asked = http("http", listener.local_addr().unwrap().port(), "/");
+    let sandbox = tempfile::tempdir().unwrap();
+    let target = Target { host: Some("shop.example.com".to_owned()), ..at(&sandbox) };
+    let serve = async {
+        let (mut stream, _) = listener.accept().await.unwrap();
+        let mut request = [0; 4096];
+        let length = stream.read(&mut request).await.unwrap();
+        stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").await.unwrap();
+        String::from_utf8_lossy(&request[..length]).into_owned()
+    };
+    let (result, request) = tokio::join!(probe(&asked, &target), serve);
+    assert_eq!(result, Ok(()));
+    assert_eq!(Vec::from_iter(request.lines().filter(|line| line.starts_with("host:"))), ["host: shop.example.com"]);
 }
 
 #[tokio::test]

@@ -101,6 +101,11 @@ impl Host {
         Ok(Self(host))
     }
 
+    /// The name of one host, so no wildcard.
+    pub(crate) fn exact(text: &str) -> Option<Self> {
+        Self::parse(text).ok().filter(|host| !host.is_wildcard())
+    }
+
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0

@@ -2,10 +2,13 @@
 
 use super::{Check, Report};
 use crate::{
-    labels::{Effect, Host, Mode, PortLabels, Upstream, UrlPath},
+    labels::{Effect, Host, Mode, PortLabels, Upstream, UrlPath, shown},
     source::{App, CheckProtocol, HealthCheck},
 };
 use std::collections::BTreeMap;
+
+/// The label with the header `Host` of an app's checks.
+const HOST_LABEL: &str = "PROFFER_HEALTH_CHECK_HOST";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum CheckPort {
@@ -51,7 +54,24 @@ fn find(app: &App, port: u32) -> Option<(usize, &HealthCheck)> {
     app.checks.iter().enumerate().find(|(_, check)| fits(check))
 }
 
-/// The name by which a check asks: one of the port's virtual hosts, else one of the app's other ports.
+/// The name that the app gives its checks. marathon-lite refuses a wrong one, but Marathon does not.
+fn labelled_host(app: &App, index: u32, reports: &mut Vec<Report>) -> Option<Host> {
+    let text = app.labels.get(HOST_LABEL).filter(|text| !text.is_empty())?;
+    let host = Host::exact(text);
+    if host.is_none() {
+        reports.push(Report {
+            app: app.id.clone(),
+            port: Some(index),
+            label: HOST_LABEL.to_owned(),
+            why: format!("\"{}\" is not a host name", shown(text)),
+            remedy: "write a name such as www.example.com".to_owned(),
+            effect: Effect::Ignored,
+        });
+    }
+    host
+}
+
+/// The name by which a check asks by default: one of the port's virtual hosts, else one of the app's other ports.
 fn host_of(index: u32, ports: &BTreeMap<u32, Box<PortLabels>>) -> Option<Host> {
     let own = ports.get(&index).into_iter().chain(ports.values()).flat_map(|labels| &labels.vhosts);
     let hosts: Vec<&Host> = own.collect();
@@ -96,6 +116,6 @@ pub(super) fn check_of(
     let (interval_ms, timeout_ms) = (check.interval_ms, check.timeout_ms);
     // Marathon kills a task at the failure after the last that it tolerates.
     let fall = check.failures.saturating_add(1).min(1_000);
-    let host = host_of(index, ports);
+    let host = labelled_host(app, index, reports).or_else(|| host_of(index, ports));
     Some((Check { path, host, tls, interval_ms, timeout_ms, fall }, asked))
 }

@@ -441,6 +441,10 @@ fn health_checks_ask_for_the_apps_names() {
     assert_eq!(host(json!({"HAPROXY_0_VHOST": "*.a.org"})).as_deref(), Some("www.a.org"));
     assert_eq!(host(json!({"HAPROXY_1_VHOST": "b.org"})).as_deref(), Some("b.org"), "that of another port");
     assert_eq!(host(json!({})), None);
+    for (name, expected) in [("c.org", "c.org"), ("c.org hdr X-Admin yes", "b.org"), ("*.c.org", "b.org")] {
+        let labels = json!({"HAPROXY_0_VHOST": "b.org", "PROFFER_HEALTH_CHECK_HOST": name});
+        assert_eq!(host(labels).as_deref(), Some(expected));
+    }
 }
 
 #[test]

@@ -53,6 +53,8 @@ pub struct AppDefinition {
     pub health_checks: Vec<HealthCheck>,
     /// How readiness is found out; at most one.
     pub readiness_checks: Vec<ReadinessCheck>,
+    /// The header `Host` of its HTTP checks. None: the instance's address.
+    pub health_check_host: Option<String>,
     pub upgrade_strategy: UpgradeStrategy,
     pub backoff: Backoff,
     pub kill_selection: KillSelection,
@@ -134,6 +136,7 @@ impl AppDefinition {
             fetch: Vec::new(),
             health_checks: Vec::new(),
             readiness_checks: Vec::new(),
+            health_check_host: None,
             upgrade_strategy: UpgradeStrategy::of_services(),
             backoff: Backoff::default(),
             kill_selection: KillSelection::default(),

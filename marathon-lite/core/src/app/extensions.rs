@@ -2,7 +2,7 @@
 //! written as labels, and may be asked for in either way.
 
 use super::{
-    AppDefinition, AppUpdate, CanaryStep, MIN_HEALTHY_LABEL, RunOnce, placement_strategy,
+    AppDefinition, AppUpdate, CanaryStep, MIN_HEALTHY_LABEL, RunOnce, check_host, placement_strategy,
     policy::scaling::{self, AUTOSCALE_LABEL, EVERY_AGENT_LABEL},
     read::canary_steps,
     read_min_healthy_time, render,
@@ -40,6 +40,7 @@ fn add(app: &AppDefinition, labels: &mut Labels) {
     put(PROGRESS_DEADLINE, strategy.progress_deadline.map(|deadline| deadline.as_secs().to_string()));
     put(ROLLBACK, strategy.rollback_on_failure.then(|| true.to_string()));
     put(placement_strategy::LABEL, app.placement_strategy.map(|strategy| strategy.to_string()));
+    put(check_host::LABEL, app.health_check_host.clone());
     let steps = &strategy.canary_steps;
     put(CANARY_STEPS, (!steps.is_empty()).then(|| render::canary_steps(steps).to_string()));
 }
@@ -55,6 +56,7 @@ pub(super) fn read(fields: &Fields<'_>, update: &mut AppUpdate) {
     });
     sent.fill(&mut update.autoscale, AUTOSCALE_LABEL, scaling::read_autoscale_label);
     sent.fill(&mut update.every_agent, EVERY_AGENT_LABEL, |item, text| flag(item, &text.to_ascii_lowercase()));
+    sent.fill(&mut update.health_check_host, check_host::LABEL, check_host::read_text);
     let upgrade = &mut update.extensions;
     sent.fill(&mut upgrade.min_healthy_time, MIN_HEALTHY_LABEL, min_healthy_time);
     sent.fill(&mut upgrade.progress_deadline, PROGRESS_DEADLINE, progress_deadline);

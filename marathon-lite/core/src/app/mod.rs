@@ -14,6 +14,7 @@
 //! | `placementStrategy` | `PROFFER_PLACEMENT_STRATEGY` | `spread`, `binpack` or `random`: which agent gets an instance that fits on several |
 //! | `autoscale` | `PROFFER_AUTOSCALE`, in JSON | the number of instances follows the load |
 //! | `everyAgent: true` | `PROFFER_EVERY_AGENT`: `true` | one instance runs on each agent that the constraints admit |
+//! | `healthCheckHost` | `PROFFER_HEALTH_CHECK_HOST` | the header `Host` of HTTP health checks and readiness checks |
 //! | | `PROFFER_DRAIN_SECONDS` | load balancers have so long to take an instance out of use before it is asked to end |
 //! | `constraints`: `["prefer:rack", "UNIQUE"]` | | a preference: agents that do not match are the second choice |
 
@@ -32,6 +33,7 @@ mod timestamp;
 mod update;
 
 pub use checks::health::{CHECK_TIME_MIN, CheckedPort, HealthCheck, HealthProtocol};
+pub(crate) use checks::host as check_host;
 pub use checks::readiness::{ReadinessCheck, Scheme};
 pub use container::linux_info::{IpcInfo, IpcMode, LinuxInfo, Seccomp};
 pub use container::network::Network;

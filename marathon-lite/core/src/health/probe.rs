@@ -44,6 +44,8 @@ pub enum ProbeTarget {
     /// A GET; certificates are not checked.
     Http {
         url: String,
+        /// The header `Host`. None: the one in the URL.
+        host: Option<String>,
         /// Whether 1xx says nothing.
         ignore_1xx: bool,
     },
@@ -86,6 +88,7 @@ pub fn probe(app: &AppDefinition, check: &HealthCheck, instance: &Instance) -> R
     };
     let url = |scheme: &str| ProbeTarget::Http {
         url: format!("{scheme}://{}{}", authority(&host, port), check.request_path()),
+        host: app.health_check_host.clone(),
         ignore_1xx: check.ignore_http_1xx.unwrap_or(false),
     };
     let target = match check.protocol {
@@ -160,6 +163,15 @@ mod tests {
         let portless = AppDefinition { port_definitions: Vec::new(), ..app };
         check.port = None;
         assert_eq!(url(&portless, &check, &one), Err(NoAddress::NoPort));
+    }
+
+    #[test]
+    fn the_apps_host_name_changes_only_the_header() {
+        let app = AppDefinition { health_check_host: Some("shop.org".into()), ..app() };
+        let probe = probe(&app, &HealthCheck::new(HealthProtocol::Http, None), &instance(&[31_000], None));
+        let expected =
+            ProbeTarget::Http { url: "http://h1:31000/".into(), host: Some("shop.org".into()), ignore_1xx: false };
+        assert_eq!(probe.unwrap().unwrap().target, expected);
     }
 
     #[test]

@@ -37,7 +37,7 @@ pub fn readiness_probe(app: &AppDefinition, check: &ReadinessCheck, instance: &I
     let path = check.path.trim_start_matches('/');
     let url = format!("{scheme}://{}/{path}", authority(&host, port));
     Ok(Probe {
-        target: ProbeTarget::Http { url, ignore_1xx: false },
+        target: ProbeTarget::Http { url, host: app.health_check_host.clone(), ignore_1xx: false },
         first_after: Duration::ZERO,
         interval: check.interval,
         timeout: check.timeout,
@@ -84,9 +84,13 @@ mod tests {
         let mut app = AppDefinition::new(PathId::parse("/web").unwrap());
         let named = |name: &str| PortDefinition { name: Some(name.into()), ..PortDefinition::default() };
         app.port_definitions = vec![named("admin"), named("http-api")];
+        app.health_check_host = Some("shop.org".into());
         let check = ReadinessCheck { path: "/ready".into(), ..ReadinessCheck::default() };
         let probe = readiness_probe(&app, &check, &instance()).unwrap();
-        assert_eq!(probe.target, ProbeTarget::Http { url: "http://h1:31001/ready".into(), ignore_1xx: false });
+        assert_eq!(
+            probe.target,
+            ProbeTarget::Http { url: "http://h1:31001/ready".into(), host: Some("shop.org".into()), ignore_1xx: false }
+        );
         app.port_definitions.pop();
         assert_eq!(readiness_probe(&app, &check, &instance()), Err(NoAddress::NoSuchName));
     }

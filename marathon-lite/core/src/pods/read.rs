@@ -4,7 +4,7 @@ use super::{PodDefinition, PodVolume, PodVolumeSource, read_container, validate}
 use crate::{
     app::{
         Backoff, Constraint, KillSelection, LinuxInfo, Network, PathId, Timestamp, UnreachableStrategy,
-        UpgradeStrategy, VersionInfo, placement_strategy, read as parts,
+        UpgradeStrategy, VersionInfo, check_host, placement_strategy, read as parts,
     },
     capabilities::Capabilities,
     json::{Fields, Item, Refusal, Report},
@@ -85,7 +85,7 @@ pub fn read(item: &Item<'_>, known: Option<&PathId>, capabilities: &Capabilities
     };
     let pod = PodDefinition {
         default_drain: capabilities.drain,
-        labels: placement_strategy::pod_labels(&fields),
+        labels: check_host::with_pod_label(&fields, placement_strategy::pod_labels(&fields)),
         user: fields.read("user", Item::non_empty_text),
         environment: fields.read("environment", read_container::environment).unwrap_or_default(),
         containers: containers.unwrap_or_default(),

@@ -12,6 +12,7 @@ use crate::{
 use prost::Message;
 use proto_types::{
     GpuDevice, JobDetails, JobStart, Labels, Login, ResolvedImage, Scalar, TaskOptions,
+    health::is_host_name,
     ipc::PrivateIpc,
     limits::{Limit, ResourceLimits},
     old_forms::{self, Contradiction},
@@ -77,6 +78,7 @@ fn take_fields(wire: &mut v1::TaskInfo, at: &FieldPath<'_>) -> Result<TaskOption
         demand_id: optional(filled(&mut wire.demand_id), &at.field("demand_id"), demand_id)?,
         on_every_agent: mem::take(&mut wire.on_every_agent),
         login: optional(wire.login.take(), &at.field("login"), login)?,
+        health_check_host: optional(filled(&mut wire.health_check_host), &at.field("health_check_host"), host_name)?,
     })
 }
 
@@ -124,6 +126,7 @@ pub(super) fn fields(options: &TaskOptions) -> v1::TaskInfo {
         demand_id: options.demand_id.clone().unwrap_or_default(),
         on_every_agent: options.on_every_agent,
         login: options.login.map(|Login { uid, gid, umask, .. }| v1::Login { uid, gid, umask }),
+        health_check_host: options.health_check_host.clone().unwrap_or_default(),
         ..v1::TaskInfo::default()
     }
 }
@@ -133,6 +136,10 @@ fn login(v1::Login { uid, gid, umask }: v1::Login, at: &FieldPath<'_>) -> Result
         return Err(at.field("umask").invalid("must be at most 0777"));
     }
     Ok(Login::new(uid, gid, umask))
+}
+
+fn host_name(name: String, at: &FieldPath<'_>) -> Result<String, Invalid> {
+    if is_host_name(&name) { Ok(name) } else { Err(at.invalid("must be a host name without a port")) }
 }
 
 fn demand_id(id: String, at: &FieldPath<'_>) -> Result<String, Invalid> {

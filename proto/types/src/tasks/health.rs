@@ -53,3 +53,10 @@ pub enum Probe {
         service: String,
     },
 }
+
+/// Whether a check can send this text as its header `Host`: a host name without a port.
+#[must_use]
+pub fn is_host_name(text: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
+    text.len() <= 253 && text.split('.').all(|label| (1..=63).contains(&label.len()) && label.bytes().all(is_allowed))
+}

@@ -52,6 +52,8 @@ pub struct TaskOptions {
     pub on_every_agent: bool,
     /// The login from which the task was submitted.
     pub login: Option<Login>,
+    /// The header `Host` of the task's HTTP health check.
+    pub health_check_host: Option<String>,
 }
 
 /// What prologs and epilogs learn about a job. They never see a task's variables, which the job's owner chooses.

@@ -1,4 +1,5 @@
 //! The definitions of health checks and readiness checks.
 
 pub(crate) mod health;
+pub(crate) mod host;
 pub(crate) mod readiness;

@@ -1,7 +1,7 @@
 //! Health and readiness checks.
 
 use crate::{
-    app::{AppUpdate, CheckedPort, HealthCheck, HealthProtocol, ReadinessCheck, Scheme},
+    app::{AppUpdate, CheckedPort, HealthCheck, HealthProtocol, ReadinessCheck, Scheme, check_host},
     json::{Fields, Item},
 };
 use std::time::Duration;
@@ -11,6 +11,7 @@ pub(crate) const SCHEMES: [(&str, Scheme); 2] = [("HTTP", Scheme::Http), ("HTTPS
 pub(super) fn read(fields: &Fields<'_>, update: &mut AppUpdate) {
     update.health_checks = fields.read("healthChecks", |item| item.each(health_check));
     update.readiness_checks = fields.read("readinessChecks", |item| item.each(readiness_check));
+    update.health_check_host = check_host::read_field(fields);
 }
 
 fn health_check(item: &Item<'_>) -> Option<HealthCheck> {

@@ -399,6 +399,7 @@ fn an_extension_stays_until_its_field_or_label_turns_it_off() {
         ("PROFFER_PLACEMENT_STRATEGY", "binpack", "default"),
         ("PROFFER_AUTOSCALE", r#"{"maxInstances": 8, "cpuPercent": 70}"#, "disabled"),
         ("PROFFER_EVERY_AGENT", "true", "false"),
+        ("PROFFER_HEALTH_CHECK_HOST", "shop.org", ""),
         ("PROFFER_MIN_HEALTHY_SECONDS", "60", "default"),
         ("PROFFER_PROGRESS_DEADLINE_SECONDS", "600", "0"),
         ("PROFFER_CANARY_STEPS", r#"[{"instances": 1}]"#, "[]"),
@@ -423,6 +424,8 @@ fn extensions_that_cannot_be_are_refused_where_they_stand() {
         ("PROFFER_RUN_ONCE", "0"),
         ("PROFFER_PROGRESS_DEADLINE_SECONDS", "soon"),
         ("PROFFER_ROLLBACK_ON_FAILURE", "yes"),
+        ("PROFFER_HEALTH_CHECK_HOST", "shop.org\r\nX-Admin: yes"),
+        ("PROFFER_HEALTH_CHECK_HOST", "shop.org:80"),
         ("PROFFER_CANARY_STEPS", "1"),
         ("PROFFER_CANARY_STEPS", "[{}]"),
     ] {

@@ -178,6 +178,7 @@ fn service_ports_of_legacy(mappings: &mut Vec<PortMapping>, ports: &[u16]) {
 fn apply_checks(mut update: AppUpdate, app: &mut AppDefinition) -> AppUpdate {
     set(&mut app.health_checks, update.health_checks.take());
     set(&mut app.readiness_checks, update.readiness_checks.take());
+    set(&mut app.health_check_host, update.health_check_host.take());
     let has_ports = !app.service_ports().is_empty();
     for check in &mut app.health_checks {
         default_port(check, has_ports);

@@ -50,6 +50,8 @@ pub struct AppUpdate {
     pub(super) fetch: Option<Vec<Artifact>>,
     pub(super) health_checks: Option<Vec<HealthCheck>>,
     pub(super) readiness_checks: Option<Vec<ReadinessCheck>>,
+    /// `Some(None)`: the instance's address.
+    pub(super) health_check_host: Option<Option<String>>,
     pub(super) upgrade_strategy: Option<UpgradeUpdate>,
     pub(super) backoff_initial: Option<Duration>,
     pub(super) backoff_factor: Option<f64>,

@@ -53,6 +53,7 @@ pub(super) fn task(
         demand_id: Some(app.id.to_string()),
         on_every_agent: app.every_agent,
         limits: app.limits(),
+        health_check_host: app.health_check_host.clone(),
         keep_place: keep_place(&app.backoff, instance).filter(|_| app.run_once.is_none()),
         private_ipc: ipc.filter(|_| container.is_none()),
         ..TaskOptions::default()

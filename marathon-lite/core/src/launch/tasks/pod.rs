@@ -110,6 +110,7 @@ fn task(
         options: TaskOptions {
             app_id: Some(pod.id.to_string()),
             limits: container.resource_limits,
+            health_check_host: pod.labels.get(crate::app::check_host::LABEL).cloned(),
             ..TaskOptions::default()
         },
         data: Vec::new(),

@@ -325,3 +325,16 @@ fn the_same_arguments_give_the_same_tasks() {
     let spec = app_spec(json!({"id": "/a", "cmd": "x", "portDefinitions": [{"port": 0}, {"port": 0}]}));
     assert_eq!(launch(&spec), launch(&spec));
 }
+
+#[test]
+fn executors_learn_the_host_name_for_health_checks() {
+    let container = json!({"name": "c", "resources": {"cpus": 0.1, "mem": 16}, "exec": {"command": {"shell": "x"}}});
+    let specs = [
+        app_spec(json!({"id": "/a", "cmd": "x", "healthCheckHost": "shop.org"})),
+        pod_spec(json!({"id": "/p", "containers": [container], "healthCheckHost": "shop.org"})),
+        pod_spec(json!({"id": "/p", "containers": [container], "labels": {"PROFFER_HEALTH_CHECK_HOST": "shop.org"}})),
+    ];
+    for spec in specs {
+        assert_eq!(launch(&spec).tasks[0].options.health_check_host.as_deref(), Some("shop.org"));
+    }
+}
