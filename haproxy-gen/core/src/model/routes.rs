@@ -76,15 +76,24 @@ impl<'a> Claim<'a> {
         if self.path == "/" && !self.claimant.has_weight { 0 } else { self.service.precedence }
     }
 
-    /// Whether it is new to the route and has no server for it yet.
+    fn outranks(&self, other: &Self) -> bool {
+        (self.precedence(), self.path.len()) > (other.precedence(), other.path.len())
+    }
+
+    /// Whether it has never had a server for the route.
     fn is_starting(&self, host: &Host, before: &Owners) -> bool {
-        !before.has(&self.name(host), self.claimant)
-            && self.service.servers.values().all(|server| server.state != ServerState::Ready)
+        let is_new = !before.has(&self.name(host), self.claimant) || before.has(&self.start_name(host), self.claimant);
+        is_new && self.service.servers.values().all(|server| server.state != ServerState::Ready)
     }
 
     /// The name of the route among the [`Owners`].
     fn name(&self, host: &Host) -> String {
         format!("route {host}{}", self.path.to_ascii_lowercase())
+    }
+
+    /// The name under which the [`Owners`] note that it got the route before it had a server.
+    fn start_name(&self, host: &Host) -> String {
+        format!("starting {}", self.name(host))
     }
 }
 
@@ -141,10 +150,15 @@ pub(super) fn route<'a>(
                 None => {
                     routes.add(host, claim);
                     owners.grant(claim.name(host), claim.claimant);
+                    if claim.is_starting(host, before) {
+                        owners.grant(claim.start_name(host), claim.claimant);
+                    }
                     granted.insert(claim);
                 }
                 // One that names a path twice loses nothing.
                 Some(winner) if winner.service.name == claim.service.name => {}
+                // It takes the route as soon as it has a server, so nothing is wrong.
+                Some(winner) if claim.is_starting(host, before) && claim.outranks(&winner) => {}
                 Some(winner) => reports.push(lost(host, claim, winner)),
             }
         }
@@ -159,7 +173,7 @@ pub(super) fn route<'a>(
     routes
 }
 
-/// Puts the winners first. A service that is starting outweighs none of the others, because it would only answer 503.
+/// Puts the winners first. A service that is starting takes no request from the others, because it would only answer 503.
 fn sort(claims: &mut [Claim<'_>], host: &Host, before: &Owners) {
     let lowest = claims.iter().filter(|claim| !claim.is_starting(host, before)).map(Claim::precedence).min();
     for claim in &mut *claims {
@@ -167,9 +181,10 @@ fn sort(claims: &mut [Claim<'_>], host: &Host, before: &Owners) {
         claim.weight = claim.precedence().min(most);
     }
     claims.sort_by_cached_key(|claim| {
-        let (service, rank) = (claim.service, before.rank(&claim.name(host), claim.claimant));
+        let service = claim.service;
+        let rank = before.rank(&claim.name(host), claim.claimant);
         let order = Reverse((claim.weight, claim.path.len()));
-        (order, rank, claim.is_starting(host, before), Reverse(service.precedence), &service.app, service.index)
+        (claim.is_starting(host, before), order, rank, Reverse(service.precedence), &service.app, service.index)
     });
 }
 
@@ -195,11 +210,7 @@ fn lost(host: &Host, claim: Claim<'_>, winner: Claim<'_>) -> Report {
             "{host}{} is already routed to {}, which has the route {host}{}",
             claim.path, winner.service.app, winner.path
         ),
-        remedy: if claim.precedence() > winner.precedence() {
-            "wait until one of its instances serves; then it takes over".to_owned()
-        } else {
-            format!("choose another name or path, or set HAPROXY_{}_BACKEND_WEIGHT", claim.service.index)
-        },
+        remedy: format!("choose another name or path, or set HAPROXY_{}_BACKEND_WEIGHT", claim.service.index),
         effect: Effect::RouteLeftOut,
     }
 }

@@ -123,6 +123,23 @@ fn a_higher_weight_takes_a_route_over_once_it_has_a_server() {
 }
 
 #[test]
+fn a_new_path_takes_no_request_from_another_app_until_it_has_had_a_server() {
+    let web = app("/shop/web", &[1], vhost("x.org"));
+    let serving = app("/shop/api", &[2], json!({"HAPROXY_0_VHOST": "x.org", "HAPROXY_0_PATH": "/api"}));
+    let mut empty = serving.clone();
+    empty["tasks"] = json!([]);
+    let starting = [web.clone(), empty];
+    let started = [web, serving];
+    let paths = |lists: &[&[Value]]| {
+        let built = in_turn(lists, Options::default());
+        (built.model.routes.paths.len(), built.reports.len())
+    };
+    assert_eq!(paths(&[&starting[..1], &starting, &starting]), (0, 0));
+    assert_eq!(paths(&[&starting, &started]), (1, 0));
+    assert_eq!(paths(&[&started, &starting]), (1, 0));
+}
+
+#[test]
 fn an_owner_keeps_its_place_through_a_wrong_label_but_not_through_its_removal() {
     let (owner, rival) = (app("/z", &[1], vhost("x.org")), app("/a", &[2], vhost("x.org")));
     let both = [owner, rival.clone()];
