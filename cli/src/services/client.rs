@@ -45,6 +45,8 @@ pub(crate) struct Marathon(Servers);
 pub(crate) struct Answer {
     /// The deployment that it began.
     pub(crate) deployment: Option<String>,
+    /// Whether the server keeps the result of every deployment. Before 0.6, it forgets those that have nothing to do.
+    pub(crate) keeps_result: bool,
     /// The body; null if there is none.
     pub(crate) body: Value,
 }
@@ -156,7 +158,8 @@ impl Marathon {
             return Err(Refusal::of(answer.status.as_u16(), &answer.json()));
         }
         let deployment = answer.headers.get(DEPLOYMENT_ID).and_then(|id| id.to_str().ok()).map(str::to_owned);
-        Ok(Answer { deployment, body: answer.json() })
+        let keeps_result = answer.headers.contains_key(reqwest::header::LINK);
+        Ok(Answer { deployment, keeps_result, body: answer.json() })
     }
 }
 

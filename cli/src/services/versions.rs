@@ -3,7 +3,7 @@
 use super::{
     apply::plan::{self, Change},
     client::{Marathon, MarathonOption, Request},
-    deployment::wait::ChangeOptions,
+    deployment::{notes, wait::ChangeOptions},
     diff::{differences, without_counts},
     ids::Id,
     refusal::Refusal,
@@ -199,6 +199,7 @@ pub(super) async fn roll_back(Rollback { change, dry_run, id, to }: Rollback, ki
     };
     let changes = plan::changes_with_volumes(&marathon, &planned["changes"]).await?;
     changes.iter().for_each(|change| eprintln!("{change}"));
+    notes::print(&planned);
     if dry_run {
         return Ok(ExitCode::SUCCESS);
     }
@@ -219,7 +220,7 @@ async fn plan_rollback(
     to: Option<&str>,
 ) -> Result<(Request, Value), Refusal> {
     let request = Request::new(Method::POST, format!("rollback/{id}"));
-    // The server only knows the last good versions of apps and pods.
+    // The server only knows the working releases of apps and pods.
     let searches = kind == Kind::Group && to.is_none();
     let candidates: Vec<Request> = match to {
         Some(version) => vec![request.clone().with("version", version)],
@@ -234,6 +235,10 @@ async fn plan_rollback(
         let has_worked = planned["unproven"].as_array().is_none_or(Vec::is_empty);
         if !searches || (has_worked && !plan::changes(&planned["changes"]).is_empty()) {
             return Ok((request.with("version", planned["version"].as_str().unwrap_or_default()), planned));
+        }
+        if has_worked {
+            // The notes name the apps that it would skip.
+            notes::print(&planned);
         }
     }
     Err(no_earlier_version(kind, id))

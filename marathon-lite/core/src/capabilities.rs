@@ -37,7 +37,7 @@ pub struct Capabilities {
     pub stable_addresses: ipnet::Ipv4Net,
     /// The top-level groups in which everything has the role that is called like the group. This comes from the groups.
     pub enforcing: OrdSet<String>,
-    /// The last good versions that load balancers still serve instead of the current ones. This comes from the state.
+    /// The working releases that load balancers still serve instead of the current ones. This comes from the state.
     pub fallbacks: Vec<Arc<AppDefinition>>,
     /// The user of changed apps and pods that name none. This comes from the caller; none: they stay without one.
     pub user: Option<String>,

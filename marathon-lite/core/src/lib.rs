@@ -27,6 +27,7 @@ pub mod kill;
 pub mod launch;
 pub mod pods;
 mod problems;
+pub mod release;
 pub mod reservations;
 mod role_aliases;
 pub mod run_spec;

@@ -2,12 +2,13 @@
 
 use crate::{
     app::{
-        AppDefinition, AppResources, Backoff, Constraint, KillSelection, MIN_HEALTHY_LABEL, PathId, RunOnce, Timestamp,
-        UpgradeStrategy, placement_strategy, read_min_healthy_time,
+        AppDefinition, AppResources, Backoff, Constraint, HealthCheck, KillSelection, MIN_HEALTHY_LABEL, PathId,
+        RunOnce, Timestamp, UpgradeStrategy, placement_strategy, read_min_healthy_time,
     },
     group::Root,
     pods::PodDefinition,
     reservations::persistent,
+    secrets::Source,
 };
 use framework_core::placement::Strategy;
 use proto_types::{Labels, Scalar};
@@ -53,6 +54,62 @@ impl RunSpec {
                 PodDefinition { instances, version, version_info, ..PodDefinition::clone(one) } == **other
             }
             _ => false,
+        }
+    }
+
+    /// Whether the two differ in nothing else than that, and in the versions of their secrets.
+    pub(crate) fn differs_only_in_secrets(&self, other: &Self) -> bool {
+        let name = |text: &String| Source::valid(text).map_or_else(|| text.clone(), |source| source.name.to_string());
+        let names =
+            |spec: &Self| spec.secrets().iter().map(|(key, text)| (key.clone(), name(text))).collect::<Vec<_>>();
+        names(self) == names(other) && self.with_secrets(other.secrets().clone()).runs_the_same_as(other)
+    }
+
+    pub(crate) fn with_secrets(&self, secrets: BTreeMap<String, String>) -> Self {
+        match self {
+            Self::App(app) => Self::App(Arc::new(AppDefinition { secrets, ..AppDefinition::clone(app) })),
+            Self::Pod(pod) => Self::Pod(Arc::new(PodDefinition { secrets, ..PodDefinition::clone(pod) })),
+        }
+    }
+
+    pub(crate) fn with_instances(&self, instances: u32) -> Self {
+        match self {
+            _ if instances == self.instances() => self.clone(),
+            Self::App(app) => Self::App(Arc::new(AppDefinition { instances, ..AppDefinition::clone(app) })),
+            Self::Pod(pod) => Self::Pod(Arc::new(PodDefinition { instances, ..PodDefinition::clone(pod) })),
+        }
+    }
+
+    /// This definition with the autoscaling of another, and with so many instances, as far as it allows both.
+    pub(crate) fn scaled_like(&self, other: &Self, instances: u32) -> Self {
+        let Self::App(app) = self else { return self.with_instances(instances) };
+        let may_autoscale = !self.is_exclusive() && !app.every_agent;
+        let autoscale = other.app().filter(|_| may_autoscale).and_then(|other| other.autoscale.clone());
+        let instances = if self.is_single_instance() { instances.min(1) } else { instances };
+        Self::App(Arc::new(AppDefinition { instances, autoscale, ..AppDefinition::clone(app) }))
+    }
+
+    /// Whether autoscaling or the number of agents decides how many instances it has.
+    pub(crate) fn is_scaled_by_server(&self) -> bool {
+        self.app().is_some_and(|app| app.autoscale.is_some() || app.every_agent)
+    }
+
+    pub(crate) fn rollback_command(&self) -> String {
+        format!("proffer {} rollback {}", if self.is_pod() { "pod" } else { "app" }, self.id())
+    }
+
+    /// For each health check and readiness check: its grace period, unless that is the default, and its interval.
+    pub(crate) fn check_times(&self) -> Vec<(Option<Duration>, Duration)> {
+        let own = |grace_period: Duration| (grace_period != HealthCheck::GRACE_PERIOD).then_some(grace_period);
+        match self {
+            Self::App(app) => {
+                let health = app.health_checks.iter().map(|check| (own(check.grace_period), check.interval));
+                health.chain(app.readiness_checks.iter().map(|check| (None, check.interval))).collect()
+            }
+            Self::Pod(pod) => {
+                let checks = pod.containers.iter().filter_map(|container| container.health_check.as_ref());
+                checks.map(|check| (own(check.grace_period), check.interval)).collect()
+            }
         }
     }
 

@@ -1,7 +1,9 @@
 //! `/v2/apply`, which Marathon does not have: apps, groups and pods become what documents say, all at once.
 
 use super::{
-    Api, Term, dry_run,
+    Api, Term,
+    deployments::progress::notes,
+    dry_run,
     request::{
         call::{Answered, Call, deployment_result, ok},
         errors::Failure,
@@ -30,7 +32,12 @@ pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
     match call.ask(term, command, Some(notice)).await? {
         Answer::Deployed { deployment, version, .. } => deployment_result(StatusCode::OK, &deployment, version),
         Answer::Planned(plan) => {
-            let body = json!({"steps": render_steps(&plan.steps), "changes": changes(&plan), "named": named});
+            let body = json!({
+                "steps": render_steps(&plan.steps),
+                "changes": changes(&plan),
+                "named": named,
+                "notes": notes(&plan.notes),
+            });
             match call.query.flag("placements", false) {
                 true => dry_run::with_placements(api, term, call, plan, body).await,
                 false => ok(&body),

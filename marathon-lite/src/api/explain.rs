@@ -56,6 +56,9 @@ pub(crate) async fn answer(dry_runs: &DryRunContext, term: &Term, call: &Call) -
     if view.failing_requests(&spec, now).is_some() {
         out["requestsFail"] = true.into();
     }
+    if let Some(releases) = view.releases_of(&spec) {
+        out["releaseState"] = releases.state_name().into();
+    }
     if let Some(failure) = view.failed_release(&spec) {
         out["failedRelease"] = failure.reason.as_str().into();
     }

@@ -40,8 +40,10 @@ pub(crate) async fn answer(api: &Api, term: &Arc<Term>, call: &Call) -> Answered
         ("GET", [group @ .., "versions", version]) => {
             let (id, version) = (readable(group)?, timestamp(version)?);
             let view = call.view(term);
-            let root =
-                view.root_versions.get(&version).or_else(|| (view.root.version() == version).then_some(&view.root));
+            let root = view
+                .root_versions
+                .with_group(&id, version)
+                .or_else(|| (view.root.version() == version).then_some(&view.root));
             let missing = || Failure::not_found(format!("Group '{id}' does not exist in version {version}"));
             let root = root.ok_or_else(missing)?;
             let part = view.visibility.shown.as_ref().map(|shown| root.within(shown));
@@ -107,8 +109,7 @@ fn apps(view: &VisibleView, call: &Call, id: &PathId) -> Answered {
 
 fn versions(view: &View, id: &PathId) -> Answered {
     view.root.group(id).ok_or_else(|| Failure::no_group(id))?;
-    let kept = view.root_versions.iter().rev().filter(|(_, root)| root.group(id).is_some());
-    let versions: Vec<String> = kept.map(|(version, _)| version.to_string()).collect();
+    let versions: Vec<String> = view.root_versions.versions_of(id).iter().map(ToString::to_string).collect();
     ok(&versions)
 }
 

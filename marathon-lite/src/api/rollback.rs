@@ -3,6 +3,7 @@
 use super::{
     Term,
     apply::changes,
+    deployments::progress::notes,
     request::{
         call::{Answered, Call, deployment_result, ok, timestamp},
         errors::Failure,
@@ -37,7 +38,12 @@ pub(super) async fn answer(term: &Term, call: &Call) -> Answered {
         Answer::Planned(plan) => {
             let unproven = version.map(|version| term.view().unproven_in(&plan, version)).unwrap_or_default();
             let unproven: Vec<&str> = unproven.iter().map(PathId::as_str).collect();
-            ok(&json!({"version": target.map(|one| one.to_string()), "changes": changes(&plan), "unproven": unproven}))
+            ok(&json!({
+                "version": target.map(|version| version.to_string()),
+                "changes": changes(&plan),
+                "unproven": unproven,
+                "notes": notes(&plan.notes),
+            }))
         }
         _ => Err(unexpected()),
     }

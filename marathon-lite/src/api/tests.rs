@@ -154,6 +154,7 @@ pub(super) fn view() -> View {
         current_step: 0,
         is_rollback: false,
         principal: None,
+        notes: Arc::new([]),
     };
     let successor = Some(Successor { id: DeploymentId("d-1".into()), is_rollback: true });
     let why = Some("it was too slow".into());
@@ -167,6 +168,9 @@ pub(super) fn view() -> View {
         outline: None,
     };
     let versions = [(at(1000), Arc::new(old)), (at(2000), Arc::new(web))].into_iter().collect();
+    let mut root_versions = marathon_lite_core::group::RootHistory::new(50);
+    root_versions.add(at(1), Root::new(at(1)), &[]);
+    root_versions.add(at(2000), root.clone(), &[]);
     View {
         awaited: Default::default(),
         scaling: Default::default(),
@@ -197,7 +201,9 @@ pub(super) fn view() -> View {
         pod_versions: imbl::OrdMap::new(),
         reservations: Default::default(),
         secrets: Default::default(),
-        root_versions: [(at(1), Root::new(at(1))), (at(2000), root.clone())].into_iter().collect(),
+        root_versions,
+        objections: imbl::OrdMap::new(),
+        unserved: imbl::OrdMap::new(),
         restore: marathon_lite_core::scheduler::Restore::default(),
         root,
     }

@@ -71,6 +71,9 @@ fn facts(entry: Entry<'_>) -> Section {
                 .map(|next| (if next.is_rollback { "Reverted by" } else { "Replaced by" }, link(&next.id))),
         );
     }
+    for note in entry.outline().into_iter().flat_map(|outline| outline.notes) {
+        facts.push(("Note", Cell::sentence(&note.text)));
+    }
     facts.push(("Started", Cell::time(entry.times().0.millis())));
     facts.extend(entry.outline().and_then(|outline| outline.principal).map(|principal| ("By", Cell::text(principal))));
     facts.push(("Id", Cell::code(&entry.id().0)));
@@ -81,6 +84,7 @@ fn running_steps(context: &PageContext<'_>, deployment: &Deployment) -> Section 
     let numbered =
         deployment.steps.iter().enumerate().flat_map(|(step, all)| all.actions.iter().map(move |one| (step, one)));
     let state = |step: usize, action: &Action| match step.cmp(&deployment.current_step) {
+        Ordering::Equal | Ordering::Greater if context.view.given_up(&action.id).is_some() => (Tone::Bad, "failed"),
         Ordering::Greater => (Tone::Off, "later"),
         Ordering::Equal if deployment.awaits_promotion(&action.id) => (Tone::Busy, "waits for promotion"),
         Ordering::Equal if deployment.progress.open(&action.id).is_some() => (Tone::Busy, "running"),

@@ -91,9 +91,8 @@ pub(super) fn page(context: &PageContext<'_>) -> Response {
         problems.extend(stuck);
     }
     // One that reached beyond the viewer's groups may be somebody else's.
-    entries.extend(
-        view.ended.values().filter(|ended| view.visibility.shows(&ended.group)).map(|ended| Entry::Ended(ended)),
-    );
+    let ended = view.ended.values().filter(|ended| view.visibility.shows(&ended.group) && !ended.is_empty());
+    entries.extend(ended.map(|ended| Entry::Ended(ended)));
     entries.sort_by_key(|entry| (entry.times().1.is_some(), Reverse(entry.times().0)));
     let passes = |filter: &Filter, entry: &Entry<'_>| filter.admits(&entry.texts());
     let list =

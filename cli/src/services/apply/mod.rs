@@ -5,7 +5,11 @@ mod placements;
 pub(super) mod plan;
 pub(super) mod volumes;
 
-use super::{client::Request, deployment::wait::ChangeOptions, refusal::Refusal};
+use super::{
+    client::Request,
+    deployment::{notes, wait::ChangeOptions},
+    refusal::Refusal,
+};
 use crate::usage;
 use anyhow::{Result, bail};
 use clap::Args;
@@ -53,6 +57,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     if options.dry_run {
         placements::print(&changes, &planned, options.json)?;
     }
+    notes::print(&planned);
     let (sources, wait) = (documents.sources(), &options.change.wait);
     let is_retry = changes.is_empty() && planned["steps"].as_array().is_some_and(|steps| !steps.is_empty());
     let is_unchanged = changes.is_empty() && !is_retry;

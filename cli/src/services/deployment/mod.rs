@@ -1,6 +1,6 @@
 //! `proffer deployment`: lists, follows, promotes and rolls back deployments.
 
-mod crash_loops;
+pub(crate) mod notes;
 mod progress;
 mod running;
 pub(crate) mod wait;
@@ -139,7 +139,11 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         }
         Action::Stop(Named { marathon, id }) => {
             let request = Request::new(Method::DELETE, format!("deployments/{id}")).with("force", true);
-            marathon.client()?.ask(request).await?;
+            let marathon = marathon.client()?;
+            marathon.ask(request).await?;
+            if let Ok(stopped) = marathon.get(format!("deployments/{id}")).await {
+                notes::print(&stopped);
+            }
             eprintln!("deployment {id} is stopped; its changes so far remain");
             Ok(ExitCode::SUCCESS)
         }

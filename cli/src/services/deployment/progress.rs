@@ -34,7 +34,10 @@ pub(super) struct Part {
     reasons: Vec<String>,
     /// Why the deployment no longer tries this release.
     #[serde(default)]
-    pub(super) failure: Option<String>,
+    failure: Option<String>,
+    /// Describes the crash loop that keeps the deployment from finishing.
+    #[serde(default, rename = "crashLoop")]
+    pub(super) crash_loop: Option<String>,
 }
 
 /// What people see of a deployment: on a terminal in place, elsewhere a line whenever something changes.
@@ -101,7 +104,7 @@ impl ProgressDisplay {
         }
     }
 
-    fn line(&self, text: &str) {
+    pub(super) fn line(&self, text: &str) {
         match &self.bar {
             Some(bar) => bar.suspend(|| eprintln!("{text}")),
             None => eprintln!("{text}"),
@@ -110,14 +113,9 @@ impl ProgressDisplay {
 }
 
 impl Part {
-    /// Whether this is the app or pod, and the deployment waits for its instances.
-    pub(super) fn is_waiting_for(&self, id: &str) -> bool {
-        self.id == id && self.instances > 0 && !self.reasons.is_empty()
-    }
-
-    /// Whether this is the app or pod, and neither old nor new instances serve.
-    pub(super) fn is_down(&self, id: &str) -> bool {
-        self.id == id && self.old == 0 && self.serving == 0
+    /// Why a command stops waiting for this release, which was given up.
+    pub(super) fn failure(&self) -> Option<String> {
+        Some(format!("the release of {} has failed: {}", self.id, self.failure.as_ref()?))
     }
 
     /// With the reasons why it goes no further.
@@ -168,7 +166,18 @@ mod tests {
     fn an_app_is_one_line() {
         let part = |instances, launched, running, serving, old| {
             let (id, reasons) = ("/web".to_owned(), Vec::new());
-            Part { id, instances, launched, running, serving, old, succeeded: 0, reasons, failure: None }
+            Part {
+                id,
+                instances,
+                launched,
+                running,
+                serving,
+                old,
+                succeeded: 0,
+                reasons,
+                failure: None,
+                crash_loop: None,
+            }
         };
         assert_eq!(part(3, 3, 3, 3, 0).to_string(), "/web: 3 of 3 running");
         assert_eq!(part(3, 2, 1, 0, 3).to_string(), "/web: 1 of 3 running, 0 healthy, 1 starting, 3 old left");

@@ -1,7 +1,7 @@
 //! Sends a change to marathon-lite and waits for its deployment.
 
 use super::{
-    crash_loops::CrashLoops,
+    notes,
     progress::{Part, ProgressDisplay},
     running,
 };
@@ -9,7 +9,7 @@ use crate::{
     interrupts::Interrupts,
     output::polling::RetryableError,
     services::{
-        client::{Marathon, MarathonOption, Request},
+        client::{Answer, Marathon, MarathonOption, Request},
         refusal::Refusal,
     },
 };
@@ -27,6 +27,8 @@ const INTERRUPTED: u8 = 130;
 const POLL: Duration = Duration::from_millis(300);
 /// How long each outage of marathon-lite may last. Another instance leads well within this time.
 const OUTAGE_TIMEOUT: Duration = Duration::from_secs(120);
+/// How long a command that does not wait for its deployment waits for the notes.
+const NOTES_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What commands take that change something.
 #[derive(Debug, Clone, Args)]
@@ -62,20 +64,23 @@ pub(crate) struct Limits {
 }
 
 /// A deployment as the server tells of it.
-#[derive(Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
 struct DeploymentStatus {
     state: State,
+    #[serde(default)]
     progress: Vec<Part>,
+    #[serde(default)]
     reason: String,
     rolled_back_by: Option<String>,
+    #[serde(default)]
+    notes: Vec<String>,
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase")]
 enum State {
     Running,
-    #[default]
     Succeeded,
     Failed,
 }
@@ -100,15 +105,19 @@ impl WaitOptions {
                 return Ok(ExitCode::from(INTERRUPTED));
             }
         };
-        let Some(deployment) = answer.deployment else {
+        let Some(deployment) = &answer.deployment else {
             eprintln!("{done}");
             return Ok(ExitCode::SUCCESS);
         };
         if self.no_wait {
-            crate::output::text(&deployment)?;
+            if let Ok(Ok(begun)) = timeout(NOTES_TIMEOUT, marathon.get(format!("deployments/{deployment}"))).await {
+                notes::print(&begun);
+            }
+            crate::output::text(deployment)?;
             return Ok(ExitCode::SUCCESS);
         }
-        wait(&marathon, Some(&deployment), self.limits, &mut interrupts, running, done).await
+        let followed = if had_nothing_to_do(&marathon, &answer).await { None } else { Some(deployment.as_str()) };
+        wait(&marathon, followed, self.limits, &mut interrupts, running, done).await
     }
 
     /// Waits until these apps and pods run, without changing them.
@@ -122,6 +131,12 @@ impl WaitOptions {
         }
         wait(&marathon, None, self.limits, &mut interrupts, running, "").await
     }
+}
+
+/// A server before 0.6 says so by not knowing the deployment that it has just begun.
+async fn had_nothing_to_do(marathon: &Marathon, answer: &Answer) -> bool {
+    let Some(id) = answer.deployment.as_ref().filter(|_| !answer.keeps_result) else { return false };
+    matches!(marathon.get(format!("deployments/{id}")).await, Err(Refusal::NotFound(_)))
 }
 
 /// Waits for a deployment, and until the apps and pods in `running` run. Then it prints `done`, unless that is empty.
@@ -177,7 +192,7 @@ fn continues(deployment: &str) -> String {
 pub(crate) fn describe(deployment: &Value) -> Result<String> {
     let look = DeploymentStatus::deserialize(deployment)?;
     let id = deployment["id"].as_str().unwrap_or_default();
-    Ok(match look.state {
+    let mut text = match look.state {
         State::Succeeded => format!("deployment {id} is done"),
         State::Failed => {
             let next = look.rolled_back_by.map(|next| format!("; deployment {next} reverts its changes"));
@@ -189,7 +204,11 @@ pub(crate) fn describe(deployment: &Value) -> Result<String> {
             look.progress.iter().for_each(|part| text.push_str(&format!("\n  {}", part.in_full())));
             text
         }
-    })
+    };
+    for note in &look.notes {
+        text.push_str(&format!("\nnote: {note}"));
+    }
+    Ok(text)
 }
 
 /// Shows how far a deployment is until it is over; an error if it did not come to its end.
@@ -216,13 +235,14 @@ async fn poll(
     limits: Limits,
     outage_timeout: Duration,
 ) -> Result<()> {
-    let (mut failure, mut is_known) = (None, false);
-    let (mut away_since, mut crash_loops) = (None::<Instant>, CrashLoops::new());
+    let mut failure: Option<String> = None;
+    let mut away_since: Option<Instant> = None;
     loop {
         let look = match marathon.get(format!("deployments/{id}")).await {
-            Ok(body) => serde_json::from_value(body)?,
-            // One that has nothing to do is over at once, and is not remembered.
-            Err(Refusal::NotFound(_)) if !is_known => DeploymentStatus::default(),
+            Ok(body) => {
+                notes::unprinted(&body).iter().for_each(|line| shown.line(line));
+                DeploymentStatus::deserialize(body)?
+            }
             Err(Refusal::NotFound(_)) => bail!("the result of deployment {id} is no longer known"),
             Err(error) if error.is_passing() => {
                 let now = Instant::now();
@@ -233,39 +253,37 @@ async fn poll(
                 }
                 match &error {
                     Refusal::Other { status: 429, message } => shown.say(message),
-                    _ => {
-                        // The server may return with an older state, so a missing deployment no longer means success.
-                        is_known = true;
-                        shown.say("lost the connection to marathon-lite; reconnecting");
-                    }
+                    _ => shown.say("lost the connection to marathon-lite; reconnecting"),
                 }
                 sleep(POLL).await;
                 continue;
             }
             Err(error) => return Err(error.into()),
         };
-        (is_known, away_since) = (true, None);
+        away_since = None;
         match (look.state, &failure) {
             (State::Running, _) => {
                 shown.show(&look.progress);
-                if let Some(why) = look.progress.iter().find_map(|part| part.failure.as_ref()) {
+                if let Some(why) = look.progress.iter().find_map(Part::failure) {
                     bail!("{why}; apply a corrected definition, or run `proffer deployment rollback {id}`");
                 }
                 if !limits.ignore_crash_loop
-                    && let Some(crash_loop) = crash_loops.find(marathon, &look.progress).await
+                    && let Some(crash_loop) = look.progress.iter().find_map(|part| part.crash_loop.as_ref())
                 {
                     bail!("{crash_loop}; {}, and a corrected definition replaces it", continues(id));
                 }
             }
             (State::Succeeded, None) => return Ok(()),
-            (State::Succeeded, Some(why)) => bail!("{why}; its changes were rolled back"),
+            (State::Succeeded, Some(why)) if look.notes.is_empty() => bail!("{why}; its changes were rolled back"),
+            (State::Succeeded, Some(why)) => bail!("{why}; its changes were rolled back, except as the warnings say"),
             (State::Failed, Some(why)) => bail!("{why}; the rollback failed too: {}", look.reason),
             (State::Failed, None) => {
                 shown.explain();
                 let why = format!("deployment {id} failed: {}", look.reason);
                 let Some(rollback) = look.rolled_back_by else { bail!(why) };
                 shown.say(&format!("{why}; rolling back its changes"));
-                (*id, failure, is_known) = (rollback, Some(why), false);
+                *id = rollback;
+                failure = Some(why);
             }
         }
         sleep(POLL).await;
@@ -285,6 +303,7 @@ mod tests {
         let answer = move || {
             std::future::ready(match *states.lock().unwrap().next().unwrap() {
                 "away" => (StatusCode::SERVICE_UNAVAILABLE, Json(json!({"message": "no leader"}))),
+                "unknown" => (StatusCode::NOT_FOUND, Json(json!({"message": "no such deployment"}))),
                 state => (StatusCode::OK, Json(json!({"state": state}))),
             })
         };
@@ -295,6 +314,12 @@ mod tests {
         let limits = Limits { timeout: None, ignore_crash_loop: true };
         // With this timeout, an outage ends the wait at its second failure.
         Box::pin(poll(&marathon, &mut "d".to_owned(), &mut ProgressDisplay::new(), limits, POLL)).await
+    }
+
+    #[tokio::test]
+    async fn a_deployment_without_a_result_has_not_succeeded() {
+        let why = follow_states(&["unknown"]).await.unwrap_err();
+        assert_eq!(why.to_string(), "the result of deployment d is no longer known");
     }
 
     #[tokio::test]

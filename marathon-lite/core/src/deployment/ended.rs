@@ -27,3 +27,11 @@ pub struct Successor {
     /// Whether it sets back what the other changed.
     pub is_rollback: bool,
 }
+
+impl Ended {
+    /// Whether it had nothing to do. Lists leave it out, and only a client that knows its id sees it.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.outline.as_ref().is_some_and(|outline| outline.steps == 0)
+    }
+}

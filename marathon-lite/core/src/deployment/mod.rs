@@ -14,6 +14,7 @@ mod describe;
 mod ended;
 #[cfg(test)]
 mod fixtures;
+mod note;
 mod plan;
 mod progress;
 mod stored;
@@ -30,6 +31,7 @@ pub use describe::difference::{changed_fields, listed};
 pub use describe::outline::{Described, Outline};
 pub use describe::render::render_steps;
 pub use ended::{Ended, Successor};
+pub use note::Note;
 pub use plan::lock::Lock;
 pub use plan::planner::plan;
 pub use plan::revert::revert;

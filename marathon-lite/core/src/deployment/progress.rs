@@ -28,7 +28,7 @@ pub struct OpenAction {
     /// How many new instances were in service when old ones last ended to make room; none: never. Others end for that only
     /// when more are in service: somebody else may have taken the room.
     pub room_made: Option<u32>,
-    /// How many old instances were left when others gave their room or their volumes to new ones. The last good version
+    /// How many old instances were left when others gave their room or their volumes to new ones. The working release
     /// does not take those back.
     pub old_max: Option<u32>,
 }

@@ -1,9 +1,7 @@
 //! A deployment as it is stored: two small objects. The plan has no apps, only which version of which app was there before
 //! and is there after; how far the deployment is stands by itself, so that a step costs a few bytes.
 
-use super::{
-    Action, ActionKind, Canary, Deployment, DeploymentId, Progress, Step, plan::revert::is_empty, progress::OpenAction,
-};
+use super::{Action, ActionKind, Canary, Deployment, DeploymentId, Note, Progress, Step, progress::OpenAction};
 use crate::{
     app::{AppDefinition, PathId, Timestamp},
     group::{Changed, Group, Root},
@@ -41,7 +39,7 @@ impl Deployment {
         let step = |step: &Step| step.actions.iter().map(action).collect::<Value>();
         let apps = target.changed_apps(original);
         let pods = target.changed_pods(original);
-        bytes(&json!({
+        let mut plan = json!({
             "version": self.version.millis(),
             "rollback": self.is_rollback,
             "principal": self.principal,
@@ -49,7 +47,11 @@ impl Deployment {
             "pods": pods.iter().map(|change| versions_of(change, |pod| pod.version)).collect::<Value>(),
             "groups": target.changed_groups(original).iter().map(groups_of).collect::<Value>(),
             "steps": self.steps.iter().map(step).collect::<Value>(),
-        }))
+        });
+        if !self.notes.is_empty() {
+            plan["notes"] = self.notes.iter().map(Note::stored).collect();
+        }
+        bytes(&plan)
     }
 
     /// How far it is, for [`recover`]: to be stored whenever [`Deployment::record`] or [`Deployment::advance`] says so.
@@ -90,6 +92,7 @@ pub(crate) fn recover(
         progress: Progress::default(),
         is_rollback: plan.may("rollback", Value::as_bool)?.unwrap_or(false),
         principal: plan.may("principal", text)?,
+        notes: plan.each_if_any("notes", Note::read)?.into(),
     };
     let app = |id: &PathId, version| {
         let current = current.app(id).filter(|app| app.version == version).cloned();
@@ -149,7 +152,7 @@ impl Deployment {
                 let version = root.version();
                 match side {
                     Some(group) => root.put_group(group),
-                    None if is_empty(root, &id) => root.remove_group(&id, version),
+                    None if root.is_empty_group(&id) => root.remove_group(&id, version),
                     // What others put there since stays, or it would look as if this deployment had changed it.
                     None => root.put_group(Group::new(id.clone(), version)),
                 }

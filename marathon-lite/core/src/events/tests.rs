@@ -52,6 +52,7 @@ fn deployment() -> Deployment {
         progress: crate::deployment::Progress::default(),
         is_rollback: false,
         principal: None,
+        notes: Default::default(),
     }
 }
 

@@ -47,7 +47,7 @@ fn labelled(app: &AppDefinition, index: usize) -> Option<u16> {
     app.labels.get(&format!("HAPROXY_{index}_PORT"))?.trim().parse().ok()
 }
 
-fn listeners(app: &AppDefinition) -> BTreeSet<Listener<'_>> {
+pub(super) fn listeners(app: &AppDefinition) -> BTreeSet<Listener<'_>> {
     let is_balanced = app.labels.keys().any(|name| name.starts_with("HAPROXY_"));
     let listener = |(index, port)| {
         let label = |name: &str| app.labels.get(&format!("HAPROXY_{index}_{name}"));

@@ -1,7 +1,8 @@
 //! The dependency graph of apps and groups, for ordering deployments and finding cycles.
 
 use super::Root;
-use crate::app::PathId;
+use crate::{app::PathId, run_spec::RunSpec};
+use std::collections::BTreeSet;
 
 /// A point in a deployment that others wait for. Groups have two, so that a group of a thousand apps that depends on
 /// another such costs two thousand steps and not a million.
@@ -35,4 +36,21 @@ impl Milestone {
 fn before<'a>(id: &PathId, dependencies: impl Iterator<Item = &'a PathId>, root: &Root) -> Vec<Milestone> {
     let above = id.parent().map(Milestone::MayStart);
     above.into_iter().chain(dependencies.filter(|id| root.has(id)).cloned().map(Milestone::Done)).collect()
+}
+
+/// The apps and pods that this one depends on: directly, through its groups, or through other apps.
+pub(crate) fn dependencies_of(root: &Root, id: &PathId) -> Vec<RunSpec> {
+    let start = Milestone::Done(id.clone());
+    let mut seen = BTreeSet::from([start.clone()]);
+    let mut open = vec![start];
+    let mut found = Vec::new();
+    while let Some(moment) = open.pop() {
+        for earlier in moment.waits_for(root).into_iter().filter(|earlier| seen.insert(earlier.clone())) {
+            if let Milestone::Done(other) = &earlier {
+                found.extend(RunSpec::find(root, other));
+            }
+            open.push(earlier);
+        }
+    }
+    found
 }

@@ -14,7 +14,7 @@ const DEPLOYMENT_GROUP: &str = "HAPROXY_DEPLOYMENT_GROUP";
 
 /// A group's use of a name. The order of the fields keeps the names of a domain together.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct NameUse {
+pub(super) struct NameUse {
     /// None for the name of a blue/green deployment.
     domain: Option<String>,
     first_label: String,
@@ -94,7 +94,7 @@ impl std::fmt::Display for NameUse {
 }
 
 /// The names of an app as haproxy-gen reads them, each with its label.
-fn names(app: &AppDefinition) -> BTreeMap<NameUse, &str> {
+pub(super) fn names(app: &AppDefinition) -> BTreeMap<NameUse, &str> {
     let name = |domain: Option<&str>, first_label: &str| NameUse {
         domain: domain.map(str::to_owned),
         first_label: first_label.to_owned(),

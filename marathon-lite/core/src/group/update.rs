@@ -204,8 +204,8 @@ fn scale(group: &PathId, factor: f64, root: &mut Root, version: Timestamp, at: &
     let apps: Vec<_> = root.apps_below(group).cloned().collect();
     for app in apps {
         let instances = scaled_by(app.instances, factor);
-        if app.run_once.is_some() && instances > app.instances {
-            // More instances would be more runs of a migration.
+        if app.run_once.is_some() {
+            // More instances would be more runs of a migration, and fewer would stop it halfway or skip the next one.
             continue;
         }
         if instances > 1 && app.is_single_instance() {

@@ -160,6 +160,20 @@ impl Instance {
         self.runs() && !self.goal_stopped && self.readiness.ready && self.is_healthy(self.health.len())
     }
 
+    /// Whether it has yet to serve for the first time, so that it cannot take another one's place.
+    #[must_use]
+    pub fn has_yet_to_serve(&self) -> bool {
+        let was_healthy = self.health.iter().all(|check| check.alive == Some(true) || check.first_success.is_some());
+        let has_served = self.started_at.is_some() && self.readiness.ready && was_healthy;
+        self.is_wanted() && !self.serves() && !has_served
+    }
+
+    /// Whether its program has started. In a pod, one container is enough.
+    #[must_use]
+    pub fn has_started(&self) -> bool {
+        self.started_at.is_some() || self.containers.iter().any(|container| container.started_at.is_some())
+    }
+
     /// Its tasks: that of an app's instance, or those of a pod's containers.
     pub fn tasks(&self) -> impl Iterator<Item = &TaskId> {
         let own = self.containers.is_empty().then_some(&self.id);

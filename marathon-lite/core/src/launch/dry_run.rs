@@ -155,6 +155,7 @@ impl Simulation<'_> {
             // Rebalancing may return to an agent that has been repaired.
             restarts: &OrdMap::new(),
             secrets: self.secrets,
+            may_use: &|_, _| true,
         };
         let uses = queue.use_offers(self.scenario.offers(&framework, role), &KeptForApps::new(), &input, next_id);
         let mut has_changed = false;

@@ -51,11 +51,14 @@ impl View {
             reason += &format!(" The failures began {} after a change to {}.", span(began_after), listed(&fields));
         }
         reason.extend(self.user_hint(spec, now).map(|hint| format!(" {}", sentence(&hint))));
+        let choices = self.explain_obstacle(spec);
+        reason.extend(choices.as_ref().map(|choices| format!(" {}", sentence(choices))));
         let mut subjects = vec![self.subject(SubjectKind::App, id), self.subject(SubjectKind::Task, &last.task)];
         // The last end may be no part of the streak, such as that of an instance on a lost agent.
         let only_agent = last.agent.as_ref().filter(|_| streak.hosts.iter().eq([&last.host]));
         subjects.extend(only_agent.map(|agent| Subject::agent(agent, &last.host)));
-        let rollback = if fields.is_empty() { None } else { self.rollback_command(spec) };
+        // Going back is no remedy to copy if it may harm the data.
+        let rollback = if fields.is_empty() || choices.is_some() { None } else { self.rollback_command(spec) };
         Some(Problem {
             kind: ProblemKind::CrashLoop,
             severity: Severity::Critical,

@@ -1,7 +1,7 @@
 //! Failures that stay until somebody acts.
 
-use super::{excerpt, sentence, wall};
-use crate::{run_spec::RunSpec, scheduler::View};
+use super::{excerpt, sentence, wall, why};
+use crate::{group::dependencies_of, instances::Instance, release::Cause, run_spec::RunSpec, scheduler::View};
 use proto_types::{
     problem::{Problem, ProblemKind, Severity},
     subject::SubjectKind,
@@ -9,22 +9,30 @@ use proto_types::{
 };
 
 impl View {
-    /// The instances may all be healthy, because they have the last good version.
+    /// The instances may all be healthy, because they have the working release.
     pub(super) fn release_problem(&self, spec: &RunSpec) -> Option<Problem> {
-        let (id, failure) = (spec.id(), self.failed_release(spec)?);
-        let good = self.fallback(spec).filter(|_| spec.instances() > 0)?;
+        let id = spec.id();
+        let failure = self.failed_release(spec).filter(|_| spec.instances() > 0)?;
+        // The migration has the problem until it is corrected.
+        if failure.cause == Cause::Migration
+            && dependencies_of(&self.root, id).iter().any(|run| self.failed_run(run).is_some())
+        {
+            return None;
+        }
+        let is_down = !self.instances_of(id).any(Instance::serves);
+        let can_go_back = self.rollback_target(spec).is_some();
         Some(Problem {
             kind: ProblemKind::ReleaseFailed,
-            severity: Severity::Warning,
+            severity: if is_down { Severity::Critical } else { Severity::Warning },
             since: wall(failure.at),
             subjects: vec![self.subject(SubjectKind::App, id)],
             title: format!("The latest release of {id} has failed"),
-            reason: format!(
-                "{} New instances get the last good version, {}, until you roll back or deploy again.",
-                sentence(&failure.reason),
-                good.version()
-            ),
-            remedy: format!("proffer {} rollback {id}", if spec.is_pod() { "pod" } else { "app" }),
+            reason: format!("{} {}", sentence(&failure.reason), sentence(&self.after_failure(spec))),
+            remedy: if can_go_back && self.explain_obstacle(spec).is_none() {
+                spec.rollback_command()
+            } else {
+                why(spec)
+            },
         })
     }
 
@@ -35,6 +43,10 @@ impl View {
         let last = self.failures.get(id).filter(|last| last.version >= spec.config_version());
         let ending = last.filter(|last| !last.message.is_empty());
         let ending = ending.map(|last| format!(", last on {}: “{}”", last.host, excerpt(&last.message)));
+        let how = match self.releases_of(spec).and_then(|releases| releases.failure()).filter(|_| last.is_none()) {
+            Some(failure) if !failure.reason.is_empty() => sentence(&failure.reason),
+            _ => format!("{} failed at every attempt{}.", count(failed.into(), "run"), ending.unwrap_or_default()),
+        };
         let task = last.map(|last| self.subject(SubjectKind::Task, &last.task));
         Some(Problem {
             kind: ProblemKind::RunFailed,
@@ -42,12 +54,7 @@ impl View {
             since: wall(last.map_or(spec.config_version(), |last| last.timestamp)),
             subjects: [self.subject(SubjectKind::App, id)].into_iter().chain(task).collect(),
             title: format!("The run-once app {id} has failed"),
-            reason: format!(
-                "{} failed at every attempt{}. Apps that depend on it cannot be deployed. Correct it, run it again or \
-                 remove it.",
-                count(failed.into(), "run"),
-                ending.unwrap_or_default()
-            ),
+            reason: format!("{how} Apps that depend on it cannot be deployed. Correct it, run it again or remove it."),
             remedy: format!("proffer app restart {id}"),
         })
     }

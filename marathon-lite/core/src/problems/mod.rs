@@ -53,12 +53,16 @@ impl View {
         if let Some(problem) = self.awaited_volume(spec) {
             return Some(problem);
         }
-        let is_deploying = self.deployment_of(spec.id()).is_some_and(|one| one.progress.open(spec.id()).is_some());
+        let is_open =
+            self.deployment_of(spec.id()).is_some_and(|deployment| deployment.progress.open(spec.id()).is_some());
+        let is_deploying = is_open && self.given_up(spec.id()).is_none();
         let failing = self.crash_loop(spec, now).or_else(|| self.failed_run(spec)).or_else(|| self.dropped(spec, now));
         failing.or_else(|| match is_deploying {
             true => None,
             false => {
-                self.unplaced(spec, now).or_else(|| self.unhealthy(spec, now)).or_else(|| self.release_problem(spec))
+                let lacking = self.unplaced(spec, now).or_else(|| self.unhealthy(spec, now));
+                let held = lacking.or_else(|| self.release_problem(spec)).or_else(|| self.awaited_migration(spec));
+                held.or_else(|| self.never_healthy(spec, now))
             }
         })
     }

@@ -4,6 +4,7 @@ use super::{excerpt, sentence, waiting::wait_reason, wall};
 use crate::{
     app::{PathId, Timestamp},
     deployment::{Deployment, OpenAction},
+    instances::Instance,
     run_spec::RunSpec,
     scheduler::View,
 };
@@ -60,13 +61,26 @@ impl View {
         let timeout = if self.without_place(id, now).is_some() { UNPLACED_AFTER } else { STUCK_AFTER };
         let timeout = timeout.saturating_add(drains.into_iter().flatten().max().unwrap_or_default());
         // The pause of a canary step is planned, and so is the minimum healthy time.
-        open.canary.good_since.is_none() && !self.is_becoming_stable(id) && now.since(open.progressed_at) >= timeout
+        let is_planned = open.canary.good_since.is_some() || self.is_trial_going_well(id);
+        let is_overdue = now.since(open.progressed_at) >= timeout || self.never_gets_healthy(id, now);
+        // A release that was given up is the problem of its app.
+        is_overdue && !is_planned && self.given_up(id).is_none()
+    }
+
+    /// Whether no instance of a release in its trial serves, although one has failed its checks for a while.
+    fn never_gets_healthy(&self, id: &PathId, now: Timestamp) -> bool {
+        let Some(releases) = self.releases.get(id).filter(|releases| releases.is_in_trial()) else { return false };
+        let own = || self.instances_of(id).filter(|instance| instance.config_version == releases.newest());
+        !own().any(Instance::serves) && own().any(|instance| self.fails_first_checks(instance, now))
     }
 
     /// Why a deployment waits for an app or pod, as a sentence.
     fn cause(&self, id: &PathId, now: Timestamp) -> String {
         if let Some(other) = self.awaited.get(id) {
             return format!("It waits until the run-once app {other} has succeeded.");
+        }
+        if let Some(choices) = RunSpec::find(&self.root, id).and_then(|spec| self.explain_obstacle(&spec)) {
+            return format!("No instance serves. {}", sentence(&choices));
         }
         if RunSpec::find(&self.root, id).is_some_and(|spec| self.is_restarting(&spec, now)) {
             return "The new instances keep failing.".to_owned();

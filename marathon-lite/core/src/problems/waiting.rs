@@ -101,6 +101,37 @@ impl View {
         Some(problem)
     }
 
+    /// Failed checks do not count during their grace period, but an app without any serving instance is down.
+    pub(super) fn never_healthy(&self, spec: &RunSpec, now: Timestamp) -> Option<Problem> {
+        let id = spec.id();
+        if self.instances_of(id).any(Instance::serves) {
+            return None;
+        }
+        let first = self.instances_of(id).find(|instance| self.fails_first_checks(instance, now))?;
+        let cause = first.health.iter().find_map(|check| check.last_failure_cause.as_deref());
+        let cause = cause.map(|cause| format!(": “{}”", excerpt(cause))).unwrap_or_default();
+        let cause = format!("On {}, its instance has not passed its checks since its start{cause}.", first.host);
+        Some(self.lacking(spec, first.started_at?, format!("{id} does not get healthy"), &cause))
+    }
+
+    /// Without a deployment, nothing else shows that an app waits for its migration.
+    pub(super) fn awaited_migration(&self, spec: &RunSpec) -> Option<Problem> {
+        let id = spec.id();
+        let migration = self.awaited.get(id).filter(|_| spec.instances() > 0 && self.deployment_of(id).is_none())?;
+        let cause = format!("Its release starts when the run-once app {migration} has succeeded.");
+        Some(self.lacking(spec, spec.version(), format!("{id} waits for {migration}"), &cause))
+    }
+
+    /// Whether the checks of an instance have only failed, for a while or after those of the instance before it.
+    pub(super) fn fails_first_checks(&self, instance: &Instance, now: Timestamp) -> bool {
+        let has_failed = instance.health.iter().any(|check| check.last_failure_cause.is_some())
+            || instance.readiness.last_response.is_some();
+        let has_run = instance.started_at.is_some_and(|started| now.since(started) >= UNHEALTHY_AFTER);
+        let restarts = self.restarts.get(&instance.app).filter(|own| own.config_version == instance.config_version);
+        let follows_kill = restarts.is_some_and(|own| own.last.state == TaskState::Killed && own.streak.is_some());
+        has_failed && (has_run || follows_kill) && instance.has_yet_to_serve()
+    }
+
     /// The problem of an app or pod with too few serving instances.
     fn lacking(&self, spec: &RunSpec, since: Timestamp, title: String, cause: &str) -> Problem {
         let serving = self.instances_of(spec.id()).filter(|one| one.serves()).count();

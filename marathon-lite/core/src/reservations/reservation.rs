@@ -38,6 +38,8 @@ pub struct Reservation {
     pub(crate) is_reduced: bool,
     /// The ids that its app had before. Renaming the app back takes it along.
     pub earlier_apps: BTreeSet<PathId>,
+    /// The release whose program has last started on its volumes.
+    pub(crate) last_release: Option<Timestamp>,
     /// What the master said last. It is not stored.
     pub(crate) presence: Presence,
     /// The other agents that have volumes of these names, with their hostnames. They are not stored.
@@ -110,6 +112,7 @@ impl Reservation {
             is_rearranged: false,
             is_reduced: false,
             earlier_apps: BTreeSet::new(),
+            last_release: None,
             presence: Presence::Reserved,
             copies: BTreeMap::new(),
             placeholder: Arc::new(placeholder),
@@ -170,6 +173,8 @@ impl Reservation {
         let mut moved = self.with_placeholder(|one| one.app = app.clone());
         moved.earlier_apps.insert(self.app().clone());
         moved.earlier_apps.remove(app);
+        // The releases of another app say nothing about this one's.
+        moved.last_release.take_if(|_| app != self.app());
         moved
     }
 

@@ -2,7 +2,7 @@
 
 use super::{Reservation, Slot, Status};
 use crate::{
-    app::PathId,
+    app::{PathId, Timestamp},
     instances::{instance_fields, read_instance},
     stored::{Malformed, Read, Stored, bytes, moment, number, or_malformed, parse, path, text},
 };
@@ -22,6 +22,7 @@ pub(crate) fn write(reservation: &Reservation) -> Vec<u8> {
         "rearranged": reservation.is_rearranged,
         "reduced": reservation.is_reduced,
         "earlierApps": reservation.earlier_apps.iter().map(PathId::as_str).collect::<Vec<_>>(),
+        "lastRelease": reservation.last_release.map(Timestamp::millis),
     });
     let mut fields = instance_fields(&reservation.placeholder);
     fields.insert("reservation".to_owned(), own);
@@ -44,6 +45,7 @@ pub(crate) fn read(id: &TaskId, bytes: &[u8]) -> Read<Reservation> {
         is_rearranged: own.need("rearranged", Value::as_bool)?,
         is_reduced: own.need("reduced", Value::as_bool)?,
         earlier_apps: own.each("earlierApps", |app| or_malformed(app, path))?.into_iter().collect(),
+        last_release: own.may("lastRelease", moment)?,
         ..plain
     })
 }

@@ -39,7 +39,9 @@ impl View {
     pub fn explain(&self, id: &PathId, now: Timestamp) -> Option<Explanation> {
         let spec = RunSpec::find(&self.root, id)?;
         let all: Vec<&Instance> = self.instances_of(id).collect();
-        let (wanted, waiting) = (spec.instances(), self.queue.get(id));
+        let is_held_back = self.releases_of(&spec).is_some_and(|releases| !releases.may_roll_out());
+        let wanted = if is_held_back { self.with_kept_count(&spec).instances() } else { spec.instances() };
+        let waiting = self.queue.get(id);
         let serving = all.iter().map(|one| u32::from(one.serves())).sum::<u32>();
         let restarts = self.restarts_of(&spec);
         // A failure from before this release says nothing about it.
@@ -79,8 +81,7 @@ impl View {
         });
         let is_loop = self.is_restarting(&spec, now);
         reasons.extend(restarted.clone().filter(|_| is_loop));
-        reasons.extend(self.explain_failed_release(&spec));
-        reasons.extend(self.explain_stability(&spec));
+        reasons.extend(self.explain_release(&spec));
         let is_well = reasons.is_empty() && (serving >= wanted || is_over);
         if !is_well {
             reasons.extend(failure.filter(|failure| !reasons.iter().any(|reason| reason.contains(failure))));

@@ -1,6 +1,6 @@
 //! The state, and what goes on when something happens.
 
-use super::deployments::dependencies::RunOnceDependencies;
+use super::deployments::migrations::RunOnceDependencies;
 use super::{
     Body, Config, Input, View,
     failover::{
@@ -23,11 +23,7 @@ use crate::{
 };
 use durable_core::{Effect, Machine, Outbox};
 use proto_types::{Now, SchedulerEvent, time::Monotonic};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 /// Apps with more instances than this are looked at when time passes, not at every report: a report on one of ten
 /// thousand instances then costs as little as any other.
@@ -53,8 +49,8 @@ pub struct Marathon {
     pub(super) volumes: super::volumes::VolumeWork,
     pub(super) drains: Drains,
     pub(super) fallbacks: Fallbacks,
-    /// When releases become stable, if their instances stay healthy.
-    pub(super) stable_at: BTreeMap<PathId, Timestamp>,
+    /// When the states of releases may change, even if nothing happens.
+    pub(super) release_checks: BTreeSet<(Timestamp, PathId)>,
     pub(super) demands: Demands,
     pub(super) run_once_dependencies: RunOnceDependencies,
     pub(super) scaling: super::scaling::Scaling,
@@ -125,8 +121,7 @@ impl Machine for Marathon {
         self.ask_for_free_resources();
         self.ask_for_volumes();
         self.keep_delays();
-        self.view.instances = self.instances.by_app().clone();
-        self.view.reservations = self.reservations.clone();
+        self.publish_instances();
         self.view.queue = self.queue.items().clone();
         self.outbox.flush(effects);
     }
@@ -166,7 +161,7 @@ impl Marathon {
         seed: u128,
         now: Now,
     ) -> Self {
-        let mut marathon = Self {
+        Self {
             config,
             ids: Ids::new(seed),
             view,
@@ -176,7 +171,7 @@ impl Marathon {
             volumes: super::volumes::VolumeWork::default(),
             drains: Drains::default(),
             fallbacks: Fallbacks::default(),
-            stable_at: BTreeMap::new(),
+            release_checks: BTreeSet::new(),
             demands: Demands::default(),
             run_once_dependencies: RunOnceDependencies::default(),
             scaling: super::scaling::Scaling::default(),
@@ -192,9 +187,7 @@ impl Marathon {
             subscribed: false,
             watched: now.monotonic,
             reconciled: now.monotonic,
-        };
-        marathon.resume_work();
-        marathon
+        }
     }
 
     /// Looks at what changed, until nothing does any more.
@@ -222,7 +215,7 @@ impl Marathon {
         self.watch_drains();
         self.watch_scaling();
         self.watch_restore_grace();
-        self.watch_stability();
+        self.watch_releases();
         self.watch_deployments();
         if self.subscribed && self.now.monotonic >= self.reconciled + CONFIRMATION_TIMEOUT {
             self.dirty.extend(self.unconfirmed.give_up());
@@ -234,9 +227,8 @@ impl Marathon {
     }
 
     /// A new leader takes up everything where it is.
-    fn resume_work(&mut self) {
+    pub(super) fn resume_work(&mut self) {
         self.record_again();
-        self.recover_releases();
         self.begin_restore_grace();
         self.resume_volumes();
         self.dirty_deployments.extend(self.view.deployments.keys().cloned());
@@ -266,6 +258,11 @@ impl Marathon {
                 self.start_probes(&instance);
             }
         }
+        self.publish_instances();
+    }
+
+    /// Brings the instances and reservations of the view up to date.
+    pub(super) fn publish_instances(&mut self) {
         self.view.instances = self.instances.by_app().clone();
         self.view.reservations = self.reservations.clone();
     }

@@ -2,12 +2,13 @@
 
 use crate::{
     app::{AppDefinition, PathId, Timestamp},
-    deployment::{Deployment, DeploymentId, Ended, Lock, Step},
+    deployment::{ActionKind, Deployment, DeploymentId, Ended, Lock, Step},
     group::Root,
     instances::{Instance, Restarts, RunProgress, TaskFailure},
     launch::{QueueItem, Settings},
     pods::PodDefinition,
     problems::Restore,
+    release::Releases,
     reservations::Reservations,
     role_aliases::RoleFields,
     run_spec::RunSpec,
@@ -43,7 +44,7 @@ pub struct View {
     pub restarts: OrdMap<PathId, Restarts>,
     /// How far apps are that run to their end.
     pub runs: OrdMap<PathId, RunProgress>,
-    /// The run-once app for whose success an app or pod of a deployment waits.
+    /// The run-once app for whose success the release of an app or pod waits.
     pub awaited: OrdMap<PathId, PathId>,
     /// How the server chooses the number of an app's instances, in sentences.
     pub scaling: OrdMap<PathId, Vec<String>>,
@@ -57,8 +58,12 @@ pub struct View {
     pub rebalancing: OrdMap<PathId, super::Rebalancing>,
     /// Why the latest move of an app or pod failed. Its next deployment clears this.
     pub failed_moves: OrdMap<PathId, String>,
-    /// The good releases of each app and pod.
-    pub releases: OrdMap<PathId, super::Releases>,
+    /// The releases of each app and pod.
+    pub releases: OrdMap<PathId, Releases>,
+    /// A load balancer's objection to the newest release of an app, and the time until which it holds.
+    pub objections: OrdMap<PathId, (super::Objection, Timestamp)>,
+    /// Why a load balancer does not serve an app, and the time until which that holds.
+    pub unserved: OrdMap<PathId, (String, Timestamp)>,
     /// The images that the versions of each app and pod run.
     pub images: OrdMap<PathId, Arc<super::instances::images::PinnedImages>>,
     /// The versions of each app that are kept, the newest last.
@@ -66,7 +71,7 @@ pub struct View {
     /// Of each pod.
     pub pod_versions: OrdMap<PathId, OrdMap<Timestamp, Arc<PodDefinition>>>,
     /// Of the root group.
-    pub root_versions: OrdMap<Timestamp, Root>,
+    pub root_versions: crate::group::RootHistory,
     /// What a restore has changed. Empty in a part of the view.
     pub restore: Restore,
     /// The stored secrets and configuration files. Empty in a part of the view.
@@ -101,6 +106,8 @@ impl View {
             rebalancing: scope.select(&self.rebalancing),
             failed_moves: scope.select(&self.failed_moves),
             releases: scope.select(&self.releases),
+            objections: scope.select(&self.objections),
+            unserved: scope.select(&self.unserved),
             images: scope.select(&self.images),
             app_versions: scope.select(&self.app_versions),
             pod_versions: scope.select(&self.pod_versions),
@@ -123,6 +130,14 @@ impl View {
     #[must_use]
     pub fn deployment_of(&self, id: &PathId) -> Option<&Arc<Deployment>> {
         self.deployments.get(&self.locks.get(id)?.deployment)
+    }
+
+    /// The last action that a deployment has for an app or pod, unless that is finished.
+    pub(crate) fn unfinished_action(&self, id: &PathId) -> Option<ActionKind> {
+        let lock = self.locks.get(id)?;
+        let deployment = self.deployments.get(&lock.deployment)?;
+        let is_unfinished = lock.last_step > deployment.current_step || deployment.progress.open(id).is_some();
+        is_unfinished.then_some(lock.kind)
     }
 
     /// The app or pod that an instance was launched from, as far as that is known.
@@ -150,7 +165,11 @@ impl View {
 fn part_of(deployment: &Deployment, scope: &Scope) -> Option<Arc<Deployment>> {
     let own =
         |step: &Step| Step { actions: step.actions.iter().filter(|one| scope.contains(&one.id)).cloned().collect() };
-    let part = || Deployment { steps: deployment.steps.iter().map(own).collect(), ..deployment.clone() };
+    let part = || Deployment {
+        steps: deployment.steps.iter().map(own).collect(),
+        notes: deployment.notes.iter().filter(|note| scope.contains(&note.id)).cloned().collect(),
+        ..deployment.clone()
+    };
     deployment.actions().any(|action| scope.contains(&action.id)).then(|| Arc::new(part()))
 }
 
@@ -162,6 +181,7 @@ fn part_of_ended(ended: &Arc<Ended>, scope: &Scope) -> Arc<Ended> {
     let mut part = Ended::clone(ended);
     if let Some(outline) = &mut part.outline {
         outline.actions.retain(|action| scope.contains(&action.id));
+        outline.notes.retain(|note| scope.contains(&note.id));
         if outline.actions.is_empty() {
             outline.principal = None;
         }

@@ -2,13 +2,12 @@
 
 use super::{Catalog, Name, Source};
 use crate::{
-    app::{AppDefinition, EnvironmentValue, PathId, Timestamp},
+    app::{EnvironmentValue, PathId, Timestamp},
     group::Root,
     json::{Refusal, Report},
-    pods::PodDefinition,
     run_spec::RunSpec,
 };
-use std::{collections::BTreeMap, sync::Arc};
+use std::collections::BTreeMap;
 
 /// An app or pod uses a version.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -58,7 +57,7 @@ pub(crate) fn pin(before: &Root, after: &mut Root, version: Timestamp, catalog: 
         let version = version.or_else(|| Some(catalog.entry(&name).ok()?.current))?;
         Some(name.at(version))
     };
-    for spec in changed(before, after) {
+    for spec in after.changed_specs(before) {
         rewrite(&spec, after, version, pinned);
     }
 }
@@ -75,7 +74,7 @@ pub(crate) fn move_users(root: &Root, name: &Name, to: u32, version: Timestamp) 
 /// Refuses new sources that are malformed or name something that does not exist.
 pub(crate) fn check(before: &Root, after: &Root, catalog: &Catalog) -> Result<(), Refusal> {
     let report = Report::default();
-    for spec in changed(before, after) {
+    for spec in after.changed_specs(before) {
         let old = RunSpec::find(before, spec.id());
         for (key, text) in spec.secrets() {
             let is_new = old.as_ref().is_none_or(|old| old.secrets().get(key) != Some(text));
@@ -96,11 +95,6 @@ fn specs(root: &Root) -> impl Iterator<Item = RunSpec> {
     root.apps().cloned().map(RunSpec::App).chain(root.pods().cloned().map(RunSpec::Pod))
 }
 
-fn changed(before: &Root, after: &Root) -> Vec<RunSpec> {
-    let apps = after.changed_apps(before).into_iter().filter_map(|change| change.after.map(RunSpec::App));
-    apps.chain(after.changed_pods(before).into_iter().filter_map(|change| change.after.map(RunSpec::Pod))).collect()
-}
-
 /// Puts an app or pod into the root with the sources that `new` gives, if any of them differs.
 fn rewrite(spec: &RunSpec, root: &mut Root, version: Timestamp, new: impl Fn(Source) -> Option<String>) {
     let rewritten = |(key, text): (&String, &String)| {
@@ -110,12 +104,5 @@ fn rewrite(spec: &RunSpec, root: &mut Root, version: Timestamp, new: impl Fn(Sou
     if secrets == *spec.secrets() {
         return;
     }
-    match spec {
-        RunSpec::App(app) => {
-            root.put_app(Arc::new(AppDefinition { secrets, ..AppDefinition::clone(app) }), version);
-        }
-        RunSpec::Pod(pod) => {
-            root.put_pod(Arc::new(PodDefinition { secrets, ..PodDefinition::clone(pod) }), version);
-        }
-    }
+    root.put_spec(spec.with_secrets(secrets), version);
 }

@@ -73,12 +73,12 @@ fn a_failure_keeps_the_old_version_until_the_migration_has_succeeded() {
     let mut world = released();
     let id = world.deploy(release(2));
     end(&mut world, TaskState::Failed);
-    assert!(failure(&world, &id).starts_with("the run-once app /shop/migrate has failed"), "{}", failure(&world, &id));
+    assert!(failure(&world, &id).contains("the run-once app /shop/migrate has failed"), "{}", failure(&world, &id));
     world.crash();
     let again = world.deploy(release(2));
-    world.pass(5);
+    end(&mut world, TaskState::Failed);
     assert!(failure(&world, &again).contains("proffer app restart /shop/migrate"));
-    assert_eq!((launched(&world), world.deployments()), (vec!["migrate1", "migrate2", "web1"], 0));
+    assert_eq!((launched(&world), world.deployments()), (vec!["migrate1", "migrate2", "migrate2", "web1"], 0));
     world.update("/shop/web", json!({"instances": 2}));
     world.pass(5);
     assert_eq!(world.running(), ["web1", "web1"], "the old version can still be scaled");
@@ -114,7 +114,8 @@ fn a_pod_waits_through_its_group_for_a_migration_of_another_deployment() {
         world.pass(10);
         assert_eq!(world.running(), ["migrate1"]);
         end(&mut world, state);
-        assert_eq!((world.running(), world.deployments()), (running.into_iter().map(str::to_owned).collect(), 0));
+        assert_eq!(world.running(), running);
+        assert_eq!(world.deployments(), usize::from(state == TaskState::Failed), "a failed deployment stays listed");
     }
 }
 
@@ -138,7 +139,9 @@ fn a_migration_that_misses_its_own_deadline_releases_no_dependent() {
     let id = world.deploy(Edit::Apply(json!({"apps": [huge, web(2)]})));
     world.pass(30);
     assert!(failure(&world, &id).contains("made no progress"));
-    assert_eq!(world.view().root.app(&path("/shop/web")).unwrap().cmd.as_deref(), Some("web1"));
+    world.update("/shop/migrate", json!({"cpus": 1}));
+    end(&mut world, TaskState::Finished);
+    assert_eq!(launched(&world), ["migrate1", "migrate2", "web1"]);
 }
 
 #[test]
@@ -154,7 +157,7 @@ fn a_waiting_app_does_not_hide_the_progress_deadline_of_another() {
 }
 
 #[test]
-fn a_failed_migration_is_one_problem_until_it_runs_again() {
+fn a_failed_migration_is_one_problem_until_the_release_is_deployed_again() {
     let problems = |world: &World| world.view().problems(Timestamp::from_millis(world.now.wall.0));
     let mut world = released();
     world.deploy(release(2));
@@ -165,6 +168,10 @@ fn a_failed_migration_is_one_problem_until_it_runs_again() {
     assert_eq!((problem.kind.name(), &*problem.remedy), ("run_failed", "proffer app restart /shop/migrate"));
     world.deploy(Edit::RestartApp(path("/shop/migrate")));
     end(&mut world, TaskState::Finished);
+    let [problem] = problems(&world).try_into().unwrap();
+    assert_eq!(problem.kind.name(), "release_failed", "the web app still has its old release");
+    world.deploy(release(2));
+    world.pass(5);
     assert_eq!(problems(&world), []);
 }
 
@@ -179,11 +186,12 @@ fn a_group_version_with_a_failed_migration_is_unproven_whoever_has_made_it() {
     let of_other_team = world.view().root.version();
     world.deploy(release(3));
     end(&mut world, TaskState::Finished);
-    for (version, expected) in [(good, None), (undone, Some("/shop/migrate")), (of_other_team, Some("/shop/migrate"))] {
+    let both = vec![path("/shop/migrate"), path("/shop/web")];
+    for (version, expected) in [(good, Vec::new()), (undone, both.clone()), (of_other_team, both)] {
         let edit = Edit::RollBack { id: path("/shop"), version: Some(version) };
         let answer = world.command(Command::Edit { edit, force: Force::Never, dry_run: true });
         let Ok(Answer::Planned(plan)) = answer else { panic!("{answer:?}") };
-        assert_eq!(world.view().unproven_in(&plan, version), Vec::from_iter(expected.map(path)));
+        assert_eq!(world.view().unproven_in(&plan, version), expected);
     }
 }
 

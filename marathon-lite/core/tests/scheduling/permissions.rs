@@ -70,7 +70,7 @@ fn assert_lacks(world: &mut World, command: Command, permission: &str) {
 #[test]
 fn no_edit_reaches_another_group() {
     let mut world = world();
-    let first = *world.view().root_versions.keys().next().unwrap();
+    let first = *world.view().root_versions.versions_of(&path("/")).last().unwrap();
     let edits = [
         Edit::CreateApp(app("/shop/../bank/new")),
         Edit::CreateApp(app("/shopping")),

@@ -1,4 +1,4 @@
-//! The last good version replaces instances until a release is accepted, and rollbacks return to it.
+//! The working release replaces instances until a newer one succeeds, and rollbacks return to it.
 
 use crate::{
     reservations,
@@ -14,7 +14,7 @@ use marathon_lite_core::{
 use proto_types::{TaskId, TaskState, agent::Drain};
 use serde_json::{Value, json};
 
-const SIZE: &str = "cpus:16;mem:800;disk:1000;ports:[31000-31100]";
+pub(crate) const SIZE: &str = "cpus:16;mem:800;disk:1000;ports:[31000-31100]";
 
 fn app(cmd: &str, fields: &Value) -> Value {
     let checks = json!([{"protocol": "TCP", "gracePeriodSeconds": 10_000}]);
@@ -24,7 +24,7 @@ fn app(cmd: &str, fields: &Value) -> Value {
 }
 
 /// `/web` runs `good`. The command `crash` fails at once, `unstartable` never runs, and `hang` never becomes healthy.
-fn start(mut world: World, fields: &Value) -> World {
+pub(crate) fn start(mut world: World, fields: &Value) -> World {
     world.cluster.ends.extend(["crash", "unstartable"].map(|cmd| (cmd.to_owned(), TaskState::Failed)));
     world.create(app("good", fields));
     serve(&mut world, 8);
@@ -36,7 +36,7 @@ fn world(fields: &Value) -> World {
     start(World::with(Config { versions_kept: 3, ..Config::default() }, &[("a1", SIZE)]), fields)
 }
 
-fn serve(world: &mut World, seconds: u64) {
+pub(crate) fn serve(world: &mut World, seconds: u64) {
     for _ in 0..seconds {
         world.pass(1);
         let hanging = tasks(world, "hang");
@@ -47,17 +47,17 @@ fn serve(world: &mut World, seconds: u64) {
     }
 }
 
-fn tasks(world: &World, cmd: &str) -> Vec<TaskId> {
+pub(crate) fn tasks(world: &World, cmd: &str) -> Vec<TaskId> {
     world.cluster.alive().filter(|(_, task)| task.command.starts_with(cmd)).map(|(id, _)| id.clone()).collect()
 }
 
 /// All tasks end, and then time passes.
-fn reboot(world: &mut World) {
+pub(crate) fn reboot(world: &mut World) {
     tasks(world, "").iter().for_each(|id| world.cluster.update(id, TaskState::Failed, world.now.wall));
     serve(world, 10);
 }
 
-fn force(world: &mut World, body: Value) -> DeploymentId {
+pub(crate) fn force(world: &mut World, body: Value) -> DeploymentId {
     let edit = Edit::UpdateApp { id: path("/web"), body, partial: true, create: false };
     let answer = world.command(Command::Edit { edit, force: Force::Always, dry_run: false });
     let Ok(Answer::Deployed { deployment, .. }) = answer else { panic!("{answer:?}") };
@@ -232,9 +232,9 @@ fn an_only_instance_that_had_to_stop_first_returns_unless_the_release_may_have_c
         }
         world.crash();
         serve(&mut world, 60);
-        let failure = world.view().given_up(&path("/web")).map(str::to_owned);
+        let failure = world.view().given_up(&path("/web")).map(|failure| failure.reason.clone());
         assert_eq!(world.running(), if returns { before } else { Vec::new() }, "{fields} {releases:?}");
-        assert_eq!(failure.is_some_and(|why| why.contains("/web was down")), returns, "{fields} {releases:?}");
+        assert_eq!(failure.is_some_and(|why| why.contains("it was down")), returns, "{fields} {releases:?}");
     }
 }
 

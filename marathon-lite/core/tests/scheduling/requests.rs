@@ -159,6 +159,34 @@ fn versions_are_kept_up_to_a_number_and_gone_back_to() {
 }
 
 #[test]
+fn changes_of_other_teams_do_not_end_the_rollback_of_a_group() {
+    let config = Config { versions_kept: 3, ..Config::default() };
+    let mut world = World::with(config, &[("a1", "cpus:4;mem:100;ports:[31000-31010]")]);
+    world.create(app("/other/web", 0));
+    world.create(json!({"id": "/shop/web", "cmd": "first", "cpus": 0.1, "mem": 1}));
+    world.pass(20);
+    let first = world.view().root.version();
+    world.update("/shop/web", json!({"cmd": "second"}));
+    for count in 0..6 {
+        world.pass(20);
+        world.update("/other/web", json!({"cmd": format!("sleep {count}")}));
+    }
+    world.crash();
+    assert_eq!(world.store.keys().filter(|key| key.starts_with("root-versions/")).count(), 5);
+    let back = |id: &str| Edit::UpdateGroup { id: path(id), body: json!({"version": first.to_string()}) };
+    assert!(world.view().root_versions.versions_of(&path("/shop")).contains(&first));
+    // The changes of `/other` since that version are not all known.
+    for incomplete in ["/other", "/"] {
+        assert!(!world.view().root_versions.versions_of(&path(incomplete)).contains(&first));
+        assert!(world.edit(back(incomplete)).is_err());
+    }
+    world.edit(back("/shop")).unwrap();
+    world.pass(20);
+    assert_eq!(world.running(), ["first"]);
+    assert_eq!(world.view().root.app(&path("/other/web")).unwrap().cmd.as_deref(), Some("sleep 5"));
+}
+
+#[test]
 fn versions_that_only_scaled_go_first() {
     let agents = [("a1", "cpus:4;mem:100;ports:[31000-31010]")];
     let mut world = World::with(Config { versions_kept: 4, ..Config::default() }, &agents);

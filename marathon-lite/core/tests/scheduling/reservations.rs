@@ -9,10 +9,15 @@ use marathon_lite_core::{
 use proto_types::TaskState;
 use serde_json::{Value, json};
 
-pub(crate) fn world(agents: &[(&str, &str)]) -> World {
+/// The settings of a server that can reserve disk space.
+pub(crate) fn config() -> Config {
     let capabilities = Capabilities { persistent_volumes: true, role: "web".into(), ..Capabilities::default() };
     let launch = Settings { role: "web".into(), ..Settings::default() };
-    World::with(Config { capabilities, launch, ..Config::default() }, agents)
+    Config { capabilities, launch, ..Config::default() }
+}
+
+pub(crate) fn world(agents: &[(&str, &str)]) -> World {
+    World::with(config(), agents)
 }
 
 pub(crate) fn database(instances: u32) -> Value {

@@ -217,7 +217,7 @@ fn the_rollback_of_an_app_keeps_later_values() {
 }
 
 #[test]
-fn a_failed_migration_reverts_the_value_for_all_services() {
+fn the_rollback_after_a_failed_migration_reverts_the_value_for_all_services() {
     let mut world = shop(Config::default());
     let [mut migrate, mut api] = ["/shop/migrate", "/shop/api"].map(|id| app(id, "secret:/shop/pw"));
     (migrate["cmd"], migrate["runOnce"]) = ("migrate".into(), true.into());
@@ -229,7 +229,9 @@ fn a_failed_migration_reverts_the_value_for_all_services() {
     set(&mut world, "wrong").unwrap();
     world.pass(5);
     world.crash();
-    assert_eq!((current(&world), values(&world)), (1, vec!["one".to_owned(); 2]));
+    assert_eq!((values(&world), world.deployments()), (vec!["one".to_owned(), "wrong".to_owned()], 1));
+    change(&mut world, SecretChange::RollBack(None)).unwrap();
+    assert_eq!((current(&world), values(&world), world.deployments()), (1, vec!["one".to_owned(); 2], 0));
 }
 
 #[test]

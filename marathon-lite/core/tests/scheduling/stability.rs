@@ -163,15 +163,6 @@ fn lose_database(world: &mut World, seconds: u64) {
 }
 
 #[test]
-fn a_release_stays_if_the_previous_version_fails_too() {
-    let mut world = world(&json!({}));
-    world.update("/web", json!({"cmd": "new"}));
-    seconds_until_done(&mut world);
-    lose_database(&mut world, 40);
-    assert_eq!((world.running(), has_failed(&world)), (vec!["new".to_owned(); 4], false));
-}
-
-#[test]
 fn a_broken_release_does_not_return_when_the_previous_version_fails_later() {
     let mut world = world(&json!({}));
     world.update("/web", json!({"cmd": "crash 15"}));

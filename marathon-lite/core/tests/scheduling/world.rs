@@ -316,13 +316,17 @@ impl World {
     /// So many seconds pass, in steps of half a second, with offers in between.
     pub(crate) fn pass(&mut self, seconds: u64) {
         for _ in 0..seconds * 2 {
-            let Monotonic(at) = self.now.monotonic;
-            self.now.monotonic = Monotonic(at + Duration::from_millis(500));
-            self.now.wall = Wall(self.now.wall.0 + 500);
-            self.cluster.offer(self.now.monotonic);
-            self.input(Input::Tick);
-            self.settle();
+            self.tick_after(Duration::from_millis(500));
         }
+    }
+
+    /// This time passes in one step, and then the master makes its offers.
+    pub(crate) fn tick_after(&mut self, time: Duration) {
+        self.now.monotonic = self.now.monotonic + time;
+        self.now.wall = Wall(self.now.wall.0 + time.as_millis() as u64);
+        self.cluster.offer(self.now.monotonic);
+        self.input(Input::Tick);
+        self.settle();
     }
 
     /// Health checks of everything that is asked say this.

@@ -25,7 +25,7 @@ pub(crate) async fn answer(term: &Term, call: &Call) -> Answered {
         ("GET", []) if call.query.flag("ended", false) => {
             let view = call.view(term);
             // One that reached beyond the caller's groups may be somebody else's. It is only shown to those who know its id.
-            let own = view.ended.values().filter(|one| view.visibility.shows(&one.group));
+            let own = view.ended.values().filter(|one| view.visibility.shows(&one.group) && !one.is_empty());
             ok(&own.map(|one| progress::ended(one)).collect::<Vec<Value>>())
         }
         ("GET", []) => list(&call.view(term)),
@@ -60,6 +60,7 @@ fn single(view: &View, id: &DeploymentId) -> Answered {
         let mut shown = render(deployment, view);
         shown["state"] = "running".into();
         shown["progress"] = progress::progress(deployment, view, clock::timestamp()).into();
+        shown["notes"] = progress::notes(&deployment.notes);
         return ok(&shown);
     }
     let ended = view.ended.get(id);

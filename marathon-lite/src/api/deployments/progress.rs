@@ -2,7 +2,7 @@
 
 use marathon_lite_core::{
     app::{PathId, Timestamp},
-    deployment::{Deployment, Ended},
+    deployment::{Deployment, Ended, Note},
     run_spec::RunSpec,
     scheduler::View,
 };
@@ -62,7 +62,8 @@ fn of_one(deployment: &Deployment, id: &PathId, view: &View, now: Timestamp) -> 
         "serving": serving,
         "old": old,
         "succeeded": succeeded,
-        "failure": view.given_up(id),
+        "failure": view.given_up(id).map(|failure| &failure.reason),
+        "crashLoop": view.blocking_crash_loop(id, now),
         "reasons": explanation.map(|explanation| explanation.reasons).unwrap_or_default(),
     })
 }
@@ -81,5 +82,13 @@ pub(crate) fn ended(ended: &Ended) -> Value {
         let name = if successor.is_rollback { "rolledBackBy" } else { "replacedBy" };
         out.insert(name.into(), successor.id.0.clone().into());
     }
+    if let Some(outline) = ended.outline.as_ref().filter(|outline| !outline.notes.is_empty()) {
+        out.insert("notes".into(), notes(&outline.notes));
+    }
     Value::Object(out)
+}
+
+/// What the user of a deployment must know about it.
+pub(crate) fn notes(notes: &[Note]) -> Value {
+    notes.iter().map(|note| note.text.as_str()).collect()
 }

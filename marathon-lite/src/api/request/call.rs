@@ -195,9 +195,10 @@ pub(crate) fn deployment_result(status: StatusCode, deployment: &DeploymentId, v
     Ok(with_deployment(json_response(status, &body)?, deployment))
 }
 
-/// The answer, with the header that names the deployment.
+/// The answer, with the headers that name the deployment and the address of its result.
 pub(crate) fn with_deployment(response: Response, deployment: &DeploymentId) -> Response {
-    with_header(response, DEPLOYMENT_ID, &deployment.0)
+    let response = with_header(response, DEPLOYMENT_ID, &deployment.0);
+    with_header(response, header::LINK, &format!("</v2/deployments/{deployment}>; rel=\"monitor\""))
 }
 
 /// The answer, with a header. A text that cannot be one is left out.

@@ -35,7 +35,7 @@ fn world(caller: Identity) -> World {
     let pod = pods::PodDefinition { version: at(2000), ..pods::define(&pod, None, &Capabilities::default()).unwrap() };
     view.root.put_app(Arc::new(bank()), at(2000));
     view.root.put_pod(Arc::new(pod), at(2000));
-    view.root_versions.insert(at(2000), view.root.clone());
+    view.root_versions.add(at(2000), view.root.clone(), &[]);
     view.app_versions.insert(path("/bank/web"), imbl::OrdMap::unit(at(2000), Arc::new(bank())));
     let running = instance("/bank/web", 6, TaskState::Running);
     view.instances.insert(path("/bank/web"), imbl::OrdMap::unit(running.id.clone(), Arc::new(running)));

@@ -88,6 +88,9 @@ impl HealthProtocol {
 }
 
 impl HealthCheck {
+    /// The default of `gracePeriodSeconds`.
+    pub(crate) const GRACE_PERIOD: Duration = Duration::from_secs(300);
+
     /// A check with the documented defaults.
     #[must_use]
     pub fn new(protocol: HealthProtocol, port: Option<CheckedPort>) -> Self {
@@ -96,7 +99,7 @@ impl HealthCheck {
             path: None,
             command: None,
             port,
-            grace_period: Duration::from_secs(300),
+            grace_period: Self::GRACE_PERIOD,
             interval: Duration::from_secs(60),
             timeout: Duration::from_secs(20),
             delay: Duration::from_secs(15),

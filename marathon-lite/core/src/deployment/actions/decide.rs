@@ -17,10 +17,12 @@ use std::sync::Arc;
 /// What is known about the release that a deployment leads to.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct ReleaseState {
-    /// The last good version, while it replaces instances that end.
+    /// The working release, while it replaces instances that end.
     pub fallback: Option<Timestamp>,
     /// Whether its first instances have yet to stay healthy for long enough. Until then, they replace no old one.
-    pub is_unstable: bool,
+    pub is_in_trial: bool,
+    /// The number of instances that the app would have without this release.
+    pub instances_before: u32,
 }
 
 impl Deployment {
@@ -38,14 +40,17 @@ impl Deployment {
         id: &PathId,
         instances: impl IntoIterator<Item = &'a Arc<Instance>>,
         ended: u32,
-        ReleaseState { fallback, is_unstable }: ReleaseState,
+        ReleaseState { fallback, is_in_trial, instances_before }: ReleaseState,
         now: Timestamp,
     ) -> Option<Decision> {
         let open = self.progress.open(id)?;
         let Some(wanted) = self.spec_of(id, open) else { return Some(Decision::finished()) };
         let instances: Vec<&Arc<Instance>> = instances.into_iter().collect();
         let mut views = views(instances.iter().copied(), &wanted);
-        if open.kind == ActionKind::RestartApplication && is_unstable {
+        for view in &mut views {
+            view.is_working = Some(view.config_version) == fallback;
+        }
+        if open.kind == ActionKind::RestartApplication && is_in_trial {
             views.iter_mut().filter(|view| view.is_new).for_each(|view| view.ready = false);
         } else if open.kind == ActionKind::RestartApplication && wanted.is_every_agent() {
             // The old instance that goes first is the one whose agent has a new one.
@@ -53,7 +58,7 @@ impl Deployment {
             views.iter_mut().for_each(|view| view.leaving |= replaced.contains(&view.id));
         }
         if open.kind == ActionKind::ScaleApplication {
-            // After a failed release, scaling launches the last good version.
+            // After a failed release, scaling launches the working release.
             for (view, instance) in views.iter_mut().zip(&instances) {
                 view.is_latest |= fallback.is_some() && instance.staged_at >= self.version;
             }
@@ -63,6 +68,11 @@ impl Deployment {
         let mut strategy = wanted.upgrade_strategy().clone();
         // Nobody may be there to promote an automatic rollback.
         strategy.canary_steps.iter_mut().for_each(|step| step.manual &= !self.is_rollback);
+        // Two versions of a migration must not run side by side.
+        if wanted.run_once().is_some() {
+            strategy.minimum_health_capacity = 0.0;
+            strategy.maximum_over_capacity = 0.0;
+        }
         Some(match open.kind {
             ActionKind::StartApplication => Decision::finished(),
             ActionKind::StopApplication => stop(&views),
@@ -75,7 +85,8 @@ impl Deployment {
             ActionKind::RestartApplication => replace(&Replace {
                 strategy: &strategy,
                 instances: wanted.instances(),
-                instances_before: self.instances_before(&wanted),
+                instances_before,
+                is_in_trial,
                 resident: wanted.is_resident(),
                 kill_selection: wanted.kill_selection(),
                 ended,
@@ -98,15 +109,6 @@ impl Deployment {
     ) -> Vec<TaskId> {
         let Some(wanted) = RunSpec::find(&self.target, id) else { return Vec::new() };
         first_to_kill(&views(instances, &wanted), wanted.kill_selection(), false, usize::MAX)
-    }
-
-    /// The number of instances that the app would have without this release.
-    fn instances_before(&self, wanted: &RunSpec) -> u32 {
-        let Some(before) = RunSpec::find(&self.original, wanted.id()) else { return 0 };
-        let is_scaled_by_server = before.app().is_some_and(|app| app.autoscale.is_some() || app.every_agent);
-        let is_scaled =
-            before.config_version() == wanted.config_version() || (is_scaled_by_server && before.instances() > 0);
-        if is_scaled { wanted.instances() } else { before.instances() }
     }
 
     fn spec_of(&self, id: &PathId, open: &OpenAction) -> Option<RunSpec> {

@@ -11,7 +11,7 @@ pub struct Decision {
     /// How many instances of the wanted version are to be launched beyond those that there are: what the launch queue
     /// shows as `count`. It is not added to what it said before.
     pub launch: u32,
-    /// The same for the last good version, during an upgrade.
+    /// The same for the working release, during an upgrade.
     pub launch_old: u32,
     pub outcome: Outcome,
     /// How much work is left: instances that are not as they shall be. Less than ever before means progress.
@@ -66,6 +66,12 @@ impl Decision {
             self.outcome
         };
         Self { kill: Kill::These(Vec::new()), outcome, room: Room::Enough, ..self }
+    }
+
+    /// The same, but the action stays open.
+    #[must_use]
+    pub fn unfinished(self, why: &str) -> Self {
+        if self.is_finished() { Self { outcome: Outcome::Waiting(why.to_owned()), ..self } } else { self }
     }
 
     #[must_use]

@@ -14,6 +14,8 @@ pub struct InstanceView {
     pub config_version: Timestamp,
     /// Whether it was launched from the wanted configuration, and may stay where it is.
     pub is_new: bool,
+    /// Whether it has the working release. Other old instances come from releases that have not succeeded.
+    pub is_working: bool,
     /// Whether it was launched from the very version that is wanted, its number of instances included: then it is a
     /// deployment to that version that launched it.
     pub is_latest: bool,
@@ -44,6 +46,7 @@ impl InstanceView {
             id: instance.id.clone(),
             config_version: instance.config_version,
             is_new: instance.config_version == wanted.config_version() && !instance.is_leaving(),
+            is_working: false,
             leaving: instance.is_leaving(),
             is_latest: instance.version == wanted.version(),
             active: instance.condition.is_active() && (exclusive || !lost),

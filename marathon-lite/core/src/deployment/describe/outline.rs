@@ -2,7 +2,7 @@
 
 use crate::{
     app::PathId,
-    deployment::{Action, ActionKind, Deployment, changed_fields, listed},
+    deployment::{Action, ActionKind, Deployment, Note, changed_fields, listed},
     run_spec::RunSpec,
 };
 use proto_types::wording::count;
@@ -25,6 +25,7 @@ pub struct Outline {
     pub actions: Vec<Described>,
     /// The number of further actions.
     pub left_out: usize,
+    pub notes: Vec<Note>,
 }
 
 /// An action in words.
@@ -52,6 +53,7 @@ impl Deployment {
             reached: self.current_step,
             left_out: self.steps.iter().map(|step| step.actions.len()).sum::<usize>() - actions.len(),
             actions,
+            notes: self.notes.to_vec(),
         }
     }
 

@@ -3,9 +3,10 @@
 pub(crate) mod layers;
 pub(crate) mod lock;
 pub(crate) mod planner;
+mod removals;
 pub(crate) mod revert;
 
-use super::Progress;
+use super::{Note, Progress};
 use crate::{
     app::{PathId, Timestamp},
     group::Root,
@@ -17,6 +18,11 @@ use std::{collections::BTreeSet, fmt, sync::Arc};
 pub struct DeploymentId(pub String);
 
 impl DeploymentId {
+    /// The id of a plan that is not carried out.
+    pub(crate) const fn none() -> Self {
+        Self(String::new())
+    }
+
     /// Its first eight characters, for people.
     #[must_use]
     pub fn short(&self) -> &str {
@@ -49,6 +55,7 @@ pub struct Deployment {
     pub is_rollback: bool,
     /// Who began it. None: marathon-lite itself, or a caller without a credential.
     pub principal: Option<String>,
+    pub notes: Arc<[Note]>,
 }
 
 /// Actions that go on side by side.
@@ -136,6 +143,13 @@ impl Deployment {
     /// The actions of the steps that have not begun.
     pub fn ahead(&self) -> impl Iterator<Item = &Action> {
         self.steps.iter().skip(self.current_step + 1).flat_map(|step| &step.actions)
+    }
+
+    /// The removed apps and pods that stop in the last step, as long as that has not begun.
+    pub fn pending_removals(&self) -> impl Iterator<Item = &PathId> {
+        let last = self.steps.last().filter(|_| self.current_step + 1 < self.steps.len());
+        let actions = last.into_iter().flat_map(|step| &step.actions);
+        actions.take_while(|action| action.kind == ActionKind::StopApplication).map(|action| &action.id)
     }
 
     /// The apps that something is done to: those are locked while it goes on.

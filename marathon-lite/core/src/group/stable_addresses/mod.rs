@@ -178,7 +178,7 @@ fn stored_label(spec: &RunSpec) -> Option<&String> {
     spec.labels().get(STABLE_ADDRESSES_LABEL)
 }
 
-fn stored(spec: &RunSpec) -> impl Iterator<Item = (&str, Ipv4Addr)> {
+pub(super) fn stored(spec: &RunSpec) -> impl Iterator<Item = (&str, Ipv4Addr)> {
     stored_label(spec).into_iter().flat_map(|label| label.split(", ")).filter_map(parse)
 }
 

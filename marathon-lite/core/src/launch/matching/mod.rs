@@ -53,6 +53,8 @@ pub struct MatchInput<'a> {
     pub reservations: &'a Reservations,
     pub restarts: &'a OrdMap<PathId, Restarts>,
     pub secrets: Secrets<'a>,
+    /// Whether an instance of this definition may start on the data of a reservation.
+    pub may_use: &'a dyn Fn(&crate::run_spec::RunSpec, &crate::reservations::Reservation) -> bool,
 }
 
 impl<'a> MatchInput<'a> {

@@ -51,7 +51,8 @@ impl LaunchQueue {
         let context = LaunchContext { now: input.now, settings: &self.settings, secrets: input.secrets };
         let resident = Resident { spec: &item.spec, role: &role, framework: &self.settings.framework_name, state };
         let (mut missing, mut others) = (item.count, Vec::new());
-        for reservation in vacant(input, id, instances) {
+        let usable = vacant(input, id, instances).into_iter().filter(|volume| (input.may_use)(&item.spec, volume));
+        for reservation in usable {
             let index = batch
                 .candidate_of(&reservation.id)
                 .filter(|index| resident.can_use(reservation, &batch.candidates()[*index]));

@@ -98,6 +98,7 @@ impl World {
             secrets.get(source).map(|text| text.as_bytes().into()).ok_or(crate::launch::Unavailable::NotFound)
         };
         let input = MatchInput {
+            may_use: &|_, _| true,
             now: self.now,
             instances: &self.instances,
             reservations: &self.reservations,

@@ -1,13 +1,14 @@
 //! Starts, advances, cancels and ends deployments.
 
+use super::{change::Change, take_back::Rollback};
 use crate::{
     app::PathId,
-    deployment::{ActionKind, Deployment, DeploymentId, Successor, plan},
+    deployment::{ActionKind, Deployment, DeploymentId, Note, Overdue, Successor},
     events::{self, Record},
-    group::{Root, check_rollback},
     run_spec::RunSpec,
     scheduler::{
-        Body, Force, Marathon, Refused,
+        Body, Marathon, Refused,
+        requests::authorise::Intent,
         stored::{Changes, Key},
     },
 };
@@ -18,138 +19,68 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Marathon {
-    /// Makes `target` what is wanted, and begins to bring it about. Without `force` nothing is done if other deployments
-    /// are in the way; with it they are cancelled.
+    /// Makes the change's target what is wanted, and begins to bring it about. Without `force` nothing is done if other
+    /// deployments are in the way; with it they are cancelled.
     pub(crate) fn deploy(
         &mut self,
         caller: Option<&Identity>,
-        target: Root,
+        change: &Change,
         force: bool,
-        is_rollback: bool,
-    ) -> Result<DeploymentId, Refused> {
-        self.deploy_with_retries(caller, target, &BTreeSet::new(), force, is_rollback)
-    }
-
-    /// The same, and tries the failed releases of the apps and pods in `retried` again.
-    pub(crate) fn deploy_with_retries(
-        &mut self,
-        caller: Option<&Identity>,
-        target: Root,
-        retried: &BTreeSet<PathId>,
-        force: bool,
-        is_rollback: bool,
     ) -> Result<DeploymentId, Refused> {
         let id = DeploymentId(self.ids.uuid());
-        let version = self.next_version();
-        let mut deployment = plan(&self.view.root, &target, retried, id.clone(), version);
+        let mut deployment = self.plan_alone(change, id.clone());
         let in_the_way = self.in_the_way_of(&deployment);
         if !force && !in_the_way.is_empty() {
-            return Err(Refused::Locked(in_the_way.into_iter().collect()));
+            return Err(Refused::Locked(in_the_way.iter().map(|other| other.id.clone()).collect()));
+        }
+        for other in &in_the_way {
+            self.authorise(caller, Intent::Cancel(&other.id))?;
         }
         if !in_the_way.is_empty() {
-            let (original, restarts) =
-                (self.without_held_back(&in_the_way, &target), self.unfinished_restarts(&in_the_way));
-            deployment = plan(&original, &target, &(&restarts | retried), id.clone(), version);
+            deployment = self.plan_takeover(change, &in_the_way, id.clone());
         }
-        deployment.is_rollback = is_rollback;
+        deployment.is_rollback = change.is_final_rollback;
         deployment.principal = caller.map(|caller| caller.principal.to_string());
         for other in &in_the_way {
-            let reason = if is_rollback { "it was rolled back" } else { "another deployment took its place" };
-            let successor = Successor { id: id.clone(), is_rollback };
-            self.cancel(other, reason, Some(successor));
-            self.record_end(other);
+            let reason =
+                if deployment.is_rollback { "it was rolled back" } else { "another deployment took its place" };
+            self.cancel(&other.id, reason, Some(&deployment));
+            self.record_end(&other.id);
         }
-        self.begin_releases(&deployment);
-        retried.iter().for_each(|id| self.retry_release(id));
-        let changes = Changes::between(&self.view.root, &target);
+        let root = deployment.first_root();
+        self.begin_releases(&Change { target: root.clone(), ..change.clone() });
+        let changes = Changes::between(&self.view.root, &root);
         self.publish_check_events(&changes);
-        self.follow_renames(&changes, &target);
-        self.put_root(target, &changes);
+        self.follow_renames(&changes, &root);
+        self.put_root(root, &changes);
         if deployment.is_over() {
+            self.remember_end(&deployment, None, None);
             self.publish(events::deployment_success(self.wall(), &deployment));
             return Ok(id);
         }
         self.outbox.put(&Key::Deployment(id.clone()), deployment.stored_plan());
         self.view.locks.extend(deployment.locks());
-        self.record(Record::started(&id, version, &deployment.outline()));
+        self.record(Record::started(&id, deployment.version, &deployment.outline()));
         self.put_step(deployment);
         self.begin_step(&id);
         Ok(id)
     }
 
-    fn in_the_way_of(&self, deployment: &Deployment) -> BTreeSet<DeploymentId> {
-        deployment.actions().filter_map(|action| Some(self.view.locks.get(&action.id)?.deployment.clone())).collect()
-    }
-
-    /// Whether a deployment to `target` cancels those in its way.
-    pub(crate) fn is_forced(&self, force: Force, target: &Root, retried: &BTreeSet<PathId>) -> bool {
-        let is_failing = |id: &DeploymentId| self.view.is_failing(id, self.wall());
-        if force != Force::IfFailing || !self.view.deployments.keys().any(is_failing) {
-            return force == Force::Always;
-        }
-        let planned = plan(&self.view.root, target, retried, DeploymentId(String::new()), self.next_version());
-        let in_the_way = self.in_the_way_of(&planned);
-        !in_the_way.is_empty() && in_the_way.iter().all(is_failing)
-    }
-
-    /// What these deployments have not replaced yet. Whoever takes their place has to, even if it only scales or is about
-    /// one of their apps alone: else instances of before would stay for ever.
-    fn unfinished_restarts(&self, deployments: &BTreeSet<DeploymentId>) -> BTreeSet<PathId> {
-        let deployments = deployments.iter().filter_map(|id| self.view.deployments.get(id));
-        let unfinished = deployments.flat_map(|deployment| deployment.unfinished());
-        // A release that was given up would take its app down again.
-        let unfinished = unfinished.filter(|one| self.view.given_up(&one.id).is_none());
-        unfinished.filter(|one| one.kind == ActionKind::RestartApplication).map(|one| one.id.clone()).collect()
-    }
-
-    /// The root without the changes that these deployments hold back for dependencies. The deployment that takes their
-    /// place starts from it, so that it holds them back too.
-    fn without_held_back(&self, deployments: &BTreeSet<DeploymentId>, target: &Root) -> Root {
-        let deployments = deployments.iter().filter_map(|id| self.view.deployments.get(id));
-        let version = self.view.root.version();
-        deployments.fold(self.view.root.clone(), |root, one| {
-            let mut ids = self.view.held_back(one);
-            ids.extend(
-                one.ahead()
-                    .filter(|action| action.kind == ActionKind::ScaleApplication)
-                    .map(|action| action.id.clone()),
-            );
-            ids.retain(|id| target.has(id));
-            one.set_back(&root, &ids, version)
-        })
-    }
-
-    /// Ends a deployment where it is. What is wanted stays what it wanted.
-    pub(crate) fn cancel(&mut self, id: &DeploymentId, reason: &str, successor: Option<Successor>) {
-        if let Some(deployment) = self.forget(id) {
-            let now = self.wall();
-            self.publish(events::deployment_step_failure(now, &deployment, deployment.current_step));
-            self.publish(events::deployment_failed(now, &deployment, Some(reason)));
-            self.fail_releases(&deployment, reason);
-            self.remember_end(&deployment, Some(reason), successor);
-        }
-    }
-
-    /// Sets back what a deployment changed, by another one.
-    pub(crate) fn take_back(
-        &mut self,
-        caller: Option<&Identity>,
-        deployment: &Deployment,
-    ) -> Result<DeploymentId, Refused> {
-        let root = self.view.without(deployment, self.next_version());
-        // Apps come back with their versions, so that those of their instances that are left are not replaced.
-        check_rollback(&self.view.root, &root).map_err(Refused::Request)?;
-        let before = self.view.clone();
-        let rollback = self.deploy(caller, root, true, true)?;
-        self.keep_finished_runs(&before);
-        // A deployment that only retries a release may have no change to revert.
-        if self.view.deployments.contains_key(&deployment.id) {
-            self.cancel(&deployment.id, "it was cancelled", None);
-            self.record_end(&deployment.id);
-        }
-        self.forget_undone_releases(&before.root);
-        self.take_back_secrets(deployment);
-        Ok(rollback)
+    /// Ends a deployment where it is. What is wanted stays what it wanted, except for the removals that have not begun.
+    pub(crate) fn cancel(&mut self, id: &DeploymentId, reason: &str, successor: Option<&Deployment>) {
+        let Some(deployment) = self.forget(id) else { return };
+        let now = self.wall();
+        self.publish(events::deployment_step_failure(now, &deployment, deployment.current_step));
+        self.publish(events::deployment_failed(now, &deployment, Some(reason)));
+        let restarts = successor.into_iter().flat_map(Deployment::actions);
+        let restarts = restarts.filter(|action| action.kind == ActionKind::RestartApplication);
+        let continued: BTreeSet<PathId> = restarts.map(|action| action.id.clone()).collect();
+        self.cancel_releases(&deployment, reason, &continued);
+        let kept = deployment.pending_removals().filter(|id| successor.is_none() && self.view.root.has(id));
+        let notes = deployment.notes.iter().cloned().chain(kept.map(Note::of_cancelled_removal));
+        let deployment = Deployment { notes: notes.take(Note::LISTED_MAX).collect(), ..Deployment::clone(&deployment) };
+        let successor = successor.map(|next| Successor { id: next.id.clone(), is_rollback: next.is_rollback });
+        self.remember_end(&deployment, Some(reason), successor);
     }
 
     /// Goes on to the next step, if the current one is done.
@@ -185,29 +116,45 @@ impl Marathon {
                 let app = deployment.target.app(id);
                 // A waiting instance may find no room while old instances are there.
                 self.queue.items().contains_key(id)
-                    || self.view.awaited.contains_key(id)
                     || app.is_some_and(|app| !app.upgrade_strategy.canary_steps.is_empty())
             };
             let careful = deployment.progress.all_open().map(|(id, _)| id).filter(|id| careful(id));
             self.dirty.extend(careful.cloned());
-            let is_held =
-                |id: &PathId| RunSpec::find(&self.view.root, id).is_some_and(|spec| self.view.awaits_release(&spec));
-            let waits =
-                |id: &PathId| self.view.awaited.contains_key(id) || is_held(id) || self.view.is_becoming_stable(id);
-            let overdue = deployment.overdue(self.wall(), waits).or_else(|| self.end_outages(&deployment));
-            let Some(overdue) = overdue else { continue };
-            if !overdue.rollback {
-                // If its dependents cannot be set back, it goes on, because its end would let them start.
-                self.fail(&deployment, &overdue.reason, &self.view.held_back(&deployment));
+            let Some(overdue) = self.given_up_with_limit(&deployment).or_else(|| self.overdue(&deployment)) else {
                 continue;
-            }
+            };
             self.cancel(&deployment.id, &overdue.reason, None);
-            // What was made since may be in its way; then it stays as it is.
-            if let Ok(rollback) = self.take_back(None, &deployment) {
-                self.remember_rollback(&deployment.id, rollback);
+            if overdue.rollback {
+                let change = self.rollback_of(&deployment, Rollback::Automatic);
+                // What was made since may be in its way; then it stays as it is.
+                if let Ok(rollback) = self.take_back(None, &deployment, &change) {
+                    self.remember_rollback(&deployment.id, rollback);
+                }
             }
             self.record_end(&deployment.id);
         }
+    }
+
+    fn overdue(&self, deployment: &Deployment) -> Option<Overdue> {
+        let waits = |id: &PathId| {
+            let is_held = RunSpec::find(&self.view.root, id).is_some_and(|spec| self.view.awaits_release(&spec));
+            is_held || self.view.awaited.contains_key(id) || self.view.is_trial_going_well(id)
+        };
+        deployment.overdue(self.wall(), waits)
+    }
+
+    /// A deployment with a failed release stays listed, because Marathon's clients take its end for success. It only
+    /// ends if the app has asked for that with a progress deadline or `rollbackOnFailure`.
+    fn given_up_with_limit(&self, deployment: &Deployment) -> Option<Overdue> {
+        deployment.unfinished().find_map(|action| {
+            let id = &action.id;
+            let failure = self.view.given_up(id)?;
+            let spec = RunSpec::find(&deployment.target, id)?;
+            let strategy = spec.upgrade_strategy();
+            let rollback = strategy.rollback_on_failure && !deployment.is_rollback;
+            let reason = format!("the release of {id} has failed: {}", failure.reason);
+            (rollback || strategy.progress_deadline.is_some()).then(|| Overdue { id: id.clone(), rollback, reason })
+        })
     }
 
     /// Stores where a deployment is.
@@ -219,6 +166,7 @@ impl Marathon {
     /// Begins what the current step does.
     fn begin_step(&mut self, id: &DeploymentId) {
         let Some(deployment) = self.view.deployments.get(id).cloned() else { return };
+        self.begin_removals(&deployment);
         self.publish(events::deployment_info(self.wall(), &deployment));
         for action in deployment.step().into_iter().flat_map(|step| &step.actions) {
             if action.kind == ActionKind::RestartApplication {
@@ -235,7 +183,6 @@ impl Marathon {
         self.outbox.remove(&Key::DeploymentStep(id.clone()));
         for action in deployment.actions() {
             self.view.locks.remove(&action.id);
-            self.view.awaited.remove(&action.id);
             self.dirty.insert(action.id.clone());
             if RunSpec::find(&self.view.root, &action.id).is_none() {
                 self.drop_versions(&action.id);
@@ -245,7 +192,7 @@ impl Marathon {
     }
 
     /// Tells which health checks begin and end.
-    fn publish_check_events(&mut self, changes: &Changes) {
+    pub(super) fn publish_check_events(&mut self, changes: &Changes) {
         let now = self.wall();
         let mut reported = Vec::new();
         for change in &changes.apps {

@@ -1,7 +1,7 @@
 //! Stores the results of deployments, so that waiting clients get them even after a failover.
 
 use crate::{
-    app::PathId,
+    app::{PathId, Timestamp},
     deployment::{Deployment, DeploymentId, Ended, Successor},
     events::Record,
     scheduler::{
@@ -10,9 +10,9 @@ use crate::{
     },
     scope::is_within,
 };
-use std::sync::Arc;
+use std::{cmp::Reverse, sync::Arc};
 
-/// So many are remembered; the oldest go first.
+/// So many deployments are remembered, and as many that had nothing to do. The oldest go first.
 const ENDED_MAX: usize = 100;
 
 impl Marathon {
@@ -32,9 +32,12 @@ impl Marathon {
             successor,
             outline: Some(deployment.outline()),
         });
-        while self.view.ended.len() > ENDED_MAX {
-            let oldest = self.view.ended.values().min_by_key(|ended| ended.at).map(|ended| ended.id.clone());
-            let Some(oldest) = oldest else { break };
+        // Requests without a change must not push the results of real deployments out.
+        let is_empty = deployment.steps.is_empty();
+        let alike = self.view.ended.values().filter(|ended| ended.is_empty() == is_empty);
+        let mut alike: Vec<(Timestamp, DeploymentId)> = alike.map(|ended| (ended.at, ended.id.clone())).collect();
+        alike.sort_by_key(|(at, id)| (Reverse(*at), *id != deployment.id));
+        for (_, oldest) in alike.into_iter().skip(ENDED_MAX) {
             self.view.ended.remove(&oldest);
             self.outbox.remove(&Key::Ended(oldest));
         }
@@ -59,7 +62,8 @@ impl Marathon {
     pub(crate) fn record_again(&mut self) {
         let running = self.view.deployments.values().map(|one| Record::started(&one.id, one.version, &one.outline()));
         let started = |ended: &Ended| Some(Record::started(&ended.id, ended.version, ended.outline.as_ref()?));
-        let ended = self.view.ended.values().flat_map(|ended| [started(ended), Record::ended(ended)]).flatten();
+        let ended = self.view.ended.values().filter(|ended| !ended.is_empty());
+        let ended = ended.flat_map(|ended| [started(ended), Record::ended(ended)]).flatten();
         self.outbox.extend(running.chain(ended).map(|record| Body::Record(Box::new(record))));
     }
 

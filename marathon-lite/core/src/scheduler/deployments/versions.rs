@@ -36,7 +36,30 @@ impl Marathon {
         if changes.groups.is_empty() && changes.apps.is_empty() && changes.pods.is_empty() {
             return;
         }
-        let (outbox, kept) = (&mut self.outbox, self.config.versions_kept);
+        let version = target.version();
+        self.outbox.put(&Key::RootVersion(version), stored::undo(changes));
+        for gone in self.view.root_versions.add(version, target.clone(), &changes.changed_groups()) {
+            self.outbox.remove(&Key::RootVersion(gone));
+        }
+        self.store_root(target, changes);
+    }
+
+    /// Changes the root as if it had been so from this version on. A rollback then never returns to the time between.
+    pub(super) fn amend_root(&mut self, since: Timestamp, change: impl Fn(&mut Root)) {
+        if let Some((version, before, after)) = self.view.root_versions.amend(since, &change) {
+            self.outbox.put(&Key::RootVersion(version), stored::undo(&Changes::between(before, after)));
+        }
+        let mut root = self.view.root.clone();
+        change(&mut root);
+        let changes = Changes::between(&self.view.root, &root);
+        self.publish_check_events(&changes);
+        self.store_root(root, &changes);
+    }
+
+    fn store_root(&mut self, target: Root, changes: &Changes) {
+        self.follow_dependencies(changes);
+        let outbox = &mut self.outbox;
+        let kept = self.config.versions_kept;
         let apps = Kind {
             key: Key::App,
             key_of_version: Key::AppVersion,
@@ -45,7 +68,7 @@ impl Marathon {
             bytes: stored::app,
         };
         for change in &changes.apps {
-            apps.put(change, self.view.good_versions(&change.id), &mut self.view.app_versions, kept, outbox);
+            apps.put(change, self.view.needed_versions(&change.id), &mut self.view.app_versions, kept, outbox);
         }
         let pods = Kind {
             key: Key::Pod,
@@ -55,7 +78,7 @@ impl Marathon {
             bytes: stored::pod,
         };
         for change in &changes.pods {
-            pods.put(change, self.view.good_versions(&change.id), &mut self.view.pod_versions, kept, outbox);
+            pods.put(change, self.view.needed_versions(&change.id), &mut self.view.pod_versions, kept, outbox);
         }
         for change in &changes.groups {
             let key = Key::Group(change.id.clone());
@@ -64,13 +87,7 @@ impl Marathon {
                 None => outbox.remove(&key),
             }
         }
-        let version = target.version();
         let has_other_roles = !target.roles().eq(self.view.root.roles());
-        outbox.put(&Key::RootVersion(version), stored::undo(changes));
-        self.view.root_versions.insert(version, target.clone());
-        for gone in surplus(&mut self.view.root_versions, kept, &[version], |_| false) {
-            outbox.remove(&Key::RootVersion(gone));
-        }
         self.view.root = target;
         if has_other_roles {
             self.outbox.push(Body::SetRoles(self.roles()));

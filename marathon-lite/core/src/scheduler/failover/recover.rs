@@ -3,11 +3,12 @@
 use crate::{
     app::{AppDefinition, PathId, Timestamp},
     deployment::{DeploymentId, Unrecoverable, Versions, recover},
-    group::{Group, Root},
+    group::{Group, Root, RootHistory},
     instances::{Instance, Instances, RunProgress, read_instance},
     launch::{Delay, LaunchQueue},
     pods::PodDefinition,
     problems::Restore,
+    release::Record,
     reservations::{self, Reservations},
     run_spec::RunSpec,
     scheduler::{
@@ -36,6 +37,7 @@ struct Found {
     instances: Vec<Instance>,
     attempts: Vec<(TaskId, NonZeroU32)>,
     reservations: Reservations,
+    releases: BTreeMap<PathId, Record>,
 }
 
 impl Marathon {
@@ -54,13 +56,15 @@ impl Marathon {
             found.take(name, bytes, &config).map_err(|why| Unreadable::new(&key, &why))?;
         }
         let root = found.root();
-        found.view.root_versions = root_versions(&root, &found.undos);
+        found.view.root_versions = root_versions(&root, &found.undos, config.versions_kept);
         found.view.root = root;
         let wall = Timestamp::from_millis(now.wall.0);
         let lost = found.deployments(wall)?;
         let instances = found.instances(wall);
         let queue = LaunchQueue::new(config.launch.clone(), found.delays);
         let mut marathon = Self::new(config, found.view, instances, queue, found.reservations, seed, now);
+        marathon.recover_releases(found.releases);
+        marathon.resume_work();
         for (instance, attempt) in found.attempts {
             marathon.restore_attempt(instance, attempt);
         }
@@ -96,10 +100,12 @@ impl Found {
                 rebalancing: OrdMap::new(),
                 failed_moves: OrdMap::new(),
                 releases: OrdMap::new(),
+                objections: OrdMap::new(),
+                unserved: OrdMap::new(),
                 images: OrdMap::new(),
                 app_versions: OrdMap::new(),
                 pod_versions: OrdMap::new(),
-                root_versions: OrdMap::new(),
+                root_versions: RootHistory::new(config.versions_kept),
                 restore: Restore::default(),
                 secrets: Catalog::default(),
             },
@@ -113,6 +119,7 @@ impl Found {
             instances: Vec::new(),
             attempts: Vec::new(),
             reservations: Reservations::default(),
+            releases: BTreeMap::new(),
         }
     }
 
@@ -178,7 +185,7 @@ impl Found {
             Key::Rebalancing(path) => {
                 drop(self.view.rebalancing.insert(path, crate::scheduler::Rebalancing::read(bytes)?))
             }
-            Key::Releases(id) => drop(self.view.releases.insert(id, stored::read_releases(bytes)?)),
+            Key::Releases(id) => drop(self.releases.insert(id, Record::read(bytes)?)),
             Key::SecretHolds(framework) => {
                 self.view.secrets.holds.insert(framework, serde_json::from_slice(bytes).map_err(Malformed::Json)?);
             }
@@ -254,11 +261,17 @@ impl Versions for View {
 }
 
 /// The versions of the root, each found by undoing what the next one changed.
-fn root_versions(root: &Root, undos: &BTreeMap<Timestamp, Undo>) -> OrdMap<Timestamp, Root> {
-    let (mut versions, mut root) = (OrdMap::new(), root.clone());
-    for (version, undo) in undos.iter().rev() {
-        versions.insert(*version, root.clone());
-        root = undo.undone(&root);
+fn root_versions(root: &Root, undos: &BTreeMap<Timestamp, Undo>, kept: usize) -> RootHistory {
+    let mut roots = Vec::new();
+    let mut root = root.clone();
+    for undo in undos.values().rev() {
+        let before = undo.undone(&root);
+        roots.push(root);
+        root = before;
     }
-    versions
+    let mut history = RootHistory::new(kept);
+    for ((version, undo), root) in undos.iter().zip(roots.into_iter().rev()) {
+        history.add(*version, root, &undo.changed_groups());
+    }
+    history
 }

@@ -5,7 +5,6 @@
 
 use crate::{
     app::{PathId, Timestamp},
-    instances::Instance,
     run_spec::RunSpec,
     scheduler::Marathon,
 };
@@ -119,7 +118,7 @@ impl Marathon {
     fn stoppable_count(&mut self, spec: &RunSpec) -> u32 {
         let (wanted, counts) = (self.needed(spec), self.instances.counts(spec.id()));
         let (minimum, maximum) = spec.drain_bounds(wanted);
-        let starting = self.instances.of_app(spec.id()).filter(|one| is_starting(one)).count() as u32;
+        let starting = self.instances.of_app(spec.id()).filter(|instance| instance.has_yet_to_serve()).count() as u32;
         let replaced = if maximum > wanted { (counts.wanted() - starting).saturating_sub(wanted) } else { u32::MAX };
         let spare = self.trusted_count(spec).saturating_sub(minimum).min(replaced);
         let is_settled = counts.stopping == 0 && starting == 0;
@@ -143,11 +142,4 @@ impl Marathon {
         let (_, maximum) = spec.drain_bounds(self.needed(spec));
         maximum.saturating_sub(self.placed(spec))
     }
-}
-
-/// Whether an instance has yet to serve for the first time, so that it cannot take another one's place.
-fn is_starting(instance: &Instance) -> bool {
-    let was_healthy = instance.health.iter().all(|check| check.alive == Some(true) || check.first_success.is_some());
-    let has_served = instance.started_at.is_some() && instance.readiness.ready && was_healthy;
-    instance.is_wanted() && !instance.serves() && !has_served
 }

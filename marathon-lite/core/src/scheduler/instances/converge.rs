@@ -1,16 +1,18 @@
 //! Launches and kills instances until each app has the wanted number in the wanted version.
 
 use crate::{
-    app::{DRAIN_LABEL, PathId},
+    app::{DRAIN_LABEL, PathId, Timestamp},
     constraints,
     deployment::{ActionKind, Decision, Deployment, Kill, Room},
     events,
     instances::Instance,
     kill,
     launch::OldInstances,
+    release::Releases,
     run_spec::RunSpec,
     scheduler::{Marathon, View, stored::Key},
 };
+use imbl::OrdMap;
 use proto_types::TaskId;
 use std::{
     collections::{BTreeMap, btree_map::Entry},
@@ -23,26 +25,25 @@ impl Marathon {
         self.follow_scaling(id);
         self.follow_release(id);
         self.expunge_replaced(id);
-        let Some(deployment) = self.view.deployment_of(id).filter(|_| self.view.given_up(id).is_none()).cloned() else {
-            return self.keep(id, RunSpec::find(&self.view.root, id));
+        let spec = RunSpec::find(&self.view.root, id);
+        let Some((deployment, kind)) = self.view.deployment_of(id).cloned().zip(self.view.unfinished_action(id)) else {
+            return self.keep(id, spec);
         };
-        if deployment.progress.open(id).is_some() {
-            if !self.awaits_agent_count(id)
-                && let Some(deployment) = self.await_dependencies(id, deployment)
-            {
-                self.run_step_action(id, &deployment);
-            }
-        } else if self.view.locks.get(id).is_some_and(|lock| lock.last_step > deployment.current_step) {
-            self.keep_as_before(id, &deployment);
-        } else {
-            self.keep(id, RunSpec::find(&self.view.root, id));
+        match deployment.progress.open(id).map(|open| open.kind) {
+            Some(open) if spec.as_ref().is_some_and(|spec| self.view.holds_back(spec, open)) => self.keep(id, spec),
+            Some(_) if self.awaits_agent_count(id) => {}
+            Some(_) => self.run_step_action(id, &deployment),
+            None if kind == ActionKind::ScaleApplication => self.keep_as_before(id, spec, &deployment),
+            None => self.keep(id, spec),
         }
     }
 
-    /// The turn of an app or pod has not come: it stays as it was.
-    pub(crate) fn keep_as_before(&mut self, id: &PathId, deployment: &Deployment) {
-        let before = RunSpec::find(&deployment.original, id);
-        if before.is_some() { self.keep(id, before) } else { self.queue.clear_demand(id) }
+    /// The scaling of an app or pod has not begun, so it keeps its number of instances.
+    fn keep_as_before(&mut self, id: &PathId, spec: Option<RunSpec>, deployment: &Deployment) {
+        match spec.zip(RunSpec::find(&deployment.original, id)) {
+            Some((spec, before)) => self.keep_count(&spec.with_instances(before.instances())),
+            None => self.queue.clear_demand(id),
+        }
     }
 
     /// Does what the deployment's current step wants of an app or pod.
@@ -52,10 +53,17 @@ impl Marathon {
         let spec = RunSpec::find(&deployment.target, id);
         let ended = spec.as_ref().map_or(0, |spec| self.view.runs_over(spec));
         spec.iter().for_each(|spec| self.stop_leaving(spec));
-        let release = spec.as_ref().map(|spec| self.release_state(spec)).unwrap_or_default();
+        let release =
+            spec.as_ref().map(|spec| self.view.release_state(spec, self.fallbacks.of(id))).unwrap_or_default();
         let Some(mut decision) = deployment.decide(id, self.instances.of_app(id), ended, release, now) else { return };
         if let Some(spec) = spec.as_ref().filter(|_| open.kind == ActionKind::ScaleApplication) {
             decision.launch = decision.launch.min(self.launch_limit(spec));
+            if self.view.awaits_trial(spec) {
+                decision = decision.unfinished("waiting until the first instances have stayed healthy");
+            }
+        }
+        if let Some((spec, working)) = spec.as_ref().zip(self.fallbacks.of(id)) {
+            decision.launch_old = decision.launch_old.min(self.volumes_for(spec, working));
         }
         let decision = if self.may_have_too_few(id, spec.as_ref()) { decision.without_kills() } else { decision };
         let is_upgrade = open.kind == ActionKind::RestartApplication;
@@ -65,10 +73,16 @@ impl Marathon {
         match (&good, &spec) {
             (Some(good), _) => self.want(good, decision.launch_old),
             (None, Some(spec)) if is_upgrade => self.want(spec, decision.launch),
-            (None, Some(spec)) => self.want_good(spec, decision.launch),
+            (None, Some(spec)) => {
+                self.stop_instances_of_failed_releases(spec);
+                self.want_working(spec, decision.launch);
+            }
             (None, None) => self.queue.clear_demand(id),
         }
         let has_killed = self.kill_as_decided(spec.as_ref(), &decision, is_upgrade);
+        if is_queued && !has_killed {
+            self.take_room_of_removed_apps(id, deployment);
+        }
         let mut next = Deployment::clone(deployment);
         let gives_places = matches!(decision.room, Room::Made(_))
             || (is_upgrade && has_killed && spec.as_ref().is_some_and(RunSpec::is_resident));
@@ -84,9 +98,7 @@ impl Marathon {
             }
         }
         if decision.is_finished() {
-            if is_upgrade {
-                self.finish_rollout(id);
-            }
+            self.dirty.insert(id.clone());
             if open.kind == ActionKind::StopApplication {
                 self.publish(events::app_terminated(now, id));
                 self.clean_up(id);
@@ -97,28 +109,41 @@ impl Marathon {
 
     /// Where old instances hold the room of new ones, some of them end first.
     fn make_room(&mut self, id: &PathId, deployment: &Deployment, decision: Decision) -> Decision {
-        let now = self.wall();
-        let may_be_made = self.subscribed && matches!(decision.room, Room::MayBeMade(_));
-        if !may_be_made || !self.queue.is_stuck(id, now) {
+        if !matches!(decision.room, Room::MayBeMade(_)) || !self.queue.is_stuck(id, self.wall()) {
             return decision;
         }
-        let Some(instances) = self.instances.by_app().get(id) else { return decision };
+        let Some(instances) = self.instances.by_app().get(id).cloned() else { return decision };
         let order = deployment.old_instances(id, instances.values());
+        let specs = self.specs_of(&order, &instances);
+        decision.making_room(self.in_the_way(id, OldInstances { order: &order, instances: &instances, specs: &specs }))
+    }
+
+    /// The definitions of these instances, by their releases.
+    pub(crate) fn specs_of(
+        &self,
+        ids: &[TaskId],
+        instances: &OrdMap<TaskId, Arc<Instance>>,
+    ) -> BTreeMap<Timestamp, RunSpec> {
         let mut specs = BTreeMap::new();
-        for instance in order.iter().filter_map(|one| instances.get(one)) {
+        for instance in ids.iter().filter_map(|id| instances.get(id)) {
             if let Entry::Vacant(vacant) = specs.entry(instance.config_version)
                 && let Some(spec) = self.spec_of(instance)
             {
                 vacant.insert(spec);
             }
         }
-        let old = OldInstances { order: &order, instances, specs: &specs };
+        specs
+    }
+
+    /// The old instances that have to end before a queued one finds room, once the master has confirmed that there is none.
+    pub(crate) fn in_the_way(&mut self, id: &PathId, old: OldInstances<'_>) -> Vec<TaskId> {
+        if !self.subscribed || old.order.is_empty() {
+            return Vec::new();
+        }
+        let now = self.wall();
         let secrets = |source: &str| self.config.secrets.resolve(&self.view.secrets, source);
         let in_the_way = self.queue.in_the_way(id, old, &secrets, now);
-        if in_the_way.is_empty() || !self.is_cluster_full(id) {
-            return decision;
-        }
-        decision.making_room(in_the_way)
+        if in_the_way.is_empty() || !self.is_cluster_full(id) { Vec::new() } else { in_the_way }
     }
 
     /// Returns whether any instance is killed.
@@ -164,20 +189,35 @@ impl Marathon {
             }
             return;
         };
-        self.stop_leaving(&spec);
-        let (count, counts) = (self.needed(&spec) + self.moving_count(id), self.instances.counts(id));
-        let missing = count.saturating_sub(self.placed(&spec) - counts.leaving).min(self.launch_limit(&spec));
+        self.keep_count(&self.view.with_kept_count(&spec));
+    }
+
+    fn keep_count(&mut self, spec: &RunSpec) {
+        let id = spec.id();
+        self.stop_instances_of_failed_releases(spec);
+        self.stop_leaving(spec);
+        let count = self.needed(spec) + self.moving_count(id);
+        let counts = self.instances.counts(id);
+        let missing = count.saturating_sub(self.placed(spec) - counts.leaving).min(self.launch_limit(spec));
         let extra = (counts.wanted() - counts.leaving).saturating_sub(count) as usize;
-        if extra > 0 && !self.may_have_too_few(id, Some(&spec)) {
-            self.surplus(&spec, extra).iter().for_each(|instance| self.stop(instance));
+        if extra > 0 && !self.may_have_too_few(id, Some(spec)) {
+            for instance in self.surplus(spec, extra) {
+                self.stop(&instance);
+            }
         }
-        self.want_good(&spec, missing);
+        self.want_working(spec, missing);
     }
 
     /// Queues instances outside the steps of an upgrade.
-    fn want_good(&mut self, spec: &RunSpec, count: u32) {
-        let good = self.fallbacks.of(spec.id()).filter(|good| good.config_version() != spec.config_version()).cloned();
-        self.want(good.as_ref().unwrap_or(spec), count);
+    fn want_working(&mut self, spec: &RunSpec, count: u32) {
+        match self.fallbacks.of(spec.id()) {
+            Some(working) => {
+                let (next, count) = self.next_for_volumes(spec, working, count);
+                self.want(&next, count);
+            }
+            None if self.view.may_start(spec) => self.want(spec, count),
+            None => self.queue.clear_demand(spec.id()),
+        }
     }
 
     fn want(&mut self, spec: &RunSpec, count: u32) {
@@ -207,9 +247,14 @@ impl Marathon {
         self.must_delay_stops(id) && spec.is_some_and(|spec| spec.instances() > 0)
     }
 
-    /// Those that go first.
+    /// The instances that go first. Those of other releases go before those of the working one.
     fn surplus(&self, spec: &RunSpec, count: usize) -> Vec<TaskId> {
-        surplus(spec, self.staying(spec.id()), count)
+        let working = self.view.releases.get(spec.id()).and_then(Releases::working);
+        let is_trusted = |instance: &&Arc<Instance>| Some(instance.config_version) == working && instance.serves();
+        let (trusted, others): (Vec<_>, Vec<_>) = self.staying(spec.id()).partition(is_trusted);
+        let mut going = surplus(spec, others.iter().copied(), count.min(others.len()));
+        going.extend(surplus(spec, trusted.into_iter(), count - going.len()));
+        going
     }
 
     /// Nothing is left of it but what was remembered.

@@ -5,6 +5,7 @@ use crate::{
     group::Root,
     instances::Instance,
     launch::NewInstance,
+    release::Releases,
     run_spec::RunSpec,
     scheduler::{
         Marathon, View,
@@ -43,11 +44,11 @@ impl View {
 }
 
 impl Marathon {
-    /// Also names the images of the last good version, which agents must keep for a rollback.
+    /// Also names the images of the working release, which agents must keep for a rollback.
     pub(crate) fn add_pinned_images(&self, new: &mut NewInstance) {
         let app = &new.instance.app;
-        let last_good = self.view.releases.get(app).and_then(|all| all.last_good);
-        let images = last_good.into_iter().flat_map(|version| self.view.images_of(app, version));
+        let working = self.view.releases.get(app).and_then(Releases::working);
+        let images = working.into_iter().flat_map(|version| self.view.images_of(app, version));
         let digests: Vec<String> =
             images.filter_map(|(_, image)| image.digest.clone()).take(TaskOptions::KEPT_IMAGES_MAX).collect();
         for task in &mut new.tasks {
@@ -97,14 +98,14 @@ impl Marathon {
             return None;
         }
         // A rollback that has failed still says which image the user wants.
-        let has_failed = !self.view.was_accepted(&before)
-            && (self.view.failed_release(&before).is_some() || self.has_never_worked(&before));
+        let has_failed = !self.view.is_in_history(&before)
+            && (self.view.failed_release(&before).is_some() || self.view.has_never_worked(&before, self.wall()));
         let has_images = self.view.images_of(before.id(), before.config_version()).next().is_some();
         let source = if !has_failed || (has_images && cause == Cause::Secret) {
             before
         } else {
             // If the failed release had a new image, its fix must not return to the old one. The tag may be repaired.
-            self.view.last_good(&before).filter(|good| !self.view.have_different_images(&before, good))?
+            self.view.working_release(&before).filter(|good| !self.view.have_different_images(&before, good))?
         };
         let (old, new) = (source.images(), after.images());
         let is_kept = |container: &str| {

@@ -52,13 +52,25 @@ impl Marathon {
         self.run_ended(&failed);
     }
 
-    /// Lets all runs of this version count as done.
-    pub(crate) fn count_as_succeeded(&mut self, spec: &RunSpec) {
+    /// Lets all runs of this version count as over, so that none of them starts.
+    pub(crate) fn count_as_ended(&mut self, spec: &RunSpec, has_succeeded: bool) {
         self.forget_runs(spec.id());
         let mut runs = RunProgress::new(spec.config_version());
-        runs.succeeded = spec.instances();
+        if has_succeeded {
+            runs.succeeded = spec.instances().max(1);
+        } else {
+            runs.given_up = spec.instances().max(1);
+        }
         self.outbox.put(&Key::Runs(spec.id().clone()), runs.write());
         self.view.runs.insert(spec.id().clone(), runs);
+    }
+
+    /// Gives the runs that have failed all their attempts again.
+    pub(crate) fn retry_runs(&mut self, app: &PathId) {
+        if let Some(runs) = self.view.runs.get_mut(app) {
+            runs.given_up = 0;
+            self.outbox.put(&Key::Runs(app.clone()), runs.write());
+        }
     }
 
     /// Removes everything that is stored about an app's runs.

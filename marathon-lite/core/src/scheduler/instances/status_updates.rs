@@ -38,6 +38,11 @@ impl Marathon {
         if instance.is_none() && !transition.kills.is_empty() && !is_expected {
             self.view.restore.note_killed(&status.task, self.now.wall);
         }
+        // An answer to a reconciliation only has the last state, so the task may have run before.
+        let is_summary = status.reason == Some(Reason::Reconciliation) && status.state != TaskState::Dropped;
+        if let Some(instance) = instance.as_ref().filter(|_| is_summary && transition.is_gone()) {
+            self.note_release_on_volume(instance);
+        }
         self.apply_transition(transition);
         if let Some(instance) = instance {
             self.confirm(&instance.app, [Confirmation::OfTask(status.task.clone())]);

@@ -28,7 +28,7 @@ impl Marathon {
         self.dirty.insert(instance.app.clone());
         self.note_ending(instance, transition.is_gone());
         self.count_lost_instance(&transition);
-        self.note_started_release(instance);
+        self.note_start_on_volume(&transition);
         if transition.started_running() && !instance.goal_stopped {
             self.start_probes(instance);
         }
@@ -84,9 +84,6 @@ impl Marathon {
             let restarts = Restarts::with(self.view.restarts.get(id), instance, end, spec.backoff().max);
             self.outbox.put(&Key::Restarts(id.clone()), stored::restarts(&restarts));
             self.view.restarts.insert(id.clone(), restarts);
-            self.note_failure(id);
-        } else if !matches!(end.state, TaskState::Gone | TaskState::Dropped) {
-            self.note_fallback_failure(instance);
         }
     }
 

@@ -61,6 +61,7 @@ impl Marathon {
             reservations: &self.reservations,
             restarts: &self.view.restarts,
             secrets: &secrets,
+            may_use: &|spec, volume| self.view.may_use(spec, volume),
         };
         let demands = self.queue.demands(of_places, &roles, &input);
         if self.demands.sent.as_ref() != Some(&demands) {

@@ -2,6 +2,7 @@
 
 use crate::{
     launch::{Interest, MatchInput, NewInstance},
+    reservations::Reservation,
     run_spec::RunSpec,
     scheduler::{Body, Marathon, instances::transitions::rules},
 };
@@ -17,12 +18,14 @@ impl Marathon {
         let Self { queue, instances, reservations, ids, config, view, .. } = self;
         let secrets = |source: &str| config.secrets.resolve(&view.secrets, source);
         let now = crate::app::Timestamp::from_millis(self.now.wall.0);
+        let may_use = |spec: &RunSpec, volume: &Reservation| view.may_use(spec, volume);
         let input = MatchInput {
             now,
             instances: instances.by_app(),
             reservations,
             restarts: &view.restarts,
             secrets: &secrets,
+            may_use: &may_use,
         };
         let uses = queue.use_offers(offers, &kept, &input, &mut |app| ids.instance(app));
         for mut one in uses {

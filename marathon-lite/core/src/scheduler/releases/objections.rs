@@ -3,7 +3,7 @@
 use crate::{
     app::{PathId, Timestamp},
     run_spec::RunSpec,
-    scheduler::{Answer, Marathon},
+    scheduler::{Answer, Marathon, View},
 };
 use std::{collections::BTreeMap, time::Duration};
 
@@ -21,11 +21,12 @@ impl Marathon {
     pub(crate) fn on_objections(&mut self, balancer: &str, apps: BTreeMap<PathId, Objection>) -> Answer {
         let until = self.wall().after(VALID_FOR);
         for (id, Objection { version, reason }) in apps {
-            let waits = |spec: RunSpec| !self.view.is_stable(&spec) && !self.view.min_healthy_time(&spec).is_zero();
+            let waits =
+                |spec: RunSpec| !self.view.has_passed_trial(&spec) && !self.view.min_healthy_time(&spec).is_zero();
             if RunSpec::find(&self.view.root, &id).filter(|spec| spec.version() == version).is_some_and(waits) {
                 let reason = format!("the load balancer {balancer} could not serve the new version: {reason}");
-                self.view.releases.entry(id.clone()).or_default().objection =
-                    Some((Objection { version, reason }, until));
+                self.view.objections.insert(id.clone(), (Objection { version, reason }, until));
+                self.release_checks.insert((until, id.clone()));
                 self.dirty.insert(id);
             }
         }
@@ -34,10 +35,16 @@ impl Marathon {
 
     /// Forgets an objection that is outdated.
     pub(super) fn follow_objection(&mut self, spec: &RunSpec) {
-        let now = self.wall();
-        let Some(releases) = self.view.releases.get_mut(spec.id()) else { return };
-        releases.objection.take_if(|(objection, until)| *until <= now || objection.version != spec.version());
-        let until = releases.objection.as_ref().map(|(_, until)| *until);
-        self.stable_at.extend(until.map(|until| (spec.id().clone(), until)));
+        let is_outdated =
+            |(objection, until): &(Objection, Timestamp)| *until <= self.wall() || objection.version != spec.version();
+        if self.view.objections.get(spec.id()).is_some_and(is_outdated) {
+            self.view.objections.remove(spec.id());
+        }
+    }
+}
+
+impl View {
+    pub(crate) fn objection(&self, id: &PathId) -> Option<&Objection> {
+        self.objections.get(id).map(|(objection, _)| objection)
     }
 }

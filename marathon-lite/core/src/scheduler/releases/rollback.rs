@@ -2,12 +2,14 @@
 
 use crate::{
     app::{AppDefinition, PathId, Timestamp, VersionInfo},
-    deployment::{ActionKind, Deployment, revert},
+    deployment::{ActionKind, Deployment, Note},
     group::Root,
     pods::PodDefinition,
+    release::Releases,
     run_spec::RunSpec,
     scheduler::{
         Marathon, Refused, View,
+        deployments::change::Purpose,
         requests::edit::{Edited, Editor},
     },
     scope::is_within,
@@ -16,52 +18,53 @@ use crate::{
 use std::{collections::BTreeMap, sync::Arc};
 
 impl View {
-    /// The definition after a rollback: the last good version, or the one before it if that is the current one.
+    /// The definition after a rollback: the working release, or the one before it if that is the current one.
     #[must_use]
     pub fn rollback_target(&self, spec: &RunSpec) -> Option<RunSpec> {
-        let accepted = &self.releases.get(spec.id())?.accepted;
-        let earlier = accepted.iter().rev().filter_map(|one| self.release(spec.id(), *one));
-        let mut earlier = earlier.filter(|one| one.is_pod() == spec.is_pod());
+        let mut earlier = self.history_of(spec.id()).rev().filter(|earlier| earlier.is_pod() == spec.is_pod());
         if self.is_unfinished(spec) {
             // If only a secret has changed, an earlier release would not help.
-            let good = earlier.next()?;
-            let target = self.restored(&good, spec);
-            return (good.runs_the_same_as(spec) || !target.runs_the_same_as(spec)).then_some(target);
+            let working = earlier.next()?;
+            let target = self.restored(&working, spec);
+            return (working.runs_the_same_as(spec) || !target.runs_the_same_as(spec)).then_some(target);
         }
-        earlier.find(|one| self.is_rollback_step(one, spec)).map(|one| self.restored(&one, spec))
+        earlier.find(|earlier| self.is_rollback_step(earlier, spec)).map(|earlier| self.restored(&earlier, spec))
+    }
+
+    /// The releases that have succeeded and were not rolled back, the latest last.
+    fn history_of<'a>(&'a self, id: &'a PathId) -> impl DoubleEndedIterator<Item = RunSpec> + 'a {
+        let history = self.releases.get(id).map(Releases::history).unwrap_or_default();
+        history.iter().filter_map(|release| self.release(id, *release))
     }
 
     /// Restarts and new values of secrets are no steps for a rollback, unless they have followed a moved tag.
-    pub(super) fn is_rollback_step(&self, earlier: &RunSpec, current: &RunSpec) -> bool {
+    pub(crate) fn is_rollback_step(&self, earlier: &RunSpec, current: &RunSpec) -> bool {
         !self.restored(earlier, current).runs_the_same_as(current) || self.have_different_images(earlier, current)
     }
 
     /// The apps and pods of a rollback to this version that would get a release that has failed or was undone.
     #[must_use]
     pub fn unproven_in(&self, rollback: &Deployment, version: Timestamp) -> Vec<PathId> {
-        let Some(root) = self.root_versions.get(&version) else { return Vec::new() };
+        let Some(root) = self.root_versions.get(version) else { return Vec::new() };
         let earlier = rollback.affected().into_iter().filter_map(|id| RunSpec::find(root, id));
         earlier.filter(|one| one.instances() > 0 && self.is_unproven(one)).map(|one| one.id().clone()).collect()
     }
 
     fn is_unproven(&self, earlier: &RunSpec) -> bool {
         let id = earlier.id();
-        let Some((current, releases)) = RunSpec::find(&self.root, id).zip(self.releases.get(id)) else { return false };
-        // The list of accepted releases may begin later. A service then counts as good, but a migration does not.
-        let is_known = releases.accepted.first().is_some_and(|first| *first < earlier.config_version());
-        (is_known || earlier.run_once().is_some()) && !self.has_worked(earlier, &current)
+        let Some(releases) = self.releases.get(id) else { return false };
+        // The history may begin later. A service then counts as good, but a migration does not.
+        let is_known = releases.history().first().is_some_and(|first| *first < earlier.config_version());
+        (is_known || earlier.run_once().is_some()) && !self.has_worked(earlier)
     }
 
-    /// Whether an accepted release runs the same as this version, apart from the values of secrets.
-    fn has_worked(&self, earlier: &RunSpec, current: &RunSpec) -> bool {
-        let (id, restored) = (earlier.id(), self.restored(earlier, current));
-        let accepted = self.releases.get(id).into_iter().flat_map(|all| &all.accepted);
-        let mut accepted = accepted.filter_map(|one| self.release(id, *one));
-        accepted.any(|good| self.restored(&good, current).runs_the_same_as(&restored))
+    /// Whether a release that has succeeded runs the same as this version, apart from the values of secrets.
+    pub(crate) fn has_worked(&self, spec: &RunSpec) -> bool {
+        self.history_of(spec.id()).any(|earlier| earlier.differs_only_in_secrets(spec))
     }
 
     /// An earlier version with the number of instances and the secrets of today.
-    fn restored(&self, earlier: &RunSpec, current: &RunSpec) -> RunSpec {
+    pub(crate) fn restored(&self, earlier: &RunSpec, current: &RunSpec) -> RunSpec {
         let today = |text: &String| {
             let is_changed = current.secrets().values().all(|used| used != text);
             let name = Source::valid(text).filter(|_| is_changed)?.name;
@@ -69,21 +72,23 @@ impl View {
         };
         let secrets =
             earlier.secrets().iter().map(|(key, text)| (key.clone(), today(text).unwrap_or_else(|| text.clone())));
-        scaled_like(earlier, current, secrets.collect())
+        // An unfinished release has not lowered the number yet.
+        let instances = current.instances().max(self.with_kept_count(current).instances());
+        earlier.scaled_like(current, instances).with_secrets(secrets.collect())
     }
 
-    /// The root without a deployment's changes. If that deployment has replaced an unfinished release, the app returns
-    /// to its last good version instead of that release.
-    pub(crate) fn without(&self, deployment: &Deployment, version: Timestamp) -> Root {
-        let mut root = revert(&self.root, deployment, version);
-        for action in deployment.unfinished().filter(|action| action.kind == ActionKind::RestartApplication) {
-            if let Some(before) = RunSpec::find(&root, &action.id).filter(|before| before.instances() > 0)
-                && let Some(good) = self.last_good(&before)
-            {
-                put(&mut root, &scaled_like(&good, &before, good.secrets().clone()), version, good.config_version());
-            }
-        }
-        root
+    /// Why the rollback of a deployment or group skips an app: a newer release has succeeded on its volume.
+    pub(crate) fn taken_over_volume_note(&self, current: &RunSpec, restored: &RunSpec) -> Option<Note> {
+        let id = current.id();
+        let working = self.releases.get(id)?.working()?;
+        let has_taken_over = working > restored.config_version() && self.newest_on_volumes(id) >= Some(working);
+        let is_working = self.release(id, working).is_some_and(|working| !self.is_rollback_step(restored, &working));
+        let text = format!(
+            "{id} is not rolled back, because a newer release has taken over its volume and may have converted the data; \
+             `{}` goes back on purpose",
+            current.rollback_command()
+        );
+        (has_taken_over && !is_working).then(|| Note::new(id, text))
     }
 
     /// Whether new versions of other apps wait for this app's release. Its rollback alone would let them start.
@@ -128,32 +133,38 @@ impl Editor<'_> {
     /// The root with an app, a pod or a group rolled back.
     pub(crate) fn roll_back(&self, id: &PathId, to: Option<Timestamp>) -> Result<Edited, Refused> {
         let view = self.view;
-        let (mut root, targets) = match (RunSpec::find(&view.root, id), to) {
+        let mut notes = Vec::new();
+        let (mut root, mut targets) = match (RunSpec::find(&view.root, id), to) {
             (Some(spec), _) => (view.root.clone(), vec![view.rollback_to(&spec, to)?]),
-            (None, Some(version)) => {
-                let root = self.with_group_of(id, version)?;
-                let apps = root.apps_below(id).cloned().map(RunSpec::App);
-                let all = apps.chain(root.pods_below(id).cloned().map(RunSpec::Pod));
-                let restored = |one: RunSpec| match RunSpec::find(&view.root, one.id()) {
-                    Some(current) => view.restored(&one, &current),
-                    None => view.restored(&one, &scaled_like(&one, &one, BTreeMap::new())),
-                };
-                let targets: Vec<RunSpec> = all.map(restored).collect();
-                (root, targets)
-            }
+            (None, Some(version)) => (self.with_group_of(id, version)?, Vec::new()),
             (None, None) => return Err(Refused::NotFound(format!("there is no app or pod {id}"))),
         };
-        targets.iter().for_each(|target| put(&mut root, target, self.version, target.config_version()));
-        let mut edited = self.finalized(root)?;
+        for earlier in root.specs_below(id) {
+            let Some(current) = RunSpec::find(&view.root, earlier.id()) else {
+                targets.push(view.restored(&earlier, &earlier.with_secrets(BTreeMap::new())));
+                continue;
+            };
+            let restored = view.restored(&earlier, &current);
+            if let Some(note) = view.taken_over_volume_note(&current, &restored) {
+                root.put_spec(current, self.version);
+                notes.push(note);
+            } else {
+                targets.push(restored);
+            }
+        }
+        for target in &targets {
+            put_as_release(&mut root, target, self.version, target.config_version());
+        }
+        let mut edited = Edited { purpose: Purpose::Rollback, notes, ..self.finalized(root)? };
         for target in targets.iter().filter_map(|one| view.release(one.id(), one.config_version())) {
             let Some(after) = RunSpec::find(&edited.root, target.id()) else { continue };
             let changes_images = view.have_different_images(&target, &after);
             let is_deployed = changes_images || after.version() == self.version || view.is_unfinished(&after);
             if is_deployed && after.runs_the_same_as(&target) {
                 // With its earlier `lastConfigChangeAt`, the remaining instances of a release stay.
-                put(&mut edited.root, &after, self.version, target.config_version());
+                put_as_release(&mut edited.root, &after, self.version, target.config_version());
             } else if changes_images {
-                put(&mut edited.root, &after, self.version, self.version);
+                put_as_release(&mut edited.root, &after, self.version, self.version);
             }
         }
         Ok(edited)
@@ -168,59 +179,15 @@ impl Marathon {
         for spec in renewed.filter(|_| version != before.root.version()).collect::<Vec<_>>() {
             let earlier = match RunSpec::find(&before.root, id) {
                 Some(undone) => before.rollback_to(&undone, to).ok(),
-                None => to.and_then(|to| RunSpec::find(before.root_versions.get(&to)?, spec.id())),
+                None => to.and_then(|to| RunSpec::find(before.root_versions.get(to)?, spec.id())),
             };
             earlier.into_iter().for_each(|earlier| self.copy_images(spec.id(), earlier.config_version(), version));
         }
     }
-
-    /// Counts the run-once apps that a rollback has restored as done, if they have succeeded before. An old migration
-    /// cannot undo a newer one, and may fail on its schema.
-    pub(crate) fn keep_finished_runs(&mut self, before: &View) {
-        for change in self.view.root.changed_apps(&before.root) {
-            let (Some(undone), Some(restored)) = (change.before.map(RunSpec::App), change.after.map(RunSpec::App))
-            else {
-                continue;
-            };
-            let is_other_release = undone.config_version() != restored.config_version();
-            if restored.run_once().is_some() && is_other_release && before.has_worked(&restored, &undone) {
-                self.count_as_succeeded(&restored);
-            }
-        }
-    }
-
-    /// Keeps later rollbacks from returning to the releases that a rollback from this root has undone.
-    pub(crate) fn forget_undone_releases(&mut self, before: &Root) {
-        let apps = self.view.root.changed_apps(before).into_iter().filter_map(|one| one.before.map(RunSpec::App));
-        let pods = self.view.root.changed_pods(before).into_iter().filter_map(|one| one.before.map(RunSpec::Pod));
-        for undone in apps.chain(pods) {
-            let (id, config_version) = (undone.id(), undone.config_version());
-            if RunSpec::find(&self.view.root, id).is_some_and(|now| now.config_version() != config_version) {
-                self.change_releases(id, |all| {
-                    all.accepted.retain(|one| *one != config_version);
-                    all.previous = all.previous.filter(|one| one.config_version != config_version);
-                });
-            }
-        }
-    }
-}
-
-/// A version with these secrets, and with the number of instances and the autoscaling of another.
-fn scaled_like(spec: &RunSpec, other: &RunSpec, secrets: BTreeMap<String, String>) -> RunSpec {
-    let instances = other.instances();
-    match spec {
-        RunSpec::App(app) => {
-            let may_autoscale = !spec.is_exclusive() && !app.every_agent;
-            let autoscale = other.app().filter(|_| may_autoscale).and_then(|other| other.autoscale.clone());
-            let instances = if spec.is_single_instance() { instances.min(1) } else { instances };
-            RunSpec::App(Arc::new(AppDefinition { instances, autoscale, secrets, ..AppDefinition::clone(app) }))
-        }
-        RunSpec::Pod(pod) => RunSpec::Pod(Arc::new(PodDefinition { instances, secrets, ..PodDefinition::clone(pod) })),
-    }
 }
 
 /// Puts a definition into a root as a new version of an earlier release.
-fn put(root: &mut Root, spec: &RunSpec, version: Timestamp, config_version: Timestamp) {
+pub(crate) fn put_as_release(root: &mut Root, spec: &RunSpec, version: Timestamp, config_version: Timestamp) {
     let version_info = VersionInfo { last_scaling_at: version, last_config_change_at: config_version };
     match spec {
         RunSpec::App(app) => {

@@ -63,15 +63,15 @@ impl View {
         releases.into_values()
     }
 
-    /// The routes of the last good version stay until the release is stable, or has the only instances that serve.
+    /// The routes of the working release stay until the new one has passed its trial, or has the only instances that serve.
     /// A rollback does not wait, because those routes may be what it has to repair.
     fn keeps_routes(&self, good: &RunSpec, current: &RunSpec) -> bool {
         let has = |spec: &RunSpec, is_so: fn(&Instance) -> bool| {
             self.instances_of(spec.id()).any(|one| one.config_version == spec.config_version() && is_so(one))
         };
         let returns =
-            self.was_accepted(current) && self.objection(current.id()).is_none() && has(current, Instance::serves);
-        let is_trusted = (returns || self.is_stable(current)) && self.failed_release(current).is_none();
+            self.is_in_history(current) && self.objection(current.id()).is_none() && has(current, Instance::serves);
+        let is_trusted = (returns || self.has_passed_trial(current)) && self.failed_release(current).is_none();
         !is_trusted && (has(good, Instance::is_wanted) || !has(current, Instance::serves))
     }
 }

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 impl View {
     pub(crate) fn unserved_warning(&self, spec: &RunSpec, now: Timestamp) -> Option<String> {
-        let (warning, until) = self.releases.get(spec.id())?.unserved.as_ref()?;
+        let (warning, until) = self.unserved.get(spec.id())?;
         // A report from before the last change may be about labels that are corrected now.
         (now < *until && spec.version().after(VALID_FOR) < *until).then(|| warning.clone())
     }
@@ -23,7 +23,7 @@ impl Marathon {
         for (id, why) in apps {
             if self.view.root.app(&id).is_some() {
                 let warning = format!("the load balancer {balancer} does not serve it as it asks: {why}");
-                self.view.releases.entry(id).or_default().unserved = Some((warning, until));
+                self.view.unserved.insert(id, (warning, until));
             }
         }
         Answer::Done

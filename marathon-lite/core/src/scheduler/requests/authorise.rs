@@ -29,11 +29,9 @@ pub(crate) enum Intent<'a> {
     /// Attach, detach, keep or remove a volume that belongs to this app or pod.
     ChangeVolumesOf(&'a PathId),
     /// Make this tree what is wanted.
-    Deploy {
-        target: &'a Root,
-        /// Whether deployments in the way are cancelled.
-        force: bool,
-    },
+    Deploy(&'a Root),
+    /// Cancel a deployment that is in the way.
+    Cancel(&'a DeploymentId),
 }
 
 impl Marathon {
@@ -42,12 +40,10 @@ impl Marathon {
         let Some(caller) = caller.filter(|caller| !caller.permissions.are_all()) else { return Ok(()) };
         match intent {
             Intent::Send(command) => Ok(self.may_send(caller, command)?),
-            Intent::Retry(ids) => Ok(ids.iter().try_for_each(|id| {
-                deploys(caller, id)?;
-                self.view.locks.get(id).map_or(Ok(()), |lock| self.may_cancel(caller, &lock.deployment))
-            })?),
+            Intent::Retry(ids) => Ok(ids.iter().try_for_each(|id| deploys(caller, id))?),
             Intent::ChangeVolumesOf(app) => Ok(deploys(caller, app)?),
-            Intent::Deploy { target, force } => self.may_deploy(caller, target, force),
+            Intent::Deploy(target) => self.may_deploy(caller, target),
+            Intent::Cancel(id) => Ok(self.may_cancel(caller, id)?),
         }
     }
 
@@ -90,16 +86,14 @@ impl Marathon {
         checked.map_err(|why| Forbidden(format!("deployment {id} would be cancelled: {why}")))
     }
 
-    fn may_deploy(&self, caller: &Identity, target: &Root, force: bool) -> Result<(), Refused> {
+    fn may_deploy(&self, caller: &Identity, target: &Root) -> Result<(), Refused> {
         let root = &self.view.root;
         let apps = target.changed_apps(root).into_iter();
         let apps = apps.map(|one| (one.id, one.before.map(RunSpec::App), one.after.map(RunSpec::App)));
         let pods = target.changed_pods(root).into_iter();
         let pods = pods.map(|one| (one.id, one.before.map(RunSpec::Pod), one.after.map(RunSpec::Pod)));
-        let mut in_the_way = BTreeSet::new();
         for (id, before, after) in apps.chain(pods) {
             deploys(caller, &id)?;
-            in_the_way.extend(self.view.locks.get(&id).filter(|_| force).map(|lock| &lock.deployment));
             if let Some(after) =
                 after.filter(|after| !before.as_ref().is_some_and(|before| after.runs_the_same_as(before)))
             {
@@ -107,8 +101,7 @@ impl Marathon {
                 may_run(caller, &after)?;
             }
         }
-        target.changed_groups(root).iter().try_for_each(|change| may_change_group(caller, change))?;
-        Ok(in_the_way.into_iter().try_for_each(|id| self.may_cancel(caller, id))?)
+        Ok(target.changed_groups(root).iter().try_for_each(|change| may_change_group(caller, change))?)
     }
 }
 

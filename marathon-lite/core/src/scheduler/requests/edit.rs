@@ -3,10 +3,11 @@
 use crate::{
     app::{self, AppDefinition, Change, PathId, Timestamp},
     capabilities::Capabilities,
+    deployment::Note,
     group::{self, GroupChange, Root},
     json::Refusal,
     pods,
-    scheduler::{Edit, Refused, View},
+    scheduler::{Edit, Refused, View, deployments::change::Purpose},
 };
 use serde_json::Value;
 use std::sync::Arc;
@@ -19,6 +20,14 @@ pub(crate) struct Edited {
     pub(crate) created: Option<Arc<AppDefinition>>,
     /// The group that was meant, for the event.
     pub(crate) group: Option<PathId>,
+    pub(crate) purpose: Purpose,
+    pub(crate) notes: Vec<Note>,
+}
+
+impl Edited {
+    const fn new(root: Root) -> Self {
+        Self { root, created: None, group: None, purpose: Purpose::Definition, notes: Vec::new() }
+    }
 }
 
 /// What edits are made from.
@@ -97,7 +106,7 @@ impl Editor<'_> {
     /// The tree, with ports and versions, if it is well formed.
     pub(crate) fn finalized(&self, root: Root) -> Result<Edited, Refused> {
         let root = group::finalize(&self.view.root, root, self.version, self.capabilities).map_err(Refused::Request)?;
-        Ok(Edited { root, created: None, group: None })
+        Ok(Edited::new(root))
     }
 
     fn app(&self, id: &PathId) -> Result<&Arc<AppDefinition>, Refused> {
@@ -140,15 +149,18 @@ impl Editor<'_> {
             return Err(no_app(id));
         }
         let change = app::change(body, id, existing.map(Arc::as_ref), partial, self.capabilities);
-        let app = self.resolved(id, change.map_err(Refused::Request)?)?;
+        let change = change.map_err(Refused::Request)?;
+        let purpose = purpose_of([&change]);
+        let app = self.resolved(id, change)?;
         let edited = self.with_app(app.clone())?;
         let created = existing.is_none().then(|| self.as_sent(app, &edited.root));
-        Ok(Edited { created, ..edited })
+        Ok(Edited { created, purpose, ..edited })
     }
 
     fn update_apps(&self, body: &Value, partial: bool, create: bool) -> Result<Edited, Refused> {
         let existing = |id: &PathId| self.view.root.app(id).map(Arc::as_ref);
         let changes = app::changes(body, existing, partial, self.capabilities).map_err(Refused::Request)?;
+        let purpose = purpose_of(changes.iter().map(|(_, change)| change));
         let mut root = self.view.root.clone();
         for (id, change) in changes {
             if !create {
@@ -156,7 +168,7 @@ impl Editor<'_> {
             }
             root.put_app(Arc::new(self.resolved(&id, change)?), self.version);
         }
-        self.finalized(root)
+        Ok(Edited { purpose, ..self.finalized(root)? })
     }
 
     /// The app that a change wants, from the kept versions if it wants one of them.
@@ -185,7 +197,7 @@ impl Editor<'_> {
                     let why = format!("Group {id} is already created. Use PUT to change this group.");
                     return Err(Refused::Conflict(why));
                 }
-                Ok(Edited { root, created: None, group: Some(id) })
+                Ok(Edited { group: Some(id), ..Edited::new(root) })
             }
             GroupChange::Back { id, version } => self.group_back(&id, version),
         }
@@ -195,19 +207,20 @@ impl Editor<'_> {
     fn update_group(&self, base: &PathId, body: &Value) -> Result<Edited, Refused> {
         let change = group::change(body, base, &self.view.root, self.version, self.capabilities);
         match change.map_err(Refused::Request)? {
-            GroupChange::To { id, root } => Ok(Edited { root, created: None, group: Some(id) }),
+            GroupChange::To { id, root } => Ok(Edited { group: Some(id), ..Edited::new(root) }),
             GroupChange::Back { id, version } => self.group_back(&id, version),
         }
     }
 
     fn group_back(&self, id: &PathId, version: Timestamp) -> Result<Edited, Refused> {
-        Ok(Edited { group: Some(id.clone()), ..self.finalized(self.with_group_of(id, version)?)? })
+        let edited = self.finalized(self.with_group_of(id, version)?)?;
+        Ok(Edited { group: Some(id.clone()), purpose: Purpose::Rollback, ..edited })
     }
 
     /// The tree with one group, and all that is in it, as it was.
     pub(crate) fn with_group_of(&self, id: &PathId, version: Timestamp) -> Result<Root, Refused> {
         let missing = || Refused::Argument(format!("Group {id} not available in version {version}"));
-        let was = self.view.root_versions.get(&version).ok_or_else(missing)?;
+        let was = self.view.root_versions.with_group(id, version).ok_or_else(missing)?;
         let group = was.group(id).ok_or_else(missing)?;
         let mut root = self.view.root.clone();
         root.remove_group(id, self.version);
@@ -222,6 +235,12 @@ impl Editor<'_> {
         }
         Ok(root)
     }
+}
+
+/// A request that only names earlier versions is a rollback.
+fn purpose_of<'a>(changes: impl IntoIterator<Item = &'a Change>) -> Purpose {
+    let goes_back = changes.into_iter().all(|change| matches!(change, Change::Back(_)));
+    if goes_back { Purpose::Rollback } else { Purpose::Definition }
 }
 
 fn no_app(id: &PathId) -> Refused {

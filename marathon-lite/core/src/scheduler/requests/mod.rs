@@ -3,7 +3,9 @@
 pub(crate) mod apply;
 pub(crate) mod authorise;
 pub(crate) mod command;
-pub(crate) mod duplicates;
+pub(crate) mod deploy_edit;
+mod duplicates;
 pub(crate) mod edit;
+mod secret_releases;
 pub(crate) mod secrets;
 pub(crate) mod targets;

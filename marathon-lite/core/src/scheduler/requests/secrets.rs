@@ -1,13 +1,15 @@
 //! Sets, rolls back and removes secrets and configuration files, and deploys the apps and pods that use them.
 
-use super::{authorise::Intent, edit::Editor};
 use crate::{
     app::PathId,
-    deployment::Deployment,
+    deployment::{Deployment, DeploymentId},
     run_spec::RunSpec,
     scheduler::{
         Answer, Force, Marathon, Refused, View,
-        instances::images::Cause,
+        deployments::{
+            change::{Change, Purpose},
+            take_back::Rollback,
+        },
         stored::{self, Key},
     },
     secrets::{self, Content, Entry, Holds, Name, Rollout, Use, Version},
@@ -48,8 +50,8 @@ impl Marathon {
             SecretChange::Take(entry, contents) => Ok(self.take_secret(name, entry, contents)),
             SecretChange::Published(entry) => Ok(self.on_published(name, &entry)),
             SecretChange::Unused => {
-                let (version, root) = (self.next_version(), self.view.root.clone());
-                let deployment = self.deploy_with_retries(caller, root, &BTreeSet::new(), false, false)?;
+                let version = self.next_version();
+                let deployment = self.deploy(caller, &Change::new(self.view.root.clone(), Purpose::Secret), false)?;
                 Ok(Answer::Deployed { deployment, version, created: None })
             }
         }
@@ -128,11 +130,18 @@ impl Marathon {
         self.view.secrets.content(name, Some(to)).map_err(Refused::NotFound)?;
         match &entry.rollout {
             // The instances that it has not replaced yet have the right value, and stay.
-            Some(Rollout { deployment, from }) if *from == to && self.view.deployments.contains_key(deployment) => {
-                self.end_deployment(caller, deployment, true)
+            Some(Rollout { deployment, from }) if *from == to && self.only_deploys_secrets(deployment) => {
+                self.end_deployment(caller, deployment, Some(Rollback::OfSecret))
             }
             _ => self.roll_out(caller, name, entry, to, force),
         }
+    }
+
+    /// A deployment that has taken over other releases is not rolled back for a secret, because it would undo those too.
+    fn only_deploys_secrets(&self, id: &DeploymentId) -> bool {
+        let Some(deployment) = self.view.deployments.get(id) else { return false };
+        let mut specs = deployment.affected().into_iter().filter_map(|id| RunSpec::find(&self.view.root, id));
+        specs.all(|spec| self.view.has_worked(&spec) || self.view.rollback_target(&spec).is_none())
     }
 
     /// Makes a version the current one, and deploys it. A refusal changes nothing.
@@ -145,19 +154,8 @@ impl Marathon {
         force: Force,
     ) -> Result<Answer, Refused> {
         let version = self.next_version();
-        let editor = Editor { view: &self.view, capabilities: &self.config.capabilities, version };
-        let root = editor.finalized(secrets::move_users(&self.view.root, name, to, version))?.root;
         let from = Some(self.working_version(name, &entry)).filter(|from| entry.versions.contains_key(from));
-        let lacking =
-            self.view.specs().filter(|spec| self.version_of_fallback(spec, name).is_some_and(|old| old != to));
-        let retried = self.retried_releases(caller, lacking.map(|spec| spec.id().clone()).collect(), &root)?;
-        let force = self.is_forced(force, &root, &retried);
-        // A value can decide what a program does, so this needs the same permissions as any other change of the apps.
-        self.authorise(caller, Intent::Deploy { target: &root, force })?;
-        self.check_deployment_limit(&root, &retried, force)?;
-        let kept = self.kept_images(&root, Cause::Secret);
-        let deployment = self.deploy_with_retries(caller, root, &retried, force, false)?;
-        kept.into_iter().for_each(|(id, images)| self.pin_images(&id, images));
+        let deployment = self.deploy_secret(caller, name, to, force)?;
         if entry.current != to {
             entry.rollout = from.map(|from| Rollout { deployment: deployment.clone(), from });
             entry.current = to;
@@ -270,7 +268,7 @@ impl Marathon {
 }
 
 impl View {
-    /// All uses of secrets and configuration files, also by last good versions and by what a rollback would bring back.
+    /// All uses of secrets and configuration files, also by working releases and by what a rollback would bring back.
     pub fn secret_uses(&self) -> impl Iterator<Item = Use> {
         let before = self.locks.keys().filter_map(|id| RunSpec::find(&self.deployment_of(id)?.original, id));
         let before = before.chain(self.specs().filter_map(|spec| self.fallback(&spec)));

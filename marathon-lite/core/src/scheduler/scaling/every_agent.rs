@@ -7,11 +7,15 @@ use crate::{
     app::{AppDefinition, PathId, Timestamp},
     constraints::{AgentView, Placed, Rules},
     instances::Instance,
-    scheduler::Marathon,
+    run_spec::RunSpec,
+    scheduler::{Marathon, View},
 };
 use durable_core::dry_run::Scenario;
 use proto_types::{AgentId, TaskId, time::Monotonic, wording::count};
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 /// The active agents that one configuration of an app may use.
 #[derive(Debug)]
@@ -26,7 +30,7 @@ impl Matching {
     pub(crate) fn new(app: &AppDefinition, scenario: &Scenario) -> Self {
         let (config_version, rules) = (app.version_info.last_config_change_at, Rules::new(&app.constraints));
         let placed = Placed::new(&rules);
-        let spec = crate::run_spec::RunSpec::App(std::sync::Arc::new(app.clone()));
+        let spec = RunSpec::App(Arc::new(app.clone()));
         let is_fit = |id: &AgentId| {
             scenario.unfit.get(id).is_none_or(|unfit| spec.condition_against(&unfit.conditions).is_none())
         };
@@ -37,10 +41,20 @@ impl Matching {
     }
 }
 
+impl View {
+    /// The definition that decides where instances belong. That is the working one while the newest may not start.
+    pub(super) fn placing_definition(&self, app: &Arc<AppDefinition>) -> Arc<AppDefinition> {
+        let spec = RunSpec::App(Arc::clone(app));
+        let working = self.fallback(&spec).filter(|_| !self.may_start(&spec));
+        Arc::clone(working.as_ref().and_then(RunSpec::app).unwrap_or(app))
+    }
+}
+
 impl Marathon {
     pub(super) fn count_agents(&mut self, scenario: &Scenario) {
         for (id, matching) in &mut self.scaling.every_agent {
-            *matching = self.view.root.app(id).map(|app| Matching::new(app, scenario));
+            let placed = self.view.root.app(id).map(|app| self.view.placing_definition(app));
+            *matching = placed.map(|app| Matching::new(&app, scenario));
             self.dirty.insert(id.clone());
         }
     }
@@ -50,8 +64,9 @@ impl Marathon {
         matches!(self.scaling.every_agent.get(id), Some(None))
     }
 
-    pub(super) fn follow_agents(&mut self, app: &AppDefinition) {
-        let (id, config_version) = (&app.id, app.version_info.last_config_change_at);
+    pub(super) fn follow_agents(&mut self, app: &Arc<AppDefinition>) {
+        let id = &app.id;
+        let config_version = self.view.placing_definition(app).version_info.last_config_change_at;
         let known = self.scaling.every_agent.entry(id.clone()).or_default();
         known.take_if(|matching| matching.config_version != config_version);
         let Some(matching) = known else {
@@ -70,7 +85,8 @@ impl Marathon {
         let instances = u32::try_from(agents.len()).unwrap_or(u32::MAX);
         let all = count(matching.active as u64, "active agent");
         let line = format!("it runs on every agent that its constraints admit: {} of {all}", matching.agents.len());
-        let mut unwanted = replaced(admitted, config_version);
+        let preferred = self.fallbacks.of(id).map_or(config_version, RunSpec::config_version);
+        let mut unwanted = replaced(admitted, preferred);
         unwanted.extend(misplaced.iter().map(|one| one.id.clone()));
         self.view.scaling.insert(id.clone(), vec![line]);
         if instances != app.instances {
@@ -82,7 +98,7 @@ impl Marathon {
     }
 }
 
-/// The instances that serve beside a newer one on the same agent.
+/// The instances that serve beside a better one on the same agent: one of this release, or else a newer one.
 pub(crate) fn replaced<'a>(
     instances: impl IntoIterator<Item = &'a Instance>,
     config_version: Timestamp,

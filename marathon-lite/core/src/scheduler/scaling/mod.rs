@@ -66,7 +66,7 @@ impl Marathon {
             self.view.at_maximum.remove(id);
             self.view.scaling.remove(id);
         }
-        if let Some(app) = app.filter(|app| app.every_agent) {
+        if let Some(app) = app.filter(|app| app.every_agent && self.view.placing_definition(app).every_agent) {
             self.follow_agents(&app);
         } else if self.scaling.every_agent.remove(id).is_some() {
             self.view.scaling.remove(id);

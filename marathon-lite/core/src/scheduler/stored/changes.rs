@@ -28,6 +28,12 @@ impl Changes {
             groups: after.changed_groups(before),
         }
     }
+
+    /// The groups in which something has changed.
+    pub(crate) fn changed_groups(&self) -> Vec<PathId> {
+        let specs = self.apps.iter().map(|app| &app.id).chain(self.pods.iter().map(|pod| &pod.id));
+        changed_groups(specs, self.groups.iter().map(|group| &group.id))
+    }
 }
 
 /// How everything was that a root changed: what it takes to go back from it to the one before.
@@ -42,6 +48,12 @@ pub(crate) struct Undo {
 type Before<T> = (PathId, Option<Arc<T>>);
 
 impl Undo {
+    /// The groups in which something has changed.
+    pub(crate) fn changed_groups(&self) -> Vec<PathId> {
+        let specs = self.apps.iter().map(|(id, _)| id).chain(self.pods.iter().map(|(id, _)| id));
+        changed_groups(specs, self.groups.iter().map(|(id, _)| id))
+    }
+
     /// The root before this one.
     pub(crate) fn undone(&self, root: &Root) -> Root {
         let mut root = root.clone();
@@ -67,6 +79,14 @@ impl Undo {
         }
         root
     }
+}
+
+/// The root gets a new version with every change, so it only counts for its own apps and pods.
+fn changed_groups<'a>(
+    specs: impl Iterator<Item = &'a PathId>,
+    groups: impl Iterator<Item = &'a PathId>,
+) -> Vec<PathId> {
+    specs.filter_map(PathId::parent).chain(groups.filter(|id| !id.is_root()).cloned()).collect()
 }
 
 /// How everything was before these changes.

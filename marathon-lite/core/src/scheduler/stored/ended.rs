@@ -2,7 +2,7 @@
 
 use crate::{
     app::PathId,
-    deployment::{DeploymentId, Described, Ended, Outline, Successor},
+    deployment::{DeploymentId, Described, Ended, Note, Outline, Successor},
     stored::{Read, Stored, bytes, moment, number, parse, path, text},
 };
 use serde_json::{Value, json};
@@ -36,11 +36,12 @@ pub(crate) fn read_ended(bytes: &[u8]) -> Read<Ended> {
 }
 
 fn outline_value(outline: &Outline) -> Value {
-    let Outline { principal, is_rollback, steps, reached, actions, left_out } = outline;
+    let Outline { principal, is_rollback, steps, reached, actions, left_out, notes } = outline;
     let action = |Described { step, id, text }: &Described| json!({"step": step, "id": id.as_str(), "text": text});
     json!({
         "principal": principal, "isRollback": is_rollback, "steps": steps, "reached": reached,
         "actions": actions.iter().map(action).collect::<Value>(), "leftOut": left_out,
+        "notes": notes.iter().map(Note::stored).collect::<Value>(),
     })
 }
 
@@ -61,5 +62,6 @@ fn outline_of(value: &Value) -> Read<Outline> {
         reached: stored.need("reached", number)?,
         actions: stored.each("actions", action)?,
         left_out: stored.need("leftOut", number)?,
+        notes: stored.each_if_any("notes", Note::read)?,
     })
 }

@@ -18,7 +18,7 @@
 //! | `secrets/secret:/a/b`, `secrets/config:/a/b` | the versions of a secret or configuration file |
 //! | `secret-values/secret:/a/b@3` | the bytes of one version, not as JSON |
 //! | `secret-holds/batch` | the versions of secrets that the jobs of a framework need |
-//! | `releases/a/b` | the good releases of an app, and the failure of its current one |
+//! | `releases/a/b` | the state of the newest release of an app, and those that have worked |
 //! | `images/a/b` | the exact images of its versions |
 //! | `runs/a/b` | how far an app that runs to its end is |
 
@@ -29,7 +29,6 @@ mod ended;
 mod failure;
 mod images;
 mod key;
-mod releases;
 mod restarts;
 mod secret;
 
@@ -40,6 +39,5 @@ pub(super) use ended::{ended, read_ended};
 pub(super) use failure::{failure, read_failure};
 pub(super) use images::{images, read_images};
 pub(super) use key::Key;
-pub(super) use releases::{read_releases, releases};
 pub(super) use restarts::{read_restarts, restarts};
 pub(super) use secret::{read_secret, secret};

@@ -157,7 +157,7 @@ impl Marathon {
         self.volumes.request_list();
     }
 
-    pub(super) fn put_reservation(&mut self, mut reservation: Reservation) {
+    pub(crate) fn put_reservation(&mut self, mut reservation: Reservation) {
         if let Some(spec) = RunSpec::find(&self.view.root, reservation.app()).filter(RunSpec::is_resident) {
             let defined = spec.persistent_volumes().into_iter().map(|(path, _)| path);
             reservation.is_rearranged = reservation.mounts(&spec).into_iter().ne(defined);

@@ -1,51 +1,42 @@
 //! Clients of the load balancer, of a stable address and of DNS.
 
 use super::program::Program;
-use crate::world::{World, path};
+use crate::{
+    known_apps::KnownApps,
+    world::{World, path},
+};
 use haproxy_gen_core::{
     labels::BackendProtocol,
     model::{Options, ServerState, Service, StableOptions, build, objections},
-    source::{AppCache, EVENT_TYPES, Next, read_apps, read_event},
 };
 use haproxy_gen_dns_core::{Answer, DnsOptions, Kind, Name, Record, Zone};
 use marathon_lite_core::{
-    app::AppDefinition,
     group::STABLE_ADDRESSES,
-    instances::TaskInfo,
-    run_spec::RunSpec,
     scheduler::{Command, Objection, View},
 };
-use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 /// Another program listens here on the load balancer's machine.
 const TAKEN_PORT: u16 = 5432;
 
 pub(super) struct Clients {
-    known: AppCache,
+    known: KnownApps,
     zone: Zone,
 }
 
 impl Clients {
     pub(super) fn new(view: &View) -> Self {
-        let mut clients =
-            Self { known: AppCache::default(), zone: Zone::new(DnsOptions::new("proffer", "marathon").unwrap()) };
-        clients.ask(view);
-        clients
+        Self { known: KnownApps::new(view), zone: Zone::new(DnsOptions::new("proffer", "marathon").unwrap()) }
     }
 
-    /// Reads the new events, and asks only if they leave something open. Returns whether anything has happened.
+    /// Reads the new events. Returns whether anything has happened.
     pub(super) fn follow(&mut self, world: &mut World) -> bool {
-        let (before, has_events) = (self.known.apps().clone(), !world.events.is_empty());
-        let mut asks = self.known.unready_apps().next().is_some();
-        for event in world.events.drain(..).filter(|event| EVENT_TYPES.contains(&event.kind)) {
-            asks |= self.known.apply(read_event(event.json.as_bytes()).unwrap()).1 != Next::Nothing;
+        let has_events = !world.events.is_empty();
+        let has_changed = self.known.follow(world);
+        for app in self.known.apps().values() {
+            self.zone.update_app(app);
         }
-        if asks {
-            self.ask(&world.view());
-        }
-        self.known.apps().values().for_each(|app| drop(self.zone.update_app(app)));
-        has_events || *self.known.apps() != before
+        has_events || has_changed
     }
 
     pub(super) fn send_objections(&self, world: &mut World) {
@@ -57,11 +48,6 @@ impl Clients {
             (path(id.as_str()), Objection { version: one.version.parse().unwrap(), reason: one.reason })
         });
         world.command(Command::ReportObjections { balancer: "lb".to_owned(), apps: apps.collect() }).unwrap();
-    }
-
-    fn ask(&mut self, view: &View) {
-        let apps: Vec<Value> = view.root.apps().map(|app| info(view, app)).collect();
-        assert_eq!(self.known.merge(read_apps(json!({"apps": apps}).to_string().as_bytes()).unwrap()).refused, []);
     }
 
     /// The agents to which the load balancer sends requests.
@@ -133,13 +119,4 @@ fn through(service: Option<&Service>, programs: &[Program], reads_requests: bool
         }
     }
     Ok(())
-}
-
-fn info(view: &View, app: &AppDefinition) -> Value {
-    let mut info = Value::Object(app.render());
-    let task = |instance| TaskInfo { instance, service_ports: &[], role: "*" }.render();
-    info["tasks"] = view.instances_of(&app.id).map(task).collect();
-    info["readinessCheckResults"] = view.readiness_results(app).into();
-    info["releases"] = view.render_releases(&app.id, |spec: &RunSpec| Some(spec.app()?.render().into())).into();
-    info
 }

@@ -1,4 +1,4 @@
-//! Keeps the old instances that an upgrade relies on: the last good version replaces those that end by themselves.
+//! Keeps the old instances that an upgrade relies on: the working release replaces those that end by themselves.
 
 use super::{Bounds, Counts, Replace, replace_old};
 use crate::{
@@ -6,8 +6,8 @@ use crate::{
     deployment::{Decision, InstanceView, Kill},
 };
 
-pub(super) fn replace(input: &Replace<'_>, last_good: Timestamp) -> Decision {
-    let is_good = |view: &InstanceView| view.config_version == last_good;
+pub(super) fn replace(input: &Replace<'_>, working: Timestamp) -> Decision {
+    let is_good = |view: &InstanceView| view.config_version == working;
     let old = || input.views.iter().filter(|view| !view.is_new && view.stays());
     let leaving = old().filter(|view| view.leaving).count();
     // The upgrade would take the starting replacements of a drain for a surplus.

@@ -18,6 +18,7 @@
 //! [`Room`].
 
 mod fallback;
+mod fewer;
 
 use crate::{
     app::{KillSelection, Timestamp, UpgradeStrategy},
@@ -34,6 +35,8 @@ pub struct Replace<'a> {
     pub instances: u32,
     /// How many were wanted before: so many are kept up during careful steps.
     pub instances_before: u32,
+    /// Whether the first new instances have yet to stay healthy for long enough.
+    pub is_in_trial: bool,
     /// Whether instances stay with their data.
     pub resident: bool,
     pub kill_selection: KillSelection,
@@ -44,7 +47,7 @@ pub struct Replace<'a> {
     pub canary: Canary,
     /// How many new ones were in service when old ones last ended to make room for others.
     pub room_made: Option<u32>,
-    /// The last good version. None: new instances replace the old ones that end by themselves.
+    /// The working release. None: new instances replace the old ones that end by themselves.
     pub fallback: Option<Timestamp>,
     /// See [`crate::deployment::OpenAction::old_max`].
     pub old_max: Option<u32>,
@@ -53,6 +56,14 @@ pub struct Replace<'a> {
 
 #[must_use]
 pub fn replace(input: &Replace<'_>) -> Decision {
+    let is_proven = !input.is_in_trial && input.canary.step >= input.strategy.canary_steps.len();
+    if input.instances_before > input.instances && input.instances > 0 && input.fallback.is_some() && !is_proven {
+        return fewer::replace(input);
+    }
+    replace_all(input)
+}
+
+fn replace_all(input: &Replace<'_>) -> Decision {
     input.fallback.map_or_else(|| replace_old(input), |good| fallback::replace(input, good))
 }
 
@@ -224,7 +235,8 @@ fn kill_order(selection: KillSelection, one: &InstanceView, other: &InstanceView
         KillSelection::YoungestFirst => started(other).cmp(&started(one)),
         KillSelection::OldestFirst => started(one).cmp(&started(other)),
     };
-    let key = |view: &InstanceView| (view.serves(), view.took_over(), rank(view.condition), !view.leaving);
+    let key =
+        |view: &InstanceView| (view.serves(), view.took_over(), rank(view.condition), !view.leaving, view.is_working);
     key(one).cmp(&key(other)).then(by_age).then_with(|| one.id.cmp(&other.id))
 }
 

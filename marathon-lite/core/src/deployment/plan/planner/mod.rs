@@ -1,17 +1,20 @@
 //! Computes the steps from the original root group to the target.
 
-use super::layers::layers;
+use super::{layers::layers, removals::Successors};
 use crate::{
     app::{PathId, Timestamp},
     deployment::{Action, ActionKind, Deployment, DeploymentId, Progress, Step},
     group::Root,
     run_spec::RunSpec,
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 /// The way from `original` to `target`. First ends what is gone, then begins what is new, then each layer of the
-/// dependency graph follows those that it depends on; what is in a layer goes on side by side. `forced_restarts` are
-/// replaced although nothing of them changed. What does not change is not looked at.
+/// dependency graph follows those that it depends on; what is in a layer goes on side by side. A removed app that is
+/// still needed stops last. `forced_restarts` are replaced although nothing of them changed. What does not change is not looked at.
 #[must_use]
 pub fn plan(
     original: &Root,
@@ -21,13 +24,14 @@ pub fn plan(
     version: Timestamp,
 ) -> Deployment {
     let changes = Changes::between(original, target, forced_restarts);
+    let (stopped_last, stopped_first) = split_removals(changes.stopped, original, target, changes.moved.keys());
     let mut layered: BTreeMap<usize, Vec<Action>> = BTreeMap::new();
     let depths = layers(target, changes.moved.keys());
     for (id, (kind, pod)) in changes.moved {
         let depth = depths.get(&id).copied().unwrap_or(0);
         layered.entry(depth).or_default().push(Action { kind, id, pod });
     }
-    let steps = [changes.stopped, changes.started].into_iter().chain(layered.into_values());
+    let steps = [stopped_first, changes.started].into_iter().chain(layered.into_values()).chain([stopped_last]);
     let steps: Vec<Step> = steps.filter(|actions| !actions.is_empty()).map(|actions| Step { actions }).collect();
     let progress = steps.first().map_or_else(Progress::default, |step| Progress::begin(step, version));
     Deployment {
@@ -40,7 +44,25 @@ pub fn plan(
         progress,
         is_rollback: false,
         principal: None,
+        notes: Arc::default(),
     }
+}
+
+/// The removals of the last step, and those of the first.
+fn split_removals<'a>(
+    removals: Vec<Action>,
+    original: &Root,
+    target: &Root,
+    others: impl Iterator<Item = &'a PathId>,
+) -> (Vec<Action>, Vec<Action>) {
+    if removals.is_empty() {
+        return (Vec::new(), removals);
+    }
+    let successors = Successors::of(target, others);
+    let stops_last = |id| RunSpec::find(original, id).is_some_and(|removed| successors.stops_last(&removed, target));
+    let last: BTreeSet<PathId> =
+        removals.iter().map(|action| &action.id).filter(|id| stops_last(id)).cloned().collect();
+    removals.into_iter().partition(|action| last.contains(&action.id))
 }
 
 /// What is to be done, before it is put in order.

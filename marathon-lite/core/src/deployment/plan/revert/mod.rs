@@ -53,17 +53,9 @@ impl Deployment {
     pub fn set_back(&self, current: &Root, ids: &BTreeSet<PathId>, version: Timestamp) -> Root {
         let mut root = current.clone();
         for id in ids {
-            let before = RunSpec::find(&self.original, id);
-            if root.app(id).is_some() && !matches!(before, Some(RunSpec::App(_))) {
-                root.remove_app(id, version);
-            }
-            if root.pod(id).is_some() && !matches!(before, Some(RunSpec::Pod(_))) {
-                root.remove_pod(id, version);
-            }
-            if let Some(RunSpec::App(app)) = before {
-                root.put_app(app, version);
-            } else if let Some(RunSpec::Pod(pod)) = before {
-                root.put_pod(pod, version);
+            match RunSpec::find(&self.original, id) {
+                Some(before) => root.put_spec(before, version),
+                None => root.remove_spec(id, version),
             }
         }
         root
@@ -74,7 +66,7 @@ fn revert_group(root: &mut Root, change: &Changed<Group>, version: Timestamp) {
     let dependencies = |group: &Option<Arc<Group>>| group.as_ref().map(|group| group.dependencies.clone());
     let before = dependencies(&change.before);
     let after = dependencies(&change.after).unwrap_or_default();
-    if before.is_none() && !change.id.is_root() && is_empty(root, &change.id) {
+    if before.is_none() && !change.id.is_root() && root.is_empty_group(&change.id) {
         let unchanged = root.group(&change.id).is_some_and(|group| group.dependencies == after);
         if unchanged {
             root.remove_group(&change.id, version);
@@ -93,13 +85,6 @@ fn revert_group(root: &mut Root, change: &Changed<Group>, version: Timestamp) {
     if existing.is_none_or(|group| group.dependencies != restored || group.enforces_role != enforces_role) {
         root.put_group(Group { id: change.id.clone(), dependencies: restored, version, enforces_role });
     }
-}
-
-/// Whether nothing is in a group.
-pub(crate) fn is_empty(root: &Root, group: &PathId) -> bool {
-    root.apps_below(group).next().is_none()
-        && root.pods_below(group).next().is_none()
-        && root.groups_below(group).next().is_none()
 }
 
 #[cfg(test)]

@@ -19,6 +19,7 @@ fn view(letter: char, index: usize) -> InstanceView {
     };
     let is_new = matches!(letter, 'N' | 'w' | 'n' | 'K');
     InstanceView {
+        is_working: false,
         id: TaskId::new(format!("{letter}{index}")).unwrap(),
         is_new,
         is_latest: is_new,
@@ -38,6 +39,7 @@ fn input<'a>(strategy: &'a UpgradeStrategy, instances: u32, views: &'a [Instance
         strategy,
         instances,
         instances_before: instances,
+        is_in_trial: false,
         resident: false,
         kill_selection: KillSelection::YoungestFirst,
         ended: 0,
