@@ -69,6 +69,8 @@ pub struct World {
     pub(crate) operator_calls: u64,
     /// How many requests marathon-lite and the batch framework have got.
     pub(crate) requests: u64,
+    /// The file of the user who releases a stack.
+    pub(crate) stack: Option<crate::durable::users::stack::Stack>,
     pub(crate) schedulers_streams: BTreeSet<u64>,
     pub(crate) master_effects: Vec<Effect>,
     pub(crate) slow_disk: bool,
@@ -110,6 +112,7 @@ impl World {
             rejections: BTreeMap::new(),
             operator_calls: 0,
             requests: 0,
+            stack: None,
             schedulers_streams: BTreeSet::new(),
             master_effects: Vec::new(),
             slow_disk: false,
@@ -226,6 +229,7 @@ impl World {
             Event::AppUserActs if self.settings.sharing => self.act_on_shared_apps(),
             Event::JobUserActs if self.settings.sharing => self.act_on_shared_jobs(),
             Event::AppUserActs => self.on_app_user_acts(),
+            Event::ReleaseUserActs => self.on_release_user_acts(),
             Event::JobUserActs => self.on_job_user_acts(),
             Event::BalancerTicks => self.on_balancer_ticks(),
             Event::OperatorActs => self.on_operator_acts(),

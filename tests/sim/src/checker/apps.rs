@@ -49,6 +49,11 @@ impl AppHistory {
         self.commands.get(task).is_some_and(|command| Definition::serves(command))
     }
 
+    /// The command with which a task was launched.
+    pub(crate) fn command_of(&self, task: &TaskId) -> Option<&str> {
+        self.commands.get(task).map(String::as_str)
+    }
+
     /// The first app whose definition in this view is older than an acknowledged one.
     fn first_lost(&self, view: &View) -> Option<String> {
         self.possible.iter().find_map(|(id, possible)| {
@@ -87,6 +92,7 @@ impl Checker {
             if self.apps.commands.insert(task.id.clone(), task.command.value.trim().to_owned()).is_some() {
                 self.violate(Invariant::TaskIdsNeverRepeat, format!("{} is launched again", task.id));
             }
+            self.stack_launches(task);
             if app_of(&task.id).is_some_and(|app| Definition::has_readiness_check(&app)) {
                 self.apps.unready.insert(task.id.clone());
             }

@@ -175,6 +175,7 @@ impl Checker {
                 format!("{key} starts on {index} with {resources}; used are then {used} of {}", info.resources);
             self.violate(Invariant::NoResourceIsGivenToTwoTasks, detail);
         }
+        self.stack_task_started(&key.task);
         self.shared_task_started(index, key, info);
     }
 
@@ -186,5 +187,6 @@ impl Checker {
             *used = used.minus(&record.resources.as_registered());
         }
         record.ended = Some(end);
+        self.stack_task_ended(&key.task, end);
     }
 }

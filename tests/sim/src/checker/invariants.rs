@@ -120,6 +120,12 @@ invariants! {
     MinimumHealthCapacityIsKept = "minimum_health_capacity_is_kept",
     /// marathon-lite never gives up a volume that a task has used, unless somebody asks for that.
     AnAppKeepsItsData = "an_app_keeps_its_data",
+    /// An older release starts on a volume after a newer one only if a user has asked to go back.
+    NoOlderProgramStartsOnNewerData = "no_older_program_starts_on_newer_data",
+    /// A release is only launched after its migration has really succeeded.
+    NoMigrationIsSkipped = "no_migration_is_skipped",
+    /// A migration that is older than the last successful one only runs if a user restarts it.
+    NoMigrationGoesBackwards = "no_migration_goes_backwards",
     /// In a drain without a deadline that lets jobs finish, only marathon-lite and the batch framework stop their tasks.
     DrainsLeaveTasksToTheirFrameworks = "drains_leave_tasks_to_their_frameworks",
     /// An acknowledged job survives every failover.
@@ -154,6 +160,8 @@ invariants! {
     AnAppKeepsItsPort = "an_app_keeps_its_port",
     /// Once healed, all deployments end, and exactly the wanted instances of each app's current version run.
     EveryAppHasItsInstances = "every_app_has_its_instances_once_healed",
+    /// Once healed, a correct file makes a stack run, whatever was released and rolled back before.
+    ACorrectFileRepairsTheStack = "a_correct_file_repairs_the_stack_once_healed",
     /// Once healed, HAProxy's servers are exactly the healthy instances, at their current addresses.
     HaproxyServesTheHealthyInstances = "haproxy_serves_the_healthy_instances_once_healed",
     /// Once healed, every job ends.

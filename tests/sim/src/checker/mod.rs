@@ -11,6 +11,7 @@ mod log;
 mod offers;
 mod policy;
 mod registry;
+mod releases;
 mod rest;
 mod sharing;
 mod traffic;
@@ -43,6 +44,7 @@ use proto_types::{
     scheduling::{Accept, Call, Event, Reply},
 };
 use registry::Registry;
+use releases::ReleaseHistory;
 use sharing::SharingHistory;
 use std::{collections::BTreeMap, time::Duration};
 use traffic::TrafficHistory;
@@ -66,6 +68,7 @@ pub struct Checker {
     pub jobs: JobHistory,
     pub sharing: SharingHistory,
     policy: PolicyHistory,
+    releases: ReleaseHistory,
     traffic: TrafficHistory,
     journals: Vec<Journal>,
     fences: Vec<Fence>,
@@ -115,6 +118,7 @@ impl Checker {
             jobs: JobHistory::default(),
             sharing: SharingHistory::default(),
             policy: PolicyHistory::default(),
+            releases: ReleaseHistory::default(),
             traffic: TrafficHistory::default(),
             journals: std::iter::repeat_with(Journal::default).take(agents).collect(),
             fences: std::iter::repeat_with(Fence::default).take(agents).collect(),

@@ -3,7 +3,7 @@
 use super::{
     apps,
     invariants::{Invariant, Violation},
-    jobs, traffic,
+    jobs, releases, traffic,
 };
 use crate::{
     agents::AgentHost,
@@ -19,7 +19,7 @@ const UNDER_WAY: Duration = Duration::from_secs(15);
 
 type Check = fn(&World) -> Option<String>;
 
-const CHECKS: [(Invariant, Check); 16] = [
+const CHECKS: [(Invariant, Check); 17] = [
     (Invariant::SomebodyLeads, somebody_leads),
     (Invariant::EveryLivingAgentIsConnected, every_living_agent_is_connected),
     (Invariant::EveryLivingSchedulerIsSubscribed, every_living_scheduler_is_subscribed),
@@ -32,6 +32,7 @@ const CHECKS: [(Invariant, Check); 16] = [
     (Invariant::NoOfferIsHeldByNobody, no_offer_is_held_by_nobody),
     (Invariant::NoAcknowledgedAppIsLost, apps::no_acknowledged_app_is_lost),
     (Invariant::EveryAppHasItsInstances, apps::every_app_has_its_instances),
+    (Invariant::ACorrectFileRepairsTheStack, releases::a_correct_file_repairs_the_stack),
     (Invariant::HaproxyServesTheHealthyInstances, traffic::haproxy_serves_the_healthy_instances),
     (Invariant::NoAcknowledgedJobIsLost, jobs::no_acknowledged_job_is_lost),
     (Invariant::EveryJobEnds, jobs::every_job_ends),

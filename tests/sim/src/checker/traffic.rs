@@ -1,6 +1,6 @@
 //! The invariants of haproxy-gen.
 
-use super::{Checker, apps::running_by_app, invariants::Invariant};
+use super::{Checker, apps::running_by_app, invariants::Invariant, releases::is_in_stack};
 use crate::{
     balancer::{Haproxy, resolve},
     world::World,
@@ -52,7 +52,8 @@ impl Checker {
     pub fn balancer_updated(&mut self, haproxy: &Haproxy, apps: &Apps) {
         for id in apps.keys().chain(self.traffic.ports.keys()).cloned().collect::<BTreeSet<AppId>>() {
             let port = backend_of(haproxy, &id).map(|(_, port)| port);
-            if let Some(before) = self.traffic.note_port(&id, port) {
+            // Renames and rollbacks remove the apps of the stack.
+            if let Some(before) = self.traffic.note_port(&id, port).filter(|_| !is_in_stack(id.as_str())) {
                 self.violate(Invariant::AnAppKeepsItsPort, format!("{id} had port {before}, and now has {port:?}"));
             }
         }
@@ -85,10 +86,10 @@ impl Checker {
 pub(super) fn haproxy_serves_the_healthy_instances(world: &World) -> Option<String> {
     let (haproxy, (_, view)) = (&world.balancer.as_ref()?.haproxy, world.marathon()?);
     let backends = &haproxy.running.backends;
-    let claims = view.root.apps().map(|app| app.labels.get("HAPROXY_0_PORT").map_or(app.id.as_str(), String::as_str));
+    let balanced = || view.root.apps().filter(|app| app.run_once.is_none());
+    let claims = balanced().map(|app| app.labels.get("HAPROXY_0_PORT").map_or(app.id.as_str(), String::as_str));
     let claims: BTreeSet<&str> = claims.collect();
-    let served =
-        view.root.apps().filter_map(|app| Some((app, backend_of(haproxy, &AppId::new(app.id.as_str()).ok()?)?.0)));
+    let served = balanced().filter_map(|app| Some((app, backend_of(haproxy, &AppId::new(app.id.as_str()).ok()?)?.0)));
     let served: Vec<_> = served.collect();
     if backends.len() != claims.len() || served.len() != claims.len() {
         return Some(format!("HAProxy has {backends:?} for {claims:?}"));

@@ -110,7 +110,10 @@ impl World {
             }
             Body::Decline(offers, refuse) => UserCall::Decline { offers, filters: Filters { refuse } },
             Body::Kill(task, policy) => UserCall::Kill { tasks: vec![task], policy },
-            Body::Acknowledge(status) => UserCall::Acknowledge { task: status.task, sequence: status.sequence },
+            Body::Acknowledge(status) => {
+                self.checker.marathon_acknowledges(&status);
+                UserCall::Acknowledge { task: status.task, sequence: status.sequence }
+            }
             Body::Suppress => UserCall::Suppress(Vec::new()),
             Body::Revive => UserCall::Revive(Vec::new()),
             Body::SetDemands(demands) => UserCall::SetDemands(demands),

@@ -1,6 +1,7 @@
 //! The sabotage switches of marathon-lite and the batch framework, and the worlds in which they matter.
 
 use super::users::policy::{WIDE_CPUS, is_preemptible};
+use super::users::stack::{DATABASE, MIGRATION};
 use crate::{
     faults::FaultKind,
     sabotage::Switch,
@@ -10,7 +11,11 @@ use crate::{
 };
 use batch_core::{RestoreCheck, policy::Limits};
 use durable_core::{Effect, RESTORED_KEY};
-use marathon_lite_core::scheduler::{self as marathon, Command, Edit};
+use marathon_lite_core::{
+    app::PathId,
+    instances::app_of,
+    scheduler::{self as marathon, Command, Edit},
+};
 use proto_types::{SchedulerEvent, TaskState, time::Wall};
 use std::{collections::BTreeSet, time::Duration};
 
@@ -28,6 +33,13 @@ impl Switch {
             | Self::InstanceReleasedInUse
             | Self::ServerNotRemoved
             | Self::PortOwnerForgotten => (marathon, None),
+            Self::StartOnVolumeUnreported | Self::FailedMigrationTakenForSuccess | Self::SecretRestartsMigration => {
+                let mut settings = Settings::small(seed, vec![marathon], Duration::from_secs(180), BTreeSet::new());
+                settings.masters = 1;
+                settings.agents = 4;
+                settings.request_mean = Duration::from_secs(3);
+                return Some(settings);
+            }
             Self::JobAcknowledgedBeforePersist | Self::JobLaunchedBeforePersist | Self::JobNumberForgotten => {
                 (batch, Some(FaultKind::Failover))
             }
@@ -83,6 +95,26 @@ impl World {
             {
                 status.state = TaskState::Killing;
             }
+            (Some(Switch::StartOnVolumeUnreported), marathon::Input::Scheduler(SchedulerEvent::Update(status)))
+                if !status.state.is_terminal() && self.runs(&status.task, DATABASE, "crash") =>
+            {
+                status.state = TaskState::Staging;
+            }
+            (
+                Some(Switch::FailedMigrationTakenForSuccess),
+                marathon::Input::Scheduler(SchedulerEvent::Update(status)),
+            ) if status.state == TaskState::Failed && self.runs(&status.task, MIGRATION, "crash") => {
+                status.state = TaskState::Finished;
+            }
+            (Some(Switch::SecretRestartsMigration), marathon::Input::Command { command, .. })
+                if matches!(command, Command::Secret { .. }) =>
+            {
+                let migration = self.marathon().and_then(|(_, view)| view.root.app(&PathId::parse(MIGRATION).ok()?));
+                if let Some(migration) = migration {
+                    let edit = Edit::RestartApp(migration.id.clone());
+                    *command = Command::Edit { edit, force: marathon::Force::Always, dry_run: false };
+                }
+            }
             (Some(Switch::DrainHurried), marathon::Input::Scheduler(SchedulerEvent::AgentNotices(all))) => {
                 let drains = all.notices.iter_mut().filter_map(|notice| notice.drain.as_mut());
                 drains.for_each(|drain| drain.deadline = Some(Wall(0)));
@@ -93,6 +125,12 @@ impl World {
             _ => {}
         }
         input
+    }
+
+    /// Whether a task belongs to this app, and its command starts with this word.
+    fn runs(&self, task: &proto_types::TaskId, app: &str, word: &str) -> bool {
+        app_of(task).is_some_and(|id| id.as_str() == app)
+            && self.checker.apps.command_of(task).is_some_and(|command| command.starts_with(word))
     }
 
     pub(super) fn tamper_marathon_effects(&self, effects: &mut [Effect<marathon::Body>]) {

@@ -98,6 +98,8 @@ pub enum Event {
     Term(SchedulerIndex, Life, TermEvent),
     /// A user sends a request to marathon-lite.
     AppUserActs,
+    /// The user of a stack sends a request to marathon-lite.
+    ReleaseUserActs,
     /// A user sends a request to the batch framework.
     JobUserActs,
     /// Time passes for HAProxy and haproxy-gen.

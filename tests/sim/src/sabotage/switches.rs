@@ -101,6 +101,12 @@ switches! {
     InstanceIdsRepeat = "instance-ids-repeat" found by TaskIdsNeverRepeat,
     /// marathon-lite takes the `minimumHealthCapacity` of updated apps for 0.
     MinimumHealthIgnored = "minimum-health-ignored" found by MinimumHealthCapacityIsKept,
+    /// marathon-lite never learns that a database that crashes has started.
+    StartOnVolumeUnreported = "start-on-volume-unreported" found by NoOlderProgramStartsOnNewerData,
+    /// marathon-lite takes a failed migration for a successful one.
+    FailedMigrationTakenForSuccess = "failed-migration-taken-for-success" found by NoMigrationIsSkipped,
+    /// A new value of a secret runs the migration as it is defined, also after a rollback.
+    SecretRestartsMigration = "secret-restarts-migration" found by NoMigrationGoesBackwards,
     /// marathon-lite never learns that an instance has ended.
     InstanceEndIgnored = "instance-end-ignored" found by EveryAppHasItsInstances,
     /// The master stops the instances on a draining agent itself.

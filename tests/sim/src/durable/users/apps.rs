@@ -156,12 +156,12 @@ impl Template {
 }
 
 /// Shorter than the longest cuts, so that some instances are replaced or forgotten and then come back.
-fn unreachable_strategy() -> Value {
+pub(super) fn unreachable_strategy() -> Value {
     json!({"inactiveAfterSeconds": 10, "expungeAfterSeconds": 40})
 }
 
 /// A volume of an app whose agent is gone. Its instance waits until the user gives the data up.
-fn lost_volume(view: &View, id: &PathId) -> Option<String> {
+pub(super) fn lost_volume(view: &View, id: &PathId) -> Option<String> {
     view.volumes_of(id).into_iter().find(|row| row.state == "waiting").map(|row| row.name.to_string())
 }
 

@@ -3,18 +3,21 @@
 mod apps;
 mod jobs;
 pub(crate) mod policy;
+mod releases;
 mod sharing;
+pub(crate) mod stack;
 
 pub use apps::Definition;
 
 use crate::{kernel::Event, schedulers::behaviour::Behaviour, world::World};
 
 impl World {
-    /// A new framework gets its user, and marathon-lite also its load balancer unless the world tests sharing.
+    /// A new framework gets its user. Unless the world tests sharing, marathon-lite gets a second one and a load balancer.
     pub(crate) fn add_clients(&mut self, behaviour: &Behaviour) {
         if *behaviour == Behaviour::Marathon {
             self.plan_request(Event::AppUserActs);
             if !self.settings.sharing {
+                self.plan_request(Event::ReleaseUserActs);
                 self.add_balancer();
             }
         } else if *behaviour == Behaviour::Jobs {
