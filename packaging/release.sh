@@ -11,8 +11,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 steps=(
-    lint tests packages oldest_python mixed_versions docker_engines soak operations long_run systemd slurm crates
-    cargo_install fresh_debian
+    lint tests packages oldest_python mixed_versions docker_engines soak sequences operations long_run systemd slurm
+    crates cargo_install fresh_debian
 )
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 logs=$target/release-checks
@@ -46,6 +46,10 @@ step_docker_engines() { PROFFER_TEST_DOCKER_ENGINES=containerd,classic tests/run
 step_soak() { cargo run --locked --release -p sim -- soak --minutes 10; }
 step_operations() { PROFFER_OPERATIONS_MINUTES=30 PROFFER_OPERATIONS_SEED=2 suite operations::services; }
 step_long_run() { PROFFER_OPERATIONS_MINUTES=90 suite long_run; }
+step_sequences() {
+    PROFFER_TEST_SEQUENCE_STEPS=3 PROFFER_TEST_SEQUENCES=1000 \
+        cargo test --locked --release -p marathon-lite-core --test scheduling sequences::
+}
 step_systemd() { binary=$(packaged) && tests/systemd/run.sh "$binary"; }
 step_slurm() { binary=$(packaged) && tests/slurm/run.sh "$binary" && RELEASE=forky tests/slurm/run.sh "$binary"; }
 step_crates() { tests/packaging/crates.sh; }
