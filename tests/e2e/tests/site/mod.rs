@@ -10,11 +10,13 @@ mod units;
 use anyhow::{Context, Result, ensure};
 use e2e::{
     binary::{self, sample},
+    external::python::interpreter,
     site::{Session, Site},
     wait::eventually,
 };
 use serde_json::Value;
-use std::fs;
+use std::{fs, path::Path};
+use tokio::process::Command;
 
 /// The path of `scripts` on the laptop and the login node.
 pub(crate) const SCRIPTS: &str = "/usr/src/tests/e2e/tests/site/scripts";
@@ -101,6 +103,20 @@ async fn postgres_from_an_image_keeps_its_rows() -> Result<()> {
         site.shell("root", agent).run(&format!("bash <<'SCRIPT'\n{script}SCRIPT")).await?;
     }
     println!("{}", site.shell("ann", "laptop").run(&format!("bash {SCRIPTS}/postgres.sh")).await?);
+    Ok(())
+}
+
+#[harness::test]
+async fn django_and_celery_lose_no_row_and_no_job_in_releases_and_rollbacks() -> Result<()> {
+    let python = interpreter(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/site/scripts/shop/requirements.txt"))?;
+    let site = Site::with_cluster(1).await?;
+    let ann = site.shell("ann", "login");
+    // The packages also work without compiled code, so the machines may have another version of Python.
+    let packages = python.with_file_name("../lib");
+    ensure!(Command::new("cp").arg("-r").arg(packages).arg(ann.home().join("packages")).status().await?.success());
+    site.shell("root", "login").run("chown -R ann /home/ann/packages").await?;
+    // On a busy machine, this takes longer than `Shell::run` waits.
+    ensure!(Command::from(ann.command(&format!("bash {SCRIPTS}/django.sh"))).status().await?.success());
     Ok(())
 }
 

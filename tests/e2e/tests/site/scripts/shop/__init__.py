@@ -1,0 +1,1 @@
+"""A small Django application with a Celery worker. `../django.sh` makes its releases and their migrations."""
