@@ -29,7 +29,7 @@ pub(super) async fn add_to(marathon: &Marathon, all: &mut [&mut Value]) -> Resul
 
 /// Adds `runs` and `restarts` of an explanation to its app or pod.
 pub(super) fn take(one: &mut Value, explanation: &Value) {
-    for key in ["runs", "restarts", "requestsFail"] {
+    for key in ["runs", "restarts", "requestsFail", "failedRelease"] {
         if let Some(value) = explanation.get(key) {
             one[key] = value.clone();
         }

@@ -33,6 +33,9 @@ pub(crate) async fn answer(dry_runs: &DryRunContext, term: &Term, call: &Call) -
             if let Some(restarted) = view.restarts_of(&spec) {
                 out.insert("restarts".to_owned(), restarts(spec.id(), restarted, view.is_restarting(&spec, now)));
             }
+            if let Some(failure) = view.given_up(spec.id()) {
+                out.insert("failedRelease".to_owned(), failure.reason.as_str().into());
+            }
             if view.failing_requests(&spec, now).is_some() {
                 out.insert("requestsFail".to_owned(), true.into());
             }

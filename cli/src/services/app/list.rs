@@ -46,10 +46,11 @@ impl App {
     pub(super) fn state(&self) -> &'static str {
         let is_deploying = self.0["deployments"].as_array().is_some_and(|deployments| !deployments.is_empty());
         match self.count("instances") {
+            wanted @ 1.. if self.over().is_some_and(|(over, has_failed)| over >= wanted && has_failed) => "FAILED",
+            _ if is_deploying && self.0["failedRelease"].is_string() => "RELEASE_FAILED",
             _ if is_deploying => "DEPLOYING",
             _ if self.count("tasksUnhealthy") > 0 => "UNHEALTHY",
             0 => "SUSPENDED",
-            wanted if self.over().is_some_and(|(over, has_failed)| over >= wanted && has_failed) => "FAILED",
             wanted if self.over().is_some_and(|(over, _)| over >= wanted) => "FINISHED",
             _ if explanations::is_loop(&self.0) => "RESTARTING",
             _ if self.0["requestsFail"] == true => "FAILING",
@@ -112,6 +113,8 @@ mod tests {
             "deployments": [{"id": "d-1"}], "container": {"docker": {"image": "web:1"}},
         });
         assert_eq!(cells(app.clone()), ["/web", "DEPLOYING", "2/3", "-", "0.1", "32", "-", "web:1 serve", "-"]);
+        app["failedRelease"] = "its migration has failed".into();
+        assert_eq!(App(app.clone()).state(), "RELEASE_FAILED");
         app["deployments"] = json!([]);
         assert_eq!(App(app.clone()).state(), "WAITING");
         for (runs, state) in [([1, 1], "WAITING"), ([3, 0], "FINISHED"), ([2, 1], "FAILED")] {

@@ -365,10 +365,8 @@ impl Releases {
 fn after_waiting(seen: &Observation) -> Option<State> {
     match &seen.migrations {
         Migrations::Failed(id, how) => {
-            let reason = format!(
-                "the run-once app {id} has failed{how}; correct it or run it again with `proffer app restart {id}`, and \
-                 then deploy again"
-            );
+            let reason =
+                format!("the run-once app {id} has failed{how}; `proffer logs --stderr {id}` shows its errors");
             Some(failed(Cause::Migration, seen.now, reason))
         }
         Migrations::Succeeded if seen.rollout != Rollout::Ahead => Some(State::Trial(Trial::default())),

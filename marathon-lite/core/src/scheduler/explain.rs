@@ -45,7 +45,10 @@ impl View {
         let serving = all.iter().map(|one| u32::from(one.serves())).sum::<u32>();
         let restarts = self.restarts_of(&spec);
         // A failure from before this release says nothing about it.
-        let recent = self.failures.get(id).filter(|failure| failure.timestamp >= spec.config_version());
+        // A rollback keeps the earlier release's time, so its deployment says when it began.
+        let rollout = self.deployment_of(id).filter(|_| self.is_unfinished(&spec) && self.has_worked(&spec));
+        let since = rollout.map_or(spec.config_version(), |deployment| deployment.version);
+        let recent = self.failures.get(id).filter(|failure| failure.timestamp >= since);
         let last = restarts.map(|restarts| &restarts.last).into_iter().chain(recent);
         let last = last.max_by_key(|failure| failure.timestamp);
         let failure = last.map(|last| failed(last, now));
@@ -114,7 +117,10 @@ impl View {
         };
         let deployments = self.deployment_of(id).into_iter().map(|one| {
             let (step, steps) = ((one.current_step + 1).min(one.steps.len()), one.steps.len());
-            format!("deployment {} is in progress, step {step} of {steps}", one.id)
+            match self.given_up(id) {
+                Some(_) => format!("deployment {} has failed, and stays listed until it is replaced or undone", one.id),
+                None => format!("deployment {} is in progress, step {step} of {steps}", one.id),
+            }
         });
         let restarts = restarts.cloned();
         Some(Explanation {

@@ -116,7 +116,9 @@ fn waiting_ends_at_a_crash_loop_and_at_the_timeout() {
     let last = said.lines().last().unwrap();
     assert!(last.contains("/broken is in a crash loop") && last.contains("exited with code 3"), "{said}");
     let deployment = cluster.json(&["deployment", "list", "--json"])[0]["id"].as_str().unwrap().to_owned();
-    let said = failure(&cluster.proffer(&["deployment", "wait", &deployment, "--timeout", "1s"]).code(1));
+    let said = failure(
+        &cluster.proffer(&["deployment", "wait", &deployment, "--timeout", "1s", "--ignore-crash-loop"]).code(1),
+    );
     assert!(said.contains(&format!("timed out after 1s; deployment {deployment} continues")), "{said}");
     cluster.down();
 }
