@@ -168,15 +168,15 @@ impl Releases {
 
     /// Decides which release replaces lost instances while the next one is deployed.
     fn settle_replaced_release(&mut self, deployed: &Deployed) {
-        match self.state {
-            State::Watched(until) if until.is_none() || deployed.replaced_keeps_failing => {
-                if self.obstacle_to_predecessor(&deployed.surroundings).is_none() {
-                    self.return_to_predecessor();
-                }
-            }
+        let is_unproven = match self.state {
+            State::Watched(until) => until.is_none() || deployed.replaced_keeps_failing,
+            _ => false,
+        };
+        if is_unproven && self.obstacle_to_predecessor(&deployed.surroundings).is_none() {
+            self.return_to_predecessor();
+        } else if self.working.is_none() && deployed.replaced_serves {
             // A first release that works so far is better than none.
-            _ if self.working.is_none() && deployed.replaced_serves => self.record_success(deployed.now),
-            _ => {}
+            self.record_success(deployed.now);
         }
     }
 

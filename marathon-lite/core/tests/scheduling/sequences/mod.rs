@@ -113,8 +113,13 @@ fn describe(variant: Variant, steps: &[Step], pauses: &[u64]) -> String {
     text
 }
 
-fn setting(variable: &str, default: usize) -> usize {
-    std::env::var(variable).map_or(default, |text| text.parse().expect("a whole number"))
+#[expect(clippy::disallowed_methods, reason = "a test has no arguments")]
+fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok()
+}
+
+fn setting(name: &str, default: usize) -> usize {
+    variable(name).map_or(default, |text| text.parse().expect("a whole number"))
 }
 
 fn check_all_short_sequences(variant: Variant, default_steps: usize) {
@@ -197,7 +202,7 @@ const KNOWN: &[&str] = &[
 
 #[test]
 fn known_sequences() {
-    let asked = std::env::var("PROFFER_TEST_SEQUENCE").ok();
+    let asked = variable("PROFFER_TEST_SEQUENCE");
     let mut findings = Findings { traces: true, ..Findings::default() };
     for text in asked.as_deref().map_or_else(|| KNOWN.to_vec(), |text| vec![text]) {
         println!("{text}");
