@@ -98,7 +98,7 @@ pub(super) async fn scale(Scale { change, id, instances }: Scale) -> Result<Exit
             "proffer: warning: the release of {id} has failed; `proffer app why {id}` names the version that runs"
         );
     }
-    let running = if has_failed { Vec::new() } else { vec![id.to_string()] };
+    let running = if has_failed || instances == 0 { Vec::new() } else { vec![id.to_string()] };
     change.submit(request, &running, &format!("app {id} has {count}")).await
 }
 

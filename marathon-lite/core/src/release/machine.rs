@@ -264,7 +264,8 @@ impl Releases {
     }
 
     fn after_trial(&mut self, mut trial: Trial, seen: &Observation, actions: &mut Actions) -> Option<State> {
-        if seen.wanted == 0 && self.working.is_some() {
+        // A first release that has worked until it was suspended is better than none.
+        if seen.wanted == 0 && (self.working.is_some() || trial.is_going_well()) {
             return Some(State::Replacing);
         }
         if seen.rollout == Rollout::Over && self.fallback().is_some() {

@@ -77,7 +77,7 @@ fn a_failure_keeps_the_old_version_until_the_migration_has_succeeded() {
     world.crash();
     let again = world.deploy(release(2));
     end(&mut world, TaskState::Failed);
-    assert!(failure(&world, &again).contains("proffer app restart /shop/migrate"));
+    assert!(failure(&world, &again).contains("proffer logs --stderr /shop/migrate"));
     assert_eq!((launched(&world), world.deployments()), (vec!["migrate1", "migrate2", "migrate2", "web1"], 0));
     world.update("/shop/web", json!({"instances": 2}));
     world.pass(5);

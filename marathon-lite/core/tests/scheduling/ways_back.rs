@@ -80,6 +80,29 @@ fn a_group_rollback_skips_a_volume_that_was_taken_over_and_an_app_rollback_warns
     assert_eq!(world.running(), ["good"]);
 }
 
+#[test]
+fn a_version_of_another_app_that_contains_a_failing_release_is_unproven() {
+    let mut world = world(&json!({}));
+    force(&mut world, json!({"cmd": "crash"}));
+    let version = world.view().root.version();
+    world.create(json!({"id": "/other", "cmd": "other", "instances": 0}));
+    let edit = Edit::RollBack { id: path("/"), version: Some(version) };
+    let answer = world.command(Command::Edit { edit, force: Force::Never, dry_run: true });
+    let Ok(Answer::Planned(plan)) = answer else { panic!("{answer:?}") };
+    assert_eq!(world.view().unproven_in(&plan, version), [path("/web")]);
+}
+
+#[test]
+fn a_first_release_that_is_suspended_during_its_trial_is_the_working_one() {
+    let mut world = start(World::with_exact(reservations::config(), &[("a1", SIZE)]), &json!({}));
+    assert_eq!(state(&world), "trial");
+    for change in [json!({"instances": 0}), json!({"cmd": "crash"}), json!({"instances": 1})] {
+        force(&mut world, change);
+    }
+    serve(&mut world, 30);
+    assert_eq!(world.running(), ["good"]);
+}
+
 fn set(value: &str) -> SecretChange {
     SecretChange::Set(Content(value.as_bytes().into()))
 }

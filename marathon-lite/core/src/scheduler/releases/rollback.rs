@@ -15,7 +15,10 @@ use crate::{
     scope::is_within,
     secrets::{Source, Use},
 };
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 impl View {
     /// The definition after a rollback: the working release, or the one before it if that is the current one.
@@ -46,7 +49,11 @@ impl View {
     #[must_use]
     pub fn unproven_in(&self, rollback: &Deployment, version: Timestamp) -> Vec<PathId> {
         let Some(root) = self.root_versions.get(version) else { return Vec::new() };
-        let earlier = rollback.affected().into_iter().filter_map(|id| RunSpec::find(root, id));
+        // A release that is only deployed again gets a new version, but no action.
+        let changed = rollback.target.changed_specs(&rollback.original);
+        let mut ids: BTreeSet<&PathId> = changed.iter().map(RunSpec::id).collect();
+        ids.extend(rollback.affected());
+        let earlier = ids.into_iter().filter_map(|id| RunSpec::find(root, id));
         earlier.filter(|one| one.instances() > 0 && self.is_unproven(one)).map(|one| one.id().clone()).collect()
     }
 
