@@ -91,7 +91,8 @@ async fn setup_adds_an_agent_to_a_past_master() -> Result<()> {
     let join =
         agent.run(&format!("PROFFER_TOKEN={} proffer token create agent --quiet {master}", token.trim())).await?;
     let said = agent.run(&format!("proffer setup agent {master} --join {join} 2>&1")).await?;
-    assert!(said.contains("# node1 is an agent"), "{said}");
+    // The master runs outside the site, so it cannot resolve the agent's name.
+    assert!(said.contains("# 10.0.0.11 is an agent"), "{said}");
     Ok(())
 }
 
