@@ -7,8 +7,9 @@ pub(crate) mod wait;
 
 use super::{
     app::since,
-    client::{MarathonOption, Request},
+    client::{Marathon, MarathonOption, Request},
     lists::{self, ListOptions},
+    refusal::Refusal,
 };
 use crate::{
     interrupts::Interrupts,
@@ -87,39 +88,36 @@ struct Rollback {
 }
 
 /// A deployment as the server shows it.
-struct Deployment(Value);
+struct Deployment {
+    listed: Value,
+    failure: Option<String>,
+}
 
 impl Listed for Deployment {
     const COLUMNS: &'static [&'static str] = &["deployment", "began", "step", "does"];
 
     fn cells(&self) -> Vec<String> {
-        let actions = self.0["currentActions"].as_array().into_iter().flatten();
+        let actions = self.listed["currentActions"].as_array().into_iter().flatten();
         let action = |action: &Value| {
             let of = action["app"].as_str().or(action["pod"].as_str()).unwrap_or_default();
             format!("{} {of}", action["action"].as_str().unwrap_or_default())
         };
         vec![
-            self.0["id"].as_str().unwrap_or_default().to_owned(),
-            since(&self.0["version"]),
-            format!("{}/{}", self.0["currentStep"], self.0["totalSteps"]),
-            actions.map(action).collect::<Vec<_>>().join(", "),
+            self.listed["id"].as_str().unwrap_or_default().to_owned(),
+            since(&self.listed["version"]),
+            format!("{}/{}", self.listed["currentStep"], self.listed["totalSteps"]),
+            self.failure.clone().unwrap_or_else(|| actions.map(action).collect::<Vec<_>>().join(", ")),
         ]
     }
 
     fn json(&self) -> Value {
-        self.0.clone()
+        self.listed.clone()
     }
 }
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     match options.action {
-        Action::List(options) => {
-            let fetch = async |marathon: &super::client::Marathon| {
-                let all = marathon.get("deployments").await?;
-                Ok(all.as_array().into_iter().flatten().cloned().map(Deployment).collect::<Vec<_>>())
-            };
-            lists::show(&options, fetch).await
-        }
+        Action::List(options) => lists::show(&options, list).await,
         Action::Show(options) => show(options).await,
         Action::Wait(Wait { named: Named { marathon, id }, limits }) => {
             let mut interrupts = Interrupts::listen()?;
@@ -148,6 +146,21 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
             Ok(ExitCode::SUCCESS)
         }
     }
+}
+
+/// Marathon's list has no field for a failure, so each deployment is asked for its progress.
+async fn list(marathon: &Marathon) -> Result<Vec<Deployment>, Refusal> {
+    let mut deployments = Vec::new();
+    for listed in marathon.get("deployments").await?.as_array().into_iter().flatten() {
+        let id = listed["id"].as_str().unwrap_or_default();
+        let failure = match marathon.get(format!("deployments/{id}")).await {
+            Ok(status) => wait::failure(&status),
+            // Marathon itself has no such route.
+            Err(_) => None,
+        };
+        deployments.push(Deployment { listed: listed.clone(), failure });
+    }
+    Ok(deployments)
 }
 
 async fn show(Show { marathon, json, id }: Show) -> Result<ExitCode> {

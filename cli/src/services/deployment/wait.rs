@@ -188,6 +188,11 @@ fn continues(deployment: &str) -> String {
     )
 }
 
+/// Why a listed deployment no longer tries one of its releases.
+pub(super) fn failure(deployment: &Value) -> Option<String> {
+    DeploymentStatus::deserialize(deployment).ok()?.progress.iter().find_map(Part::failure)
+}
+
 /// A deployment for people: how far each app is, or what became of all.
 pub(crate) fn describe(deployment: &Value) -> Result<String> {
     let look = DeploymentStatus::deserialize(deployment)?;

@@ -115,18 +115,11 @@ impl View {
             (None, Some(restarted)) if !is_over => format!("{headline}; {restarted}"),
             (None, _) => headline,
         };
-        let deployments = self.deployment_of(id).into_iter().map(|one| {
-            let (step, steps) = ((one.current_step + 1).min(one.steps.len()), one.steps.len());
-            match self.given_up(id) {
-                Some(_) => format!("deployment {} has failed, and stays listed until it is replaced or undone", one.id),
-                None => format!("deployment {} is in progress, step {step} of {steps}", one.id),
-            }
-        });
         let restarts = restarts.cloned();
         Some(Explanation {
             summary,
             reasons,
-            deployments: deployments.collect(),
+            deployments: self.explain_deployment(id),
             scaling: self.explain_scaling(id, now),
             is_scaling_up: !is_loop && !is_delayed && self.lacks_only_autoscaled_instances(id, &all, serving),
             runs,
@@ -136,6 +129,23 @@ impl View {
 }
 
 impl View {
+    fn explain_deployment(&self, id: &PathId) -> Vec<String> {
+        let Some(deployment) = self.deployment_of(id) else { return Vec::new() };
+        let name = &deployment.id;
+        let steps = deployment.steps.len();
+        let step = (deployment.current_step + 1).min(steps);
+        let mut lines = vec![match self.failed_in(deployment) {
+            Some(failed) => {
+                format!("deployment {name} has failed at {failed}, and stays listed until it is replaced or undone")
+            }
+            None => format!("deployment {name} is in progress, step {step} of {steps}"),
+        }];
+        if deployment.pending_removals().any(|removed| removed == id) {
+            lines.push(format!("deployment {name} removes it after its earlier steps have succeeded"));
+        }
+        lines
+    }
+
     fn lacks_only_autoscaled_instances(&self, id: &PathId, all: &[&Instance], serving: u32) -> bool {
         let range = self.root.app(id).and_then(|app| Some(app.autoscale.as_ref()?.min_instances..app.instances));
         range.is_some_and(|range| range.contains(&serving)) && !all.iter().any(|one| one.runs() && is_failing(one))

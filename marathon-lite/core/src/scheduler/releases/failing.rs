@@ -19,8 +19,13 @@ impl View {
     #[must_use]
     pub fn is_failing(&self, id: &DeploymentId, now: Timestamp) -> bool {
         let Some(deployment) = self.deployments.get(id) else { return false };
-        deployment.unfinished().any(|action| self.given_up(&action.id).is_some())
+        self.failed_in(deployment).is_some()
             || deployment.progress.all_open().any(|(id, action)| self.is_release_failing(id, action, now))
+    }
+
+    /// The first app or pod that a deployment has given up.
+    pub(crate) fn failed_in<'a>(&self, deployment: &'a Deployment) -> Option<&'a PathId> {
+        deployment.unfinished().map(|action| &action.id).find(|id| self.given_up(id).is_some())
     }
 
     /// Whether a deployment only stays listed to show that a migration has failed. It then blocks no change.

@@ -3,6 +3,7 @@
 use super::objections::VALID_FOR;
 use crate::{
     app::{PathId, Timestamp},
+    group::routes_of,
     run_spec::RunSpec,
     scheduler::{Answer, Marathon, View},
 };
@@ -11,8 +12,19 @@ use std::collections::BTreeMap;
 impl View {
     pub(crate) fn unserved_warning(&self, spec: &RunSpec, now: Timestamp) -> Option<String> {
         let (warning, until) = self.unserved.get(spec.id())?;
+        if self.awaits_route(spec) {
+            return None;
+        }
         // A report from before the last change may be about labels that are corrected now.
         (now < *until && spec.version().after(VALID_FOR) < *until).then(|| warning.clone())
+    }
+
+    /// Whether an app that its deployment will remove still has one of its routes. That conflict ends by itself.
+    fn awaits_route(&self, spec: &RunSpec) -> bool {
+        let routes = routes_of(spec);
+        let removals = self.deployment_of(spec.id()).into_iter().flat_map(|deployment| deployment.pending_removals());
+        let mut removed = removals.filter_map(|id| RunSpec::find(&self.root, id));
+        removed.any(|removed| !routes.is_disjoint(&routes_of(&removed)))
     }
 }
 

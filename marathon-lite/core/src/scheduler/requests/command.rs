@@ -120,7 +120,13 @@ impl Marathon {
         id: &DeploymentId,
         rollback: Option<Rollback>,
     ) -> Result<Answer, Refused> {
-        let missing = || Refused::NotFound(format!("DeploymentPlan {id} does not exist"));
+        // Marathon's clients know the first words.
+        let hint = if self.view.ended.contains_key(id) {
+            " any more, because it has ended; `proffer app rollback` and `proffer group rollback` undo its changes"
+        } else {
+            ""
+        };
+        let missing = || Refused::NotFound(format!("DeploymentPlan {id} does not exist{hint}"));
         let deployment = self.view.deployments.get(id).cloned().ok_or_else(missing)?;
         let Some(rollback) = rollback else {
             self.cancel(id, "it was cancelled", None);
