@@ -227,3 +227,32 @@ fn other_labels_do_not_turn_a_migration_into_a_service() {
         end(&mut world, TaskState::Finished);
     }
 }
+
+#[test]
+fn a_renamed_app_without_additional_instances_stops_between_the_migration_and_its_successor() {
+    for (state, running) in [(TaskState::Failed, "old"), (TaskState::Finished, "new")] {
+        let single = |name: &str| {
+            let strategy = json!({"minimumHealthCapacity": 0, "maximumOverCapacity": 0});
+            json!({"id": format!("/shop/{name}"), "cmd": name, "dependencies": ["/shop/migrate"], "upgradeStrategy": strategy})
+        };
+        let group = |apps: Value| Edit::UpdateGroup { id: path("/shop"), body: json!({"apps": apps}) };
+        let mut world = world();
+        world.deploy(group(json!([migration(1), single("old")])));
+        end(&mut world, TaskState::Finished);
+        let id = world.deploy(group(json!([migration(2), single("new")])));
+        world.pass(5);
+        assert_eq!(world.running(), ["migrate2", "old"]);
+        let view = world.view();
+        let plan = view.deployments[&id].steps.iter().flat_map(|step| &step.actions);
+        let last: Vec<String> = plan.skip(2).map(|action| format!("{} {}", action.name(), action.id)).collect();
+        assert_eq!(last, ["StopApplication /shop/old", "ScaleApplication /shop/new"]);
+        world.crash();
+        end(&mut world, state);
+        world.pass(30);
+        assert_eq!(world.running(), [running]);
+        if state == TaskState::Failed {
+            let why = world.view().explain(&path("/shop/old"), Timestamp::default()).unwrap().deployments;
+            assert!(why[0].contains("has failed at /shop/new") && why[1].contains("removes it after"), "{why:?}");
+        }
+    }
+}

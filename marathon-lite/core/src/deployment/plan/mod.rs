@@ -64,6 +64,13 @@ pub struct Step {
     pub actions: Vec<Action>,
 }
 
+impl Step {
+    /// Whether it removes apps and pods. Removals never share a step with other actions.
+    pub(crate) fn is_removal(&self) -> bool {
+        self.actions.first().is_some_and(|action| action.kind == ActionKind::StopApplication)
+    }
+}
+
 /// What is done to one app or pod.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Action {
@@ -145,11 +152,11 @@ impl Deployment {
         self.steps.iter().skip(self.current_step + 1).flat_map(|step| &step.actions)
     }
 
-    /// The removed apps and pods that stop in the last step, as long as that has not begun.
+    /// The removed apps and pods whose step has not begun.
     pub fn pending_removals(&self) -> impl Iterator<Item = &PathId> {
-        let last = self.steps.last().filter(|_| self.current_step + 1 < self.steps.len());
-        let actions = last.into_iter().flat_map(|step| &step.actions);
-        actions.take_while(|action| action.kind == ActionKind::StopApplication).map(|action| &action.id)
+        let later = self.steps.iter().skip(self.current_step + 1);
+        let steps = later.filter(|step| step.is_removal());
+        steps.flat_map(|step| &step.actions).map(|action| &action.id)
     }
 
     /// The apps that something is done to: those are locked while it goes on.

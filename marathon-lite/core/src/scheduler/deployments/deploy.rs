@@ -51,7 +51,8 @@ impl Marathon {
         self.begin_releases(&Change { target: root.clone(), ..change.clone() });
         let changes = Changes::between(&self.view.root, &root);
         self.publish_check_events(&changes);
-        self.follow_renames(&changes, &root);
+        let changed = changes.apps.iter().map(|app| &app.id).chain(changes.pods.iter().map(|pod| &pod.id));
+        self.follow_renames(changed, &self.view.root.clone(), &root);
         self.put_root(root, &changes);
         if deployment.is_over() {
             self.remember_end(&deployment, None, None);
@@ -87,7 +88,7 @@ impl Marathon {
     pub(crate) fn advance(&mut self, id: &DeploymentId) {
         let Some(before) = self.view.deployments.get(id).cloned() else { return };
         let mut deployment = Deployment::clone(&before);
-        if !deployment.advance(self.wall()) {
+        if !deployment.advance(self.wall()) || self.removal_awaits_migration(&deployment) {
             return;
         }
         self.publish(events::deployment_step_success(self.wall(), &deployment, before.current_step));
@@ -120,6 +121,9 @@ impl Marathon {
             };
             let careful = deployment.progress.all_open().map(|(id, _)| id).filter(|id| careful(id));
             self.dirty.extend(careful.cloned());
+            if deployment.is_done() {
+                self.dirty_deployments.insert(deployment.id.clone());
+            }
             let Some(overdue) = self.given_up_with_limit(&deployment).or_else(|| self.overdue(&deployment)) else {
                 continue;
             };

@@ -1,14 +1,15 @@
-//! Removed apps and pods that serve until their deployment's last step.
+//! Removed apps and pods that serve until a later step of their deployment.
 //!
 //! They stay in the root until then. So load balancers and DNS keep them, and nothing is lost if the deployment fails.
 
 use crate::{
     app::PathId,
-    deployment::{ActionKind, Deployment},
+    deployment::{ActionKind, Deployment, Step},
     events,
     group::Root,
     instances::Instance,
     launch::OldInstances,
+    release::Migrations,
     run_spec::RunSpec,
     scheduler::Marathon,
 };
@@ -17,7 +18,7 @@ use proto_types::TaskId;
 use std::{collections::BTreeSet, sync::Arc};
 
 impl Deployment {
-    /// The target, with the apps and pods that stop last.
+    /// The target, with the apps and pods that stop later.
     pub(crate) fn first_root(&self) -> Root {
         let mut root = self.target.clone();
         for spec in self.pending_removals().filter_map(|id| RunSpec::find(&self.original, id)) {
@@ -28,12 +29,24 @@ impl Deployment {
 }
 
 impl Marathon {
+    /// Whether the current step would remove apps for successors that cannot start yet. A migration's own step ends
+    /// before its run does.
+    pub(super) fn removal_awaits_migration(&mut self, deployment: &Deployment) -> bool {
+        if !deployment.step().is_some_and(Step::is_removal) {
+            return false;
+        }
+        let successors = deployment.steps.get(deployment.current_step + 1);
+        let mut actions = successors.into_iter().flat_map(|step| &step.actions);
+        actions.any(|action| self.migrations_of(&action.id) != Migrations::Succeeded)
+    }
+
     /// Takes the apps and pods that the current step stops out of the root, if they are still there.
     pub(super) fn begin_removals(&mut self, deployment: &Deployment) {
         let stops = deployment.step().into_iter().flat_map(|step| &step.actions);
         let stops = stops.filter(|action| action.kind == ActionKind::StopApplication);
         let ids: BTreeSet<&PathId> = stops.map(|action| &action.id).filter(|id| !deployment.target.has(id)).collect();
         if ids.iter().any(|id| RunSpec::find(&self.view.root, id).is_some()) {
+            self.follow_renames(ids.iter().copied(), &deployment.original, &deployment.target);
             self.amend_root(deployment.version, |root| remove(root, &ids, &deployment.target));
         }
     }

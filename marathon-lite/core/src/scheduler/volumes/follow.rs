@@ -7,7 +7,7 @@ use crate::{
     instances::Condition,
     reservations::{Reservation, Status},
     run_spec::RunSpec,
-    scheduler::{Marathon, stored::Changes},
+    scheduler::Marathon,
 };
 use proto_types::TaskState;
 use std::time::Duration;
@@ -126,10 +126,10 @@ impl Marathon {
     }
 
     /// Volumes follow an app that gets one of its earlier ids again, as in the rollback of a rename.
-    pub(crate) fn follow_renames(&mut self, changes: &Changes, target: &Root) {
-        for id in changes.apps.iter().map(|change| &change.id).chain(changes.pods.iter().map(|change| &change.id)) {
-            for one in self.reservations.renamed_back(id, &self.view.root, target) {
-                self.change_reservation(one);
+    pub(crate) fn follow_renames<'a>(&mut self, ids: impl Iterator<Item = &'a PathId>, before: &Root, after: &Root) {
+        for id in ids {
+            for reservation in self.reservations.renamed_back(id, before, after) {
+                self.change_reservation(reservation);
             }
         }
     }

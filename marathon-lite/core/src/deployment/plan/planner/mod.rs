@@ -1,6 +1,9 @@
 //! Computes the steps from the original root group to the target.
 
-use super::{layers::layers, removals::Successors};
+use super::{
+    layers::layers,
+    removals::{StopTime, Successors},
+};
 use crate::{
     app::{PathId, Timestamp},
     deployment::{Action, ActionKind, Deployment, DeploymentId, Progress, Step},
@@ -14,7 +17,7 @@ use std::{
 
 /// The way from `original` to `target`. First ends what is gone, then begins what is new, then each layer of the
 /// dependency graph follows those that it depends on; what is in a layer goes on side by side. A removed app that is
-/// still needed stops last. `forced_restarts` are replaced although nothing of them changed. What does not change is not looked at.
+/// still needed stops later. `forced_restarts` are replaced although nothing of them changed. What does not change is not looked at.
 #[must_use]
 pub fn plan(
     original: &Root,
@@ -24,15 +27,21 @@ pub fn plan(
     version: Timestamp,
 ) -> Deployment {
     let changes = Changes::between(original, target, forced_restarts);
-    let (stopped_last, stopped_first) = split_removals(changes.stopped, original, target, changes.moved.keys());
     let mut layered: BTreeMap<usize, Vec<Action>> = BTreeMap::new();
     let depths = layers(target, changes.moved.keys());
     for (id, (kind, pod)) in changes.moved {
         let depth = depths.get(&id).copied().unwrap_or(0);
         layered.entry(depth).or_default().push(Action { kind, id, pod });
     }
-    let steps = [stopped_first, changes.started].into_iter().chain(layered.into_values()).chain([stopped_last]);
-    let steps: Vec<Step> = steps.filter(|actions| !actions.is_empty()).map(|actions| Step { actions }).collect();
+    let mut removals = by_stop_time(changes.stopped, &layered, original, target);
+    let mut steps = vec![removals.remove(&StopTime::First).unwrap_or_default(), changes.started];
+    for (layer, actions) in layered {
+        steps.extend(removals.remove(&StopTime::BeforeLayer(layer)));
+        steps.push(actions);
+    }
+    steps.extend(removals.remove(&StopTime::Last));
+    let steps: Vec<Step> =
+        steps.into_iter().filter(|actions| !actions.is_empty()).map(|actions| Step { actions }).collect();
     let progress = steps.first().map_or_else(Progress::default, |step| Progress::begin(step, version));
     Deployment {
         id,
@@ -48,21 +57,23 @@ pub fn plan(
     }
 }
 
-/// The removals of the last step, and those of the first.
-fn split_removals<'a>(
+fn by_stop_time(
     removals: Vec<Action>,
+    layers: &BTreeMap<usize, Vec<Action>>,
     original: &Root,
     target: &Root,
-    others: impl Iterator<Item = &'a PathId>,
-) -> (Vec<Action>, Vec<Action>) {
+) -> BTreeMap<StopTime, Vec<Action>> {
+    let mut groups: BTreeMap<StopTime, Vec<Action>> = BTreeMap::new();
     if removals.is_empty() {
-        return (Vec::new(), removals);
+        return groups;
     }
-    let successors = Successors::of(target, others);
-    let stops_last = |id| RunSpec::find(original, id).is_some_and(|removed| successors.stops_last(&removed, target));
-    let last: BTreeSet<PathId> =
-        removals.iter().map(|action| &action.id).filter(|id| stops_last(id)).cloned().collect();
-    removals.into_iter().partition(|action| last.contains(&action.id))
+    let successors = Successors::of(layers, original, target);
+    for action in removals {
+        let removed = RunSpec::find(original, &action.id);
+        let time = removed.map_or(StopTime::First, |removed| successors.stop_time(&removed, target));
+        groups.entry(time).or_default().push(action);
+    }
+    groups
 }
 
 /// What is to be done, before it is put in order.
