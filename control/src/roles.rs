@@ -131,9 +131,9 @@ impl Role {
         }
     }
 
-    /// The budget of a framework's store.
+    /// The budget of a framework's store, or of the master's for named frameworks.
     fn store_mib(self, memory_mib: u64) -> Option<u64> {
-        let place = [Self::Batch, Self::Marathon, Self::Docker].iter().position(|role| *role == self)?;
+        let place = [Self::Batch, Self::Marathon, Self::Docker, Self::Master].iter().position(|role| *role == self)?;
         // Each of these gets half as much as the one before.
         Some(((memory_mib / MEMORY_PER_STORE).min(STORE_MIB_MAX) >> place).max(1))
     }

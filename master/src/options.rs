@@ -71,6 +71,9 @@ pub struct Options {
     /// Interval between heartbeats to schedulers.
     #[arg(long, env = "PROFFER_MASTER_HEARTBEAT_INTERVAL", default_value = "15s", value_name = "TIME", value_parser = positive)]
     pub heartbeat_interval: Duration,
+    /// Most MiB that the stored state of all named frameworks together may have. One owner gets at most three quarters.
+    #[arg(long, env = "PROFFER_MASTER_STORE_MIB", default_value_t = 64, value_name = "MIB", value_parser = clap::value_parser!(u32).range(1..))]
+    pub store_mib: u32,
     /// TOML file that sets these options by name. Flags and environment variables take precedence.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
@@ -86,6 +89,7 @@ impl Options {
             gone_after: self.gone_after,
             keep_room_for: self.keep_room_for,
             heartbeat_interval: self.heartbeat_interval,
+            store_budget: u64::from(self.store_mib) << 20,
             ..master_core::Config::default()
         }
     }

@@ -10,9 +10,12 @@ macro_rules! call {
     };
 }
 
-const SCHEDULERS: [Route; 16] = [
+const SCHEDULERS: [Route; 20] = [
     // The handler checks the roles, so that a refusal can name them.
     call!("Scheduler", "Subscribe", Caller).changes("subscribe framework").stream(),
+    call!("Scheduler", "SubscribeByName", Caller).changes("subscribe framework").stream(),
+    call!("Scheduler", "KeepAlive", Framework),
+    call!("Scheduler", "WriteState", Framework),
     call!("Scheduler", "Accept", Framework).changes("launch tasks"),
     call!("Scheduler", "Decline", Framework),
     call!("Scheduler", "Revive", Framework),
@@ -25,6 +28,7 @@ const SCHEDULERS: [Route; 16] = [
     call!("Scheduler", "ShutdownExecutor", Framework).changes("shut down executor"),
     call!("Scheduler", "Reserve", Framework).changes("reserve"),
     call!("Scheduler", "Unreserve", Framework).changes("unreserve"),
+    call!("Scheduler", "DestroyVolume", Framework).changes("remove volume"),
     call!("Scheduler", "UpdateFramework", Framework).changes("change framework"),
     call!("Scheduler", "Teardown", Framework).changes("remove framework"),
     call!("Scheduler", "Explain", Framework),
@@ -43,7 +47,7 @@ const MACHINES: [Route; 10] = [
     call!("Membership", "Replicate", Master),
 ];
 
-const OPERATORS: [Route; 23] = [
+const OPERATORS: [Route; 24] = [
     call!("Operator", "GetCluster", Caller),
     call!("Operator", "ListAgents", Caller),
     call!("Operator", "ListFrameworks", Caller),
@@ -55,6 +59,7 @@ const OPERATORS: [Route; 23] = [
     call!("Operator", "ReadFiles", Caller).stream(),
     call!("Operator", "KillTask", Caller).changes("kill task"),
     call!("Operator", "TeardownFramework", Caller).changes("remove framework"),
+    call!("Operator", "HandOver", Caller).changes("hand over frameworks"),
     call!("Operator", "UpdateRole", Operate).changes("change role"),
     call!("Operator", "DeactivateAgent", Operate).changes("deactivate agent"),
     call!("Operator", "DrainAgent", Operate).changes("drain agent"),

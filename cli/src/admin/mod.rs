@@ -2,6 +2,7 @@
 
 pub(crate) mod agent;
 pub(crate) mod backup;
+pub(crate) mod hand_over;
 pub(crate) mod maintenance;
 mod reservation;
 pub(crate) mod role;

@@ -76,7 +76,7 @@ pub(crate) enum Command {
     /// List the tasks.
     #[command(subcommand)]
     Task(Lazy<lists::tasks::Action>),
-    /// List the frameworks.
+    /// List the frameworks, or hand one over.
     #[command(subcommand)]
     Framework(Lazy<lists::frameworks::Action>),
     /// List the offers that frameworks have not answered yet.

@@ -31,7 +31,7 @@ pub(crate) struct Options {
     /// End their frameworks and jobs, and remove their schedules, containers, networks and Docker volumes with all data.
     #[arg(long)]
     purge: bool,
-    /// Give their waiting jobs, schedules, containers, networks and volumes to this user.
+    /// Give their frameworks, reservations, waiting jobs, schedules, containers, networks and volumes to this user.
     #[arg(long, value_name = "USER", conflicts_with = "purge")]
     hand_over: Option<String>,
     #[command(flatten)]
@@ -59,6 +59,10 @@ pub(super) async fn run(Options { name, purge, hand_over, master }: Options) -> 
         ensure!(!purge && hand_over.is_none(), "the leading master is too old to remove or hand over their work");
         return Ok(ExitCode::SUCCESS);
     }
+    if let Some(successor) = &hand_over {
+        let handed_over = operator.hand_over_all(&id, successor).await;
+        handed_over.context("cannot hand over their frameworks and reservations")?;
+    }
     let mut left = Leftovers { operator, id, purge, count: 0 };
     let results = [
         left.frameworks().await,
@@ -70,7 +74,7 @@ pub(super) async fn run(Options { name, purge, hand_over, master }: Options) -> 
     let user = left.name();
     match hand_over {
         Some(other) => eprintln!(
-            "{other} has their waiting jobs and schedules now. For the containers and volumes, {other} gets a token with \
+            "{other} has their frameworks, reservations, waiting jobs and schedules now. For the containers and volumes, {other} gets a token with \
              `proffer token create user {user}`"
         ),
         None if left.count > 0 && !purge => eprintln!(

@@ -13,7 +13,7 @@ use proto_types::{
     FrameworkInfo, Labels, Role,
     constraints::OfferConstraints,
     drain::DrainPolicy,
-    framework::FAILOVER_TIMEOUT_DEFAULT,
+    framework::{FAILOVER_TIMEOUT_DEFAULT, NAMED_FAILOVER_TIMEOUT_DEFAULT},
     scheduling::{Credit, Wants},
 };
 use std::{
@@ -45,7 +45,8 @@ pub struct Builder {
     credential: Option<Credential>,
     roles: Vec<String>,
     user: Option<String>,
-    failover_timeout: Duration,
+    is_named: bool,
+    failover_timeout: Option<Duration>,
     webui_url: String,
     labels: Labels,
     suppressed: Vec<String>,
@@ -72,7 +73,8 @@ impl Framework {
             credential: None,
             roles: Vec::new(),
             user: None,
-            failover_timeout: FAILOVER_TIMEOUT_DEFAULT,
+            is_named: false,
+            failover_timeout: None,
             webui_url: String::new(),
             labels: Labels::new(),
             suppressed: Vec::new(),
@@ -160,10 +162,22 @@ impl Builder {
         self
     }
 
-    /// Sets how long tasks keep running while no scheduler is connected. Default: one hour.
+    /// Makes the framework's name a lasting one. The master finds or creates your framework of that name, so nobody
+    /// stores an id. While another scheduler of it is active, this one waits as a standby. The framework has a
+    /// [`crate::State`], and owns its reservations. This needs masters of 0.6 or later.
+    ///
+    /// With [`Builder::id_file`] too, the framework of that file gets the name.
+    #[must_use]
+    pub fn named(mut self) -> Self {
+        self.is_named = true;
+        self
+    }
+
+    /// Sets how long tasks keep running while no scheduler is connected. Default: one hour, or one year for a named
+    /// framework, whose state ends with it.
     #[must_use]
     pub fn failover_timeout(mut self, timeout: Duration) -> Self {
-        self.failover_timeout = timeout;
+        self.failover_timeout = Some(timeout);
         self
     }
 
@@ -244,7 +258,7 @@ impl Builder {
     }
 
     /// Sets the scheduler's incarnation. A scheduler takes over from one with a lower incarnation. If both are equal,
-    /// the later scheduler takes over. Default: the start time.
+    /// the later scheduler takes over. Default: the start time in milliseconds since 1970.
     #[must_use]
     pub fn incarnation(mut self, incarnation: u64) -> Self {
         self.incarnation = Some(incarnation);
@@ -297,12 +311,13 @@ impl Builder {
         let chosen = self.incarnation.is_some();
         let last = identity.as_ref().map_or(0, |identity| identity.incarnation);
         let (id, cluster) = identity.map(|identity| (identity.framework, identity.cluster)).unzip();
+        let usual_timeout = if self.is_named { NAMED_FAILOVER_TIMEOUT_DEFAULT } else { FAILOVER_TIMEOUT_DEFAULT };
         let framework = FrameworkInfo {
             id,
             name: self.name,
             user: self.user,
             roles,
-            failover_timeout: self.failover_timeout,
+            failover_timeout: self.failover_timeout.unwrap_or(usual_timeout),
             webui_url: self.webui_url,
             hostname: hostname(),
             labels: self.labels,
@@ -317,6 +332,8 @@ impl Builder {
             wants: Wants { suppressed, constraints, credit: self.credit },
             small_offers: self.small_offers,
             skips_reservations: self.skips_reservations,
+            by_name: self.is_named,
+            reports_reconciled: true,
             drain_policy: self.drain_policy,
             masters: addresses(&masters),
             request_prefix: format!("{now:x}-{:x}", u64::from_be_bytes(proffer_client::secrets::random())),

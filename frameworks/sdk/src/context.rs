@@ -1,8 +1,8 @@
 //! What a handler may do.
 
 use crate::{
-    Acceptance, Handle, TaskInfo,
-    handlers::{RESERVE_TICKET, SHUTDOWN_TICKET, UNRESERVE_TICKET},
+    Acceptance, Handle, State, TaskInfo,
+    handlers::{DESTROY_TICKET, RESERVE_TICKET, SHUTDOWN_TICKET, UNRESERVE_TICKET},
     timers::Timers,
 };
 use framework_core::{Question, Ticket, UserCall};
@@ -16,18 +16,26 @@ use proto_types::{
 };
 use std::{sync::Arc, time::Duration};
 
-/// The calls that a handler can make. The driver collects them and sends them together when the handler returns.
+/// The calls that a handler can make. The driver collects them and sends them when the handler returns. They take
+/// effect in the order in which they were made.
 #[derive(Debug)]
 pub struct Context<'a> {
     pub(crate) calls: &'a mut Vec<UserCall>,
     pub(crate) timers: &'a mut Timers,
     pub(crate) handle: &'a Handle,
     pub(crate) stores_id: bool,
+    pub(crate) state: Option<&'a mut State>,
     pub(crate) queue_head: &'a mut Option<TaskId>,
     pub(crate) queues: &'a mut crate::queues::Queues,
 }
 
 impl Context<'_> {
+    /// The stored state of a [named](crate::Builder::named) framework. None until [`crate::Scheduler::subscribed`], and
+    /// for any other framework.
+    pub fn state(&mut self) -> Option<&mut State> {
+        self.state.as_deref_mut()
+    }
+
     /// Launches tasks on an offer with the built-in executor, and declines the rest of the offer.
     pub fn launch(&mut self, offer: &Offer, tasks: impl IntoIterator<Item = TaskInfo>) {
         self.launch_all(std::slice::from_ref(offer), tasks);
@@ -160,7 +168,12 @@ impl Context<'_> {
         self.calls.push(UserCall::Ask { ticket: RESERVE_TICKET, question });
     }
 
-    /// Releases a reservation and deletes the data on its volumes. A refusal arrives in [`crate::Scheduler::refused`].
+    /// Destroys a volume, like [`Handle::destroy_volume`]. A refusal arrives in [`crate::Scheduler::refused`].
+    pub fn destroy_volume(&mut self, agent: AgentId, volume: crate::VolumeId) {
+        self.calls.push(UserCall::Ask { ticket: DESTROY_TICKET, question: Question::DestroyVolume { agent, volume } });
+    }
+
+    /// Releases a reservation, like [`Handle::unreserve`]. A refusal arrives in [`crate::Scheduler::refused`].
     pub fn unreserve(&mut self, agent: AgentId, reservation: crate::ReservationId) {
         self.calls
             .push(UserCall::Ask { ticket: UNRESERVE_TICKET, question: Question::Unreserve { agent, reservation } });

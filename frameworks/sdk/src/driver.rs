@@ -72,6 +72,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         let (sender, mut inputs) = mpsc::channel(INPUTS_MAX);
         let (found, mut findings) = mpsc::channel(1);
         let incarnation = config.incarnation;
+        let is_named = config.by_name;
         let stored_id = config.framework.id.clone();
         if let (Some(id_store), Some(framework), Some(cluster)) = (&id_store, &config.framework.id, &config.cluster) {
             // Before anybody hears of this scheduler: the next one has to be of a higher incarnation.
@@ -97,7 +98,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
             found,
             work: JoinSet::new(),
         };
-        driver.handlers.stores_id = driver.id_store.is_some();
+        driver.handlers.stores_id = is_named || driver.id_store.is_some();
         let mut batch = vec![Input::Start];
         let mut asked = Vec::new();
         // One timer for all turns: moving it to a later time takes no lock and wakes no thread, unlike a new one.

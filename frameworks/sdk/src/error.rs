@@ -60,14 +60,14 @@ pub enum Error {
         /// The last error.
         message: String,
     },
-    /// A scheduler of a higher incarnation has taken over.
+    /// Another scheduler of the framework has taken over.
     #[error("this scheduler was superseded: {0}")]
     Superseded(String),
     /// The framework was torn down, or its failover timeout expired.
     #[error("the framework was removed: {0}")]
     Removed(String),
-    /// The master refused the subscription permanently.
-    #[error("the master refused the subscription")]
+    /// The master refused the subscription permanently, or a write of the stored state.
+    #[error("the master refused the scheduler")]
     Refused(#[source] Refusal),
     /// No master confirmed the teardown in time.
     #[error("the teardown was not confirmed: {0}")]

@@ -3,7 +3,7 @@
 use crate::{Error, Unanswered};
 use framework_core::{Question, UserCall};
 use proto_types::{
-    AgentId, ExecutorId, KillPolicy, ReservationId, ReservationInfo, TaskId,
+    AgentId, ExecutorId, KillPolicy, ReservationId, ReservationInfo, TaskId, VolumeId,
     scheduling::{Explanation, Reply, Subject},
 };
 use std::sync::{Arc, OnceLock};
@@ -101,7 +101,24 @@ impl Handle {
         self.ask(Question::Reserve { agent, reservation: Box::new(reservation) }).await.map(drop)
     }
 
-    /// Releases a reservation and deletes the data on its volumes.
+    /// Destroys a volume with its data. The rest of its reservation stays.
+    ///
+    /// # Errors
+    /// The master refused, for example because a task uses the volume, or the driver has stopped.
+    pub async fn destroy_volume(&self, agent: AgentId, volume: VolumeId) -> Result<(), Unanswered> {
+        self.ask(Question::DestroyVolume { agent, volume }).await.map(drop)
+    }
+
+    /// Returns when all changes of the [`crate::State`] so far are stored. Wait for this before you tell a client that
+    /// its request is safe.
+    ///
+    /// # Errors
+    /// The driver has stopped, so the changes may be lost.
+    pub async fn stored(&self) -> Result<(), Unanswered> {
+        self.ask(Question::Stored).await.map(drop)
+    }
+
+    /// Releases a reservation and deletes the data on its volumes. A named framework must destroy these first.
     ///
     /// # Errors
     /// The master refused, for example because a task uses the reservation, or the driver has stopped.

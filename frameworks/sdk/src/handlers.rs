@@ -1,7 +1,7 @@
 //! Calls a scheduler's handlers and collects their calls. Nothing here does I/O, so a test's world uses it too.
 
 use crate::{
-    Context, Error, Handle, Scheduler,
+    Context, Error, Handle, Scheduler, State,
     handle::Command,
     timers::{Clock, Timers},
 };
@@ -17,6 +17,7 @@ pub(crate) const QUEUE_TICKET: Ticket = Ticket(u64::MAX);
 pub(crate) const RESERVE_TICKET: Ticket = Ticket(u64::MAX - 1);
 pub(crate) const UNRESERVE_TICKET: Ticket = Ticket(u64::MAX - 2);
 pub(crate) const SHUTDOWN_TICKET: Ticket = Ticket(u64::MAX - 3);
+pub(crate) const DESTROY_TICKET: Ticket = Ticket(u64::MAX - 4);
 
 #[derive(Debug)]
 pub(crate) struct Handlers {
@@ -31,6 +32,7 @@ pub(crate) struct Handlers {
     /// Whether the scheduler got an event or a timer since the last [`Scheduler::after_events`].
     has_delivered: bool,
     calls: Vec<UserCall>,
+    state: Option<State>,
     answers: HashMap<Ticket, oneshot::Sender<Result<Reply, Unanswered>>>,
     next_ticket: u64,
     /// The task that [`QUEUE_TICKET`] asks about.
@@ -48,6 +50,7 @@ impl Handlers {
             subscribed: false,
             has_delivered: false,
             calls: Vec::new(),
+            state: None,
             answers: HashMap::new(),
             next_ticket: 0,
             queue_head: None,
@@ -76,7 +79,8 @@ impl Handlers {
             scheduler.after_events(&mut self.context());
         }
         let mut effects = Vec::new();
-        for call in std::mem::take(&mut self.calls) {
+        let write = self.state.as_mut().and_then(State::take_changes).map(UserCall::WriteState);
+        for call in write.into_iter().chain(std::mem::take(&mut self.calls)) {
             effects.extend(session.handle(moment, Input::User(call)));
         }
         effects.extend(session.handle(moment, Input::Handled));
@@ -117,6 +121,7 @@ impl Handlers {
             RESERVE_TICKET => "Reserve",
             UNRESERVE_TICKET => "Unreserve",
             SHUTDOWN_TICKET => "ShutdownExecutor",
+            DESTROY_TICKET => "DestroyVolume",
             _ => return,
         };
         match result {
@@ -144,6 +149,9 @@ impl Handlers {
         let masters = if was_subscribed { String::new() } else { format!("no master at {}: ", self.masters) };
         let context = &mut self.context();
         match event {
+            SchedulerEvent::Standby(framework) => scheduler.standby(context, &framework),
+            SchedulerEvent::StoredState(entries) => self.state = Some(State::new(entries)),
+            SchedulerEvent::Reconciled => scheduler.reconciled(context),
             SchedulerEvent::Subscribed { framework, resumed } => scheduler.subscribed(context, &framework, resumed),
             SchedulerEvent::Disconnected { message } => scheduler.disconnected(context, &format!("{masters}{message}")),
             SchedulerEvent::Offers(offers) => scheduler.offers(context, offers),
@@ -183,6 +191,7 @@ impl Handlers {
             timers: &mut self.timers,
             handle: &self.handle,
             stores_id: self.stores_id,
+            state: self.state.as_mut(),
             queue_head: &mut self.queue_head,
             queues: &mut self.queues,
         }

@@ -35,6 +35,7 @@ pub mod operator;
 mod queue_file;
 mod queues;
 mod scheduler;
+mod state;
 mod task;
 mod task_queue;
 #[cfg(feature = "testing")]
@@ -53,6 +54,7 @@ pub use invalid_task::InvalidTask;
 pub use launch::{Acceptance, Launch, TaskInfo};
 pub use login::own_login;
 pub use scheduler::Scheduler;
+pub use state::State;
 pub use task::{TaskBuilder, task};
 pub use task_queue::TaskQueue;
 

@@ -14,8 +14,19 @@ use proto_types::{
 #[expect(unused_variables, reason = "the names of parameters without a use are documentation here")]
 pub trait Scheduler: Send {
     /// The scheduler is subscribed. Unless `resumed` is true, all earlier offers were rescinded, and the driver
-    /// reconciles all tasks. Any changes arrive as updates.
+    /// reconciles all tasks. Any changes arrive as updates. A named framework has its [`Context::state`] from here on.
     fn subscribed(&mut self, context: &mut Context<'_>, framework: &FrameworkId, resumed: bool) {}
+
+    /// Every task has a known state: those that the master has, and those that [`Scheduler::subscribed`] has asked
+    /// about. A new leader first waits for its agents. The driver calls this once after each subscription that was not
+    /// resumed. Decide here which tasks to replace or to stop.
+    fn reconciled(&mut self, context: &mut Context<'_>) {}
+
+    /// Another scheduler of the named framework is active. [`Scheduler::subscribed`] follows when this one takes over. By
+    /// default, this logs that it waits.
+    fn standby(&mut self, context: &mut Context<'_>, framework: &FrameworkId) {
+        warn(&format!("another scheduler of framework {framework} is active; waiting as a standby"));
+    }
 
     /// The subscription broke, or no master answers. The driver keeps retrying. It calls this handler at once, and then
     /// every 15 seconds until it is subscribed. By default, this logs the reason, or prints it if logging is not set

@@ -37,7 +37,13 @@ pub(crate) async fn follow(
     subscribe: Subscribe,
     inputs: mpsc::Sender<Input>,
 ) {
-    let end = match client.subscribe(v1::SubscribeRequest::from(subscribe)).await {
+    let by_name = subscribe.by_name;
+    let request = v1::SubscribeRequest::from(subscribe);
+    let response = if by_name { client.subscribe_by_name(request).await } else { client.subscribe(request).await };
+    let end = match response {
+        Err(status) if by_name && status.code() == Code::Unimplemented => {
+            StreamEnd::Refused(lacks_capability("named frameworks"))
+        }
         Err(status) => stream_end(&status),
         Ok(response) => {
             let mut events = response.into_inner();
@@ -92,10 +98,17 @@ async fn make(mut client: SchedulerServiceClient<Channel>, request: Request) -> 
         Request::ShutdownExecutor(request) => Reply::try_from(client.shutdown_executor(request).await?.into_inner()),
         Request::Reserve(request) => Reply::try_from(client.reserve(request).await?.into_inner()),
         Request::Unreserve(request) => Reply::try_from(client.unreserve(request).await?.into_inner()),
+        Request::DestroyVolume(request) => Reply::try_from(client.destroy_volume(request).await?.into_inner()),
+        Request::WriteState(request) => Reply::try_from(client.write_state(request).await?.into_inner()),
+        Request::KeepAlive(request) => Reply::try_from(client.keep_alive(request).await?.into_inner()),
         Request::UpdateFramework(request) => Reply::try_from(client.update_framework(request).await?.into_inner()),
         Request::Teardown(request) => Reply::try_from(client.teardown(request).await?.into_inner()),
         Request::Explain(request) => Reply::try_from(client.explain(request).await?.into_inner()),
     })
+}
+
+fn lacks_capability(what: &str) -> Refusal {
+    Refusal::Invalid { field: "master".to_owned(), message: format!("lacks the capability for {what}; upgrade it") }
 }
 
 pub(crate) fn stream_end(status: &Status) -> StreamEnd {
@@ -118,6 +131,7 @@ pub(crate) fn call_end(status: &Status) -> CallEnd {
         None if status.code() == Code::OutOfRange => {
             CallEnd::Refused(Refusal::Invalid { field: String::new(), message: describe(status) })
         }
+        None if status.code() == Code::Unimplemented => CallEnd::Refused(lacks_capability("this call")),
         Some(Problem::TooSlow) | None => CallEnd::Lost(describe(status)),
     }
 }

@@ -34,6 +34,8 @@ pub struct Config {
     pub gone_agents_age: Duration,
     /// Events kept for each scheduler, so that a broken stream can go on where it broke off.
     pub event_ring: usize,
+    /// The bytes that the stored state of all named frameworks together may have.
+    pub store_budget: u64,
     pub version: String,
 }
 
@@ -53,6 +55,7 @@ impl Default for Config {
             gone_agents_max: 102_400,
             gone_agents_age: Duration::from_secs(14 * 24 * 3600),
             event_ring: 1024,
+            store_budget: 64 << 20,
             version: env!("CARGO_PKG_VERSION").to_owned(),
         }
     }

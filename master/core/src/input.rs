@@ -71,7 +71,12 @@ impl Input {
             Self::Allocate
                 | Self::Agent { message: FromAgent::Updates(_), .. }
                 | Self::Call {
-                    body: Call::Accept(_) | Call::Decline { .. } | Call::Acknowledge(_) | Call::SetDemands(_),
+                    body: Call::Accept(_)
+                        | Call::Decline { .. }
+                        | Call::Acknowledge(_)
+                        | Call::SetDemands(_)
+                        | Call::WriteState { .. }
+                        | Call::KeepAlive,
                     ..
                 }
         )
@@ -116,6 +121,13 @@ pub enum OperatorCall {
         policy: KillPolicy,
     },
     TeardownFramework(FrameworkId),
+    /// Gives a framework with its reservations to this user.
+    HandOverFramework(FrameworkId, Principal),
+    /// Gives all frameworks and reservations of a user to another one.
+    HandOverAll {
+        from: Principal,
+        to: Principal,
+    },
     /// Has no more offers made of an agent; its tasks run on.
     DeactivateAgent(AgentId),
     /// Has no more offers made of an agent, and ends its tasks.

@@ -70,6 +70,8 @@ pub struct Master {
     ids: IdGenerator,
     agents: Agents,
     frameworks: Frameworks,
+    /// The stored state of named frameworks, by owner.
+    store_usage: coordination_core::StoreUsage,
     offers: Offers,
     roles: Roles,
     timers: Timers,

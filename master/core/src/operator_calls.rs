@@ -70,6 +70,14 @@ impl Master {
                 }
                 Err(Refusal::NotFound(format!("there is no framework {id}")))
             }
+            OperatorCall::HandOverFramework(id, to) => {
+                let written = self.hand_over_framework(&id, &to);
+                return self.answer_written(call, written);
+            }
+            OperatorCall::HandOverAll { from, to } => {
+                let written = self.hand_over_all(&from, &to);
+                return self.answer_written(call, written);
+            }
             OperatorCall::DeactivateAgent(id) => {
                 return self.on_agents(call, &[id], "agent_id", |master, id| master.deactivate(id, principal));
             }

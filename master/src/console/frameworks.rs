@@ -51,9 +51,14 @@ fn row(context: &PageContext, id: &FrameworkId, framework: &FrameworkView) -> Ve
         _ => Cell::text(role_names(framework)),
     };
     let tasks = Cell::number(framework.tasks);
+    let standbys = framework.named.as_ref().map_or(0, |named| named.standbys.len());
     vec![
         context.framework_link(id),
-        Cell::state(tone, state),
+        Cell::state(tone, state).note(if standbys > 0 {
+            wording::count(standbys as u64, "standby")
+        } else {
+            String::new()
+        }),
         roles,
         tasks,
         cpus,
@@ -114,6 +119,7 @@ pub(super) async fn page(context: PageContext, Path(name): Path<String>) -> Resu
 
 fn facts(context: &PageContext, id: &FrameworkId, framework: &FrameworkView) -> Body {
     let info = &framework.info;
+    let named = framework.named.as_ref();
     let role = |role: &Role| {
         context.role_link(role).note(if framework.suppressed.contains(role) { "wants no offers" } else { "" })
     };
@@ -127,6 +133,12 @@ fn facts(context: &PageContext, id: &FrameworkId, framework: &FrameworkView) -> 
             "Registered",
             vec![Cell::text(clock::minute(framework.registered.0)).note(format!("by {}", framework.principal))],
         ),
+        (
+            "Active scheduler",
+            named.filter(|_| framework.connected).map(|_| Cell::text(&info.hostname)).into_iter().collect(),
+        ),
+        ("Standbys", named.iter().flat_map(|named| &named.standbys).map(Cell::text).collect()),
+        ("Stored state", named.map(|named| Cell::text(wording::bytes(named.state_bytes))).into_iter().collect()),
         ("Failover timeout", vec![Cell::text(wording::span(info.failover_timeout))]),
         ("Scheduler must return by", framework.deadline.iter().map(|deadline| Cell::time(deadline.0)).collect()),
     ])

@@ -304,7 +304,7 @@ impl Driver {
                 self.metrics.on_written(took);
                 let released = self.outbox.release(index);
                 self.deliver_all(released);
-                if wants_compaction {
+                if self.core.take_snapshot_request() || wants_compaction {
                     let core = &self.core;
                     self.registry.compact(|| core.snapshot());
                 }

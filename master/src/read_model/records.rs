@@ -20,6 +20,12 @@ pub(crate) fn agent_record(id: &AgentId, view: &AgentView) -> v1::AgentRecord {
         drain: view.duty.drain().map(Into::into),
         unavailability: view.unavailability.map(Into::into),
         reservations: view.reservations.iter().map(|info| (&**info).into()).collect(),
+        reservation_owners: view
+            .volume_details
+            .reserved_by
+            .iter()
+            .map(|(id, by)| (id.to_string(), by.to_string()))
+            .collect(),
         disk_full: condition::has(&view.conditions, ConditionKind::DiskFull),
         conditions: conditions_to_wire(&view.conditions),
         used_by_services: quantities_to_wire(&view.services.all.plus(&view.services.old)),
@@ -30,7 +36,7 @@ pub(crate) fn agent_record(id: &AgentId, view: &AgentView) -> v1::AgentRecord {
 }
 
 pub(crate) fn volume_record(agent_id: &AgentId, agent: &AgentView, volume: VolumeView) -> v1::VolumeRecord {
-    let v1::VolumeInfo { id, reservation_id, role, size_mib, app_id, owner, path } = volume.info.into();
+    let v1::VolumeInfo { id, reservation_id, role, size_mib, app_id, owner, path, .. } = volume.info.into();
     let state = match volume.state {
         VolumeState::Reserved => v1::VolumeState::Reserved,
         VolumeState::Unreserved => v1::VolumeState::Unreserved,
@@ -87,6 +93,9 @@ pub(crate) fn framework_record(id: &FrameworkId, view: &FrameworkView) -> v1::Fr
         registered_ms: view.registered.0,
         removed: view.removed,
         drain_policy: v1::DrainPolicy::from(view.drain_policy).into(),
+        named: view.named.is_some(),
+        standby_hostnames: view.named.as_ref().map(|named| named.standbys.clone()).unwrap_or_default(),
+        state_bytes: view.named.as_ref().map_or(0, |named| named.state_bytes),
     }
 }
 

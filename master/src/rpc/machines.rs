@@ -49,7 +49,7 @@ fn list(snapshot: &Snapshot, masters: &[String]) -> v1::Machines {
         agents: agents.collect(),
         frameworks: frameworks.collect(),
         pause_ms: PAUSE_PER_AGENT_MS * snapshot.agents.len() as u64,
-        digest: String::new(),
+        ..v1::Machines::default()
     };
     v1::Machines { digest: proffer_client::secrets::hash(machines.encode_to_vec()), ..machines }
 }

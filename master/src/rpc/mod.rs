@@ -58,7 +58,11 @@ pub(crate) fn services(shared: &Shared) -> (Routes, [&'static str; 5]) {
         turns,
         transfers: Arc::clone(transfers),
     });
-    let schedulers = scheduler::SchedulerHandler { handle: Arc::clone(handle), security: Arc::clone(security) };
+    let schedulers = scheduler::SchedulerHandler {
+        handle: Arc::clone(handle),
+        security: Arc::clone(security),
+        monitor: Arc::clone(&shared.monitor),
+    };
     let max = proffer_server::serve::MESSAGE_BYTES_MAX;
     let schedulers = SchedulerServiceServer::new(schedulers).max_decoding_message_size(max);
     let agents =

@@ -12,13 +12,16 @@ use crate::{
     shared::Shared,
     transfers::{Chunks, Transfers},
 };
-use access::Permission;
+use access::{Kind, Permission};
 use master_core::{Audience, OperatorCall, OperatorReply, RoleChange};
 use proffer_proto::{
     convert::{
         Invalid, check_request, limits_from_wire, quantities_from_wire, reservation_from_wire, unavailability_from_wire,
     },
-    v1::{self, explain_subject_request::Subject, operator_service_server::OperatorService},
+    v1::{
+        self, explain_subject_request::Subject, hand_over_request::Subject as HandedOver,
+        operator_service_server::OperatorService,
+    },
 };
 use proffer_server::gate::Caller;
 use proto_types::{
@@ -306,6 +309,29 @@ impl OperatorService for OperatorHandler {
             self.security.access().await?.change(&principal, forget).await?;
         }
         Ok(Response::new(v1::TeardownFrameworkResponse {}))
+    }
+
+    async fn hand_over(&self, request: Request<v1::HandOverRequest>) -> Result<Response<v1::HandOverResponse>, Status> {
+        let (caller, principal) = caller(&request)?;
+        let v1::HandOverRequest { subject, successor } = request.into_inner();
+        let subject = subject.ok_or_else(|| invalid("subject", "name a framework or a user"))?;
+        let (HandedOver::FrameworkId(name) | HandedOver::UserId(name)) = &subject;
+        caller.set_audit_object(format_args!("{name} to {successor}"));
+        let found = self.security.access().await?.directory().user(&successor);
+        let successor = found.ok_or_else(|| Status::not_found(format!("there is no user {successor}")))?;
+        let call = match subject {
+            HandedOver::FrameworkId(id) => {
+                let id = FrameworkId::new(id).map_err(|error| invalid("framework_id", error))?;
+                authorise(&caller, &self.handle.model()?.snapshot(), Action::HandOver(&id, &successor))?;
+                OperatorCall::HandOverFramework(id, successor.principal)
+            }
+            HandedOver::UserId(id) => {
+                caller.require(&Permission::Operate).map_err(forbidden)?;
+                OperatorCall::HandOverAll { from: Principal::of(Kind::User, &id), to: successor.principal }
+            }
+        };
+        self.handle.operate(principal, call).await?;
+        Ok(Response::new(v1::HandOverResponse {}))
     }
 
     async fn deactivate_agent(

@@ -7,9 +7,10 @@ use crate::{
         Security,
         authorise::{Action, authorise, caller, leave_out_forbidden},
     },
+    status::StatusMonitor,
 };
 use futures::{Stream, StreamExt, stream};
-use master_core::Input;
+use master_core::{Input, effect::FrameworkView};
 use proffer_proto::{
     convert::{
         scheduling::{CallRequest, CallResponse, LeftOut},
@@ -20,7 +21,7 @@ use proffer_proto::{
 use proffer_server::gate::Caller;
 use proto_types::{
     SessionId,
-    scheduling::{Call, Event, Subscribe},
+    scheduling::{Call, Event, Refusal, Subscribe},
 };
 use std::{pin::Pin, sync::Arc};
 use tonic::{Request, Response, Status};
@@ -32,6 +33,7 @@ const TASKS_NAMED: usize = 5;
 pub(crate) struct SchedulerHandler {
     pub(crate) handle: Arc<Handle>,
     pub(crate) security: Arc<Security>,
+    pub(crate) monitor: Arc<StatusMonitor>,
 }
 
 type Events = Pin<Box<dyn Stream<Item = Result<v1::Event, Status>> + Send>>;
@@ -44,7 +46,18 @@ impl SchedulerHandler {
         let name = subscribe.framework.name.clone();
         caller.set_audit_object(&name);
         let access = self.security.access().await?;
-        authorise(&caller, &self.handle.model()?.snapshot(), Action::Schedule(&subscribe.framework, &access))?;
+        let snapshot = self.handle.model()?.snapshot();
+        let is_own_name = |framework: &Arc<FrameworkView>| {
+            framework.named.is_some() && framework.info.name == name && framework.principal == principal
+        };
+        if subscribe.by_name && snapshot.frameworks.values().any(is_own_name) {
+            authorise(&caller, &snapshot, Action::Describe(&subscribe.framework))?;
+        } else {
+            authorise(&caller, &snapshot, Action::Schedule(&subscribe.framework, &access))?;
+        }
+        if subscribe.by_name && snapshot.frameworks.values().all(|framework| framework.named.is_none()) {
+            self.check_standby_masters()?;
+        }
         access.complete_framework(&caller, &mut subscribe.framework).await?;
         let connection = self.handle.next_connection();
         let (events, reader) = queue();
@@ -60,6 +73,21 @@ impl SchedulerHandler {
         }
         let events = stream::iter([Ok(first)]).chain(events);
         Ok(Box::pin(events.map(|event| Ok(v1::Event::from(&*event?)))))
+    }
+
+    /// An old master cannot read the registry of named frameworks, so the first of them would keep it from leading.
+    fn check_standby_masters(&self) -> Result<(), Status> {
+        let status = self.monitor.status()?;
+        let running = status.servers.iter().filter(|server| server.down.is_empty());
+        let announcements = running.filter_map(|server| server.announcement.as_ref());
+        // An announcement without a time only stands in for a master that has not reported yet.
+        let mut masters = announcements.filter(|said| said.role == "master" && said.now_ms > 0);
+        let Some(old) = masters.find(|said| !said.capabilities().any(|known| known == v1::Capability::NamedFrameworks))
+        else {
+            return Ok(());
+        };
+        let message = format!("the master {} lacks the capability for named frameworks; upgrade it first", old.address);
+        Err(status::refused(&Refusal::Conflict(message)))
     }
 
     /// Leaves out or refuses what the caller may not do, and says what the audit log gets.
@@ -86,6 +114,7 @@ impl SchedulerHandler {
                 caller.set_audit_object(format_args!("{executor} on {agent}"))
             }
             Call::Unreserve { agent, reservation } => caller.set_audit_object(format_args!("{reservation} on {agent}")),
+            Call::DestroyVolume { agent, volume } => caller.set_audit_object(format_args!("{volume} on {agent}")),
             Call::UpdateFramework { framework, .. } => {
                 caller.set_audit_object(format_args!("{} in session {session}", framework.name));
                 authorise(caller, &self.handle.model()?.snapshot(), Action::Describe(framework))?;
@@ -139,9 +168,36 @@ fn concern_tasks<'a>(caller: &Caller, session: &SessionId, tasks: impl Iterator<
 #[tonic::async_trait]
 impl SchedulerService for SchedulerHandler {
     type SubscribeStream = Events;
+    type SubscribeByNameStream = Events;
 
     async fn subscribe(&self, request: Request<v1::SubscribeRequest>) -> Result<Response<Events>, Status> {
         Ok(Response::new(self.subscribed(request).await?))
+    }
+
+    async fn subscribe_by_name(&self, mut request: Request<v1::SubscribeRequest>) -> Result<Response<Events>, Status> {
+        request.get_mut().by_name = true;
+        self.subscribe(request).await
+    }
+
+    async fn keep_alive(
+        &self,
+        request: Request<v1::KeepAliveRequest>,
+    ) -> Result<Response<v1::KeepAliveResponse>, Status> {
+        self.call(request).await
+    }
+
+    async fn write_state(
+        &self,
+        request: Request<v1::WriteStateRequest>,
+    ) -> Result<Response<v1::WriteStateResponse>, Status> {
+        self.call(request).await
+    }
+
+    async fn destroy_volume(
+        &self,
+        request: Request<v1::DestroyVolumeRequest>,
+    ) -> Result<Response<v1::DestroyVolumeResponse>, Status> {
+        self.call(request).await
     }
 
     async fn accept(&self, request: Request<v1::AcceptRequest>) -> Result<Response<v1::AcceptResponse>, Status> {

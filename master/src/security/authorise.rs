@@ -22,6 +22,8 @@ pub(crate) enum Action<'a> {
     /// Keep other frameworks off agents, with a demand that has a period.
     ReserveAgents,
     Teardown(&'a FrameworkId),
+    /// Give this framework to this user.
+    HandOver(&'a FrameworkId, &'a Identity),
     Kill(&'a TaskKey),
     Read(&'a TaskKey),
 }
@@ -53,6 +55,14 @@ pub(crate) fn authorise(caller: &Caller, snapshot: &Snapshot, action: Action<'_>
         // The batch framework checks that an operator has asked for it.
         Action::ReserveAgents => caller.kind == Kind::Service,
         Action::Teardown(framework) => visibility.owns_framework(snapshot, framework),
+        Action::HandOver(framework, successor) => {
+            let owned = snapshot.frameworks.get(framework).filter(|_| visibility.owns_framework(snapshot, framework));
+            // Its tasks count towards the successor's limits, so only somebody who shares its roles may get it.
+            if let Some(owned) = owned.filter(|_| !caller.may(&Permission::Operate)) {
+                may_use_roles(successor, &owned.info).map_err(forbidden)?;
+            }
+            owned.is_some()
+        }
         Action::Kill(task) => visibility.owns_task(snapshot, task),
         Action::Read(task) => visibility.owns_task(snapshot, task) || caller.task.as_ref() == Some(task),
     };

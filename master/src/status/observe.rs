@@ -60,7 +60,14 @@ impl StatusMonitor {
 
     pub(super) fn as_standby(&self) -> v1::Announcement {
         let (role, address, url) = (MASTER.to_owned(), self.security.member.advertised().to_owned(), self.url());
-        v1::Announcement { role, address, url, is_standby: true, ..v1::Announcement::default() }
+        v1::Announcement {
+            role,
+            address,
+            url,
+            is_standby: true,
+            capabilities: vec![v1::Capability::NamedFrameworks.into()],
+            ..v1::Announcement::default()
+        }
     }
 
     async fn lead(&self, model: &ReadModel, access: &AccessStore) {

@@ -23,6 +23,7 @@ fn number(capability: Capability) -> i32 {
         Capability::UserLookups => v1::Capability::UserLookups,
         Capability::ExecutorShutdown => v1::Capability::ExecutorShutdown,
         Capability::Logins => v1::Capability::Logins,
+        Capability::NamedFrameworks => v1::Capability::NamedFrameworks,
     })
 }
 

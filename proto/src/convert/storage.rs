@@ -7,6 +7,7 @@ use super::{
     framework::framework_info,
     readable,
     resources::{bounds, limits_to_wire, quantities, quantities_to_wire},
+    scheduling::stored_state::{changes, changes_to_wire},
     text::{self, framework_id, id, ids, millis, optional_id, or_empty, role, texts, to_millis},
 };
 use crate::storage::v1::{self, registry_change::Change};
@@ -23,9 +24,12 @@ readable! { v1::RegistryChange => RegistryChange: registry_change; }
 pub(crate) fn registry_change(wire: v1::RegistryChange, at: &FieldPath<'_>) -> Result<RegistryChange, Invalid> {
     let at = &at.stored();
     let principal = text::principal(&wire.principal, &at.field("principal"))?;
-    let fact = match wire.server_changed {
-        Some(server) => Fact::ServerChanged(Box::new(server_change(server, &at.field("server_changed"))?)),
-        None => fact(required(wire.change, &at.field("change"))?, at)?,
+    let fact = match (wire.server_changed, wire.framework_handed_over) {
+        (Some(server), _) => Fact::ServerChanged(Box::new(server_change(server, &at.field("server_changed"))?)),
+        (_, Some(framework)) => {
+            Fact::FrameworkHandedOver { framework: id(&framework, &at.field("framework_handed_over"))? }
+        }
+        (None, None) => fact(required(wire.change, &at.field("change"))?, at)?,
     };
     Ok(RegistryChange { principal, fact })
 }
@@ -109,7 +113,8 @@ fn fact(wire: Change, at: &FieldPath<'_>) -> Result<Fact, Invalid> {
             let at = at.field("agent_reserved");
             let reservation = reservation_info(wire.reservation, &at.field("reservation"))?;
             let (agent, by_scheduler) = (agent_id(&wire.agent_id, &at)?, wire.by_scheduler);
-            Fact::AgentReserved { agent, reservation: Arc::new(reservation), by_scheduler }
+            let framework = optional_id(&wire.framework_id, &at.field("framework_id"))?;
+            Fact::AgentReserved { agent, reservation: Arc::new(reservation), by_scheduler, framework }
         }
         Change::AgentUnreserved(wire) => {
             let at = at.field("agent_unreserved");
@@ -127,6 +132,16 @@ fn fact(wire: Change, at: &FieldPath<'_>) -> Result<Fact, Invalid> {
             Fact::AgentVolumesWiped { agent: agent_id(&wire.agent_id, &at)?, volumes }
         }
         Change::FrameworkRegistered(wire) => framework_registered(wire, &at.field("framework_registered"))?,
+        Change::FrameworkNamed(wire) => {
+            let at = at.field("framework_named");
+            let scheduler = optional_id(&wire.scheduler_id, &at.field("scheduler_id"))?;
+            Fact::FrameworkNamed { framework: framework_id(&wire.framework_id, &at)?, scheduler }
+        }
+        Change::StateWritten(wire) => {
+            let at = at.field("state_written");
+            let changes = changes(wire.changes, &at.field("changes"))?;
+            Fact::StateWritten { framework: framework_id(&wire.framework_id, &at)?, version: wire.version, changes }
+        }
         Change::FrameworkDisconnected(wire) => Fact::FrameworkDisconnected {
             framework: framework_id(&wire.framework_id, &at.field("framework_disconnected"))?,
             remaining: millis(wire.remaining_ms),
@@ -178,7 +193,16 @@ impl From<&RegistryChange> for v1::RegistryChange {
             Fact::ServerChanged(server) => Some(server_change_to_wire(ServerChange::clone(server))),
             _ => None,
         };
-        Self { principal: change.principal.to_string(), change: Some((&change.fact).into()), server_changed }
+        let framework_handed_over = match &change.fact {
+            Fact::FrameworkHandedOver { framework } => Some(framework.to_string()),
+            _ => None,
+        };
+        Self {
+            principal: change.principal.to_string(),
+            change: Some((&change.fact).into()),
+            server_changed,
+            framework_handed_over,
+        }
     }
 }
 
@@ -219,11 +243,14 @@ impl From<&Fact> for Change {
             Fact::AgentMaintenanceEnded { agent } => {
                 Self::AgentMaintenanceEnded(v1::AgentMaintenanceEnded { agent_id: agent.to_string() })
             }
-            Fact::AgentReserved { agent, reservation, by_scheduler } => Self::AgentReserved(v1::AgentReserved {
-                agent_id: agent.to_string(),
-                reservation: Some((&**reservation).into()),
-                by_scheduler: *by_scheduler,
-            }),
+            Fact::AgentReserved { agent, reservation, by_scheduler, framework } => {
+                Self::AgentReserved(v1::AgentReserved {
+                    agent_id: agent.to_string(),
+                    reservation: Some((&**reservation).into()),
+                    by_scheduler: *by_scheduler,
+                    framework_id: or_empty(framework.as_ref()),
+                })
+            }
             Fact::AgentUnreserved { agent, reservation } => Self::AgentUnreserved(v1::AgentUnreserved {
                 agent_id: agent.to_string(),
                 reservation_id: reservation.to_string(),
@@ -245,6 +272,15 @@ impl From<&Fact> for Change {
                     periods: periods.iter().map(Into::into).collect(),
                 })
             }
+            Fact::FrameworkNamed { framework, scheduler } => Self::FrameworkNamed(v1::FrameworkNamed {
+                framework_id: framework.to_string(),
+                scheduler_id: or_empty(scheduler.as_ref()),
+            }),
+            Fact::StateWritten { framework, version, changes } => Self::StateWritten(v1::StateWritten {
+                framework_id: framework.to_string(),
+                version: *version,
+                changes: changes_to_wire(changes),
+            }),
             Fact::FrameworkDisconnected { framework, remaining } => {
                 Self::FrameworkDisconnected(v1::FrameworkDisconnected {
                     framework_id: framework.to_string(),
@@ -257,8 +293,8 @@ impl From<&Fact> for Change {
             Fact::FrameworkRemoved { framework } => {
                 Self::FrameworkRemoved(v1::FrameworkRemoved { framework_id: framework.to_string() })
             }
-            // A placeholder for version 0.2, which ignores it because no framework has this id.
-            Fact::ServerChanged(_) => {
+            // A placeholder for earlier versions, which ignore it because no framework has this id.
+            Fact::ServerChanged(_) | Fact::FrameworkHandedOver { .. } => {
                 Self::FrameworkConnected(v1::FrameworkConnected { framework_id: "none".to_owned() })
             }
             Fact::AccessChanged { key, sealed } => {

@@ -4,6 +4,7 @@ use super::{
     Invalid,
     field_path::FieldPath,
     readable,
+    resources::{bag, resources_to_wire},
     text::{id, or_empty},
 };
 use crate::v1;
@@ -21,6 +22,7 @@ pub(super) fn volume_info(wire: v1::VolumeInfo, at: &FieldPath<'_>) -> Result<Vo
         app: Some(wire.app_id).filter(|app| !app.is_empty()),
         path: Some(wire.path).filter(|path| !path.is_empty()),
         owner: wire.owner.parse().ok(),
+        resources: bag(wire.resources, &at.field("resources")).unwrap_or_default(),
     })
 }
 
@@ -34,6 +36,7 @@ impl From<VolumeInfo> for v1::VolumeInfo {
             app_id: info.app.unwrap_or_default(),
             path: info.path.unwrap_or_default(),
             owner: or_empty(info.owner),
+            resources: resources_to_wire(&info.resources),
         }
     }
 }

@@ -7,6 +7,9 @@ use std::time::Duration;
 /// killed everything.
 pub const FAILOVER_TIMEOUT_DEFAULT: Duration = Duration::from_secs(3600);
 
+/// The same for a framework with a lasting name. Its stored state ends with it, so it outlasts any likely outage.
+pub const NAMED_FAILOVER_TIMEOUT_DEFAULT: Duration = Duration::from_secs(365 * 24 * 3600);
+
 /// A framework as it describes itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FrameworkInfo {

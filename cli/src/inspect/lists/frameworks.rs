@@ -32,7 +32,12 @@ impl Listed for Measured<v1::FrameworkRecord> {
         vec![
             framework.id.clone(),
             info.name,
-            state(framework).to_owned(),
+            match framework.standby_hostnames.len() {
+                0 => state(framework).to_owned(),
+                standbys => {
+                    format!("{}, {}", state(framework), proto_types::wording::count(standbys as u64, "standby"))
+                }
+            },
             info.roles.join(","),
             framework.tasks.to_string(),
             amounts(&framework.used),
@@ -52,7 +57,8 @@ impl Listed for Measured<v1::FrameworkRecord> {
             "offered": resources(&framework.offered), "principal": framework.principal, "hostname": info.hostname,
             "webui_url": info.webui_url, "failover_timeout_ms": info.failover_timeout_ms,
             "incarnation": framework.incarnation, "deadline_ms": framework.deadline_ms, "registered_ms": framework.registered_ms,
-            "labels": info.labels,
+            "labels": info.labels, "named": framework.named, "standby_hostnames": framework.standby_hostnames,
+            "state_bytes": framework.state_bytes,
             "usage": self.usage.as_ref().map(usage::json),
         })
     }
@@ -70,6 +76,8 @@ fn state(framework: &v1::FrameworkRecord) -> &'static str {
 pub(crate) enum Action {
     /// List the frameworks.
     List(Options),
+    /// Give a framework with its state, tasks and reservations to another user.
+    HandOver(crate::admin::hand_over::Options),
 }
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {

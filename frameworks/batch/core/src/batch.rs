@@ -315,7 +315,10 @@ impl Batch {
                     self.demands.invalidate();
                 }
             }
-            SchedulerEvent::Message { .. }
+            SchedulerEvent::Standby(_)
+            | SchedulerEvent::StoredState(_)
+            | SchedulerEvent::Reconciled
+            | SchedulerEvent::Message { .. }
             | SchedulerEvent::Failure { .. }
             | SchedulerEvent::Refused { .. }
             | SchedulerEvent::Release(_) => {}

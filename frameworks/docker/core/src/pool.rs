@@ -134,7 +134,10 @@ impl Pool {
             SchedulerEvent::Failure { agent, executor, message } => {
                 self.on_failure(&agent, executor.is_some(), message)
             }
-            SchedulerEvent::Message { .. }
+            SchedulerEvent::Standby(_)
+            | SchedulerEvent::StoredState(_)
+            | SchedulerEvent::Reconciled
+            | SchedulerEvent::Message { .. }
             | SchedulerEvent::AgentNotices(_)
             | SchedulerEvent::Refused { .. }
             | SchedulerEvent::Release(_) => {}

@@ -4,9 +4,8 @@
 //! commit that it rests on, so that no leader after this one can be surprised by it.
 
 pub mod dry_run;
-mod store_usage;
 
-pub use store_usage::{StoreFull, StoreUsage};
+pub use coordination_core::{StoreFull, StoreUsage};
 
 use proto_types::{Now, SchedulerEvent};
 use std::{collections::BTreeMap, fmt};

@@ -4,25 +4,21 @@
 //! database NAME ROLE IMAGE [REVISION]
 //! ```
 //!
-//! The scheduler keeps its state in `NAME.id` and `NAME.servers`. You can kill it at any time, and start it again.
-//! With another image or revision, it restarts the servers one at a time.
+//! The scheduler keeps no files, because the master stores its state under NAME. A second scheduler waits as a standby.
+//! With another image or revision, it restarts the servers one at a time. `app.yaml` runs it on the cluster.
+//! If the variable `GIVE_UP_AGENT` has an agent's id, the server of that agent starts empty on another one.
 
 mod scheduler;
 mod server;
 #[cfg(test)]
 mod tests;
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Result, bail};
 use proffer_framework::{Builder, DrainPolicy, Framework};
 use scheduler::Database;
-use std::time::Duration;
-
-/// The servers keep running for so long without a scheduler.
-const FAILOVER_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3600);
 
 fn framework(name: &str, role: &str) -> Builder {
-    let framework = Framework::builder(name).roles([role]).id_file(format!("{name}.id"));
-    framework.failover_timeout(FAILOVER_TIMEOUT).drain_policy(DrainPolicy::MoveTasks)
+    Framework::builder(name).named().roles([role]).drain_policy(DrainPolicy::MoveTasks)
 }
 
 #[tokio::main]
@@ -31,7 +27,9 @@ async fn main() -> Result<()> {
     let ([name, role, image] | [name, role, image, _]) = arguments.as_slice() else {
         bail!("usage: database NAME ROLE IMAGE [REVISION]");
     };
-    let (file, version) = (format!("{name}.servers"), arguments[2..].join(" "));
-    let mut database = Database::open(&file, name, image, &version).with_context(|| format!("cannot use {file}"))?;
+    let mut database = Database::new(name, image, &arguments[2..].join(" "))?;
+    if let Ok(agent) = std::env::var("GIVE_UP_AGENT") {
+        database.give_up(agent.parse()?);
+    }
     Ok(framework(name, role).run(&mut database).await?)
 }

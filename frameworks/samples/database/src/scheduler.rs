@@ -3,10 +3,13 @@
 use crate::server::{self, Server};
 use anyhow::Result;
 use proffer_framework::{
-    AgentId, AgentNotices, Context, Demand, FrameworkId, Offer, OfferId, Query, Rejection, Scheduler, TaskId,
+    AgentId, AgentNotices, Context, Demand, FrameworkId, Offer, OfferId, Query, Rejection, Scheduler, State, TaskId,
     TaskState, TaskStatus,
 };
-use std::{collections::BTreeSet, fs, path::PathBuf, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 const SERVERS: usize = 3;
 
@@ -22,31 +25,37 @@ pub(crate) struct Database {
     draining: BTreeSet<AgentId>,
     /// The offers from which the master takes new reservations.
     held: Vec<OfferId>,
-    file: PathBuf,
-    stored: String,
+    given_up: Option<AgentId>,
+    /// How often each server without an agent was moved.
+    moves: BTreeMap<String, u32>,
+    has_state: bool,
+    /// Whether the servers' health is known, so that one may be stopped.
+    is_reconciled: bool,
     has_timer: bool,
     is_suppressed: bool,
 }
 
 impl Database {
-    pub(crate) fn open(file: impl Into<PathBuf>, name: &str, image: &str, version: &str) -> Result<Self> {
+    pub(crate) fn new(name: &str, image: &str, version: &str) -> Result<Self> {
         anyhow::ensure!(name.parse::<TaskId>().is_ok() && !name.contains(' '), "{name:?} is not a valid name");
-        let file = file.into();
-        let stored = if file.try_exists()? { fs::read_to_string(&file)? } else { String::new() };
-        let servers = stored.lines().map(Server::read).collect::<Result<_>>()?;
-        let (name, image, version) = (name.to_owned(), image.to_owned(), version.to_owned());
-        Ok(Self { name, image, version, servers, file, stored, ..Self::default() })
+        Ok(Self { name: name.to_owned(), image: image.to_owned(), version: version.to_owned(), ..Self::default() })
     }
 
-    fn store(&mut self) -> Result<()> {
-        let lines: String = self.servers.iter().map(Server::line).collect();
-        if lines != self.stored {
-            let draft = self.file.with_extension("new");
-            fs::write(&draft, &lines)?;
-            fs::File::open(&draft)?.sync_all()?;
-            fs::rename(draft, &self.file)?;
-            self.stored = lines;
+    /// Accepts that the data on this agent is lost.
+    pub(crate) fn give_up(&mut self, agent: AgentId) {
+        self.given_up = Some(agent);
+    }
+
+    fn load(&mut self, state: &State) -> Result<()> {
+        for (_, line) in state.with_prefix("") {
+            let server = Server::read(str::from_utf8(line)?)?;
+            if self.given_up.as_ref() == Some(&server.agent) {
+                self.moves.insert(server.name, server.moves + 1);
+            } else {
+                self.servers.push(server);
+            }
         }
+        self.has_state = true;
         Ok(())
     }
 
@@ -56,7 +65,8 @@ impl Database {
         let mut names = (0..SERVERS).map(|number| format!("{}-{number}", self.name));
         let missing = names.find(|name| self.servers.iter().all(|server| server.name != *name));
         if let Some((name, port)) = missing.zip(free_port).filter(|_| is_vacant) {
-            self.servers.push(Server::new(name, offer.agent.clone(), port));
+            let moves = self.moves.get(&name).copied().unwrap_or(0);
+            self.servers.push(Server { moves, ..Server::new(name, offer.agent.clone(), port) });
         }
         let waits = |server: &&mut Server| !server.is_launched && server.paused_until <= context.now();
         let Some(server) = self.servers.iter_mut().filter(waits).find(|server| server.agent == offer.agent) else {
@@ -66,7 +76,9 @@ impl Database {
         let reserved = server.reservation(offer)?.makes();
         if offer.resources.contains(&reserved) {
             context.launch(offer, [server.task(&self.image, &reserved)?]);
-            (server.launches, server.is_launched, server.version) = (server.launches + 1, true, self.version.clone());
+            server.launches += 1;
+            server.is_launched = true;
+            server.version.clone_from(&self.version);
             println!("{} starts on {}:{}", server.name, offer.agent_info.hostname, server.port);
         } else {
             // Somebody else may have taken the first port. Repeating a reservation changes nothing.
@@ -115,9 +127,17 @@ impl Database {
 }
 
 impl Scheduler for Database {
-    fn subscribed(&mut self, context: &mut Context<'_>, _: &FrameworkId, _: bool) {
+    fn subscribed(&mut self, context: &mut Context<'_>, _: &FrameworkId, resumed: bool) {
         let query = |server: &Server| Some(Query { task: server.task_id()?, agent: Some(server.agent.clone()) });
+        self.is_reconciled &= resumed;
+        if let Some(state) = context.state().filter(|_| !self.has_state) {
+            self.load(state).expect("the stored servers are valid");
+        }
         context.reconcile(self.servers.iter().filter_map(query));
+    }
+
+    fn reconciled(&mut self, _: &mut Context<'_>) {
+        self.is_reconciled = true;
     }
 
     fn offers(&mut self, context: &mut Context<'_>, offers: Vec<Offer>) {
@@ -152,10 +172,15 @@ impl Scheduler for Database {
         (self.has_timer, self.is_suppressed) = (false, false);
     }
 
-    /// The launches and reservations of the batch only leave after this.
+    /// The launches and reservations of the batch only leave when the master has stored the servers.
     fn after_events(&mut self, context: &mut Context<'_>) {
-        self.stop_next(context);
+        let Some(state) = context.state() else { return };
+        for server in &self.servers {
+            state.put(&server.name, server.line());
+        }
+        if self.is_reconciled {
+            self.stop_next(context);
+        }
         self.ask_for_offers(context);
-        self.store().expect("cannot store the servers");
     }
 }

@@ -1,7 +1,10 @@
 //! One server: where it is, what it needs, and how it is stored.
 
 use anyhow::{Context, Result};
-use proffer_framework::{AgentId, Demand, Offer, Packing, ReservationInfo, Resources, Scalar, TaskId, TaskInfo, task};
+use proffer_framework::{
+    AgentId, Demand, Discovery, DiscoveryPort, Labels, Offer, Packing, ReservationInfo, Resources, Scalar, TaskId,
+    TaskInfo, task,
+};
 use std::time::Duration;
 
 const VOLUME_MIB: u64 = 100;
@@ -11,6 +14,8 @@ pub(crate) struct Server {
     pub(crate) name: String,
     pub(crate) agent: AgentId,
     pub(crate) port: u16,
+    /// How often it has started empty on another agent. Its tasks there need new ids.
+    pub(crate) moves: u32,
     pub(crate) launches: u32,
     /// Whether its last launch may still run.
     pub(crate) is_launched: bool,
@@ -40,6 +45,7 @@ impl Server {
             name,
             agent,
             port,
+            moves: 0,
             launches: 0,
             is_launched: false,
             version,
@@ -50,11 +56,12 @@ impl Server {
     }
 
     pub(crate) fn read(line: &str) -> Result<Self> {
-        let fields: Vec<&str> = line.splitn(6, ' ').collect();
-        let [name, agent, port, launches, is_launched, version] =
+        let fields: Vec<&str> = line.splitn(7, ' ').collect();
+        let [name, agent, port, moves, launches, is_launched, version] =
             fields.try_into().ok().context("a line is damaged")?;
         let server = Self::new(name.to_owned(), agent.parse()?, port.parse()?);
         Ok(Self {
+            moves: moves.parse()?,
             launches: launches.parse()?,
             is_launched: is_launched.parse()?,
             version: version.to_owned(),
@@ -63,13 +70,20 @@ impl Server {
     }
 
     pub(crate) fn line(&self) -> String {
-        let Self { name, agent, port, launches, is_launched, version, .. } = self;
-        format!("{name} {agent} {port} {launches} {is_launched} {version}\n")
+        let Self { name, agent, port, moves, launches, is_launched, version, .. } = self;
+        format!("{name} {agent} {port} {moves} {launches} {is_launched} {version}")
     }
 
     /// The task of its last launch, unless that has ended.
     pub(crate) fn task_id(&self) -> Option<TaskId> {
-        format!("{}.{}", self.name, self.launches).parse().ok().filter(|_| self.is_launched)
+        self.id_of_launch(self.launches).parse().ok().filter(|_| self.is_launched)
+    }
+
+    fn id_of_launch(&self, launch: u32) -> String {
+        match self.moves {
+            0 => format!("{}.{launch}", self.name),
+            moves => format!("{}.{launch}.moved{moves}", self.name),
+        }
     }
 
     pub(crate) fn demand(&self) -> Demand {
@@ -91,9 +105,11 @@ impl Server {
     pub(crate) fn task(&self, image: &str, reserved: &Resources) -> Result<TaskInfo> {
         let port = self.port.to_string();
         let options = "--dir /data --appendonly yes --appendfsync always --protected-mode no".split(' ');
-        let task = task(format!("{}.{}", self.name, self.launches + 1)).name(&self.name).docker(image);
+        let task = task(self.id_of_launch(self.launches + 1)).name(&self.name).docker(image);
         let task = task.command(["redis-server", "--port", &port].into_iter().chain(options));
         let task = task.healthy_over_tcp(self.port, Duration::from_secs(2));
+        let ports = vec![DiscoveryPort { number: self.port, name: String::new(), protocol: "tcp".to_owned() }];
+        let task = task.discovery(Discovery { name: self.name.clone(), ports, labels: Labels::new() });
         Ok(task.resources(reserved).persistent_volume(self.name.parse()?, "/data").build()?)
     }
 }

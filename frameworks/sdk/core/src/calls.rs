@@ -1,4 +1,7 @@
 //! Calls waiting to leave and calls under way.
+//!
+//! Calls overtake each other on their way, so one rule keeps their order: a call leaves when all earlier ones are answered,
+//! unless these are of its own [`Kind`].
 
 use crate::{CallId, Effect, Question, Session, Ticket, reconcile::SentQueries};
 use proto_types::{
@@ -6,6 +9,7 @@ use proto_types::{
     demand::SetDemands,
     retry::Backoff,
     scheduling::{Accept, Acceptance, Call, Wants},
+    stored_state::{Changes, KEEP_ALIVE_INTERVAL},
     time::Monotonic,
     weight::{BASE, Weigh},
 };
@@ -42,12 +46,38 @@ pub(crate) enum Outgoing {
     Kill { tasks: Vec<TaskId>, policy: KillPolicy },
     Revive(Vec<Role>),
     Suppress(Vec<Role>),
-    SetDemands { demands: SetDemands, is_barrier: bool },
+    SetDemands(SetDemands),
     UpdateFramework { framework: Box<FrameworkInfo>, wants: Wants },
     Ask { ticket: Ticket, question: Question },
     Teardown,
     Acknowledge(Vec<(TaskId, u64)>),
     Reconcile(SentQueries),
+    WriteState { version: u64, changes: Changes },
+    KeepAlive,
+}
+
+/// Calls of one kind have the same result in any order, so they may travel together.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    /// Each offer is answered once, and demands have versions.
+    OffersAndDemands,
+    Kills,
+    /// Controls have numbers.
+    Controls,
+    /// No order is promised among messages.
+    Messages,
+    /// They change nothing.
+    Questions,
+    /// It travels with no other call.
+    Alone,
+}
+
+/// An entry of the queue.
+#[derive(Debug)]
+enum Queued {
+    Call(Outgoing),
+    /// What follows waits until this version of the state is stored.
+    Version(u64),
 }
 
 /// A call under way.
@@ -63,11 +93,13 @@ pub(crate) struct Calls {
     request_prefix: String,
     next_request: u64,
     next_call: u64,
-    queue: VecDeque<Outgoing>,
+    queue: VecDeque<Queued>,
     in_flight: BTreeMap<CallId, InFlight>,
     held_until: Option<Monotonic>,
     losses: u32,
     acknowledged_at: Option<Monotonic>,
+    /// When the last call left.
+    sent_at: Monotonic,
 }
 
 impl Outgoing {
@@ -84,6 +116,8 @@ impl Outgoing {
             Self::Teardown => "Teardown",
             Self::Acknowledge(_) => "Acknowledge",
             Self::Reconcile(_) => "Reconcile",
+            Self::WriteState { .. } => "WriteState",
+            Self::KeepAlive => "KeepAlive",
         }
     }
 
@@ -94,28 +128,19 @@ impl Outgoing {
         }
     }
 
-    /// Whether everything before it must be answered first, and it before everything after: calls travel side by side
-    /// and may overtake each other.
-    const fn is_barrier(&self) -> bool {
-        matches!(
-            self,
-            Self::Revive(_)
-                | Self::Suppress(_)
-                | Self::UpdateFramework { .. }
-                | Self::SetDemands { is_barrier: true, .. }
-                | Self::Ask { question: Question::ShutdownExecutor { .. } | Question::Unreserve { .. }, .. }
-                | Self::Teardown
-        )
-    }
-
-    /// Whether barriers heed it.
-    const fn is_ordered(&self) -> bool {
-        !matches!(self, Self::Acknowledge(_) | Self::Reconcile(_) | Self::Ask { question: Question::Explain(_), .. })
-    }
-
-    /// Whether it changes one of these tasks. Their kill waits for it, so that they learn why they end.
-    fn controls(&self, tasks: &[TaskId]) -> bool {
-        matches!(self, Self::Ask { question: Question::ControlTask { control, .. }, .. } if tasks.contains(&control.task))
+    /// None: the session makes the call by itself, outside the order of the scheduler's calls.
+    const fn kind(&self) -> Option<Kind> {
+        Some(match self {
+            Self::Accept { .. } | Self::Decline { .. } | Self::SetDemands(_) => Kind::OffersAndDemands,
+            Self::Kill { .. } => Kind::Kills,
+            Self::Ask { question: Question::ControlTask { .. }, .. } => Kind::Controls,
+            Self::Ask { question: Question::Message { .. }, .. } => Kind::Messages,
+            Self::Ask { question: Question::Explain(_) | Question::Stored, .. } => Kind::Questions,
+            Self::Ask { .. } | Self::Revive(_) | Self::Suppress(_) | Self::UpdateFramework { .. } | Self::Teardown => {
+                Kind::Alone
+            }
+            Self::Acknowledge(_) | Self::Reconcile(_) | Self::WriteState { .. } | Self::KeepAlive => return None,
+        })
     }
 
     fn to_call(&self) -> Call {
@@ -125,7 +150,7 @@ impl Outgoing {
             Self::Kill { tasks, policy } => Call::Kill { tasks: tasks.clone(), policy: *policy },
             Self::Revive(roles) => Call::Revive(roles.clone()),
             Self::Suppress(roles) => Call::Suppress(roles.clone()),
-            Self::SetDemands { demands, .. } => Call::SetDemands(demands.clone()),
+            Self::SetDemands(demands) => Call::SetDemands(demands.clone()),
             Self::UpdateFramework { framework, wants } => {
                 Call::UpdateFramework { framework: framework.clone(), wants: wants.clone() }
             }
@@ -133,6 +158,8 @@ impl Outgoing {
             Self::Teardown => Call::Teardown,
             Self::Acknowledge(acknowledgements) => Call::Acknowledge(acknowledgements.clone()),
             Self::Reconcile(asked) => asked.call(),
+            Self::WriteState { version, changes } => Call::WriteState { version: *version, changes: changes.clone() },
+            Self::KeepAlive => Call::KeepAlive,
         }
     }
 }
@@ -152,6 +179,7 @@ impl Calls {
             held_until: None,
             losses: 0,
             acknowledged_at: None,
+            sent_at: Monotonic::default(),
         }
     }
 
@@ -163,14 +191,9 @@ impl Calls {
         self.queue.is_empty() && self.in_flight.is_empty()
     }
 
-    /// Demands leave one at a time, and must not overtake the call that adds their role.
-    pub(crate) fn blocks_demands(&self) -> bool {
-        let blocks = |call: &Outgoing| matches!(call, Outgoing::SetDemands { .. } | Outgoing::UpdateFramework { .. });
-        !self.queue.is_empty() || self.count(blocks) > 0
-    }
-
-    pub(crate) fn forget_sent_demands(&mut self) {
-        self.in_flight.retain(|_, in_flight| !matches!(in_flight.call, Outgoing::SetDemands { .. }));
+    /// Whether a list of demands waits or is under way. Later changes gather meanwhile.
+    pub(crate) fn has_demands(&self) -> bool {
+        self.unanswered().any(|call| matches!(call, Outgoing::SetDemands(_)))
     }
 
     /// A teardown is under way.
@@ -179,28 +202,44 @@ impl Calls {
     }
 
     pub(crate) fn tickets(&self) -> Vec<Ticket> {
-        let under_way = self.in_flight.values().map(|in_flight| &in_flight.call);
-        self.queue.iter().chain(under_way).filter_map(Outgoing::ticket).collect()
+        self.unanswered().filter_map(Outgoing::ticket).collect()
+    }
+
+    /// The waiting calls, and then those under way.
+    fn unanswered(&self) -> impl Iterator<Item = &Outgoing> {
+        let waiting = self.queue.iter().filter_map(|queued| match queued {
+            Queued::Call(call) => Some(call),
+            Queued::Version(_) => None,
+        });
+        waiting.chain(self.in_flight.values().map(|in_flight| &in_flight.call))
     }
 
     pub(crate) fn push(&mut self, call: Outgoing) {
-        self.queue.push_back(call);
+        self.queue.push_back(Queued::Call(call));
+    }
+
+    /// Later calls wait until this version of the state is stored.
+    pub(crate) fn await_version(&mut self, version: u64) {
+        self.queue.push_back(Queued::Version(version));
     }
 
     /// Sends a call again, before all others.
     pub(crate) fn push_front(&mut self, call: Outgoing) {
-        self.queue.push_front(call);
+        self.queue.push_front(Queued::Call(call));
     }
 
-    /// The waiting calls that can take further items, the newest first.
-    fn open(&mut self) -> impl Iterator<Item = &mut Outgoing> {
-        self.queue.iter_mut().rev().take(SEARCHED_MAX).take_while(|call| !call.is_barrier())
+    /// The waiting calls that can take further items of this kind without changing the order, the newest first.
+    fn open(&mut self, kind: Kind) -> impl Iterator<Item = &mut Outgoing> {
+        self.queue.iter_mut().rev().take(SEARCHED_MAX).map_while(move |queued| match queued {
+            Queued::Call(call) if call.kind() == Some(kind) => Some(call),
+            _ => None,
+        })
     }
 
     /// Adds to an Accept that has not left yet.
     pub(crate) fn accept(&mut self, acceptance: Acceptance) {
         let added = weigh(&acceptance);
-        let open = self.open().find_map(|call| match call {
+        let open = self.open(Kind::OffersAndDemands).find_map(|call| match call {
             Outgoing::Accept { accept, weight, sent: None }
                 if !accept.all_or_nothing && *weight + added <= WEIGHT_MAX =>
             {
@@ -232,7 +271,7 @@ impl Calls {
 
     /// Adds to a Decline that has not left yet.
     pub(crate) fn decline(&mut self, added: Vec<OfferId>, wanted: Filters) {
-        for call in self.open() {
+        for call in self.open(Kind::OffersAndDemands) {
             if let Outgoing::Decline { offers, filters } = call
                 && *filters == wanted
                 && offers.len() + added.len() <= ITEMS_MAX
@@ -240,30 +279,24 @@ impl Calls {
                 return offers.extend(added);
             }
         }
-        self.queue
-            .extend(added.chunks(ITEMS_MAX).map(|part| Outgoing::Decline { offers: part.to_vec(), filters: wanted }));
+        for part in added.chunks(ITEMS_MAX) {
+            self.push(Outgoing::Decline { offers: part.to_vec(), filters: wanted });
+        }
     }
 
     /// Adds to a Kill that has not left yet.
     pub(crate) fn kill(&mut self, added: Vec<TaskId>, wanted: KillPolicy) {
-        let (mut passes_control, waiting) = (false, self.queue.len());
-        let open = self.open().enumerate().find_map(|(from_back, call)| {
-            passes_control |= call.controls(&added);
-            let Outgoing::Kill { tasks, policy } = call else { return None };
-            let position = waiting - 1 - from_back;
-            // The first in line does not move behind a control, or a stream of them would hold it back for ever.
-            let may_grow = tasks.len() + added.len() <= ITEMS_MAX && !(passes_control && position == 0);
-            (*policy == wanted && may_grow).then_some((position, tasks))
-        });
-        if let Some((position, tasks)) = open {
-            tasks.extend(added);
-            if passes_control {
-                let kill = self.queue.remove(position);
-                self.queue.extend(kill);
+        for call in self.open(Kind::Kills) {
+            if let Outgoing::Kill { tasks, policy } = call
+                && *policy == wanted
+                && tasks.len() + added.len() <= ITEMS_MAX
+            {
+                return tasks.extend(added);
             }
-            return;
         }
-        self.queue.extend(added.chunks(ITEMS_MAX).map(|part| Outgoing::Kill { tasks: part.to_vec(), policy: wanted }));
+        for part in added.chunks(ITEMS_MAX) {
+            self.push(Outgoing::Kill { tasks: part.to_vec(), policy: wanted });
+        }
     }
 
     /// A call was lost: the others wait a little.
@@ -287,6 +320,10 @@ impl Calls {
         self.in_flight.remove(&call)
     }
 
+    pub(crate) fn take_latest(&mut self) -> Option<Outgoing> {
+        self.in_flight.pop_last().map(|(_, in_flight)| in_flight.call)
+    }
+
     /// Takes out every Accept, waiting or under way, of which this holds.
     pub(crate) fn take_accepts(
         &mut self,
@@ -301,7 +338,10 @@ impl Calls {
             _ => true,
         };
         self.in_flight.retain(|_, in_flight| keep(&in_flight.call));
-        self.queue.retain(keep);
+        self.queue.retain(|queued| match queued {
+            Queued::Call(call) => keep(call),
+            Queued::Version(_) => true,
+        });
         taken
     }
 
@@ -310,18 +350,22 @@ impl Calls {
     }
 
     /// The next call in line, if it may leave now.
-    fn next(&mut self, session: Option<&SessionId>) -> Option<Outgoing> {
-        let head = self.queue.front()?;
-        let ordered = self.count(Outgoing::is_ordered);
-        let blocked = if head.is_barrier() { ordered > 0 } else { self.count(Outgoing::is_barrier) > 0 };
-        // The master of an earlier session may never answer.
-        let mut current = self.in_flight.values().filter(|sent| Some(&sent.session) == session);
-        let awaits_control =
-            matches!(head, Outgoing::Kill { tasks, .. } if current.any(|sent| sent.call.controls(tasks)));
-        if blocked || awaits_control || ordered >= IN_FLIGHT_MAX {
-            return None;
+    fn next(&mut self, stored_version: Option<u64>) -> Option<Outgoing> {
+        let is_stored =
+            |queued: &mut Queued| matches!(queued, Queued::Version(version) if Some(*version) <= stored_version);
+        while self.queue.pop_front_if(is_stored).is_some() {}
+        let Queued::Call(head) = self.queue.front()? else { return None };
+        let mut under_way = 0;
+        for kind in self.in_flight.values().filter_map(|in_flight| in_flight.call.kind()) {
+            under_way += 1;
+            if kind == Kind::Alone || Some(kind) != head.kind() || under_way >= IN_FLIGHT_MAX {
+                return None;
+            }
         }
-        self.queue.pop_front()
+        match self.queue.pop_front()? {
+            Queued::Call(call) => Some(call),
+            Queued::Version(_) => None,
+        }
     }
 }
 
@@ -337,8 +381,15 @@ impl Session {
         let asked = self.queries.next_due().filter(|_| asking < RECONCILES_IN_FLIGHT_MAX);
         match held {
             Some(held) => Some(held),
-            None => [asked, self.acknowledge_due(), self.demands_due()].into_iter().flatten().min(),
+            None => [asked, self.acknowledge_due(), self.demands_due(), self.keep_alive_due(), self.poll_due()]
+                .into_iter()
+                .flatten()
+                .min(),
         }
+    }
+
+    fn keep_alive_due(&self) -> Option<Monotonic> {
+        self.config.by_name.then(|| self.calls.sent_at + KEEP_ALIVE_INTERVAL)
     }
 
     /// When what is to be acknowledged may leave; none: there is nothing, or an answer lets go of it.
@@ -358,7 +409,18 @@ impl Session {
             return;
         }
         self.calls.held_until = None;
-        while let Some(mut call) = self.calls.next(self.subscription.as_ref().map(|one| &one.session)) {
+        if self.config.by_name
+            && self.calls.count(|call| matches!(call, Outgoing::WriteState { .. })) == 0
+            && let Some(write) = self.state.next_write()
+        {
+            self.send(write);
+        }
+        if self.demands_due().is_some_and(|due| due <= self.now)
+            && let Some(call) = self.take_demands()
+        {
+            self.calls.push(call);
+        }
+        while let Some(mut call) = self.calls.next(self.state.stored_version()) {
             if matches!(call, Outgoing::SetDemands { .. }) && !self.master_has_demands() {
                 continue;
             }
@@ -367,25 +429,25 @@ impl Session {
             }
             self.send(call);
         }
-        if self.demands_due().is_some_and(|due| due <= self.now)
-            && let Some(call) = self.take_demands(false)
-        {
-            self.send(call);
-        }
         while self.acknowledge_due().is_some_and(|due| due <= self.now) {
             let batch = self.acknowledgements.take(ITEMS_MAX);
             self.calls.acknowledged_at = Some(self.now);
             self.send(Outgoing::Acknowledge(batch));
         }
+        self.poll_if_due();
         while self.calls.count(|call| matches!(call, Outgoing::Reconcile(_))) < RECONCILES_IN_FLIGHT_MAX {
             let Some(asked) = self.queries.take(self.now, ITEMS_MAX, &self.tasks) else { break };
             self.send(Outgoing::Reconcile(asked));
         }
+        if self.keep_alive_due().is_some_and(|due| due <= self.now) {
+            self.send(Outgoing::KeepAlive);
+        }
     }
 
-    pub(crate) fn send(&mut self, call: Outgoing) {
+    fn send(&mut self, call: Outgoing) {
         let Some(subscription) = &self.subscription else { return };
         self.calls.next_call += 1;
+        self.calls.sent_at = self.now;
         let id = CallId(self.calls.next_call);
         let session = subscription.session.clone();
         self.out.push(Effect::Call { call: id, session: session.clone(), body: call.to_call() });

@@ -23,6 +23,10 @@ pub struct Config {
     pub small_offers: bool,
     /// Whether it gets no offers of reservations that schedulers have made.
     pub skips_reservations: bool,
+    /// Whether the framework's name is a lasting one.
+    pub by_name: bool,
+    /// Whether the scheduler is told when its tasks are reconciled.
+    pub reports_reconciled: bool,
     /// Addresses of masters, `host:port`. At least one.
     pub masters: Vec<String>,
     /// The prefix of request ids. No other scheduler of the framework may ever use the same one. Masters use it to

@@ -33,9 +33,9 @@ impl Session {
         latest.demands = demands;
         self.schedule_demands();
         // The master must know who gets the room of a task before the task's kill arrives.
-        // After a change of periods, the answer to any later call proves that the master has handled it.
+        // After a change of periods, the answer to any later question proves that the master has handled it.
         if (replaces_more || has_other_periods)
-            && let Some(call) = self.take_demands(true)
+            && let Some(call) = self.take_demands()
         {
             self.enqueue(call);
         }
@@ -62,12 +62,6 @@ impl Session {
         self.master_capabilities.contains(Capability::Demands)
     }
 
-    /// The master may lack the demands, because a call was lost or a subscription has begun.
-    pub(crate) fn send_demands_again(&mut self) {
-        self.demands.sent = None;
-        self.demands.due = self.demands.latest.as_ref().map(|_| self.now);
-    }
-
     pub(crate) fn renew_demands(&mut self, resumed: bool) {
         if self.demands.latest.is_some() && !self.master_has_demands() {
             self.deliver(SchedulerEvent::DemandsUnsupported);
@@ -75,18 +69,18 @@ impl Session {
         if !resumed && self.demands.has_release_requests {
             self.on_release(Vec::new());
         }
-        self.send_demands_again();
+        // The master may lack the demands.
+        self.demands.sent = None;
+        self.demands.due = self.demands.latest.as_ref().map(|_| self.now);
     }
 
-    /// A new session's demands must precede the repeated kills, and must not wait for a leader that no longer answers.
+    /// A new session's demands must precede the repeated kills.
     pub(crate) fn send_demands_first(&mut self) {
-        self.calls.forget_sent_demands();
-        let replaces = self.demands.latest.iter().flat_map(|all| &all.demands).any(|one| !one.replaces.is_empty());
         if self.master_has_demands()
             && self.stopping.is_none()
-            && let Some(call) = self.take_demands(replaces)
+            && let Some(call) = self.take_demands()
         {
-            self.send(call);
+            self.calls.push_front(call);
         }
     }
 
@@ -95,17 +89,15 @@ impl Session {
         self.deliver(SchedulerEvent::Release(requests));
     }
 
-    /// When the demands may leave. None: they are unchanged, or wait for the answer to another call.
+    /// When the demands may leave. None: they are unchanged, or the last ones have no answer yet.
     pub(crate) fn demands_due(&self) -> Option<Monotonic> {
-        self.demands
-            .due
-            .filter(|_| self.master_has_demands() && self.stopping.is_none() && !self.calls.blocks_demands())
+        self.demands.due.filter(|_| self.master_has_demands() && self.stopping.is_none() && !self.calls.has_demands())
     }
 
-    pub(crate) fn take_demands(&mut self, is_barrier: bool) -> Option<Outgoing> {
+    pub(crate) fn take_demands(&mut self) -> Option<Outgoing> {
         let latest = self.demands.latest.as_mut()?;
         latest.version += 1;
         (self.demands.sent, self.demands.due) = (Some(latest.clone()), None);
-        Some(Outgoing::SetDemands { demands: latest.clone(), is_barrier })
+        Some(Outgoing::SetDemands(latest.clone()))
     }
 }

@@ -65,7 +65,7 @@ pub enum Outcome {
     Removed {
         message: String,
     },
-    /// The master refused the subscription permanently.
+    /// The master refused the subscription or a write of the stored state.
     Refused(Refusal),
 }
 

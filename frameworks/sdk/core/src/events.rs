@@ -25,9 +25,18 @@ impl Session {
                 self.master_capabilities = capabilities;
                 self.link.open(stream, heartbeat_interval, self.now);
                 self.keep(&framework, &cluster);
+                self.deliver_state();
                 self.deliver(SchedulerEvent::Subscribed { framework, resumed });
                 self.on_subscribed(session, number, resumed);
             }
+            Event::Standby { framework, heartbeat_interval } if !self.link.is_open() => {
+                // After a restore, the id lets this scheduler find the framework's tasks even if its name is lost.
+                self.config.framework.id = Some(framework.clone());
+                if self.link.stand_by(stream, heartbeat_interval, self.now) {
+                    self.deliver(SchedulerEvent::Standby(framework));
+                }
+            }
+            Event::StoredState { version, entries } if !self.link.is_open() => self.state.receive(version, entries),
             Event::Closed { reason, message } => self.on_closed(reason, message),
             _ if !self.link.is_open() => self.lose_link("the master's first event was not the subscription"),
             Event::Heartbeat => {
@@ -93,11 +102,13 @@ impl Session {
         if !offers.is_empty() {
             self.deliver(SchedulerEvent::Rescinded(offers));
         }
+        self.await_reconciliation();
         self.resolve_old_accepts();
+        self.repeat_old_calls();
         self.calls.release();
         self.send_demands_first();
         if first && self.adopted {
-            self.queries.ask_all(false);
+            self.ask_about_all(false);
         }
         self.ask_about_tasks();
         self.kill_again();
@@ -136,7 +147,11 @@ impl Session {
                 self.deliver(SchedulerEvent::Failure { agent, executor, message })
             }
             Event::AgentNotices(notices) => self.deliver(SchedulerEvent::AgentNotices(notices)),
-            Event::Subscribed { .. } | Event::Heartbeat | Event::Closed { .. } => {}
+            Event::Standby { .. }
+            | Event::StoredState { .. }
+            | Event::Subscribed { .. }
+            | Event::Heartbeat
+            | Event::Closed { .. } => {}
         }
     }
 

@@ -2,10 +2,12 @@
 
 use proto_types::{
     AgentId, ExecutorId, Filters, FrameworkInfo, KillPolicy, OfferId, ReservationId, ReservationInfo, Role, TaskId,
+    VolumeId,
     control::TaskControl,
     demand::Demand,
     reconcile::Query,
     scheduling::{Acceptance, Call, NumberedEvent, Refusal, Reply, Subject, Wants},
+    stored_state::Changes,
     time::Monotonic,
 };
 
@@ -80,6 +82,8 @@ pub enum CallEnd {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum UserCall {
+    /// Change the stored state. Later calls and acknowledgements wait until that is stored, so send this first in a batch.
+    WriteState(Changes),
     Accept {
         acceptances: Vec<Acceptance>,
         /// Whether all acceptances must succeed together. If not, each succeeds or fails separately.
@@ -144,13 +148,17 @@ pub enum Question {
     },
     /// Releases a reservation and deletes the data on its volumes.
     Unreserve { agent: AgentId, reservation: ReservationId },
+    /// Destroys a volume with its data.
+    DestroyVolume { agent: AgentId, volume: VolumeId },
+    /// Is answered when all earlier changes of the state are stored.
+    Stored,
 }
 
 impl Question {
     /// Whether it may be asked again when nobody knows whether it arrived, and should be: what is reserved twice is
     /// reserved once.
     pub(crate) const fn is_repeated(&self) -> bool {
-        matches!(self, Self::Reserve { .. } | Self::Unreserve { .. })
+        matches!(self, Self::Reserve { .. } | Self::Unreserve { .. } | Self::DestroyVolume { .. } | Self::Stored)
     }
 
     pub(crate) fn to_call(&self) -> Call {
@@ -161,6 +169,8 @@ impl Question {
             Self::ShutdownExecutor { agent, executor } => Call::ShutdownExecutor { agent, executor },
             Self::Reserve { agent, reservation } => Call::Reserve { agent, reservation },
             Self::Unreserve { agent, reservation } => Call::Unreserve { agent, reservation },
+            Self::DestroyVolume { agent, volume } => Call::DestroyVolume { agent, volume },
+            Self::Stored => Call::KeepAlive,
         }
     }
 }

@@ -26,7 +26,9 @@ mod long_waits;
 mod packing;
 pub mod placement;
 mod reconcile;
+mod reconciled;
 mod replies;
+mod stored_state;
 mod tasks;
 mod updates;
 mod user_calls;
@@ -55,7 +57,7 @@ const TEARDOWN_TIMEOUT: Duration = Duration::from_secs(15);
 #[derive(Debug)]
 pub struct Session {
     config: Config,
-    /// Whether the framework was there before this scheduler.
+    /// Whether the framework may have been there before this scheduler.
     adopted: bool,
     /// The highest epoch seen; events of lower ones are dropped.
     epoch: Epoch,
@@ -67,6 +69,9 @@ pub struct Session {
     calls: Calls,
     acknowledgements: Acknowledgements,
     queries: PendingQueries,
+    /// None: the tasks are reconciled, or the scheduler does not ask for that.
+    awaited: Option<reconciled::Awaited>,
+    state: stored_state::StoredState,
     long_wait: Option<long_waits::LongWait>,
     demands: demands::Demands,
     /// Acceptances in a row of which this session refused every task.
@@ -102,7 +107,7 @@ impl Session {
         Self {
             tasks: Tasks::new(config.tasks_max),
             calls: Calls::new(config.request_prefix.clone()),
-            adopted: config.framework.id.is_some(),
+            adopted: config.framework.id.is_some() || config.by_name,
             config,
             epoch: Epoch::default(),
             master_capabilities: Capabilities::default(),
@@ -111,6 +116,8 @@ impl Session {
             offers: BTreeMap::new(),
             acknowledgements: Acknowledgements::default(),
             queries: PendingQueries::default(),
+            awaited: None,
+            state: stored_state::StoredState::default(),
             long_wait: None,
             demands: demands::Demands::default(),
             refusals: 0,
@@ -141,7 +148,10 @@ impl Session {
                 // Whatever else the scheduler asks for before `Handled` travels in the same calls.
                 return std::mem::take(&mut self.out);
             }
-            Input::Handled => self.on_handled(),
+            Input::Handled => {
+                self.on_handled();
+                self.report_if_reconciled();
+            }
         }
         self.pump();
         self.stop_if_done();
@@ -186,11 +196,11 @@ impl Session {
         self.on_link_tick();
     }
 
-    /// Until when the first subscription must stand, if there is such a limit and it does not yet.
+    /// The time limit for the first answer of a master, until that has come.
     fn connect_deadline(&self) -> Option<Monotonic> {
         let timeout = self.config.connect_timeout?;
         let started = self.started?;
-        self.subscription.is_none().then(|| started + timeout)
+        (!self.link.has_reached_master()).then(|| started + timeout)
     }
 
     fn deliver(&mut self, notice: SchedulerEvent) {
@@ -231,7 +241,7 @@ impl Session {
             }
             return;
         }
-        let quiet = self.calls.is_idle() && self.acknowledgements.is_empty();
+        let quiet = self.calls.is_idle() && self.state.awaited_version().is_none() && self.acknowledgements.is_empty();
         if late || quiet || !self.link.is_open() {
             self.stop(Outcome::Asked);
         }

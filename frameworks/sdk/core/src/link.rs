@@ -49,6 +49,8 @@ pub(crate) struct Link {
     last_error: String,
     /// When the scheduler is notified again that there is no subscription. None: it was not notified yet.
     notice_due: Option<Monotonic>,
+    /// The last stream on which a master has taken the scheduler, as the active one or as a standby.
+    answered: Option<StreamId>,
 }
 
 #[derive(Debug, Default)]
@@ -79,6 +81,10 @@ impl Link {
 
     pub(crate) fn is_stopped(&self) -> bool {
         matches!(self.state, State::Stopped)
+    }
+
+    pub(crate) const fn has_reached_master(&self) -> bool {
+        self.answered.is_some()
     }
 
     /// The last failure, for people.
@@ -123,11 +129,26 @@ impl Link {
     }
 
     pub(crate) fn open(&mut self, stream: StreamId, heartbeat: Duration, now: Monotonic) {
+        self.note_answer(stream);
+        let heartbeat = heartbeat.max(Duration::from_millis(1));
+        self.state = State::Open { stream, heartbeat, last_seen: now };
+    }
+
+    /// The subscription stays open while the master repeats that this is a standby. Returns whether that is news.
+    pub(crate) fn stand_by(&mut self, stream: StreamId, heartbeat: Duration, now: Monotonic) -> bool {
+        let is_news = self.answered != Some(stream);
+        self.note_answer(stream);
+        self.failures = 0;
+        let until = now + heartbeat.max(Duration::from_millis(1)) * HEARTBEATS_MISSED_MAX;
+        self.state = State::Opening { stream, until, notice: until };
+        is_news
+    }
+
+    fn note_answer(&mut self, stream: StreamId) {
+        self.answered = Some(stream);
         self.redirects = 0;
         self.notice_due = None;
         self.leader = Some(self.trying.clone());
-        let heartbeat = heartbeat.max(Duration::from_millis(1));
-        self.state = State::Open { stream, heartbeat, last_seen: now };
     }
 
     fn target(&mut self, masters: &[String]) -> String {
@@ -150,6 +171,7 @@ impl Link {
 impl Session {
     pub(crate) fn connect(&mut self) {
         let master = self.link.target(&self.config.masters);
+        self.state.forget_parts();
         self.link.next_stream += 1;
         let stream = StreamId(self.link.next_stream);
         let notice = self.link.notice_due.unwrap_or_default().max(self.now + NOTICE_DELAY);
@@ -164,6 +186,8 @@ impl Session {
             drain_policy: self.config.drain_policy,
             small_offers: self.config.small_offers,
             skips_reservations: self.config.skips_reservations,
+            by_name: self.config.by_name,
+            state_version: self.state.stored_version(),
             resume: resume
                 .map(|subscription| Resume { session: subscription.session.clone(), after_event: subscription.last }),
         };

@@ -76,8 +76,8 @@ impl SentQueries {
 }
 
 impl PendingQueries {
-    pub(crate) fn ask_all(&mut self, wanted: bool) {
-        self.ask_on(AllTasks { after: None, wanted });
+    pub(crate) fn ask_all(&mut self, after: Option<TaskId>, wanted: bool) {
+        self.ask_on(AllTasks { after, wanted });
     }
 
     /// Two such questions become one, which starts where the earlier does.
@@ -135,20 +135,22 @@ impl PendingQueries {
 impl Session {
     pub(crate) fn ask_about_tasks(&mut self) {
         for (task, agent) in self.tasks.to_be_asked_about() {
+            self.await_answer(&task);
             self.queries.ask(task, agent, self.now, false);
         }
     }
 
-    pub(crate) fn on_answers(&mut self, asked: SentQueries, answers: Vec<Answer>, more: bool) {
+    pub(crate) fn on_answers(&mut self, asked: SentQueries, answers: Vec<Answer>, more: bool, incomplete: bool) {
         match asked {
-            SentQueries::AllTasks(everything) => self.on_answers_about_all(everything, answers, more),
+            SentQueries::AllTasks(everything) => self.on_answers_about_all(everything, answers, more, incomplete),
             SentQueries::Tasks(tasks) => self.on_answers_about_tasks(tasks, answers, more),
         }
     }
 
-    fn on_answers_about_all(&mut self, asked: AllTasks, answers: Vec<Answer>, more: bool) {
+    fn on_answers_about_all(&mut self, asked: AllTasks, answers: Vec<Answer>, more: bool, incomplete: bool) {
         let wanted = asked.wanted;
         let last = answers.last().map(|answer| answer.task().clone());
+        self.note_page(last.clone().or_else(|| asked.after.clone()), more, incomplete);
         if more && last > asked.after {
             self.queries.ask_on(AllTasks { after: last, wanted });
         }
@@ -184,6 +186,7 @@ impl Session {
                 return self.queries.ask(task, agent, self.now + retry_after, wanted);
             }
         };
+        self.note_answer(&status.task);
         if status.state == TaskState::Unreachable {
             // A master that does not know the task will say nothing when its agent is back without it.
             self.queries.ask(status.task.clone(), status.agent.clone(), self.now + UNREACHABLE_RETRY, false);

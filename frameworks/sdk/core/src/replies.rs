@@ -45,6 +45,13 @@ impl Session {
         }
     }
 
+    /// The master of an earlier session may never answer, and later calls would wait for it.
+    pub(crate) fn repeat_old_calls(&mut self) {
+        while let Some(call) = self.calls.take_latest() {
+            self.again(call, "the session was replaced");
+        }
+    }
+
     /// Sends a call again that was not answered, unless that could do harm.
     fn again(&mut self, call: Outgoing, message: &str) {
         match call {
@@ -52,7 +59,8 @@ impl Session {
                 let result = Err(Unanswered::Lost(message.to_owned()));
                 self.out.push(Effect::Answer { ticket, result });
             }
-            Outgoing::SetDemands { is_barrier: false, .. } => self.send_demands_again(),
+            // These leave again by themselves.
+            Outgoing::WriteState { .. } | Outgoing::KeepAlive => {}
             Outgoing::Acknowledge(batch) => self.acknowledgements.again(batch),
             Outgoing::Reconcile(asked) => self.queries.again(asked, self.now),
             call @ (Outgoing::Accept { .. }
@@ -71,14 +79,17 @@ impl Session {
         match (call, reply) {
             (Outgoing::Accept { accept, .. }, Reply::Verdicts(verdicts)) => self.on_verdicts(&accept, verdicts),
             (Outgoing::Accept { accept, .. }, _) => self.on_verdicts(&accept, Vec::new()),
-            (Outgoing::Kill { tasks, .. }, Reply::Answers { answers, more }) => {
+            (Outgoing::Kill { tasks, .. }, Reply::Answers { answers, more, .. }) => {
                 self.on_unknown_tasks(tasks, answers, more)
             }
-            (Outgoing::Reconcile(asked), Reply::Answers { answers, more }) => self.on_answers(asked, answers, more),
+            (Outgoing::Reconcile(asked), Reply::Answers { answers, more, incomplete }) => {
+                self.on_answers(asked, answers, more, incomplete)
+            }
             (Outgoing::Reconcile(asked), _) => self.queries.again(asked, self.now),
             (Outgoing::Ask { ticket, .. }, reply) => {
                 self.out.push(Effect::Answer { ticket, result: Ok(reply) });
             }
+            (Outgoing::WriteState { version, .. }, _) => self.on_state_stored(version),
             (Outgoing::Teardown, _) => self.stop(Outcome::TornDown),
             (
                 Outgoing::Decline { .. }
@@ -87,6 +98,7 @@ impl Session {
                 | Outgoing::Suppress(_)
                 | Outgoing::SetDemands { .. }
                 | Outgoing::UpdateFramework { .. }
+                | Outgoing::KeepAlive
                 | Outgoing::Acknowledge(_),
                 _,
             ) => {}
@@ -113,6 +125,8 @@ impl Session {
             Outgoing::Ask { ticket, .. } => {
                 self.out.push(Effect::Answer { ticket, result: Err(Unanswered::Refused(refusal)) });
             }
+            // The scheduler believes what the store lacks, so nothing that it has decided since may leave.
+            Outgoing::WriteState { .. } => self.stop(Outcome::Refused(refusal)),
             _ => self.deliver(SchedulerEvent::Refused { call: name, refusal }),
         }
     }

@@ -16,6 +16,7 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 mod calls;
 mod demands;
+mod named;
 mod reconnect;
 mod updates;
 
@@ -67,6 +68,8 @@ impl World {
             drain_policy: Default::default(),
             small_offers: false,
             skips_reservations: false,
+            by_name: false,
+            reports_reconciled: false,
             tasks_max: 1000,
             connect_timeout: None,
         };
@@ -320,7 +323,7 @@ fn status(task: &str, state: TaskState, sequence: u64) -> TaskStatus {
 
 fn answers(of: &[(&str, TaskState)]) -> Reply {
     let answers = of.iter().map(|(task, state)| Answer::Status(status(task, *state, 0))).collect();
-    Reply::Answers { answers, more: false }
+    Reply::Answers { answers, more: false, incomplete: false }
 }
 
 fn queried(call: &Call) -> Vec<String> {

@@ -2,13 +2,15 @@
 
 use crate::{Session, tasks::Admission};
 use proto_types::{SchedulerEvent, TaskId, TaskStatus, status::MASTER_SEQUENCES};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 /// Acknowledgements, for each task and range of numbers up to a number.
 #[derive(Debug, Default)]
 pub(crate) struct Acknowledgements {
     /// Of what was delivered and may not have been handled yet.
     delivered: Vec<(TaskId, u64)>,
+    /// Those that wait until a version of the state is stored, each with that version.
+    unstored: VecDeque<(u64, TaskId, u64)>,
     ready: BTreeMap<(TaskId, bool), u64>,
     /// Whether the scheduler is still handling an update or an answer.
     is_handling: bool,
@@ -16,7 +18,7 @@ pub(crate) struct Acknowledgements {
 
 impl Acknowledgements {
     pub(crate) fn is_empty(&self) -> bool {
-        self.delivered.is_empty() && self.ready.is_empty()
+        self.delivered.is_empty() && self.unstored.is_empty() && self.ready.is_empty()
     }
 
     /// How many may leave.
@@ -83,15 +85,29 @@ impl Session {
     pub(crate) fn on_handled(&mut self) {
         self.acknowledgements.is_handling = false;
         for (task, sequence) in std::mem::take(&mut self.acknowledgements.delivered) {
-            self.tasks.handled(&task, sequence);
-            self.acknowledgements.add(task, sequence);
+            self.on_explicit_acknowledgement(task, sequence);
         }
     }
 
     pub(crate) fn on_explicit_acknowledgement(&mut self, task: TaskId, sequence: u64) {
-        if sequence > 0 {
-            self.tasks.handled(&task, sequence);
-            self.acknowledgements.add(task, sequence);
+        match self.state.awaited_version() {
+            _ if sequence == 0 => {}
+            Some(version) => self.acknowledgements.unstored.push_back((version, task, sequence)),
+            None => self.acknowledge(task, sequence),
         }
+    }
+
+    /// Lets the acknowledgements leave that have waited for this version of the state.
+    pub(crate) fn release_acknowledgements(&mut self, stored: u64) {
+        while let Some((_, task, sequence)) =
+            self.acknowledgements.unstored.pop_front_if(|(version, ..)| *version <= stored)
+        {
+            self.acknowledge(task, sequence);
+        }
+    }
+
+    fn acknowledge(&mut self, task: TaskId, sequence: u64) {
+        self.tasks.handled(&task, sequence);
+        self.acknowledgements.add(task, sequence);
     }
 }

@@ -10,6 +10,7 @@ const WAITING_MAX: usize = 10_000;
 impl Session {
     pub(crate) fn on_user_call(&mut self, call: UserCall) {
         match call {
+            UserCall::WriteState(changes) => self.on_write_state(changes),
             UserCall::Accept { acceptances, all_or_nothing } => self.on_accept(acceptances, all_or_nothing),
             UserCall::Decline { offers, filters } => self.on_decline(offers, filters),
             UserCall::Revive(roles) => self.on_revive(roles),
@@ -106,10 +107,11 @@ impl Session {
 
     fn on_reconcile(&mut self, queries: Vec<Query>) {
         if queries.is_empty() {
-            self.queries.ask_all(true);
+            self.ask_about_all(true);
         }
         for query in queries {
             let agent = query.agent.or_else(|| self.tasks.agent_of(&query.task));
+            self.await_answer(&query.task);
             self.queries.ask(query.task, agent, self.now, true);
         }
     }

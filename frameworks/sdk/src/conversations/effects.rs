@@ -39,13 +39,18 @@ fn call_line(call: CallId, request: Request) -> Line {
     }
     line_of! {
         Accept, Decline, Revive, Suppress, Kill, Acknowledge, Reconcile, SendMessage, Reserve, Unreserve, UpdateFramework,
-        Teardown, Explain, SetDemands, ShutdownExecutor
+        Teardown, Explain, SetDemands, ShutdownExecutor, DestroyVolume, WriteState, KeepAlive
     }
 }
 
 fn handler(event: SchedulerEvent) -> String {
     match event {
         SchedulerEvent::Subscribed { framework, resumed } => format!("subscribed {framework} resumed={resumed}"),
+        SchedulerEvent::Standby(framework) => format!("standby {framework}"),
+        SchedulerEvent::StoredState(entries) => {
+            format!("stored_state{}", entries.values().keys().map(|key| format!(" {key}")).collect::<String>())
+        }
+        SchedulerEvent::Reconciled => "reconciled".to_owned(),
         SchedulerEvent::Disconnected { .. } => "disconnected".to_owned(),
         SchedulerEvent::Offers(offers) => {
             let each = offers.iter().map(|offer| format!(" {}@{} {}", offer.id, offer.agent, offer.resources));

@@ -20,6 +20,8 @@ pub(super) fn config(start: &Line) -> Config {
         drain_policy: subscribe.drain_policy,
         small_offers: subscribe.small_offers,
         skips_reservations: subscribe.skips_reservations,
+        by_name: subscribe.by_name,
+        reports_reconciled: subscribe.by_name,
         masters: vec!["127.0.0.1:5050".to_owned()],
         request_prefix: subscribe.scheduler.unwrap().to_string(),
         check: invalid_tasks,
@@ -94,6 +96,9 @@ fn user_call(line: &Line) -> UserCall {
         "SendMessage" => read!(SendMessageRequest),
         "Reserve" => read!(ReserveRequest),
         "Unreserve" => read!(UnreserveRequest),
+        "DestroyVolume" => read!(DestroyVolumeRequest),
+        "WriteState" => read!(WriteStateRequest),
+        "KeepAlive" => read!(KeepAliveRequest),
         "Explain" => read!(ExplainRequest),
         _ => panic!("unknown call {line:?}"),
     };
@@ -114,6 +119,9 @@ fn user_call(line: &Line) -> UserCall {
         Call::ShutdownExecutor { agent, executor } => ask(Question::ShutdownExecutor { agent, executor }),
         Call::Reserve { agent, reservation } => ask(Question::Reserve { agent, reservation }),
         Call::Unreserve { agent, reservation } => ask(Question::Unreserve { agent, reservation }),
+        Call::DestroyVolume { agent, volume } => ask(Question::DestroyVolume { agent, volume }),
+        Call::WriteState { changes, .. } => UserCall::WriteState(changes),
+        Call::KeepAlive => ask(Question::Stored),
         Call::Explain(subject) => ask(Question::Explain(subject)),
         Call::UpdateFramework { .. } | Call::Teardown => unreachable!("these are not read above"),
     }

@@ -254,6 +254,35 @@ impl Operator {
         .map(|_: v1::TeardownFrameworkResponse| ())
     }
 
+    /// Gives a framework with its state, tasks and reservations to another user, and supersedes its schedulers.
+    ///
+    /// # Errors
+    /// The call failed, or the master is older than 0.6.
+    pub async fn hand_over(&mut self, framework: &str, user: &str) -> Result<(), OperatorError> {
+        self.hand_over_subject(v1::hand_over_request::Subject::FrameworkId(framework.to_owned()), user).await
+    }
+
+    /// Gives all frameworks and reservations of the user with this id to another user.
+    ///
+    /// # Errors
+    /// The call failed, or the master is older than 0.6.
+    pub async fn hand_over_all(&mut self, user_id: &str, successor: &str) -> Result<(), OperatorError> {
+        self.hand_over_subject(v1::hand_over_request::Subject::UserId(user_id.to_owned()), successor).await
+    }
+
+    async fn hand_over_subject(
+        &mut self,
+        subject: v1::hand_over_request::Subject,
+        successor: &str,
+    ) -> Result<(), OperatorError> {
+        self.ask(|mut client| {
+            let request = v1::HandOverRequest { subject: Some(subject.clone()), successor: successor.to_owned() };
+            async move { client.hand_over(request).await }
+        })
+        .await
+        .map(|_: v1::HandOverResponse| ())
+    }
+
     /// Explains an agent's state and the use of its resources. Older masters do not support this.
     ///
     /// # Errors

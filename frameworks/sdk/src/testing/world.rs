@@ -11,7 +11,7 @@ use proto_types::{AgentId, AgentInfo, ClusterId, ExecutorId, FrameworkId, Resour
 use std::{fmt::Debug, time::Duration};
 use tokio::sync::mpsc;
 
-/// A simulated cluster with one scheduler.
+/// A simulated cluster with one scheduler, and perhaps its standby.
 ///
 /// Methods that take `&mut self` are steps. When a step returns, the scheduler has handled everything that follows
 /// from it. Time stands still unless a step says that it moves. Agents are named by their hostnames, and tasks by
@@ -23,6 +23,7 @@ use tokio::sync::mpsc;
 pub struct World<S> {
     cluster: Cluster,
     driver: Option<Driver<S>>,
+    standby: Option<Driver<S>>,
     settings: Option<Settings>,
     /// What the id file would contain.
     identity: Option<(FrameworkId, ClusterId)>,
@@ -48,7 +49,7 @@ impl<S: Scheduler> World<S> {
     /// Creates a cluster with a leading master, and without agents.
     #[must_use]
     pub fn new() -> Self {
-        Self { cluster: Cluster::default(), driver: None, settings: None, identity: None, starts: 0 }
+        Self { cluster: Cluster::default(), driver: None, standby: None, settings: None, identity: None, starts: 0 }
     }
 
     /// Starts the scheduler with the settings of a [`crate::Builder`] or a [`Framework`], and kills an earlier one.
@@ -61,17 +62,32 @@ impl<S: Scheduler> World<S> {
         self.start_driver(handle, commands, scheduler);
     }
 
-    /// Ends the scheduler as `kill -9` would, and returns it. Its tasks run until the failover timeout expires.
+    /// Ends the scheduler as `kill -9` would, and returns it. Its tasks run until the failover timeout expires. A standby
+    /// takes over, and is the world's scheduler from now on.
     #[track_caller]
     pub fn kill_scheduler(&mut self) -> S {
         let driver = self.driver.take().expect(NO_SCHEDULER);
         self.identity = driver.identity;
-        self.step(Cluster::forget_scheduler);
+        self.cluster.forget_scheduler();
+        self.cluster.replace_by_standby();
+        self.driver = self.standby.take();
+        self.settle();
         driver.scheduler
     }
 
+    /// Starts a second scheduler with the same settings. If they have [`crate::Builder::named`], it waits until the first
+    /// one ends or is disconnected. Steps on the scheduler and its network still mean the first one.
+    #[track_caller]
+    pub fn start_standby(&mut self, scheduler: S) {
+        assert!(self.driver.is_some(), "{NO_SCHEDULER}");
+        assert!(self.standby.is_none(), "the world already has a standby");
+        let (handle, commands) = Handle::new();
+        self.add_driver(handle, commands, scheduler);
+    }
+
     /// Kills the scheduler if there is one, and starts this one with the same settings. It takes over the framework if
-    /// the settings store the id, for example with [`crate::Builder::id_file`]. Otherwise, it registers a new one.
+    /// the settings store the id, for example with [`crate::Builder::id_file`], or name the framework. Otherwise, it
+    /// registers a new one. If a standby has taken over, this one becomes the standby.
     #[track_caller]
     pub fn restart_scheduler(&mut self, scheduler: S) {
         let (handle, commands) = Handle::new();
@@ -108,10 +124,16 @@ impl<S: Scheduler> World<S> {
                 Some(driver) => driver.settle(&mut self.cluster),
                 None => drop(self.cluster.take_messages()),
             }
+            if let Some(standby) = &mut self.standby {
+                self.cluster.as_standby(|cluster| standby.settle(cluster));
+            }
+            if self.cluster.has_messages() {
+                continue;
+            }
             if !self.cluster.is_waiting() {
                 return;
             }
-            self.cluster.move_time(self.driver.as_ref().and_then(Driver::next_deadline));
+            self.cluster.move_time(self.driver.iter().chain(&self.standby).filter_map(Driver::next_deadline).min());
         }
     }
 
@@ -120,6 +142,11 @@ impl<S: Scheduler> World<S> {
         if self.driver.is_some() {
             self.kill_scheduler();
         }
+        self.add_driver(handle, commands, scheduler);
+    }
+
+    #[track_caller]
+    fn add_driver(&mut self, handle: Handle, commands: mpsc::Receiver<Command>, scheduler: S) {
         self.starts += 1;
         let settings = self.settings.as_ref().expect(NO_SCHEDULER);
         let mut config = settings.config.clone();
@@ -129,7 +156,14 @@ impl<S: Scheduler> World<S> {
         if !settings.has_chosen_incarnation {
             config.incarnation = self.starts;
         }
-        self.driver = Some(Driver::new(config, settings.stores_id, handle, commands, scheduler));
+        let stores_id = settings.stores_id || config.by_name;
+        let driver = Some(Driver::new(config, stores_id, handle, commands, scheduler));
+        if self.driver.is_some() {
+            self.cluster.add_standby();
+            self.standby = driver;
+        } else {
+            self.driver = driver;
+        }
         self.settle();
     }
 
@@ -316,6 +350,13 @@ impl<S: Scheduler> World<S> {
     #[track_caller]
     pub fn scheduler(&self) -> &S {
         &self.driver.as_ref().expect(NO_SCHEDULER).scheduler
+    }
+
+    /// The second scheduler, also after it has taken over from a disconnected one.
+    #[must_use]
+    #[track_caller]
+    pub fn standby(&self) -> &S {
+        &self.standby.as_ref().expect("the world has no standby; call World::start_standby first").scheduler
     }
 
     /// The scheduler, for changes. This is not a step: call [`World::wake`] to let the scheduler react.

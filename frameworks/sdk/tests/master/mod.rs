@@ -154,6 +154,25 @@ impl SchedulerService for Service {
         Ok(Response::new(ReceiverStream::new(stream)))
     }
 
+    type SubscribeByNameStream = Self::SubscribeStream;
+
+    /// As a master before 0.6 answers.
+    async fn subscribe_by_name(&self, _: Request<v1::SubscribeRequest>) -> Answer<Self::SubscribeStream> {
+        Err(Status::unimplemented(""))
+    }
+
+    async fn keep_alive(&self, _: Request<v1::KeepAliveRequest>) -> Answer<v1::KeepAliveResponse> {
+        Err(Status::unimplemented(""))
+    }
+
+    async fn write_state(&self, _: Request<v1::WriteStateRequest>) -> Answer<v1::WriteStateResponse> {
+        Err(Status::unimplemented(""))
+    }
+
+    async fn destroy_volume(&self, _: Request<v1::DestroyVolumeRequest>) -> Answer<v1::DestroyVolumeResponse> {
+        Err(Status::unimplemented(""))
+    }
+
     async fn accept(&self, request: Request<v1::AcceptRequest>) -> Answer<v1::AcceptResponse> {
         let mut tasks = Vec::new();
         for operation in request.into_inner().accepts.into_iter().flat_map(|accept| accept.operations) {

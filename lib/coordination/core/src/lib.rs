@@ -23,6 +23,7 @@ mod lease;
 mod log;
 mod pending;
 mod request;
+mod store_usage;
 #[cfg(test)]
 mod tests;
 
@@ -31,3 +32,4 @@ pub use detection::{Detected, Detection, Leader};
 pub use lease::Lease;
 pub use log::{Author, EncodedEntry, PIPELINE_MAX};
 pub use request::{Answer, Mode, Paths, Request, Ticket};
+pub use store_usage::{StoreFull, StoreUsage};

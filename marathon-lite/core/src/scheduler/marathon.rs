@@ -145,7 +145,10 @@ impl Marathon {
             SchedulerEvent::Rejected { task, rejection } => self.on_rejected(&task, &rejection),
             SchedulerEvent::Failure { agent, executor: None, .. } => self.on_agent_lost(&agent),
             SchedulerEvent::AgentNotices(notices) => self.on_agent_notices(notices),
-            SchedulerEvent::Message { .. }
+            SchedulerEvent::Standby(_)
+            | SchedulerEvent::StoredState(_)
+            | SchedulerEvent::Reconciled
+            | SchedulerEvent::Message { .. }
             | SchedulerEvent::Failure { .. }
             | SchedulerEvent::Refused { .. }
             | SchedulerEvent::Release(_) => {}

@@ -104,6 +104,8 @@ pub(crate) struct Reserved {
     pub(crate) by: Principal,
     /// Whether a scheduler has made it, instead of an operator. None: unknown.
     pub(crate) by_scheduler: Option<bool>,
+    /// The framework that has made it. It may have ended since.
+    pub(crate) framework: Option<FrameworkId>,
 }
 
 #[derive(Debug, Default)]
@@ -260,7 +262,6 @@ impl Agent {
     }
 
     pub(crate) fn view(&self) -> AgentView {
-        let with_volumes = self.reservations.iter().filter(|(_, reserved)| !reserved.info.volumes.is_empty());
         AgentView {
             info: Arc::clone(&self.info),
             state: self.state,
@@ -271,7 +272,7 @@ impl Agent {
                 removing: self.discarded.iter().cloned().collect(),
                 paths: self.volume_paths.clone(),
                 borrowed: self.borrowed.ids().cloned().collect(),
-                reserved_by: with_volumes.map(|(id, reserved)| (id.clone(), reserved.by.clone())).collect(),
+                reserved_by: self.reservations.iter().map(|(id, reserved)| (id.clone(), reserved.by.clone())).collect(),
             },
             duty: self.duty,
             conditions: if self.state == AgentState::Connected { self.conditions.present.clone() } else { Vec::new() },

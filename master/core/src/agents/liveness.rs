@@ -52,6 +52,7 @@ impl Master {
         self.last_tick = Some(now);
         if late {
             self.restart_clocks();
+            self.restart_scheduler_clocks();
         }
         while let Some((expired, id)) = self.offers.first_expired(now) {
             self.on_offer_expired(&id, expired);
@@ -69,6 +70,7 @@ impl Master {
                 Timer::ExpiryBackoff(id) => self.on_backoff_over(&id),
             }
         }
+        self.review_schedulers();
         self.review_unknown_users();
         self.keep_maintenance();
         self.keep_room();

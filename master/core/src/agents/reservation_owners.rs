@@ -2,11 +2,12 @@
 //!
 //! An operator's reservation serves its whole role. A scheduler's serves its owner, and tasks that name one of its
 //! volumes. Other users' schedulers see it, so that they can name a volume, until they try to take it for other work.
+//! While the framework that has made it keeps it, the owner's other frameworks count as strangers too.
 
 use crate::{
     Master,
     agents::{Agent, Reserved},
-    frameworks::Framework,
+    frameworks::{Framework, Frameworks},
     offers::{
         accept::reject,
         plan::{FieldPath, Plan},
@@ -41,14 +42,27 @@ impl Reserved {
         !self.by.is_verified() || self.by == *principal || self.by.is_service() && principal.is_service()
     }
 
-    fn serves(&self, framework: &Framework) -> bool {
+    /// The framework that keeps it from this other one. A named framework keeps its reservations until it ends. Any other
+    /// may return under a new id, so it only keeps those with volumes, and only while its scheduler is there.
+    pub(super) fn keeper<'a>(&self, other: &Framework, frameworks: &'a Frameworks) -> Option<&'a Framework> {
+        let id = self.framework.as_ref().filter(|id| other.info.id.as_ref() != Some(*id))?;
+        let maker = frameworks.get(id).filter(|maker| !maker.removed)?;
+        let is_present = maker.is_connected() || maker.is_expected;
+        let keeps = maker.named.is_some() || is_present && !self.info.volumes.is_empty();
+        let are_services = maker.principal.is_service() && other.principal.is_service();
+        (keeps && !are_services).then_some(maker)
+    }
+
+    fn serves(&self, framework: &Framework, frameworks: &Frameworks) -> bool {
         !self.is_schedulers()
-            || framework.offered_reservations >= OfferedReservations::Own && self.belongs_to(&framework.principal)
+            || framework.offered_reservations >= OfferedReservations::Own
+                && self.belongs_to(&framework.principal)
+                && self.keeper(framework, frameworks).is_none()
     }
 
     pub(crate) fn fact(&self, agent: &AgentId) -> Fact {
         let (agent, reservation) = (agent.clone(), Arc::clone(&self.info));
-        Fact::AgentReserved { agent, reservation, by_scheduler: self.by_scheduler }
+        Fact::AgentReserved { agent, reservation, by_scheduler: self.by_scheduler, framework: self.framework.clone() }
     }
 }
 
@@ -58,12 +72,19 @@ impl Agent {
     }
 
     /// The part of these resources of the agent that the framework may be offered in the role.
-    pub(crate) fn usable(&self, resources: &Resources, framework: &Framework, role: &Role) -> Resources {
+    pub(crate) fn usable(
+        &self,
+        resources: &Resources,
+        framework: &Framework,
+        role: &Role,
+        frameworks: &Frameworks,
+    ) -> Resources {
         let usable = resources.usable_by(role);
         if self.reservations.is_empty() || framework.offered_reservations == OfferedReservations::All {
             return usable;
         }
-        let is_offered = |one: &&Resource| self.reservation_of(one).is_none_or(|reserved| reserved.serves(framework));
+        let is_offered =
+            |one: &&Resource| self.reservation_of(one).is_none_or(|reserved| reserved.serves(framework, frameworks));
         usable.iter().filter(is_offered).cloned().collect()
     }
 
@@ -95,7 +116,7 @@ impl Master {
     /// [`Agent::usable`] for a framework's id.
     pub(crate) fn usable_on(&self, agent: &Agent, resources: &Resources, id: &FrameworkId, role: &Role) -> Resources {
         match self.frameworks.get(id) {
-            Some(framework) => agent.usable(resources, framework, role),
+            Some(framework) => agent.usable(resources, framework, role, &self.frameworks),
             None => resources.usable_by(role),
         }
     }
@@ -112,7 +133,7 @@ impl Master {
         let foreign = resources.iter().find_map(|one| {
             reservation_id(one).filter(|id| !named.contains(*id))?;
             let framework = self.frameworks.get(id)?;
-            self.agents.get(agent)?.reservation_of(one).filter(|reserved| !reserved.serves(framework))
+            self.agents.get(agent)?.reservation_of(one).filter(|reserved| !reserved.serves(framework, &self.frameworks))
         });
         let Some(Reserved { info, by, .. }) = foreign else { return Ok(()) };
         plan.takes_reservations = true;
@@ -123,18 +144,44 @@ impl Master {
     /// An operator who changes a reservation, or reserves a volume again, does not take it from its owner.
     pub(super) fn operators_reservation(&self, operator: &Principal, agent: &Agent, info: ReservationInfo) -> Reserved {
         let found = info.volumes.keys().find_map(|volume| agent.unreserved.get(volume));
-        let (by, by_scheduler) = match agent.reservations.get(&info.id).filter(|old| old.info.role == info.role) {
+        let old = agent.reservations.get(&info.id).filter(|old| old.info.role == info.role);
+        let (by, by_scheduler) = match old {
             Some(old) => (Some(&old.by).filter(|by| by.is_verified() || old.is_schedulers()), old.by_scheduler),
             None => {
                 let of_role = found.filter(|volume| volume.role.as_ref() == Some(&info.role));
                 (of_role.and_then(|volume| volume.owner.as_ref()), found.is_none().then_some(false))
             }
         };
-        let mut reserved = Reserved { info: Arc::new(info), by: by.unwrap_or(operator).clone(), by_scheduler };
+        let framework = old.and_then(|old| old.framework.clone());
+        let mut reserved =
+            Reserved { info: Arc::new(info), by: by.unwrap_or(operator).clone(), by_scheduler, framework };
         if self.seems_schedulers(&reserved) {
             reserved.by_scheduler = Some(true);
         }
         reserved
+    }
+
+    /// The framework may no longer keep its reservations, so its owner's other frameworks may be offered them.
+    pub(crate) fn offer_reservations_again(&mut self, id: &FrameworkId) {
+        if !self.frameworks.get(id).is_some_and(|framework| framework.has_reserved) {
+            return;
+        }
+        let has_one =
+            |agent: &Agent| agent.reservations.values().any(|reserved| reserved.framework.as_ref() == Some(id));
+        let agents: Vec<AgentId> =
+            self.agents.iter().filter(|(_, agent)| has_one(agent)).map(|(id, _)| id.clone()).collect();
+        for agent in &agents {
+            self.agents.mark_for_allocation(agent);
+        }
+    }
+
+    pub(crate) fn note_makers_of_reservations(&mut self) {
+        let reservations = self.agents.iter().flat_map(|(_, agent)| agent.reservations.values());
+        for id in reservations.filter_map(|reserved| reserved.framework.as_ref()) {
+            if let Some(framework) = self.frameworks.change_unseen(id) {
+                framework.has_reserved = true;
+            }
+        }
     }
 
     /// Masters before 0.5 did not store who made a reservation. One that stays unknown serves its whole role, until its
@@ -152,7 +199,7 @@ impl Master {
         }
     }
 
-    fn seems_schedulers(&self, Reserved { info, by, by_scheduler }: &Reserved) -> bool {
+    fn seems_schedulers(&self, Reserved { info, by, by_scheduler, .. }: &Reserved) -> bool {
         let is_lasting = |one: &Framework| !one.removed && one.info.failover_timeout > COMMANDS_FAILOVER_MAX;
         let is_owners =
             |one: &Framework| is_lasting(one) && one.principal == *by && one.info.roles.contains(&info.role);

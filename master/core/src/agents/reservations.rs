@@ -42,8 +42,10 @@ impl Master {
         if let Some(old) = old {
             self.check_change(framework, old, "reservation.id")?;
             // A scheduler that only changes the amounts does not mean to destroy data.
-            if framework.is_some() && info.volumes.is_empty() {
-                info.volumes.clone_from(&old.info.volumes);
+            if self.is_named(framework) || framework.is_some() && info.volumes.is_empty() {
+                for (volume, size) in &old.info.volumes {
+                    info.volumes.entry(volume.clone()).or_insert(*size);
+                }
             }
         }
         // Any scheduler of the role may repeat an operator's reservation. Another user's would seem to be its own.
@@ -52,11 +54,17 @@ impl Master {
         }
         if let Some(old) = old.filter(|old| *old.info == info) {
             let gets_owner = old.is_schedulers() && !old.by.is_verified() && principal.is_verified();
-            let is_unclaimed = gets_owner || old.by_scheduler.is_none() && old.belongs_to(principal);
+            let has_other_maker = old.by_scheduler != Some(false) && old.framework.as_ref() != framework;
+            let is_unclaimed = gets_owner || has_other_maker && old.belongs_to(principal);
             if framework.is_none() || !is_unclaimed {
                 return Ok(agent.written);
             }
-            let claimed = Reserved { by: principal.clone(), by_scheduler: Some(true), ..old.clone() };
+            let claimed = Reserved {
+                by: principal.clone(),
+                by_scheduler: Some(true),
+                framework: framework.cloned(),
+                ..old.clone()
+            };
             return Ok(Some(self.store_reservation(agent_id, claimed, BTreeSet::new())));
         }
         let old = old.map(|reserved| &reserved.info);
@@ -72,7 +80,12 @@ impl Master {
         let more = if same_role { info.needs().minus(&before) } else { info.needs() };
         offers.extend(self.check_bounds(framework, &info.role, &more.quantities(), &offers)?);
         let reserved = match framework {
-            Some(_) => Reserved { info: Arc::new(info), by: principal.clone(), by_scheduler: Some(true) },
+            Some(id) => Reserved {
+                info: Arc::new(info),
+                by: principal.clone(),
+                by_scheduler: Some(true),
+                framework: Some(id.clone()),
+            },
             None => self.operators_reservation(principal, agent, info),
         };
         Ok(Some(self.store_reservation(agent_id, reserved, offers)))
@@ -80,8 +93,35 @@ impl Master {
 
     fn store_reservation(&mut self, agent_id: &AgentId, reserved: Reserved, offers: BTreeSet<OfferId>) -> LogIndex {
         let written = self.out.append(&reserved.by, reserved.fact(agent_id));
+        if let Some(maker) = reserved.framework.as_ref().and_then(|id| self.frameworks.change_unseen(id)) {
+            maker.has_reserved = true;
+        }
         self.change_reservation(agent_id, &reserved.info.id.clone(), Some(reserved), offers, written);
         written
+    }
+
+    fn is_named(&self, framework: Option<&FrameworkId>) -> bool {
+        framework.and_then(|id| self.frameworks.get(id)).is_some_and(|framework| framework.named.is_some())
+    }
+
+    /// [`Master::remove_volume`] for a framework that may change the volume's reservation.
+    pub(crate) fn destroy_volume(
+        &mut self,
+        framework: &FrameworkId,
+        principal: &Principal,
+        agent_id: &AgentId,
+        volume: &VolumeId,
+    ) -> Result<Option<LogIndex>, Refusal> {
+        let gone = self.agents.get(agent_id).filter(|agent| agent.state == AgentState::Gone);
+        let lost = gone.map(Agent::lost_reservations).unwrap_or_default();
+        let agent = gone.map_or_else(|| self.reservable(agent_id), Ok)?;
+        let mut all = agent.reservations.values().chain(&lost);
+        let Some(reserved) = all.find(|reserved| reserved.info.volumes.contains_key(volume)) else {
+            return Ok(agent.written);
+        };
+        self.check_change(Some(framework), reserved, "volume_id")?;
+        self.check_owner(Some(framework), reserved, "volume_id")?;
+        self.remove_volume(principal, agent_id, volume)
     }
 
     /// Destroys the data of one volume. The rest of its reservation stays.
@@ -124,6 +164,11 @@ impl Master {
         let Some(old) = agent.reservations.get(id) else { return Ok(agent.written) };
         self.check_change(framework, old, "reservation_id")?;
         self.check_owner(framework, old, "reservation_id")?;
+        if let Some(volume) = old.info.volumes.keys().next().filter(|_| self.is_named(framework)) {
+            let message =
+                format!("reservation {id} has the volume {volume}; destroy that first, if you mean to lose its data");
+            return Err(Refusal::Invalid { field: "reservation_id".to_owned(), message });
+        }
         let total = agent.total_with(id, None);
         let offers = self.conflicting_offers(agent_id, agent, &total, framework)?;
         let fact = Fact::AgentUnreserved { agent: agent_id.clone(), reservation: id.clone() };

@@ -38,7 +38,9 @@ impl Agent {
             });
             reservation.volumes.insert(volume.id.clone(), size);
         }
-        all.into_values().map(|(info, by)| Reserved { info: Arc::new(info), by, by_scheduler: None }).collect()
+        all.into_values()
+            .map(|(info, by)| Reserved { info: Arc::new(info), by, by_scheduler: None, framework: None })
+            .collect()
     }
 
     pub(super) fn uses_volume(&self, volume: &VolumeId) -> bool {

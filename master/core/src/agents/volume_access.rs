@@ -41,13 +41,21 @@ impl Master {
         old: &Reserved,
         field: &str,
     ) -> Result<(), Refusal> {
-        if !self.is_another_users(framework, &old.by) {
+        let caller = framework.and_then(|id| self.frameworks.get(id));
+        let id = &old.info.id;
+        let message = if self.is_another_users(framework, &old.by) {
+            format!(
+                "reservation {id} belongs to {}, and only its owner or an operator can change it; use another id",
+                old.by
+            )
+        } else if let Some(keeper) = caller.and_then(|caller| old.keeper(caller, &self.frameworks)) {
+            format!(
+                "reservation {id} belongs to the framework {}, so no other can change it; use another id",
+                keeper.info.name
+            )
+        } else {
             return Ok(());
-        }
-        let message = format!(
-            "reservation {} belongs to {}, and only its owner or an operator can change it; use another id",
-            old.info.id, old.by
-        );
+        };
         Err(Refusal::Invalid { field: field.to_owned(), message })
     }
 

@@ -1,6 +1,10 @@
 //! What one framework may be offered of one agent.
 
-use crate::{Master, agents::Agent, frameworks::Framework};
+use crate::{
+    Master,
+    agents::Agent,
+    frameworks::{Framework, Frameworks},
+};
 use proto_types::{FrameworkId, ResourceName, Resources, Role, Scalar, resources::Limits, time::Monotonic};
 
 /// Less than both of these is not worth an offer (Mesos's `--min_allocatable_resources`).
@@ -106,6 +110,7 @@ fn is_enough(framework: &Framework, role: &Role, amount: impl Fn(&ResourceName) 
 
 /// What of the agent's free resources the framework would be offered for the role, or why nothing.
 pub(crate) fn offerable(
+    frameworks: &Frameworks,
     agent: &Agent,
     id: &FrameworkId,
     framework: &Framework,
@@ -131,7 +136,7 @@ pub(crate) fn offerable(
     if agent.conditions.ignored_by.contains(id) {
         return Err(WhyNot::Condition);
     }
-    let usable = agent.usable(&agent.free, framework, role);
+    let usable = agent.usable(&agent.free, framework, role, frameworks);
     let enough =
         |resources: &Resources| !resources.is_empty() && is_enough(framework, role, |name| resources.scalar(name));
     if !enough(&usable) {

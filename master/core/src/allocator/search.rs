@@ -114,7 +114,7 @@ impl Search<'_> {
                 continue;
             }
             let budget = master.budgets.room_for_offers(framework);
-            match offerable(self.agent, id, framework, role, (room, &budget)) {
+            match offerable(&self.master.frameworks, self.agent, id, framework, role, (room, &budget)) {
                 Ok(resources) => return Some(Candidate { role: role.clone(), framework: id.clone(), slot, resources }),
                 Err(WhyNot::NoCredit | WhyNot::OffersExpired | WhyNot::Budget) => self.parked.insert(slot),
                 Err(WhyNot::Limit | WhyNot::Guaranteed) if master.is_starved(framework, role, room) => {
@@ -124,7 +124,10 @@ impl Search<'_> {
                 Err(_) => {
                     self.refusals.slots.insert(slot);
                     let unbounded = Headroom { borrows: room.borrows, ..Headroom::default() };
-                    if *may_wait && offerable(self.agent, id, framework, role, (&unbounded, &budget)).is_ok() {
+                    if *may_wait
+                        && offerable(&self.master.frameworks, self.agent, id, framework, role, (&unbounded, &budget))
+                            .is_ok()
+                    {
                         self.refusals.wait_for_headroom(self.id, role, room, self.waiting);
                         *may_wait = false;
                     }

@@ -212,6 +212,20 @@ pub struct FrameworkView {
     pub registered: Wall,
     pub removed: bool,
     pub waits: Arc<Waits>,
+    /// None: it has no lasting name.
+    pub named: Option<NamedView>,
+    /// When connected schedulers were last superseded by a higher incarnation, the earliest first.
+    pub takeovers: Vec<Wall>,
+}
+
+/// What the master shows of a framework with a lasting name.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NamedView {
+    /// The machine of each standby, the next one to take over last.
+    pub standbys: Vec<String>,
+    pub state_bytes: u64,
+    /// The bytes that the state of all frameworks together may have.
+    pub store_budget: u64,
 }
 
 /// What the master shows of the demands of one framework.

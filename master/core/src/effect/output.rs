@@ -3,13 +3,13 @@
 use crate::{
     Master,
     effect::{Body, Change, Effect, LogIndex, TaskView},
-    input::{CallId, LinkId, OperatorReply},
+    input::{CallId, ConnectionId, LinkId, OperatorReply},
 };
 use proto_types::{
     FrameworkId, Principal, TaskKey,
     link::ToAgent,
     registry::{Fact, RegistryChange},
-    scheduling::{Event, Refusal, Reply},
+    scheduling::{CloseReason, Event, NumberedEvent, Refusal, Reply},
 };
 use std::sync::Arc;
 
@@ -62,6 +62,23 @@ impl Master {
         }
     }
 
+    /// Tells a scheduler that has no session on this stream.
+    pub(crate) fn send_without_session(&mut self, connection: ConnectionId, after: Option<LogIndex>, event: Event) {
+        let event = Arc::new(NumberedEvent { number: 0, epoch: self.epoch, event });
+        self.out.push(after, Body::ToScheduler(connection, event));
+    }
+
+    pub(crate) fn close_without_session(
+        &mut self,
+        connection: ConnectionId,
+        after: Option<LogIndex>,
+        reason: CloseReason,
+        message: &str,
+    ) {
+        self.send_without_session(connection, after, Event::Closed { reason, message: message.to_owned() });
+        self.out.push(after, Body::CloseConnection(connection));
+    }
+
     pub(crate) fn publish_tasks(&mut self) {
         for key in self.frameworks.touched_tasks.take() {
             self.publish_task(key);
@@ -72,7 +89,9 @@ impl Master {
     pub(crate) fn publish_accounts(&mut self) {
         for id in self.frameworks.touched.take() {
             let change = match self.frameworks.get(&id) {
-                Some(framework) => (framework.written, Change::Framework(id, Arc::new(framework.view()))),
+                Some(framework) => {
+                    (framework.written, Change::Framework(id, Arc::new(framework.view(self.config.store_budget))))
+                }
                 None => continue,
             };
             self.out.push(change.0, Body::Changed(change.1));

@@ -16,7 +16,7 @@ pub struct VolumeDetails {
     pub paths: BTreeMap<VolumeId, String>,
     /// Mounted by tasks that don't have them among their resources.
     pub borrowed: Vec<VolumeId>,
-    /// The owner of each reservation that has volumes.
+    /// The owner of each reservation.
     pub reserved_by: BTreeMap<ReservationId, Principal>,
 }
 

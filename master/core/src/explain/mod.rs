@@ -4,6 +4,7 @@ mod agent;
 mod audience;
 mod demand;
 mod holders;
+mod schedulers;
 mod shape;
 mod shortage;
 mod task;
@@ -81,6 +82,7 @@ impl Master {
             reasons.push(line("disconnected", message, 0));
         }
         reasons.extend(self.explain_expiry(framework));
+        reasons.extend(self.explain_rejection(framework));
         reasons.extend(self.explain_demands(id, audience, |_| true));
         if !framework.offers.is_empty() {
             let message = format!(
@@ -100,6 +102,7 @@ impl Master {
                 0,
             ));
         }
+        reasons.extend(schedulers::explain_named(framework));
         Ok(explanation(reasons))
     }
 
@@ -247,7 +250,7 @@ impl Master {
                 *counts.closed.entry(partition).or_default() += 1;
                 continue;
             }
-            match offerable(agent, id, framework, role, (&room, &budget)) {
+            match offerable(&self.frameworks, agent, id, framework, role, (&room, &budget)) {
                 Ok(_) | Err(WhyNot::NoCredit | WhyNot::OffersExpired) => counts.offerable += 1,
                 // The explanation always names a budget and a condition.
                 Err(WhyNot::Budget | WhyNot::Condition) => {}

@@ -80,7 +80,15 @@ impl Master {
         };
         let usable = |agent: &Agent| self.usable_on(agent, &agent.free, id, role);
         let open = |agent: &Agent| if self.may_use(agent, id) { usable(agent) } else { Resources::default() };
-        let allowed = fitting(&|agent| room.beside_guarantees(agent, role, open(agent)));
+        let beside_guarantees = |agent: &Agent| room.beside_guarantees(agent, role, open(agent));
+        let allowed = fitting(&|agent| beside_guarantees(agent).shrunk_to(&room.limit));
+        let beyond_limit = if allowed == 0 { fitting(&beside_guarantees) } else { 0 };
+        if beyond_limit > 0 {
+            let agents = count_of(beyond_limit);
+            let message =
+                format!("{wanted} are free on {agents}, but the limit of role {role} allows only {} more", room.limit);
+            return Some(line("limit", message, beyond_limit));
+        }
         if allowed > 0 && self.budgets.forbids(id, &need.amounts) {
             return Some(line(
                 "budget",

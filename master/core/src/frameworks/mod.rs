@@ -1,15 +1,19 @@
 //! The table of frameworks. The submodules handle subscriptions, sessions, calls and teardown.
 
 pub(crate) mod active_scheduler;
+mod hand_over;
+pub(crate) mod named;
 pub(crate) mod scheduler_calls;
 pub(crate) mod session;
+mod standbys;
+pub(crate) mod stored_state;
 pub(crate) mod subscribe;
 pub(crate) mod teardown;
 
 use crate::{
     allocator::Batch,
     demands::unanswered::Slowness,
-    effect::{FrameworkView, LogIndex, TaskView, Waits},
+    effect::{FrameworkView, LogIndex, NamedView, TaskView, Waits},
     input::ConnectionId,
     offers::{expiry_backoff::ExpiryBackoff, verdicts::VerdictCache},
     state::{
@@ -20,8 +24,9 @@ use crate::{
 };
 use active_scheduler::ActiveScheduler;
 use imbl::OrdSet;
+use named::Named;
 use proto_types::{
-    AgentId, FrameworkId, FrameworkInfo, OfferId, Principal, Role, SessionId, TaskId, TaskKey,
+    AgentId, FrameworkId, FrameworkInfo, OfferId, Principal, Rejection, Role, SessionId, TaskId, TaskKey,
     demand::Demand,
     drain::DrainPolicy,
     registry::Fact,
@@ -41,6 +46,11 @@ pub(crate) struct Frameworks {
     /// The frameworks that may remember something about an agent.
     by_agent: BTreeMap<AgentId, BTreeSet<FrameworkId>>,
     pub(crate) connections: BTreeMap<ConnectionId, FrameworkId>,
+    standby_connections: BTreeMap<ConnectionId, FrameworkId>,
+    /// Until when the schedulers of the previous leader are expected back.
+    pub(crate) expected_until: Option<Monotonic>,
+    /// Whether the log has entries of a named framework that is removed.
+    pub(crate) has_removed_state: bool,
     sessions: Map<SessionId, FrameworkId>,
     /// Sessions of schedulers that were replaced while they were connected: their calls are told so.
     superseded: Superseded,
@@ -67,6 +77,15 @@ pub(crate) struct Framework {
     pub(crate) session: Option<Session>,
     /// The active scheduler. None: no scheduler has subscribed in this term.
     pub(crate) active_scheduler: Option<ActiveScheduler>,
+    /// None: its name is only for people.
+    pub(crate) named: Option<Box<Named>>,
+    /// Whether its scheduler was connected to the previous leader, and still has time to reach this one.
+    pub(crate) is_expected: bool,
+    /// When connected schedulers were last superseded, the earliest first.
+    pub(crate) takeovers: Vec<Wall>,
+    /// Whether it has made a reservation, as far as this leader knows.
+    pub(crate) has_reserved: bool,
+    pub(crate) last_rejection: Option<RejectedLaunch>,
     /// Whether a scheduler has asked about all tasks in this term. It then hears of those on agents that return later.
     pub(crate) has_reconciled_all: bool,
     pub(crate) expiry: ExpiryBackoff,
@@ -116,6 +135,15 @@ pub(crate) struct Framework {
     pub(crate) lost_tasks: u32,
 }
 
+/// A task that the master did not launch, for `proffer why`.
+#[derive(Debug)]
+pub(crate) struct RejectedLaunch {
+    pub(crate) at: Monotonic,
+    pub(crate) task: TaskId,
+    pub(crate) field: String,
+    pub(crate) message: String,
+}
+
 /// While a framework has no scheduler.
 #[derive(Debug)]
 pub(crate) struct FailoverTimeout {
@@ -148,6 +176,12 @@ impl Superseded {
     }
 }
 
+impl RejectedLaunch {
+    pub(crate) fn new(at: Monotonic, task: &TaskId, rejection: &Rejection) -> Self {
+        Self { at, task: task.clone(), field: rejection.field.clone(), message: rejection.message.clone() }
+    }
+}
+
 impl Framework {
     pub(crate) fn new(info: Arc<FrameworkInfo>, incarnation: u64, principal: Principal, registered: Wall) -> Self {
         Self {
@@ -160,6 +194,11 @@ impl Framework {
             written: None,
             session: None,
             active_scheduler: None,
+            named: None,
+            is_expected: false,
+            takeovers: Vec::new(),
+            has_reserved: false,
+            last_rejection: None,
             has_reconciled_all: false,
             expiry: ExpiryBackoff::default(),
             slowness: Slowness::default(),
@@ -227,8 +266,16 @@ impl Framework {
         self.tasks.contains_key(id) || self.completed_on.contains_key(id)
     }
 
-    pub(crate) fn view(&self) -> FrameworkView {
+    pub(crate) fn named_view(&self, store_budget: u64) -> Option<NamedView> {
+        let named = self.named.as_ref()?;
+        let standbys = named.standbys.iter().map(|standby| standby.hostname().to_owned()).collect();
+        Some(NamedView { standbys, state_bytes: named.state.bytes(), store_budget })
+    }
+
+    pub(crate) fn view(&self, store_budget: u64) -> FrameworkView {
         FrameworkView {
+            named: self.named_view(store_budget),
+            takeovers: self.takeovers.clone(),
             info: Arc::clone(&self.info),
             connected: self.is_connected(),
             incarnation: self.incarnation,

@@ -8,12 +8,12 @@ use crate::{
 };
 use indexmap::map::Entry;
 use proto_types::{
-    AgentId, Filters, FrameworkId, KillPolicy, OfferId, Principal, Rejection, RejectionKind, Resources, Role,
-    SessionId, TaskId, TaskKey,
+    AgentId, Filters, FrameworkId, FrameworkInfo, KillPolicy, OfferId, Principal, Rejection, RejectionKind, Resources,
+    Role, SessionId, TaskId, TaskKey,
     link::ToAgent,
     offer::REFUSE_MAX,
     reconcile::Query,
-    scheduling::{Accept, Call, Refusal, Reply},
+    scheduling::{Accept, Call, Refusal, Reply, Wants},
     verdict::TaskVerdict,
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,6 +47,7 @@ impl Master {
                 if matches!(body, Call::Teardown) { Ok(Reply::Done) } else { Err(Refusal::FrameworkRemoved(id)) };
             return self.out.reply(removed.written, call, reply);
         }
+        self.note_activity(&id);
         if matches!(body, Call::Accept(_) | Call::Decline { .. } | Call::Revive(_) | Call::Suppress(_)) {
             self.on_scheduler_answers(&id);
         }
@@ -76,11 +77,16 @@ impl Master {
                 let written = self.unreserve(Some(&id), principal, &agent, &reservation);
                 return self.answer_written_call(call, written);
             }
-            Call::UpdateFramework { framework, wants } => validate(&framework, &wants).map(|()| {
-                self.replace_description(&id, principal, *framework, None);
-                self.update_offer_settings(&id, wants);
-                Reply::Done
-            }),
+            Call::DestroyVolume { agent, volume } => {
+                let written = self.destroy_volume(&id, principal, &agent, &volume);
+                return self.answer_written_call(call, written);
+            }
+            Call::WriteState { version, changes } => {
+                let written = self.write_state(&id, version, changes);
+                return self.answer_written_call(call, written);
+            }
+            Call::KeepAlive => Ok(Reply::Done),
+            Call::UpdateFramework { framework, wants } => self.on_update_framework(&id, principal, *framework, wants),
             Call::Teardown => {
                 let written = self.remove_framework(&id, principal);
                 return self.out.reply(written, call, Ok(Reply::Done));
@@ -91,6 +97,20 @@ impl Master {
         };
         let written = self.frameworks.get(&id).and_then(|framework| framework.written);
         self.out.reply(written.max(self.last_removal), call, reply);
+    }
+
+    fn on_update_framework(
+        &mut self,
+        id: &FrameworkId,
+        principal: &Principal,
+        info: FrameworkInfo,
+        wants: Wants,
+    ) -> Result<Reply, Refusal> {
+        validate(&info, &wants)?;
+        self.check_name_kept(id, &info)?;
+        self.replace_description(id, principal, info, None);
+        self.update_offer_settings(id, wants);
+        Ok(Reply::Done)
     }
 
     fn answer_written_call(&mut self, call: CallId, written: Result<Option<LogIndex>, Refusal>) {

@@ -12,7 +12,7 @@ use proto_types::{
     Epoch, FrameworkId, FrameworkInfo, Principal, Role,
     capabilities::Capabilities,
     registry::Fact,
-    scheduling::{CREDIT_MAX, CloseReason, Event, NumberedEvent, Refusal, Resume, Subscribe, Wants, superseded},
+    scheduling::{CREDIT_MAX, CloseReason, Event, Refusal, Resume, Subscribe, Wants, superseded},
     time::Wall,
 };
 use std::{cmp::Ordering, collections::BTreeSet, sync::Arc, time::Duration};
@@ -20,6 +20,9 @@ use std::{cmp::Ordering, collections::BTreeSet, sync::Arc, time::Duration};
 /// How often what is left of a failover timeout is stored while a scheduler is away. A leader that dies loses so much
 /// of the count at most; more often would only write.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(60);
+
+/// So many takeovers in a short time show that two schedulers keep superseding each other.
+pub(crate) const TAKEOVERS_KEPT: usize = 4;
 
 /// What a subscription does with the framework.
 enum Admission {
@@ -35,7 +38,14 @@ impl Master {
             if request.cluster.is_some() {
                 self.on_later_epoch(principal, later);
             }
-            return self.close_as_stale_leader(connection);
+            let message = "a newer master has become the leader";
+            return self.close_without_session(connection, None, CloseReason::LeadershipLost, message);
+        }
+        if let Err(refusal) = self.check_subscription(request) {
+            return self.out.push(self.last_removal, Body::RefuseSubscription(connection, refusal));
+        }
+        if request.by_name {
+            return self.on_subscribe_by_name(connection, principal, request);
         }
         match self.admit(request) {
             Err(refusal) => {
@@ -46,6 +56,7 @@ impl Master {
             Ok(Admission::New) => self.register_framework(connection, principal, request),
             Ok(Admission::TakesOver(id)) => {
                 let given = self.frameworks.get(&id).map_or(0, |framework| framework.incarnation);
+                self.note_takeover(&id);
                 // Stored first: it is the end of the scheduler that hears of it.
                 self.reregister_framework(&id, principal, request);
                 self.frameworks.supersede_session(&id, given);
@@ -55,13 +66,24 @@ impl Master {
             Ok(Admission::Reconnects(id)) => {
                 self.reregister_framework(&id, principal, request);
                 self.close_stream(&id, CloseReason::Reconnected, "this scheduler opened another stream");
-                let resumed =
-                    request.resume.as_ref().is_some_and(|resume| self.resume_session(&id, connection, resume));
-                if !resumed {
-                    self.open_session(&id, connection);
-                }
+                self.continue_session(&id, connection, request);
             }
         }
+    }
+
+    /// Resumes the active scheduler's session, or else opens a new one.
+    pub(super) fn continue_session(&mut self, id: &FrameworkId, connection: ConnectionId, request: &Subscribe) {
+        if !request.resume.as_ref().is_some_and(|resume| self.resume_session(id, connection, resume)) {
+            self.open_session(id, connection);
+        }
+    }
+
+    fn note_takeover(&mut self, id: &FrameworkId) {
+        let Some(framework) = self.frameworks.change(id).filter(|framework| framework.is_connected()) else { return };
+        if framework.takeovers.len() == TAKEOVERS_KEPT {
+            framework.takeovers.remove(0);
+        }
+        framework.takeovers.push(self.now.wall);
     }
 
     /// The later epoch in which the scheduler was served, if there is one. Then this master leads no more and does not know
@@ -76,24 +98,25 @@ impl Master {
         Self::latest_epoch(framework.into_iter().chain(session)).filter(|epoch| *epoch > self.epoch)
     }
 
-    fn close_as_stale_leader(&mut self, connection: ConnectionId) {
-        let message = "a newer master has become the leader".to_owned();
-        let event = Event::Closed { reason: CloseReason::LeadershipLost, message };
-        let last = Arc::new(NumberedEvent { number: 0, epoch: self.epoch, event });
-        self.out.push(None, Body::ToScheduler(connection, last));
-        self.out.push(None, Body::CloseConnection(connection));
+    fn check_subscription(&self, request: &Subscribe) -> Result<(), Refusal> {
+        validate(&request.framework, &request.wants)?;
+        match request.cluster.as_ref().filter(|theirs| **theirs != self.cluster) {
+            Some(theirs) => Err(Refusal::WrongCluster { here: self.cluster.clone(), theirs: theirs.clone() }),
+            None => Ok(()),
+        }
     }
 
     fn admit(&self, request: &Subscribe) -> Result<Admission, Refusal> {
-        validate(&request.framework, &request.wants)?;
-        if let Some(theirs) = request.cluster.as_ref().filter(|theirs| **theirs != self.cluster) {
-            return Err(Refusal::WrongCluster { here: self.cluster.clone(), theirs: theirs.clone() });
-        }
         let Some(id) = request.framework.id.clone() else { return Ok(Admission::New) };
         let Some(framework) = self.frameworks.get(&id).filter(|framework| !framework.removed) else {
             let lost = self.frameworks.get(&id).is_none() && self.may_be_lost_framework(&id);
             return if lost { Ok(Admission::New) } else { Err(Refusal::FrameworkRemoved(id)) };
         };
+        if framework.named.is_some() {
+            let message =
+                format!("framework {id} has the lasting name {}; subscribe by that name", framework.info.name);
+            return Err(Refusal::Invalid { field: "framework.id".to_owned(), message });
+        }
         let claimant = match request.incarnation.cmp(&framework.incarnation) {
             Ordering::Less => Subscriber::Earlier,
             Ordering::Equal => {
@@ -111,7 +134,7 @@ impl Master {
     }
 
     /// Makes this scheduler the framework's present one, with a session of its own.
-    fn make_active(&mut self, id: &FrameworkId, connection: ConnectionId, request: &Subscribe) {
+    pub(super) fn make_active(&mut self, id: &FrameworkId, connection: ConnectionId, request: &Subscribe) {
         self.open_session(id, connection);
         let Some(framework) = self.frameworks.change(id) else { return };
         // A restarted scheduler may count its requests from 1 again.
@@ -134,12 +157,13 @@ impl Master {
         self.make_active(&id, connection, request);
     }
 
-    fn reregister_framework(&mut self, id: &FrameworkId, principal: &Principal, request: &Subscribe) {
+    pub(super) fn reregister_framework(&mut self, id: &FrameworkId, principal: &Principal, request: &Subscribe) {
         self.replace_description(id, principal, request.framework.clone(), Some(request.incarnation));
         self.set_drain_policy(id, request.drain_policy);
         self.update_offer_settings(id, request.wants.clone());
         let Some(framework) = self.frameworks.change(id) else { return };
         framework.subscriber = principal.clone();
+        framework.is_expected = false;
         if let Some(away) = framework.away.take() {
             let written = self.out.append(principal, Fact::FrameworkConnected { framework: id.clone() });
             framework.written = Some(written);
@@ -306,28 +330,40 @@ impl Master {
     }
 
     pub(crate) fn on_scheduler_closed(&mut self, connection: ConnectionId, too_slow: bool) {
-        let Some(id) = self.frameworks.connections.remove(&connection) else { return };
+        let Some(id) = self.frameworks.connections.remove(&connection) else {
+            return self.on_standby_closed(connection);
+        };
         let Some(framework) = self.frameworks.change(&id) else { return };
         self.timers.cancel(framework.heartbeat.take());
         if let Some(session) = framework.session.as_mut() {
             session.connection = None;
         }
-        // Who reads too slowly must not get the same flood again: it begins anew, with a snapshot.
-        let offers: Vec<_> = framework.offers.iter().cloned().collect();
-        let timeout = framework.info.failover_timeout;
+        // A slow reader must not get the same flood again, so it starts with a snapshot.
         if too_slow {
             self.frameworks.set_session(&id, None);
         }
-        self.activate(&id);
+        self.on_scheduler_left(&id);
+    }
+
+    /// A standby takes over, or else the failover timeout starts.
+    pub(super) fn on_scheduler_left(&mut self, id: &FrameworkId) {
+        let Some(framework) = self.frameworks.get(id) else { return };
+        let offers: Vec<_> = framework.offers.iter().cloned().collect();
+        let timeout = framework.info.failover_timeout;
+        let principal = framework.principal.clone();
+        self.activate(id);
         self.rescind(offers);
-        self.clear_filters(&id, None);
-        if timeout.is_zero() {
-            let principal = self.frameworks.get(&id).map(|f| f.principal.clone()).unwrap_or_else(Principal::anonymous);
-            self.remove_framework(&id, &principal);
+        self.clear_filters(id, None);
+        self.offer_reservations_again(id);
+        if self.promote_standby(id) {
             return;
         }
-        self.store_remaining(&id, timeout);
-        self.arm_failover(&id, timeout);
+        if timeout.is_zero() {
+            self.remove_framework(id, &principal);
+            return;
+        }
+        self.store_remaining(id, timeout);
+        self.arm_failover(id, timeout);
     }
 
     pub(crate) fn arm_failover(&mut self, id: &FrameworkId, left: Duration) {

@@ -1,5 +1,6 @@
 //! Removes a framework after a teardown or when its failover timeout expires.
 
+use super::stored_state::store_owner;
 use crate::{Body, Change, LogIndex, Master};
 use proto_types::{FrameworkId, Principal, TaskKey, link::ToAgent, registry::Fact, scheduling::CloseReason};
 use std::sync::Arc;
@@ -30,6 +31,9 @@ impl Master {
         let tasks: Vec<_> = framework.tasks.keys().cloned().collect();
         self.remember_dead_framework(id);
         self.close_stream(id, CloseReason::Removed, "the framework was removed");
+        self.close_standbys(id, CloseReason::Removed, "the framework was removed");
+        self.drop_name(id);
+        self.offer_reservations_again(id);
         for offer in offers {
             self.release_offer(&offer);
         }
@@ -51,11 +55,22 @@ impl Master {
         Some(written)
     }
 
+    /// Frees a removed framework's lasting name and its share of the store.
+    fn drop_name(&mut self, id: &FrameworkId) {
+        let Some(framework) = self.frameworks.change(id) else { return };
+        let Some(named) = framework.named.take() else { return };
+        self.store_usage.change(store_owner(&framework.principal), named.state.bytes(), 0, self.now.wall);
+        self.frameworks.has_removed_state = true;
+    }
+
     /// Nothing of the removed framework runs any more: only people still want to see it.
     pub(crate) fn archive_framework(&mut self, id: &FrameworkId) {
         let Some(framework) = self.frameworks.remove(id) else { return };
         self.budgets.set_owner(id, None, self.now.wall);
-        self.out.push(framework.written, Body::Changed(Change::Framework(id.clone(), Arc::new(framework.view()))));
+        self.out.push(
+            framework.written,
+            Body::Changed(Change::Framework(id.clone(), Arc::new(framework.view(self.config.store_budget)))),
+        );
         self.history.keep(id.clone(), framework.completed_on);
         let Some((framework, tasks)) = self.history.trim(self.config.completed_frameworks_max) else { return };
         for task in tasks.into_keys() {

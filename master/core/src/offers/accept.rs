@@ -9,6 +9,7 @@ use crate::{
         volume_access::OF_SERVICE,
         volumes::check_mounts,
     },
+    frameworks::RejectedLaunch,
     roles::ancestors,
     state::ids::epoch_of,
     tasks::{successors::ChainHeads, validate::validate_task},
@@ -55,6 +56,13 @@ impl Master {
         if let Some(framework) = self.frameworks.change(id) {
             if plan.takes_reservations {
                 framework.offered_reservations = framework.offered_reservations.min(OfferedReservations::Own);
+            }
+            // An offer that is gone is no mistake of the scheduler, and the next launch usually succeeds.
+            let mut rejected =
+                verdicts.iter().filter_map(|verdict| Some((&verdict.task, verdict.result.as_ref().err()?)));
+            let is_mistake = |kind| !matches!(kind, RejectionKind::OfferGone | RejectionKind::GangAborted);
+            if let Some((task, rejection)) = rejected.find(|(_, rejection)| is_mistake(rejection.kind)) {
+                framework.last_rejection = Some(RejectedLaunch::new(self.now.monotonic, task, rejection));
             }
             framework.verdict_cache.keep(accept.request, verdicts.clone());
         }
@@ -263,10 +271,9 @@ impl Master {
             let message = format!("agent {} {}. {}", step.agent, condition.kind.title(), condition.reason());
             return Err(reject(RejectionKind::AgentGone, at.to_string(), message));
         }
-        // What is reserved for the role itself counts as its own already.
-        let own = |resource: &&Resource| resource.kind.reservation.as_ref().is_some_and(|of| of.role == step.role);
+        // A reservation was charged when it was made, so limits and guarantees only count the rest, as in offers.
         let beyond = if step.left.contains(&need) { Resources::default() } else { need.minus(&step.left) };
-        let beyond = beyond.iter().filter(|resource| !own(resource)).cloned().collect::<Resources>().quantities();
+        let beyond = beyond.unreserved().quantities();
         self.check_beyond_offer(plan, at, step, &beyond)?;
         if let Some(message) = over_limit(step, &need) {
             let free = Some(step.left.clone());
@@ -340,7 +347,8 @@ fn over_limit(step: &Step, need: &Resources) -> Option<String> {
     if step.barred.is_empty() {
         return None;
     }
-    let rest = step.left.minus(need);
+    let rest = step.left.minus(need).unreserved();
+    let need = need.unreserved();
     let (name, over) =
         step.barred.iter().find(|(name, over)| need.scalar(name) > Scalar::ZERO && rest.scalar(name) < *over)?;
     Some(format!(

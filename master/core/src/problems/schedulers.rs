@@ -1,12 +1,17 @@
 //! The schedulers of frameworks, and those that are connected but do not answer.
 
-use crate::effect::{FrameworkView, TaskView};
+use crate::{
+    effect::{FrameworkView, TaskView},
+    frameworks::{stored_state::store_owner, subscribe::TAKEOVERS_KEPT},
+};
+use coordination_core::StoreUsage;
 use proto_types::{
     FrameworkId, Now, TaskKey,
     problem::{Problem, ProblemKind, Severity},
+    stored_state::STATE_BYTES_MAX,
     subject::{Subject, SubjectKind},
     time::Wall,
-    wording::{count, shell_word, span},
+    wording::{bytes, count, shell_word, span},
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -18,6 +23,12 @@ const ACKNOWLEDGEMENT_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// A scheduler may hold an offer until it expires, but not more often in a row without any answer.
 const IGNORED_OFFERS_MAX: u32 = 1;
+
+/// Takeovers that are older than this no longer count as a problem.
+const TAKEOVERS_COUNT_FOR: Duration = Duration::from_secs(180);
+
+/// From this size on, a framework's state is a problem, because its scheduler ends at the limit.
+const STATE_BYTES_WARNED: u64 = STATE_BYTES_MAX / 5 * 4;
 
 #[derive(Debug, Default)]
 pub(super) struct Schedulers {
@@ -62,6 +73,42 @@ impl Scheduler {
             ),
             remedy: format!("proffer why {}", shell_word(id.as_str())),
         }
+    }
+}
+
+impl Scheduler {
+    fn superseding(&self, id: &FrameworkId, now: Wall) -> Option<Problem> {
+        let since = *self.view.takeovers.first().filter(|_| self.view.takeovers.len() == TAKEOVERS_KEPT)?;
+        let time = Duration::from_millis(now.0.saturating_sub(since.0));
+        (time < TAKEOVERS_COUNT_FOR && self.view.named.is_none()).then(|| Problem {
+            kind: ProblemKind::SchedulerStuck,
+            severity: Severity::Critical,
+            since,
+            subjects: vec![self.subject(id)],
+            title: format!("Two schedulers of {} keep superseding each other", self.view.info.name),
+            reason: "Each restart of one ends the other. Give the framework a lasting name, so that the second waits as \
+                     a standby. Or run only one at a time: for an app, set minimumHealthCapacity and maximumOverCapacity \
+                     to 0."
+                .to_owned(),
+            remedy: format!("proffer why {}", shell_word(id.as_str())),
+        })
+    }
+
+    fn full_state(&self, id: &FrameworkId) -> Option<Problem> {
+        let used = self.view.named.as_ref()?.state_bytes;
+        (used >= STATE_BYTES_WARNED).then(|| Problem {
+            kind: ProblemKind::Storage,
+            severity: Severity::Warning,
+            since: self.since.wall,
+            subjects: vec![self.subject(id)],
+            title: format!("The stored state of {} is {} % full", self.view.info.name, used * 100 / STATE_BYTES_MAX),
+            reason: format!(
+                "It has {} of at most {}. A write beyond that is refused and ends its scheduler, so let it remove keys.",
+                bytes(used),
+                bytes(STATE_BYTES_MAX)
+            ),
+            remedy: format!("proffer why {}", shell_word(id.as_str())),
+        })
     }
 }
 
@@ -110,7 +157,24 @@ impl Schedulers {
             (scheduler.view.ignored_offers > IGNORED_OFFERS_MAX)
                 .then(|| scheduler.stuck(id, Severity::Warning, now.wall, symptom))
         };
-        self.frameworks.iter().filter(|(_, scheduler)| scheduler.view.connected).filter_map(problem).collect()
+        let connected = self.frameworks.iter().filter(|(_, scheduler)| scheduler.view.connected);
+        let mut problems: Vec<Problem> = connected.filter_map(problem).collect();
+        for (id, scheduler) in &self.frameworks {
+            problems.extend(scheduler.superseding(id, now.wall));
+            problems.extend(scheduler.full_state(id));
+        }
+        problems.extend(self.full_store());
+        problems
+    }
+
+    fn full_store(&self) -> Option<Problem> {
+        let mut usage = None;
+        for scheduler in self.frameworks.values() {
+            let Some(named) = &scheduler.view.named else { continue };
+            let usage = usage.get_or_insert_with(|| StoreUsage::new(named.store_budget));
+            usage.change(store_owner(&scheduler.view.principal), 0, named.state_bytes, scheduler.since.wall);
+        }
+        usage?.problem("keys of named frameworks", |_| "proffer frameworks --json".to_owned())
     }
 }
 

@@ -33,10 +33,13 @@ fn reserve_command(view: &AgentView, agent: &str, volume: &VolumeInfo) -> Option
     let (id, role) = (volume.reservation.as_ref()?, volume.role.as_ref()?);
     let resources = match view.reservations.iter().find(|present| present.id == *id) {
         Some(present) if present.role != *role => return None,
-        Some(present) if !present.resources.is_empty() => {
-            format!(" --resources {}", shell_word(&present.resources.to_string()))
-        }
-        _ => String::new(),
+        Some(present) => &present.resources,
+        None => &volume.resources,
+    };
+    let resources = if resources.is_empty() {
+        String::new()
+    } else {
+        format!(" --resources {}", shell_word(&resources.to_string()))
     };
     let sized = format!("{}:{}", volume.id, volume.size_mib()?);
     let [id, role, sized] = [id.as_str(), role.as_str(), sized.as_str()].map(shell_word);

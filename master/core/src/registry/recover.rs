@@ -6,16 +6,18 @@ use crate::{
     agents::{Agent, Agents, Reserved},
     allocator::{Allocator, RoundReport},
     effect::{AgentState, output::Output},
-    frameworks::{Framework, Frameworks},
+    frameworks::{Framework, Frameworks, stored_state::store_owner},
     offers::Offers,
     roles::{Roles, Settings},
     state::{ids::IdGenerator, timers::Timers},
     tasks::history::History,
 };
+use coordination_core::StoreUsage;
 use proto_types::{
     ClusterId, Epoch, FrameworkId, Now, Principal,
     agent::AdminState,
     registry::{Fact, RegistryChange},
+    stored_state::SILENCE_TIMEOUT,
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -30,6 +32,7 @@ impl Master {
         now: Now,
     ) -> Self {
         let mut master = Self {
+            store_usage: StoreUsage::new(config.store_budget),
             config,
             cluster,
             epoch,
@@ -123,10 +126,13 @@ impl Master {
                 self.agents.set_unavailability(&id, Some(unavailability), &change.principal);
             }
             Fact::AgentMaintenanceEnded { agent: id } => self.agents.end_maintenance(&id, &change.principal),
-            Fact::AgentReserved { agent: id, reservation, by_scheduler } => {
+            Fact::AgentReserved { agent: id, reservation, by_scheduler, framework } => {
                 if let Some(agent) = self.agents.change(&id) {
                     let id = reservation.id.clone();
-                    agent.reserve(&id, Some(Reserved { info: reservation, by: change.principal, by_scheduler }));
+                    agent.reserve(
+                        &id,
+                        Some(Reserved { info: reservation, by: change.principal, by_scheduler, framework }),
+                    );
                 }
             }
             Fact::AgentUnreserved { agent: id, reservation } => {
@@ -166,10 +172,26 @@ impl Master {
                     }
                 }
             }
+            Fact::FrameworkNamed { framework: id, scheduler } => {
+                if let Some(framework) = self.frameworks.change(&id) {
+                    framework.named.get_or_insert_default().set_scheduler(scheduler);
+                }
+            }
+            Fact::StateWritten { framework: id, version, changes } => {
+                if let Some(named) = self.frameworks.change(&id).and_then(|framework| framework.named.as_mut()) {
+                    named.state.apply(version, changes);
+                }
+            }
+            Fact::FrameworkHandedOver { framework: id } => {
+                if let Some(framework) = self.frameworks.change(&id) {
+                    framework.first_owner = None;
+                }
+            }
             Fact::FrameworkDisconnected { framework, remaining: left } => drop(remaining.insert(framework, left)),
             Fact::FrameworkConnected { framework } => drop(remaining.remove(&framework)),
             Fact::FrameworkRemoved { framework } => {
-                self.frameworks.remove(&framework);
+                let removed = self.frameworks.remove(&framework);
+                self.frameworks.has_removed_state |= removed.is_some_and(|removed| removed.named.is_some());
                 self.remember_dead_framework(&framework);
             }
             Fact::AccessChanged { key, sealed } => self.keep_access(change.principal, key, sealed),
@@ -207,7 +229,13 @@ impl Master {
             let left = remaining.get(&id).copied().unwrap_or(timeout.max(self.config.reregistration_timeout));
             self.arm_failover(&id, left);
             self.subscribe_roles(&id);
+            if let Some(framework) = self.frameworks.change(&id) {
+                framework.is_expected = !remaining.contains_key(&id);
+                self.store_usage.change(store_owner(&framework.principal), 0, framework.state_bytes(), self.now.wall);
+            }
         }
+        self.frameworks.expected_until = Some(self.now.monotonic + SILENCE_TIMEOUT);
+        self.note_makers_of_reservations();
     }
 
     #[must_use]
@@ -269,6 +297,11 @@ impl Master {
         for (id, framework) in self.frameworks.iter().filter(|(_, framework)| !framework.removed) {
             for owner in framework.first_owner.iter().chain([&framework.principal]) {
                 push(owner, framework.fact());
+            }
+            if let Some(named) = &framework.named {
+                for fact in std::iter::once(named.fact(id)).chain(named.state.facts(id)) {
+                    push(&framework.principal, fact);
+                }
             }
             if let Some(away) = &framework.away {
                 let remaining = away.deadline.since(self.now.monotonic);

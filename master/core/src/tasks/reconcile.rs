@@ -26,11 +26,11 @@ impl Master {
         let tasks =
             self.frameworks.get(id).map(|framework| framework.tasks.range::<TaskId, _>((start, Bound::Unbounded)));
         let latest = tasks.into_iter().flatten().map(|(_, task)| Answer::Status(self.reconciled(&task.latest)));
-        as_many_as_fit(latest)
+        as_many_as_fit(latest, self.agents.are_awaited())
     }
 
     pub(crate) fn answer_all(&self, id: &FrameworkId, queries: &[Query]) -> Reply {
-        as_many_as_fit(queries.iter().map(|query| self.answer(id, query)))
+        as_many_as_fit(queries.iter().map(|query| self.answer(id, query)), false)
     }
 
     fn answer(&self, id: &FrameworkId, query: &Query) -> Answer {
@@ -84,12 +84,12 @@ impl Master {
 }
 
 /// One message of answers. The first goes in always, so that whoever asks again gets on.
-fn as_many_as_fit(mut answers: impl Iterator<Item = Answer>) -> Reply {
+fn as_many_as_fit(mut answers: impl Iterator<Item = Answer>, incomplete: bool) -> Reply {
     let (mut taken, mut weight) = (Vec::new(), 0);
     while weight < BATCH_MAX {
-        let Some(answer) = answers.next() else { return Reply::Answers { answers: taken, more: false } };
+        let Some(answer) = answers.next() else { return Reply::Answers { answers: taken, more: false, incomplete } };
         weight += answer.weight();
         taken.push(answer);
     }
-    Reply::Answers { answers: taken, more: answers.next().is_some() }
+    Reply::Answers { answers: taken, more: answers.next().is_some(), incomplete }
 }

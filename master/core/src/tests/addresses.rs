@@ -18,6 +18,8 @@ fn subscribe(world: &mut World, id: Option<&FrameworkId>) -> Scheduler {
         drain_policy: DrainPolicy::MoveTasks,
         small_offers: false,
         skips_reservations: false,
+        by_name: false,
+        state_version: None,
         resume: None,
     });
     world.subscribed(connection)

@@ -261,7 +261,10 @@ fn tasks_on_an_agent_that_does_not_answer_are_counted() {
     world.advance(Duration::from_secs(40));
     let counts = |world: &World| {
         let framework = world.master.frameworks.get(&scheduler.id).unwrap();
-        (world.master.agents.get(&agent.id).unwrap().view().tasks, framework.view().tasks)
+        (
+            world.master.agents.get(&agent.id).unwrap().view().tasks,
+            framework.view(crate::Config::default().store_budget).tasks,
+        )
     };
     assert_eq!(counts(&world), (1, 1));
     let held = world.held(&key, "cpus:1", proto_types::TaskState::Running, &[]);

@@ -29,6 +29,8 @@ fn subscribe(world: &mut World, before: Option<&Scheduler>, drain_policy: DrainP
         drain_policy,
         small_offers: false,
         skips_reservations: false,
+        by_name: false,
+        state_version: None,
     });
     world.subscribed(connection)
 }

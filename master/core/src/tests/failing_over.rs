@@ -214,6 +214,8 @@ fn a_leader_that_is_none_any_more_calls_no_framework_removed() {
         drain_policy: Default::default(),
         small_offers: false,
         skips_reservations: false,
+        by_name: false,
+        state_version: None,
         framework: info,
         incarnation: 1,
         scheduler: None,
@@ -296,7 +298,7 @@ fn a_framework_remembers_the_user_from_whom_it_was_taken_over() {
         world.subscribe(info, incarnation, Wants::default(), None);
         world.registry = world.master.snapshot();
         world.fail_over();
-        world.master.frameworks.get(&id).unwrap().view().first_owner
+        world.master.frameworks.get(&id).unwrap().view(crate::Config::default().store_budget).first_owner
     };
     assert_eq!(first_owner_after("user:olga", 2), Some(principal("user:ann")));
     assert_eq!(first_owner_after("user:otto", 3), Some(principal("user:ann")));

@@ -317,6 +317,8 @@ impl World {
             drain_policy: Default::default(),
             small_offers: false,
             skips_reservations: false,
+            by_name: false,
+            state_version: None,
         })
     }
 
@@ -427,7 +429,7 @@ impl World {
 
     pub(super) fn reconcile_all(&mut self, scheduler: &Scheduler, after: Option<&str>) -> (Vec<Answer>, bool) {
         match self.call(scheduler, Call::Reconcile { queries: Vec::new(), after: after.map(task_id) }) {
-            Ok(Reply::Answers { answers, more }) => (answers, more),
+            Ok(Reply::Answers { answers, more, .. }) => (answers, more),
             other => panic!("no answers: {other:?}"),
         }
     }

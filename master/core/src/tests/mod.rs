@@ -13,6 +13,8 @@ mod explaining;
 mod failing_over;
 mod growing;
 pub(crate) mod harness;
+mod named;
+mod named_reservations;
 mod offering;
 mod operating;
 mod orphans;

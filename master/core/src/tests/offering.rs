@@ -347,6 +347,8 @@ fn the_ports_of_a_full_agent_are_offered_only_on_request() {
         drain_policy: Default::default(),
         small_offers: true,
         skips_reservations: false,
+        by_name: false,
+        state_version: None,
     });
     let small = world.subscribed(connection);
     world.allocate();

@@ -38,6 +38,8 @@ fn command(world: &mut World, by: &str) -> Scheduler {
         drain_policy: Default::default(),
         small_offers: false,
         skips_reservations: true,
+        by_name: false,
+        state_version: None,
     });
     world.subscribed(connection)
 }

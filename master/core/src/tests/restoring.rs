@@ -116,6 +116,8 @@ fn a_scheduler_of_a_later_epoch_ends_the_term_as_well() {
         drain_policy: Default::default(),
         small_offers: false,
         skips_reservations: false,
+        by_name: false,
+        state_version: None,
     });
     assert_eq!(ends_above(&world), Some(Epoch(7)));
 }

@@ -21,6 +21,8 @@ fn again(of: &Scheduler, resume: bool) -> Subscribe {
         drain_policy: Default::default(),
         small_offers: false,
         skips_reservations: false,
+        by_name: false,
+        state_version: None,
         framework: FrameworkInfo { id: Some(of.id.clone()), ..framework("f", &["*"]) },
         incarnation: 0,
         scheduler: None,

@@ -4,6 +4,7 @@ use super::{
     accept::accept,
     malformed::LeftOut,
     reconcile::query,
+    stored_state::{changes, changes_to_wire},
     subscribe::{constraints_to_wire, wants},
 };
 use crate::{
@@ -43,6 +44,9 @@ pub enum Request {
     ShutdownExecutor(v1::ShutdownExecutorRequest),
     Reserve(v1::ReserveRequest),
     Unreserve(v1::UnreserveRequest),
+    DestroyVolume(v1::DestroyVolumeRequest),
+    WriteState(v1::WriteStateRequest),
+    KeepAlive(v1::KeepAliveRequest),
     UpdateFramework(v1::UpdateFrameworkRequest),
     Teardown(v1::TeardownRequest),
     Explain(v1::ExplainRequest),
@@ -116,6 +120,15 @@ calls! {
         agent: id(&wire.agent_id, &at.field("agent_id"))?,
         reservation: id(&wire.reservation_id, &at.field("reservation_id"))?,
     };
+    v1::DestroyVolumeRequest, |wire, at, _left_out| Call::DestroyVolume {
+        agent: id(&wire.agent_id, &at.field("agent_id"))?,
+        volume: id(&wire.volume_id, &at.field("volume_id"))?,
+    };
+    v1::WriteStateRequest, |wire, at, _left_out| Call::WriteState {
+        version: wire.version,
+        changes: changes(wire.changes, &at.field("changes"))?,
+    };
+    v1::KeepAliveRequest, |_wire, _at, _left_out| Call::KeepAlive;
     v1::UpdateFrameworkRequest, |wire, at, _left_out| update_framework(wire, at)?;
     v1::TeardownRequest, |_wire, _at, _left_out| Call::Teardown;
     v1::ExplainRequest, |wire, at, _left_out| Call::Explain(subject(wire.subject, at)?);
@@ -220,6 +233,15 @@ impl From<(SessionId, Call)> for Request {
                 agent_id: agent.to_string(),
                 reservation_id: reservation.to_string(),
             }),
+            Call::DestroyVolume { agent, volume } => Self::DestroyVolume(v1::DestroyVolumeRequest {
+                session_id,
+                agent_id: agent.to_string(),
+                volume_id: volume.to_string(),
+            }),
+            Call::WriteState { version, changes } => {
+                Self::WriteState(v1::WriteStateRequest { session_id, version, changes: changes_to_wire(&changes) })
+            }
+            Call::KeepAlive => Self::KeepAlive(v1::KeepAliveRequest { session_id }),
             Call::UpdateFramework { framework, wants } => Self::UpdateFramework(v1::UpdateFrameworkRequest {
                 session_id,
                 framework: Some((&*framework).into()),

@@ -1,5 +1,6 @@
 //! What a scheduler is told.
 
+use super::stored_state::{changes, changes_to_wire};
 use crate::{
     convert::{
         Invalid,
@@ -32,6 +33,14 @@ fn numbered_event(wire: v1::Event, at: &FieldPath<'_>) -> Result<NumberedEvent, 
 fn event(wire: WireEvent, at: &FieldPath<'_>) -> Result<Event, Invalid> {
     Ok(match wire {
         WireEvent::Subscribed(wire) => subscribed(wire, &at.field("subscribed"))?,
+        WireEvent::Standby(wire) => Event::Standby {
+            framework: framework_id(&wire.framework_id, &at.field("standby"))?,
+            heartbeat_interval: millis(wire.heartbeat_interval_ms),
+        },
+        WireEvent::StoredState(wire) => Event::StoredState {
+            version: wire.version,
+            entries: changes(wire.entries, &at.field("stored_state").field("entries"))?,
+        },
         WireEvent::Offers(wire) => offers(wire.offers, &at.field("offers").field("offers"))?,
         WireEvent::Release(wire) => {
             Event::Release(list(wire.requests, &at.field("release").field("requests"), release_request)?)
@@ -114,6 +123,13 @@ impl From<&Event> for WireEvent {
                     master_version: version.clone(),
                     capabilities: capabilities::to_wire(*capabilities),
                 })
+            }
+            Event::Standby { framework, heartbeat_interval } => Self::Standby(v1::Standby {
+                framework_id: framework.to_string(),
+                heartbeat_interval_ms: to_millis(*heartbeat_interval),
+            }),
+            Event::StoredState { version, entries } => {
+                Self::StoredState(v1::StoredState { version: *version, entries: changes_to_wire(entries) })
             }
             Event::Offers(offers, details) => Self::Offers(offers_to_wire(offers, details)),
             Event::Release(all) => Self::Release(v1::Release { requests: all.iter().map(Into::into).collect() }),

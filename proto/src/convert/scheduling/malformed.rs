@@ -142,6 +142,9 @@ impl CallResponse for v1::SendMessageResponse {}
 impl CallResponse for v1::ShutdownExecutorResponse {}
 impl CallResponse for v1::ReserveResponse {}
 impl CallResponse for v1::UnreserveResponse {}
+impl CallResponse for v1::DestroyVolumeResponse {}
+impl CallResponse for v1::WriteStateResponse {}
+impl CallResponse for v1::KeepAliveResponse {}
 impl CallResponse for v1::UpdateFrameworkResponse {}
 impl CallResponse for v1::TeardownResponse {}
 impl CallResponse for v1::ExplainResponse {}

@@ -8,6 +8,7 @@ pub(crate) mod explanation;
 mod malformed;
 pub(crate) mod reconcile;
 mod replies;
+pub(crate) mod stored_state;
 mod subscribe;
 
 pub use accept::check_launch;

@@ -54,16 +54,24 @@ replies! {
         |_wire, _at| Self::Done;
     v1::SetDemandsResponse: Reply::Done => Self {},
         |_wire, _at| Self::Done;
-    v1::KillResponse: Reply::Answers { answers, more } => {
+    v1::KillResponse: Reply::Answers { answers, more, .. } => {
             Self { unknown: answers.into_iter().map(Into::into).collect(), more, invalid: Vec::new() }
         },
-        |wire, at| Self::Answers { answers: list(wire.unknown, &at.field("unknown"), answer)?, more: wire.more };
+        |wire, at| Self::Answers {
+            answers: list(wire.unknown, &at.field("unknown"), answer)?,
+            more: wire.more,
+            incomplete: false,
+        };
     v1::AcknowledgeResponse: Reply::Done => Self { invalid: Vec::new() },
         |_wire, _at| Self::Done;
-    v1::ReconcileResponse: Reply::Answers { answers, more } => {
-            Self { answers: answers.into_iter().map(Into::into).collect(), more, invalid: Vec::new() }
+    v1::ReconcileResponse: Reply::Answers { answers, more, incomplete } => {
+            Self { answers: answers.into_iter().map(Into::into).collect(), more, incomplete, invalid: Vec::new() }
         },
-        |wire, at| Self::Answers { answers: list(wire.answers, &at.field("answers"), answer)?, more: wire.more };
+        |wire, at| Self::Answers {
+            answers: list(wire.answers, &at.field("answers"), answer)?,
+            more: wire.more,
+            incomplete: wire.incomplete,
+        };
     v1::SendMessageResponse: Reply::Sent(sent) => Self { sent },
         |wire, _at| Self::Sent(wire.sent);
     v1::ShutdownExecutorResponse: Reply::Sent(sent) => Self { sent },
@@ -71,6 +79,12 @@ replies! {
     v1::ReserveResponse: Reply::Done => Self {},
         |_wire, _at| Self::Done;
     v1::UnreserveResponse: Reply::Done => Self {},
+        |_wire, _at| Self::Done;
+    v1::DestroyVolumeResponse: Reply::Done => Self {},
+        |_wire, _at| Self::Done;
+    v1::WriteStateResponse: Reply::Done => Self {},
+        |_wire, _at| Self::Done;
+    v1::KeepAliveResponse: Reply::Done => Self {},
         |_wire, _at| Self::Done;
     v1::UpdateFrameworkResponse: Reply::Done => Self {},
         |_wire, _at| Self::Done;

@@ -15,6 +15,7 @@ use crate::{
 use proto_types::{
     Role,
     constraints::OfferConstraints,
+    framework::NAMED_FAILOVER_TIMEOUT_DEFAULT,
     scheduling::{CREDIT_MAX, Credit, Resume, Subscribe, Wants},
 };
 use std::collections::BTreeMap;
@@ -22,7 +23,12 @@ use std::collections::BTreeMap;
 readable! { v1::SubscribeRequest => Subscribe: subscribe; }
 
 fn subscribe(wire: v1::SubscribeRequest, at: &FieldPath<'_>) -> Result<Subscribe, Invalid> {
-    let framework = own_framework_info(required(wire.framework, &at.field("framework"))?, &at.field("framework"))?;
+    let described = required(wire.framework, &at.field("framework"))?;
+    let has_timeout = described.failover_timeout_ms.is_some();
+    let mut framework = own_framework_info(described, &at.field("framework"))?;
+    if wire.by_name && !has_timeout {
+        framework.failover_timeout = NAMED_FAILOVER_TIMEOUT_DEFAULT;
+    }
     let resume = wire.resume.map(|wire| resume(&wire, &at.field("resume"))).transpose()?;
     Ok(Subscribe {
         wants: wants(wire.suppressed_roles, wire.offer_constraints, wire.credit, &framework.roles, at)?,
@@ -33,6 +39,8 @@ fn subscribe(wire: v1::SubscribeRequest, at: &FieldPath<'_>) -> Result<Subscribe
         resume,
         small_offers: wire.small_offers,
         skips_reservations: wire.skips_reservations,
+        by_name: wire.by_name,
+        state_version: wire.state_version,
         drain_policy: drain_policy(wire.drain_policy),
     })
 }
@@ -87,6 +95,8 @@ impl From<Subscribe> for v1::SubscribeRequest {
             scheduler_id: or_empty(subscribe.scheduler),
             small_offers: subscribe.small_offers,
             skips_reservations: subscribe.skips_reservations,
+            by_name: subscribe.by_name,
+            state_version: subscribe.state_version,
             drain_policy: v1::DrainPolicy::from(subscribe.drain_policy).into(),
         }
     }

@@ -53,6 +53,8 @@ pub(crate) fn subscribe() -> impl Strategy<Value = Subscribe> {
             |(framework, incarnation, (scheduler, cluster), wants, resume, drain_policy)| Subscribe {
                 small_offers: incarnation % 2 == 0,
                 skips_reservations: incarnation % 3 == 0,
+                by_name: incarnation % 5 == 0,
+                state_version: (incarnation % 7 == 0).then_some(incarnation),
                 drain_policy,
                 framework,
                 incarnation,
@@ -114,6 +116,9 @@ pub(crate) fn call() -> impl Strategy<Value = (SessionId, Call)> {
         (id(), id()).prop_map(|(agent, reservation)| Call::Unreserve { agent, reservation }),
         update,
         Just(Call::Teardown),
+        Just(Call::KeepAlive),
+        (id(), id()).prop_map(|(agent, volume)| Call::DestroyVolume { agent, volume }),
+        (any::<u64>(), state_changes()).prop_map(|(version, changes)| Call::WriteState { version, changes }),
         subject.prop_map(Call::Explain),
     ];
     (id(), call)
@@ -185,6 +190,8 @@ pub(crate) fn event() -> impl Strategy<Value = NumberedEvent> {
         }),
         agent_notices().prop_map(Event::AgentNotices),
         Just(Event::Heartbeat),
+        (id(), duration()).prop_map(|(framework, heartbeat_interval)| Event::Standby { framework, heartbeat_interval }),
+        (any::<u64>(), state_changes()).prop_map(|(version, entries)| Event::StoredState { version, entries }),
         (reason, text()).prop_map(|(reason, message)| Event::Closed { reason, message }),
     ];
     (any::<u64>(), any::<u64>(), event).prop_map(|(number, epoch, event)| NumberedEvent {
@@ -222,7 +229,7 @@ pub(crate) fn answers() -> impl Strategy<Value = Reply> {
         task_status().prop_map(Answer::Status),
         (id(), duration()).prop_map(|(task, retry_after)| Answer::Recovering { task, retry_after }),
     ];
-    (vec(answer, 0..3), any::<bool>()).prop_map(|(answers, more)| Reply::Answers { answers, more })
+    (vec(answer, 0..3), any::<bool>()).prop_map(|(answers, more)| Reply::Answers { answers, more, incomplete: false })
 }
 
 /// Explanations.
@@ -318,6 +325,7 @@ fn volume_info() -> impl Strategy<Value = proto_types::VolumeInfo> {
     let size = (1..1_000_000_u64).prop_map(proto_types::Scalar::from_units);
     (id(), option::of(id()), option::of(role()), option::of(size), option::of("/[a-z]{1,8}"), option::of(id()))
         .prop_map(|(id, reservation, role, size, app, owner)| proto_types::VolumeInfo {
+            resources: if size.is_some() { "cpus:1;ports:[5-6]".parse().unwrap() } else { Default::default() },
             id,
             reservation,
             role,
@@ -516,6 +524,11 @@ fn drain() -> impl Strategy<Value = Drain> {
     })
 }
 
+fn state_changes() -> impl Strategy<Value = proto_types::stored_state::Changes> {
+    let value = option::of(vec(any::<u8>(), 0..4).prop_map(Arc::<[u8]>::from));
+    prop::collection::btree_map("[a-z/]{1,8}", value, 0..3).prop_map(proto_types::stored_state::Changes)
+}
+
 fn drain_policy() -> impl Strategy<Value = DrainPolicy> {
     prop::sample::select(vec![DrainPolicy::StopTasks, DrainPolicy::MoveTasks, DrainPolicy::FinishJobs])
 }
@@ -557,9 +570,18 @@ pub(crate) fn registry_change() -> impl Strategy<Value = RegistryChange> {
         (id(), duration()).prop_map(|(framework, remaining)| Fact::FrameworkDisconnected { framework, remaining }),
         id().prop_map(|framework| Fact::FrameworkConnected { framework }),
         id().prop_map(|framework| Fact::FrameworkRemoved { framework }),
-        (id(), reservation_info(), any::<Option<bool>>()).prop_map(|(agent, info, by_scheduler)| {
-            Fact::AgentReserved { agent, reservation: Arc::new(info), by_scheduler }
+        id().prop_map(|framework| Fact::FrameworkHandedOver { framework }),
+        (id(), option::of(id())).prop_map(|(framework, scheduler)| Fact::FrameworkNamed { framework, scheduler }),
+        (id(), any::<u64>(), state_changes()).prop_map(|(framework, version, changes)| Fact::StateWritten {
+            framework,
+            version,
+            changes
         }),
+        (id(), reservation_info(), any::<Option<bool>>(), option::of(id())).prop_map(
+            |(agent, info, by_scheduler, framework)| {
+                Fact::AgentReserved { agent, reservation: Arc::new(info), by_scheduler, framework }
+            }
+        ),
         (id(), id()).prop_map(|(agent, reservation)| Fact::AgentUnreserved { agent, reservation }),
         (id(), vec(id(), 0..3)).prop_map(|(agent, volumes)| Fact::AgentVolumesDiscarded { agent, volumes }),
         (id(), vec(id(), 0..3)).prop_map(|(agent, volumes)| Fact::AgentVolumesWiped { agent, volumes }),

@@ -1,7 +1,7 @@
 //! The description of a persistent volume, which outlives its reservation.
 
 use crate::{
-    Principal, ReservationId, ReservationInfo, Role, Scalar, TaskInfo, VolumeId, resources::Value,
+    Principal, ReservationId, ReservationInfo, Resources, Role, Scalar, TaskInfo, VolumeId, resources::Value,
     task::DirectorySource,
 };
 
@@ -25,13 +25,24 @@ pub struct VolumeInfo {
     pub path: Option<String>,
     /// The owner of its last reservation, once the registry lacks that.
     pub owner: Option<Principal>,
+    /// What the last task had of that reservation besides volumes, as plain resources. Only agents know this.
+    pub resources: Resources,
 }
 
 impl VolumeInfo {
     /// A volume of which only the id is known.
     #[must_use]
     pub fn new(id: VolumeId) -> Self {
-        Self { id, reservation: None, role: None, size: None, app: None, path: None, owner: None }
+        Self {
+            id,
+            reservation: None,
+            role: None,
+            size: None,
+            app: None,
+            path: None,
+            owner: None,
+            resources: Resources::default(),
+        }
     }
 
     /// The volumes of a reservation.
@@ -49,7 +60,17 @@ impl VolumeInfo {
         task.resources.iter().filter_map(|resource| {
             let (id, reservation) = (resource.kind.volume.clone()?, resource.kind.reservation.as_ref()?);
             let Value::Scalar(size) = &resource.value else { return None };
+            let is_reserved_with_it = |other: &&crate::Resource| {
+                other.kind.volume.is_none() && other.kind.reservation.as_ref() == Some(reservation)
+            };
             Some(Self {
+                resources: task
+                    .resources
+                    .iter()
+                    .filter(is_reserved_with_it)
+                    .cloned()
+                    .collect::<Resources>()
+                    .as_registered(),
                 path: path_of(task, &id).filter(|path| path.len() <= TEXT_BYTES_MAX).cloned(),
                 owner: task.options.volume_owners.get(&id).cloned(),
                 id,

@@ -1,12 +1,14 @@
 //! What a master stores, as facts in the past tense. `proto/storage/v1/registry.proto` is the stored form.
 
 use crate::{
-    AgentId, AgentInfo, Epoch, FrameworkId, FrameworkInfo, Principal, ReservationId, ReservationInfo, Role, VolumeId,
+    AgentId, AgentInfo, Epoch, FrameworkId, FrameworkInfo, Principal, ReservationId, ReservationInfo, Role,
+    SchedulerId, VolumeId,
     agent::{Drain, Unavailability},
     demand::Demand,
     drain::DrainPolicy,
     resources::{Limits, Quantities},
     server::ServerChange,
+    stored_state::Changes,
     time::Wall,
 };
 use std::{sync::Arc, time::Duration};
@@ -102,6 +104,8 @@ pub enum Fact {
         reservation: Arc<ReservationInfo>,
         /// Whether a scheduler has made it, instead of an operator. None: unknown.
         by_scheduler: Option<bool>,
+        /// The framework that has made it. None: an operator has, or it is unknown.
+        framework: Option<FrameworkId>,
     },
     /// Resources of an agent are for everybody again. The data of their volumes has to go.
     AgentUnreserved {
@@ -136,6 +140,27 @@ pub enum Fact {
         drain_policy: DrainPolicy,
         /// Its demands with a period. A new leader needs them before the scheduler returns.
         periods: Vec<Demand>,
+    },
+    /// A framework has a lasting name, or another active scheduler.
+    FrameworkNamed {
+        /// Its id.
+        framework: FrameworkId,
+        /// The only scheduler that may return without reading the state again.
+        scheduler: Option<SchedulerId>,
+    },
+    /// The stored state of a named framework has changed. A large write has several of these in one batch.
+    StateWritten {
+        /// The framework's id.
+        framework: FrameworkId,
+        /// The version after the write.
+        version: u64,
+        /// The new values.
+        changes: Changes,
+    },
+    /// A framework belongs to the change's principal alone, so no earlier owner may take it back.
+    FrameworkHandedOver {
+        /// Its id.
+        framework: FrameworkId,
     },
     /// A framework's scheduler is away.
     FrameworkDisconnected {

@@ -21,6 +21,8 @@ pub enum Capability {
     ExecutorShutdown,
     /// The built-in executor applies a task's [`crate::Login`].
     Logins,
+    /// A master has named frameworks with standbys and stored state, and destroys volumes on request.
+    NamedFrameworks,
 }
 
 impl Capability {
@@ -35,6 +37,7 @@ impl Capability {
         Self::UserLookups,
         Self::ExecutorShutdown,
         Self::Logins,
+        Self::NamedFrameworks,
     ];
 
     const fn bit(self) -> u32 {
@@ -48,7 +51,8 @@ pub struct Capabilities(u32);
 
 impl Capabilities {
     /// Those of this release's masters.
-    pub const MASTER: Self = Self(0).with(Capability::TaskControl).with(Capability::Demands);
+    pub const MASTER: Self =
+        Self(0).with(Capability::TaskControl).with(Capability::Demands).with(Capability::NamedFrameworks);
     /// Those of this release's agents, on any machine.
     pub const AGENT: Self = Self(0)
         .with(Capability::TaskControl)

@@ -7,4 +7,5 @@ pub mod link;
 pub mod reconcile;
 pub(crate) mod scheduler_event;
 pub mod scheduling;
+pub mod stored_state;
 pub mod weight;

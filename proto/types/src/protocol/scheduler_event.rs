@@ -6,11 +6,18 @@ use crate::{
     demand::{OfferDetails, ReleaseRequest},
     drain::AgentNotices,
     scheduling::Refusal,
+    stored_state::Entries,
 };
 
 /// An event that a scheduler handles.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SchedulerEvent {
+    /// Another scheduler of the named framework is active, and this one waits.
+    Standby(FrameworkId),
+    /// The stored state of the named framework. It comes once, directly before the first `Subscribed`.
+    StoredState(Entries),
+    /// Every task that was asked about since the latest new session has an answer.
+    Reconciled,
     /// The scheduler is subscribed.
     Subscribed {
         /// The framework's id.

@@ -2,13 +2,14 @@
 
 use crate::{
     AgentId, ClusterId, Epoch, ExecutorId, Filters, FrameworkId, FrameworkInfo, KillPolicy, Offer, OfferId, RequestId,
-    ReservationId, ReservationInfo, Resources, Role, SchedulerId, SessionId, TaskId, TaskStatus,
+    ReservationId, ReservationInfo, Resources, Role, SchedulerId, SessionId, TaskId, TaskStatus, VolumeId,
     capabilities::Capabilities,
     constraints::OfferConstraints,
     control::TaskControl,
     demand::{OfferDetails, ReleaseRequest, SetDemands},
     drain::{AgentNotices, DrainPolicy},
     reconcile::{Answer, Query},
+    stored_state::Changes,
     task::Launch,
     verdict::TaskVerdict,
 };
@@ -40,6 +41,10 @@ pub struct Subscribe {
     pub small_offers: bool,
     /// Whether it gets no offers of reservations that schedulers have made.
     pub skips_reservations: bool,
+    /// Whether the framework's name is a lasting one.
+    pub by_name: bool,
+    /// The latest version of the stored state that the scheduler has read or written. None: it was never active.
+    pub state_version: Option<u64>,
 }
 
 /// What offers a framework wants and how much it can take.
@@ -94,7 +99,21 @@ pub struct NumberedEvent {
 /// Something a scheduler must know.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {
-    /// The subscription stands. The first event of every stream.
+    /// Another scheduler of the named framework is active. This repeats instead of heartbeats.
+    Standby {
+        /// The framework's id.
+        framework: FrameworkId,
+        /// The longest time until the next event.
+        heartbeat_interval: Duration,
+    },
+    /// A part of a named framework's state. All parts come directly before its first `Subscribed`.
+    StoredState {
+        /// The number of writes so far.
+        version: u64,
+        /// The entries of this part.
+        entries: Changes,
+    },
+    /// The subscription stands. Only the two events above and `Closed` can come before it.
     Subscribed {
         /// The framework's id.
         framework: FrameworkId,
@@ -236,6 +255,22 @@ pub enum Call {
         /// Which.
         reservation: ReservationId,
     },
+    /// Destroys a volume with its data.
+    DestroyVolume {
+        /// Its agent.
+        agent: AgentId,
+        /// Its id.
+        volume: VolumeId,
+    },
+    /// Changes the stored state of a named framework.
+    WriteState {
+        /// The version after this write.
+        version: u64,
+        /// The new values.
+        changes: Changes,
+    },
+    /// Shows that the scheduler is alive.
+    KeepAlive,
     /// Replaces the framework's description and wants.
     UpdateFramework {
         /// The description.
@@ -327,6 +362,8 @@ pub enum Reply {
         answers: Vec<Answer>,
         /// Whether there are more of them.
         more: bool,
+        /// Of a question about all tasks: whether agents that may have further tasks are still expected.
+        incomplete: bool,
     },
     /// Of `SendMessage`, `ControlTask` and `ShutdownExecutor`: whether the agent was connected.
     Sent(bool),

@@ -67,7 +67,12 @@ impl Weigh for NumberedEvent {
             Event::Updates(statuses) => statuses.iter().map(Weigh::weight).sum(),
             Event::Message { data, .. } => data.len(),
             Event::AgentNotices(all) => all.notices.iter().map(Weigh::weight).sum(),
-            Event::Subscribed { .. } | Event::Failure { .. } | Event::Heartbeat | Event::Closed { .. } => BASE,
+            Event::StoredState { entries, .. } => entries.weight(),
+            Event::Standby { .. }
+            | Event::Subscribed { .. }
+            | Event::Failure { .. }
+            | Event::Heartbeat
+            | Event::Closed { .. } => BASE,
         }
     }
 }

@@ -88,6 +88,8 @@ fn inputs() -> Result<Vec<Input>> {
             drain_policy: Default::default(),
             small_offers: false,
             skips_reservations: false,
+            by_name: false,
+            state_version: None,
             framework,
             incarnation: 1,
             scheduler: None,

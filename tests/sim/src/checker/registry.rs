@@ -61,6 +61,7 @@ impl Facts {
                     self.withdrawn.remove(agent);
                 }
             }
+            Fact::FrameworkNamed { .. } | Fact::StateWritten { .. } | Fact::FrameworkHandedOver { .. } => {}
             Fact::AgentReserved { agent, reservation, .. } => {
                 let volumes = reservation.volumes.keys().cloned().collect();
                 self.volumes.insert((agent.clone(), reservation.id.clone()), volumes);

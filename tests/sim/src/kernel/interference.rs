@@ -201,6 +201,8 @@ fn event(event: &Event) -> &'static str {
         Event::Failure { .. } => "failure",
         Event::AgentNotices(_) => "notices",
         Event::Heartbeat => "heartbeat",
+        Event::Standby { .. } => "standby",
+        Event::StoredState { .. } => "state",
         Event::Closed { .. } => "closed",
     }
 }
@@ -223,6 +225,9 @@ pub fn call(call: &Call) -> &'static str {
         Call::Unreserve { .. } => "unreserve",
         Call::UpdateFramework { .. } => "update-framework",
         Call::Teardown => "teardown",
+        Call::DestroyVolume { .. } => "destroy-volume",
+        Call::WriteState { .. } => "write-state",
+        Call::KeepAlive => "keep-alive",
         Call::Explain(_) => "explain",
     }
 }

@@ -99,6 +99,8 @@ fn operator_call(body: &OperatorCall) -> impl Display {
         OperatorCall::CheckVolumeReports => write!(f, "check volume reports"),
         OperatorCall::RemoveVolume(agent, volume) => write!(f, "remove volume {volume} on {agent}"),
         OperatorCall::KillTask { task, .. } => write!(f, "kill {task}"),
+        OperatorCall::HandOverFramework(id, to) => write!(f, "hand {id} over to {to}"),
+        OperatorCall::HandOverAll { from, to } => write!(f, "hand all of {from} over to {to}"),
         OperatorCall::TeardownFramework(id) => write!(f, "tear {id} down"),
         OperatorCall::DeactivateAgent(id) => write!(f, "deactivate {id}"),
         OperatorCall::DrainAgent { agent, .. } => write!(f, "drain {agent}"),
@@ -195,6 +197,9 @@ pub fn call(call: &Call) -> impl Display {
         Call::Unreserve { agent, reservation } => write!(f, "unreserve {reservation} on {agent}"),
         Call::UpdateFramework { .. } => f.write_str("update framework"),
         Call::Teardown => f.write_str("teardown"),
+        Call::DestroyVolume { agent, volume } => write!(f, "destroy {volume} on {agent}"),
+        Call::WriteState { version, changes } => write!(f, "write version {version} {changes:?}"),
+        Call::KeepAlive => f.write_str("keep alive"),
         Call::Explain(_) => f.write_str("explain"),
     })
 }
@@ -299,6 +304,8 @@ pub fn event(event: &Event) -> impl Display {
         Event::Release(all) => write!(f, "release {}", list(all, |one, f| one.task.fmt(f))),
         Event::AgentNotices(all) => write!(f, "notices of {}", list(&all.notices, |one, f| one.agent.fmt(f))),
         Event::Heartbeat => f.write_str("heartbeat"),
+        Event::Standby { framework, .. } => write!(f, "standby of {framework}"),
+        Event::StoredState { version, entries } => write!(f, "state of version {version} {entries:?}"),
         Event::Closed { reason, .. } => write!(f, "closed: {reason:?}"),
     })
 }
@@ -325,6 +332,15 @@ pub fn fact(fact: &Fact) -> impl Display {
         Fact::FrameworkDisconnected { framework, remaining } => {
             write!(f, "framework {framework} disconnected, {} left", crate::kernel::time::seconds(*remaining))
         }
+        Fact::FrameworkNamed { framework, scheduler } => {
+            write!(
+                f,
+                "framework {framework} named, with scheduler {}",
+                scheduler.as_ref().map_or("none", |id| id.as_str())
+            )
+        }
+        Fact::StateWritten { framework, version, .. } => write!(f, "framework {framework} wrote version {version}"),
+        Fact::FrameworkHandedOver { framework } => write!(f, "framework {framework} handed over"),
         Fact::FrameworkConnected { framework } => write!(f, "framework {framework} connected"),
         Fact::FrameworkRemoved { framework } => write!(f, "framework {framework} removed"),
         Fact::AgentReserved { agent, reservation, .. } => {

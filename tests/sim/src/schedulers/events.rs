@@ -134,7 +134,10 @@ impl World {
                 self.framework_mut(owner).refused(&task);
                 self.rejections.insert(task, rejection);
             }
-            SchedulerEvent::Message { .. }
+            SchedulerEvent::Standby(_)
+            | SchedulerEvent::StoredState(_)
+            | SchedulerEvent::Reconciled
+            | SchedulerEvent::Message { .. }
             | SchedulerEvent::Failure { .. }
             | SchedulerEvent::AgentNotices(_)
             | SchedulerEvent::OfferDetails(_)

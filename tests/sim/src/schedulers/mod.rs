@@ -273,6 +273,8 @@ impl World {
             drain_policy: self.drain_policy(&framework.behaviour),
             small_offers: false,
             skips_reservations: false,
+            by_name: false,
+            reports_reconciled: false,
             explicit_acknowledgements: framework.behaviour.is_durable(),
             tasks_max: framework_core::TASKS_MAX,
             connect_timeout: None,

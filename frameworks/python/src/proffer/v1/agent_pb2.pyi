@@ -441,12 +441,13 @@ class UserLookup(_message.Message):
     def __init__(self, name: _Optional[str] = ..., is_known: bool = ...) -> None: ...
 
 class VolumeInfo(_message.Message):
-    __slots__ = ["app_id", "id", "owner", "path", "reservation_id", "role", "size_mib"]
+    __slots__ = ["app_id", "id", "owner", "path", "reservation_id", "resources", "role", "size_mib"]
     APP_ID_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     OWNER_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     RESERVATION_ID_FIELD_NUMBER: _ClassVar[int]
+    RESOURCES_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
     SIZE_MIB_FIELD_NUMBER: _ClassVar[int]
     app_id: str
@@ -454,9 +455,10 @@ class VolumeInfo(_message.Message):
     owner: str
     path: str
     reservation_id: str
+    resources: _containers.RepeatedCompositeFieldContainer[_types_pb2.Resource]
     role: str
     size_mib: int
-    def __init__(self, id: _Optional[str] = ..., reservation_id: _Optional[str] = ..., role: _Optional[str] = ..., size_mib: _Optional[int] = ..., app_id: _Optional[str] = ..., owner: _Optional[str] = ..., path: _Optional[str] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., reservation_id: _Optional[str] = ..., role: _Optional[str] = ..., size_mib: _Optional[int] = ..., app_id: _Optional[str] = ..., owner: _Optional[str] = ..., path: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ...) -> None: ...
 
 class RefusedReason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []

@@ -32,7 +32,14 @@ WATCH_KIND_TASKS: WatchKind
 WATCH_KIND_UNSPECIFIED: WatchKind
 
 class AgentRecord(_message.Message):
-    __slots__ = ["conditions", "conditions_since_ms", "disk_full", "drain", "duty", "id", "info", "offered", "reservations", "silent_since_ms", "since_ms", "state", "tasks", "unavailability", "used", "used_by_services", "used_on_every_agent"]
+    __slots__ = ["conditions", "conditions_since_ms", "disk_full", "drain", "duty", "id", "info", "offered", "reservation_owners", "reservations", "silent_since_ms", "since_ms", "state", "tasks", "unavailability", "used", "used_by_services", "used_on_every_agent"]
+    class ReservationOwnersEntry(_message.Message):
+        __slots__ = ["key", "value"]
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
     CONDITIONS_FIELD_NUMBER: _ClassVar[int]
     CONDITIONS_SINCE_MS_FIELD_NUMBER: _ClassVar[int]
     DISK_FULL_FIELD_NUMBER: _ClassVar[int]
@@ -42,6 +49,7 @@ class AgentRecord(_message.Message):
     INFO_FIELD_NUMBER: _ClassVar[int]
     OFFERED_FIELD_NUMBER: _ClassVar[int]
     RESERVATIONS_FIELD_NUMBER: _ClassVar[int]
+    RESERVATION_OWNERS_FIELD_NUMBER: _ClassVar[int]
     SILENT_SINCE_MS_FIELD_NUMBER: _ClassVar[int]
     SINCE_MS_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
@@ -58,6 +66,7 @@ class AgentRecord(_message.Message):
     id: str
     info: _types_pb2.AgentInfo
     offered: _containers.RepeatedCompositeFieldContainer[_types_pb2.Resource]
+    reservation_owners: _containers.ScalarMap[str, str]
     reservations: _containers.RepeatedCompositeFieldContainer[_types_pb2.ReservationInfo]
     silent_since_ms: int
     since_ms: int
@@ -67,7 +76,7 @@ class AgentRecord(_message.Message):
     used: _containers.RepeatedCompositeFieldContainer[_types_pb2.Resource]
     used_by_services: _containers.RepeatedCompositeFieldContainer[_types_pb2.Resource]
     used_on_every_agent: _containers.RepeatedCompositeFieldContainer[_types_pb2.Resource]
-    def __init__(self, id: _Optional[str] = ..., info: _Optional[_Union[_types_pb2.AgentInfo, _Mapping]] = ..., state: _Optional[_Union[AgentState, str]] = ..., used: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., offered: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., tasks: _Optional[int] = ..., since_ms: _Optional[int] = ..., duty: _Optional[_Union[AgentDuty, str]] = ..., drain: _Optional[_Union[_types_pb2.AgentDrain, _Mapping]] = ..., unavailability: _Optional[_Union[_types_pb2.Unavailability, _Mapping]] = ..., reservations: _Optional[_Iterable[_Union[_types_pb2.ReservationInfo, _Mapping]]] = ..., disk_full: bool = ..., conditions: _Optional[_Iterable[_Union[_types_pb2.AgentCondition, _Mapping]]] = ..., conditions_since_ms: _Optional[int] = ..., used_by_services: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., used_on_every_agent: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., silent_since_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., info: _Optional[_Union[_types_pb2.AgentInfo, _Mapping]] = ..., state: _Optional[_Union[AgentState, str]] = ..., used: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., offered: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., tasks: _Optional[int] = ..., since_ms: _Optional[int] = ..., duty: _Optional[_Union[AgentDuty, str]] = ..., drain: _Optional[_Union[_types_pb2.AgentDrain, _Mapping]] = ..., unavailability: _Optional[_Union[_types_pb2.Unavailability, _Mapping]] = ..., reservations: _Optional[_Iterable[_Union[_types_pb2.ReservationInfo, _Mapping]]] = ..., disk_full: bool = ..., conditions: _Optional[_Iterable[_Union[_types_pb2.AgentCondition, _Mapping]]] = ..., conditions_since_ms: _Optional[int] = ..., used_by_services: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., used_on_every_agent: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., silent_since_ms: _Optional[int] = ..., reservation_owners: _Optional[_Mapping[str, str]] = ...) -> None: ...
 
 class CancelMaintenanceRequest(_message.Message):
     __slots__ = ["agent_ids"]
@@ -152,17 +161,20 @@ class ExplainSubjectRequest(_message.Message):
     def __init__(self, framework_id: _Optional[str] = ..., task: _Optional[str] = ..., role: _Optional[str] = ..., agent_id: _Optional[str] = ...) -> None: ...
 
 class FrameworkRecord(_message.Message):
-    __slots__ = ["connected", "deadline_ms", "drain_policy", "id", "incarnation", "info", "offered", "principal", "registered_ms", "removed", "suppressed_roles", "tasks", "used"]
+    __slots__ = ["connected", "deadline_ms", "drain_policy", "id", "incarnation", "info", "named", "offered", "principal", "registered_ms", "removed", "standby_hostnames", "state_bytes", "suppressed_roles", "tasks", "used"]
     CONNECTED_FIELD_NUMBER: _ClassVar[int]
     DEADLINE_MS_FIELD_NUMBER: _ClassVar[int]
     DRAIN_POLICY_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     INFO_FIELD_NUMBER: _ClassVar[int]
+    NAMED_FIELD_NUMBER: _ClassVar[int]
     OFFERED_FIELD_NUMBER: _ClassVar[int]
     PRINCIPAL_FIELD_NUMBER: _ClassVar[int]
     REGISTERED_MS_FIELD_NUMBER: _ClassVar[int]
     REMOVED_FIELD_NUMBER: _ClassVar[int]
+    STANDBY_HOSTNAMES_FIELD_NUMBER: _ClassVar[int]
+    STATE_BYTES_FIELD_NUMBER: _ClassVar[int]
     SUPPRESSED_ROLES_FIELD_NUMBER: _ClassVar[int]
     TASKS_FIELD_NUMBER: _ClassVar[int]
     USED_FIELD_NUMBER: _ClassVar[int]
@@ -172,16 +184,33 @@ class FrameworkRecord(_message.Message):
     id: str
     incarnation: int
     info: _types_pb2.FrameworkInfo
+    named: bool
     offered: _containers.RepeatedCompositeFieldContainer[_types_pb2.Resource]
     principal: str
     registered_ms: int
     removed: bool
+    standby_hostnames: _containers.RepeatedScalarFieldContainer[str]
+    state_bytes: int
     suppressed_roles: _containers.RepeatedScalarFieldContainer[str]
     tasks: int
     used: _containers.RepeatedCompositeFieldContainer[_types_pb2.Resource]
-    def __init__(self, id: _Optional[str] = ..., info: _Optional[_Union[_types_pb2.FrameworkInfo, _Mapping]] = ..., connected: bool = ..., incarnation: _Optional[int] = ..., deadline_ms: _Optional[int] = ..., suppressed_roles: _Optional[_Iterable[str]] = ..., used: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., offered: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., tasks: _Optional[int] = ..., principal: _Optional[str] = ..., registered_ms: _Optional[int] = ..., removed: bool = ..., drain_policy: _Optional[_Union[_types_pb2.DrainPolicy, str]] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., info: _Optional[_Union[_types_pb2.FrameworkInfo, _Mapping]] = ..., connected: bool = ..., incarnation: _Optional[int] = ..., deadline_ms: _Optional[int] = ..., suppressed_roles: _Optional[_Iterable[str]] = ..., used: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., offered: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., tasks: _Optional[int] = ..., principal: _Optional[str] = ..., registered_ms: _Optional[int] = ..., removed: bool = ..., drain_policy: _Optional[_Union[_types_pb2.DrainPolicy, str]] = ..., named: bool = ..., standby_hostnames: _Optional[_Iterable[str]] = ..., state_bytes: _Optional[int] = ...) -> None: ...
 
 class GetClusterRequest(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
+
+class HandOverRequest(_message.Message):
+    __slots__ = ["framework_id", "successor", "user_id"]
+    FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
+    SUCCESSOR_FIELD_NUMBER: _ClassVar[int]
+    USER_ID_FIELD_NUMBER: _ClassVar[int]
+    framework_id: str
+    successor: str
+    user_id: str
+    def __init__(self, framework_id: _Optional[str] = ..., user_id: _Optional[str] = ..., successor: _Optional[str] = ...) -> None: ...
+
+class HandOverResponse(_message.Message):
     __slots__ = []
     def __init__(self) -> None: ...
 

@@ -72,6 +72,11 @@ class OperatorServiceStub(object):
                 request_serializer=proffer_dot_v1_dot_operator__pb2.TeardownFrameworkRequest.SerializeToString,
                 response_deserializer=proffer_dot_v1_dot_operator__pb2.TeardownFrameworkResponse.FromString,
                 )
+        self.HandOver = channel.unary_unary(
+                '/proffer.v1.OperatorService/HandOver',
+                request_serializer=proffer_dot_v1_dot_operator__pb2.HandOverRequest.SerializeToString,
+                response_deserializer=proffer_dot_v1_dot_operator__pb2.HandOverResponse.FromString,
+                )
         self.DeactivateAgent = channel.unary_unary(
                 '/proffer.v1.OperatorService/DeactivateAgent',
                 request_serializer=proffer_dot_v1_dot_operator__pb2.DeactivateAgentRequest.SerializeToString,
@@ -210,6 +215,14 @@ class OperatorServiceServicer(object):
 
     def TeardownFramework(self, request, context):
         """Removes a framework permanently.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def HandOver(self, request, context):
+        """Gives frameworks with their state, tasks and reservations to another user. Their present schedulers are superseded.
+        Masters before 0.6 lack it.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -360,6 +373,11 @@ def add_OperatorServiceServicer_to_server(servicer, server):
                     servicer.TeardownFramework,
                     request_deserializer=proffer_dot_v1_dot_operator__pb2.TeardownFrameworkRequest.FromString,
                     response_serializer=proffer_dot_v1_dot_operator__pb2.TeardownFrameworkResponse.SerializeToString,
+            ),
+            'HandOver': grpc.unary_unary_rpc_method_handler(
+                    servicer.HandOver,
+                    request_deserializer=proffer_dot_v1_dot_operator__pb2.HandOverRequest.FromString,
+                    response_serializer=proffer_dot_v1_dot_operator__pb2.HandOverResponse.SerializeToString,
             ),
             'DeactivateAgent': grpc.unary_unary_rpc_method_handler(
                     servicer.DeactivateAgent,

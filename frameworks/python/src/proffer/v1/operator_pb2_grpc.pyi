@@ -96,6 +96,14 @@ class OperatorServiceStub:
     ]
     """Removes a framework permanently."""
 
+    HandOver: grpc.UnaryUnaryMultiCallable[
+        proffer.v1.operator_pb2.HandOverRequest,
+        proffer.v1.operator_pb2.HandOverResponse,
+    ]
+    """Gives frameworks with their state, tasks and reservations to another user. Their present schedulers are superseded.
+    Masters before 0.6 lack it.
+    """
+
     DeactivateAgent: grpc.UnaryUnaryMultiCallable[
         proffer.v1.operator_pb2.DeactivateAgentRequest,
         proffer.v1.operator_pb2.DeactivateAgentResponse,
@@ -244,6 +252,14 @@ class OperatorServiceAsyncStub:
         proffer.v1.operator_pb2.TeardownFrameworkResponse,
     ]
     """Removes a framework permanently."""
+
+    HandOver: grpc.aio.UnaryUnaryMultiCallable[
+        proffer.v1.operator_pb2.HandOverRequest,
+        proffer.v1.operator_pb2.HandOverResponse,
+    ]
+    """Gives frameworks with their state, tasks and reservations to another user. Their present schedulers are superseded.
+    Masters before 0.6 lack it.
+    """
 
     DeactivateAgent: grpc.aio.UnaryUnaryMultiCallable[
         proffer.v1.operator_pb2.DeactivateAgentRequest,
@@ -415,6 +431,16 @@ class OperatorServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[proffer.v1.operator_pb2.TeardownFrameworkResponse, collections.abc.Awaitable[proffer.v1.operator_pb2.TeardownFrameworkResponse]]:
         """Removes a framework permanently."""
+
+    @abc.abstractmethod
+    def HandOver(
+        self,
+        request: proffer.v1.operator_pb2.HandOverRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[proffer.v1.operator_pb2.HandOverResponse, collections.abc.Awaitable[proffer.v1.operator_pb2.HandOverResponse]]:
+        """Gives frameworks with their state, tasks and reservations to another user. Their present schedulers are superseded.
+        Masters before 0.6 lack it.
+        """
 
     @abc.abstractmethod
     def DeactivateAgent(

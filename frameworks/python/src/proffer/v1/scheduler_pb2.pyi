@@ -107,8 +107,22 @@ class DeclineResponse(_message.Message):
     invalid: _containers.RepeatedCompositeFieldContainer[InvalidItem]
     def __init__(self, declined: _Optional[int] = ..., invalid: _Optional[_Iterable[_Union[InvalidItem, _Mapping]]] = ...) -> None: ...
 
+class DestroyVolumeRequest(_message.Message):
+    __slots__ = ["agent_id", "session_id", "volume_id"]
+    AGENT_ID_FIELD_NUMBER: _ClassVar[int]
+    SESSION_ID_FIELD_NUMBER: _ClassVar[int]
+    VOLUME_ID_FIELD_NUMBER: _ClassVar[int]
+    agent_id: str
+    session_id: str
+    volume_id: str
+    def __init__(self, session_id: _Optional[str] = ..., agent_id: _Optional[str] = ..., volume_id: _Optional[str] = ...) -> None: ...
+
+class DestroyVolumeResponse(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
+
 class Event(_message.Message):
-    __slots__ = ["agent_notices", "closed", "epoch", "failure", "heartbeat", "message", "number", "offers", "release", "rescinded", "subscribed", "updates"]
+    __slots__ = ["agent_notices", "closed", "epoch", "failure", "heartbeat", "message", "number", "offers", "release", "rescinded", "standby", "stored_state", "subscribed", "updates"]
     AGENT_NOTICES_FIELD_NUMBER: _ClassVar[int]
     CLOSED_FIELD_NUMBER: _ClassVar[int]
     EPOCH_FIELD_NUMBER: _ClassVar[int]
@@ -119,6 +133,8 @@ class Event(_message.Message):
     OFFERS_FIELD_NUMBER: _ClassVar[int]
     RELEASE_FIELD_NUMBER: _ClassVar[int]
     RESCINDED_FIELD_NUMBER: _ClassVar[int]
+    STANDBY_FIELD_NUMBER: _ClassVar[int]
+    STORED_STATE_FIELD_NUMBER: _ClassVar[int]
     SUBSCRIBED_FIELD_NUMBER: _ClassVar[int]
     UPDATES_FIELD_NUMBER: _ClassVar[int]
     agent_notices: AgentNotices
@@ -131,9 +147,11 @@ class Event(_message.Message):
     offers: Offers
     release: Release
     rescinded: Rescinded
+    standby: Standby
+    stored_state: StoredState
     subscribed: Subscribed
     updates: Updates
-    def __init__(self, number: _Optional[int] = ..., epoch: _Optional[int] = ..., subscribed: _Optional[_Union[Subscribed, _Mapping]] = ..., offers: _Optional[_Union[Offers, _Mapping]] = ..., rescinded: _Optional[_Union[Rescinded, _Mapping]] = ..., updates: _Optional[_Union[Updates, _Mapping]] = ..., message: _Optional[_Union[ExecutorMessage, _Mapping]] = ..., failure: _Optional[_Union[Failure, _Mapping]] = ..., heartbeat: _Optional[_Union[Heartbeat, _Mapping]] = ..., closed: _Optional[_Union[Closed, _Mapping]] = ..., agent_notices: _Optional[_Union[AgentNotices, _Mapping]] = ..., release: _Optional[_Union[Release, _Mapping]] = ...) -> None: ...
+    def __init__(self, number: _Optional[int] = ..., epoch: _Optional[int] = ..., subscribed: _Optional[_Union[Subscribed, _Mapping]] = ..., offers: _Optional[_Union[Offers, _Mapping]] = ..., rescinded: _Optional[_Union[Rescinded, _Mapping]] = ..., updates: _Optional[_Union[Updates, _Mapping]] = ..., message: _Optional[_Union[ExecutorMessage, _Mapping]] = ..., failure: _Optional[_Union[Failure, _Mapping]] = ..., heartbeat: _Optional[_Union[Heartbeat, _Mapping]] = ..., closed: _Optional[_Union[Closed, _Mapping]] = ..., agent_notices: _Optional[_Union[AgentNotices, _Mapping]] = ..., release: _Optional[_Union[Release, _Mapping]] = ..., standby: _Optional[_Union[Standby, _Mapping]] = ..., stored_state: _Optional[_Union[StoredState, _Mapping]] = ...) -> None: ...
 
 class ExecutorMessage(_message.Message):
     __slots__ = ["agent_id", "data", "executor_id"]
@@ -184,6 +202,16 @@ class InvalidItem(_message.Message):
     field: str
     message: str
     def __init__(self, field: _Optional[str] = ..., message: _Optional[str] = ...) -> None: ...
+
+class KeepAliveRequest(_message.Message):
+    __slots__ = ["session_id"]
+    SESSION_ID_FIELD_NUMBER: _ClassVar[int]
+    session_id: str
+    def __init__(self, session_id: _Optional[str] = ...) -> None: ...
+
+class KeepAliveResponse(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
 
 class KillRequest(_message.Message):
     __slots__ = ["drain_ms", "grace_ms", "session_id", "task_ids"]
@@ -268,14 +296,16 @@ class ReconcileRequest(_message.Message):
     def __init__(self, session_id: _Optional[str] = ..., tasks: _Optional[_Iterable[_Union[ReconcileQuery, _Mapping]]] = ..., after_task_id: _Optional[str] = ...) -> None: ...
 
 class ReconcileResponse(_message.Message):
-    __slots__ = ["answers", "invalid", "more"]
+    __slots__ = ["answers", "incomplete", "invalid", "more"]
     ANSWERS_FIELD_NUMBER: _ClassVar[int]
+    INCOMPLETE_FIELD_NUMBER: _ClassVar[int]
     INVALID_FIELD_NUMBER: _ClassVar[int]
     MORE_FIELD_NUMBER: _ClassVar[int]
     answers: _containers.RepeatedCompositeFieldContainer[Reconciliation]
+    incomplete: bool
     invalid: _containers.RepeatedCompositeFieldContainer[InvalidItem]
     more: bool
-    def __init__(self, answers: _Optional[_Iterable[_Union[Reconciliation, _Mapping]]] = ..., more: bool = ..., invalid: _Optional[_Iterable[_Union[InvalidItem, _Mapping]]] = ...) -> None: ...
+    def __init__(self, answers: _Optional[_Iterable[_Union[Reconciliation, _Mapping]]] = ..., more: bool = ..., invalid: _Optional[_Iterable[_Union[InvalidItem, _Mapping]]] = ..., incomplete: bool = ...) -> None: ...
 
 class Reconciliation(_message.Message):
     __slots__ = ["recovering", "status"]
@@ -399,8 +429,32 @@ class ShutdownExecutorResponse(_message.Message):
     sent: bool
     def __init__(self, sent: bool = ...) -> None: ...
 
+class Standby(_message.Message):
+    __slots__ = ["framework_id", "heartbeat_interval_ms"]
+    FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
+    HEARTBEAT_INTERVAL_MS_FIELD_NUMBER: _ClassVar[int]
+    framework_id: str
+    heartbeat_interval_ms: int
+    def __init__(self, framework_id: _Optional[str] = ..., heartbeat_interval_ms: _Optional[int] = ...) -> None: ...
+
+class StateEntry(_message.Message):
+    __slots__ = ["key", "value"]
+    KEY_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    key: str
+    value: bytes
+    def __init__(self, key: _Optional[str] = ..., value: _Optional[bytes] = ...) -> None: ...
+
+class StoredState(_message.Message):
+    __slots__ = ["entries", "version"]
+    ENTRIES_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    entries: _containers.RepeatedCompositeFieldContainer[StateEntry]
+    version: int
+    def __init__(self, version: _Optional[int] = ..., entries: _Optional[_Iterable[_Union[StateEntry, _Mapping]]] = ...) -> None: ...
+
 class SubscribeRequest(_message.Message):
-    __slots__ = ["cluster_id", "credit", "drain_policy", "framework", "incarnation", "offer_constraints", "resume", "scheduler_id", "skips_reservations", "small_offers", "suppressed_roles"]
+    __slots__ = ["by_name", "cluster_id", "credit", "drain_policy", "framework", "incarnation", "offer_constraints", "resume", "scheduler_id", "skips_reservations", "small_offers", "state_version", "suppressed_roles"]
     class OfferConstraintsEntry(_message.Message):
         __slots__ = ["key", "value"]
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -408,6 +462,7 @@ class SubscribeRequest(_message.Message):
         key: str
         value: _types_pb2.OfferConstraints
         def __init__(self, key: _Optional[str] = ..., value: _Optional[_Union[_types_pb2.OfferConstraints, _Mapping]] = ...) -> None: ...
+    BY_NAME_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     CREDIT_FIELD_NUMBER: _ClassVar[int]
     DRAIN_POLICY_FIELD_NUMBER: _ClassVar[int]
@@ -418,7 +473,9 @@ class SubscribeRequest(_message.Message):
     SCHEDULER_ID_FIELD_NUMBER: _ClassVar[int]
     SKIPS_RESERVATIONS_FIELD_NUMBER: _ClassVar[int]
     SMALL_OFFERS_FIELD_NUMBER: _ClassVar[int]
+    STATE_VERSION_FIELD_NUMBER: _ClassVar[int]
     SUPPRESSED_ROLES_FIELD_NUMBER: _ClassVar[int]
+    by_name: bool
     cluster_id: str
     credit: Credit
     drain_policy: _types_pb2.DrainPolicy
@@ -429,8 +486,9 @@ class SubscribeRequest(_message.Message):
     scheduler_id: str
     skips_reservations: bool
     small_offers: bool
+    state_version: int
     suppressed_roles: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, framework: _Optional[_Union[_types_pb2.FrameworkInfo, _Mapping]] = ..., incarnation: _Optional[int] = ..., cluster_id: _Optional[str] = ..., suppressed_roles: _Optional[_Iterable[str]] = ..., offer_constraints: _Optional[_Mapping[str, _types_pb2.OfferConstraints]] = ..., credit: _Optional[_Union[Credit, _Mapping]] = ..., resume: _Optional[_Union[Resume, _Mapping]] = ..., scheduler_id: _Optional[str] = ..., drain_policy: _Optional[_Union[_types_pb2.DrainPolicy, str]] = ..., small_offers: bool = ..., skips_reservations: bool = ...) -> None: ...
+    def __init__(self, framework: _Optional[_Union[_types_pb2.FrameworkInfo, _Mapping]] = ..., incarnation: _Optional[int] = ..., cluster_id: _Optional[str] = ..., suppressed_roles: _Optional[_Iterable[str]] = ..., offer_constraints: _Optional[_Mapping[str, _types_pb2.OfferConstraints]] = ..., credit: _Optional[_Union[Credit, _Mapping]] = ..., resume: _Optional[_Union[Resume, _Mapping]] = ..., scheduler_id: _Optional[str] = ..., drain_policy: _Optional[_Union[_types_pb2.DrainPolicy, str]] = ..., small_offers: bool = ..., skips_reservations: bool = ..., by_name: bool = ..., state_version: _Optional[int] = ...) -> None: ...
 
 class Subscribed(_message.Message):
     __slots__ = ["capabilities", "cluster_id", "framework_id", "heartbeat_interval_ms", "master_version", "resumed", "session_id"]
@@ -532,6 +590,20 @@ class Updates(_message.Message):
     STATUSES_FIELD_NUMBER: _ClassVar[int]
     statuses: _containers.RepeatedCompositeFieldContainer[_types_pb2.TaskStatus]
     def __init__(self, statuses: _Optional[_Iterable[_Union[_types_pb2.TaskStatus, _Mapping]]] = ...) -> None: ...
+
+class WriteStateRequest(_message.Message):
+    __slots__ = ["changes", "session_id", "version"]
+    CHANGES_FIELD_NUMBER: _ClassVar[int]
+    SESSION_ID_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    changes: _containers.RepeatedCompositeFieldContainer[StateEntry]
+    session_id: str
+    version: int
+    def __init__(self, session_id: _Optional[str] = ..., version: _Optional[int] = ..., changes: _Optional[_Iterable[_Union[StateEntry, _Mapping]]] = ...) -> None: ...
+
+class WriteStateResponse(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
 
 class CloseReason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []

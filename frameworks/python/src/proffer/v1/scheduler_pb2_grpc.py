@@ -20,6 +20,21 @@ class SchedulerServiceStub(object):
                 request_serializer=proffer_dot_v1_dot_scheduler__pb2.SubscribeRequest.SerializeToString,
                 response_deserializer=proffer_dot_v1_dot_scheduler__pb2.Event.FromString,
                 )
+        self.SubscribeByName = channel.unary_stream(
+                '/proffer.v1.SchedulerService/SubscribeByName',
+                request_serializer=proffer_dot_v1_dot_scheduler__pb2.SubscribeRequest.SerializeToString,
+                response_deserializer=proffer_dot_v1_dot_scheduler__pb2.Event.FromString,
+                )
+        self.KeepAlive = channel.unary_unary(
+                '/proffer.v1.SchedulerService/KeepAlive',
+                request_serializer=proffer_dot_v1_dot_scheduler__pb2.KeepAliveRequest.SerializeToString,
+                response_deserializer=proffer_dot_v1_dot_scheduler__pb2.KeepAliveResponse.FromString,
+                )
+        self.WriteState = channel.unary_unary(
+                '/proffer.v1.SchedulerService/WriteState',
+                request_serializer=proffer_dot_v1_dot_scheduler__pb2.WriteStateRequest.SerializeToString,
+                response_deserializer=proffer_dot_v1_dot_scheduler__pb2.WriteStateResponse.FromString,
+                )
         self.Accept = channel.unary_unary(
                 '/proffer.v1.SchedulerService/Accept',
                 request_serializer=proffer_dot_v1_dot_scheduler__pb2.AcceptRequest.SerializeToString,
@@ -80,6 +95,11 @@ class SchedulerServiceStub(object):
                 request_serializer=proffer_dot_v1_dot_scheduler__pb2.UnreserveRequest.SerializeToString,
                 response_deserializer=proffer_dot_v1_dot_scheduler__pb2.UnreserveResponse.FromString,
                 )
+        self.DestroyVolume = channel.unary_unary(
+                '/proffer.v1.SchedulerService/DestroyVolume',
+                request_serializer=proffer_dot_v1_dot_scheduler__pb2.DestroyVolumeRequest.SerializeToString,
+                response_deserializer=proffer_dot_v1_dot_scheduler__pb2.DestroyVolumeResponse.FromString,
+                )
         self.UpdateFramework = channel.unary_unary(
                 '/proffer.v1.SchedulerService/UpdateFramework',
                 request_serializer=proffer_dot_v1_dot_scheduler__pb2.UpdateFrameworkRequest.SerializeToString,
@@ -104,6 +124,30 @@ class SchedulerServiceServicer(object):
     def Subscribe(self, request, context):
         """Registers a new framework, or a scheduler of an existing one, and streams its events. The first event is
         Subscribed.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def SubscribeByName(self, request, context):
+        """The same with by_name, which it sets. A master without CAPABILITY_NAMED_FRAMEWORKS answers UNIMPLEMENTED, whereas its
+        Subscribe would ignore the field. Standby and StoredState can come before Subscribed.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def KeepAlive(self, request, context):
+        """Does nothing. The active scheduler of a named framework must make some call at least every 5 seconds, because a
+        standby takes over after 15 seconds without one.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def WriteState(self, request, context):
+        """Changes the stored state of a named framework, completely or not at all. It answers when the change is stored, so
+        wait for that before you send the launches and acknowledgements that depend on it.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -183,9 +227,11 @@ class SchedulerServiceServicer(object):
 
     def Reserve(self, request, context):
         """Reserves resources of an agent for one of the framework's roles. They must be free or offered to this framework.
-        The reserved resources arrive as new offers. The call replaces a reservation with the same id. If you leave out an
-        existing volume, it is removed with its data. Only the caller's user or an operator can change the reservation.
-        Another user's task can only use it together with one of its volumes, and is rejected with CONFLICT otherwise.
+        The reserved resources arrive as new offers. The call replaces a reservation with the same id. A named framework
+        keeps the volumes that it leaves out. For any other framework, naming some volumes destroys the others.
+        Only this framework or an operator can change the reservation. Another framework's task can only use it together
+        with one of its volumes, and is rejected with CONFLICT otherwise. If this framework has no lasting name, its user's
+        other frameworks are only kept out while it is connected and the reservation has volumes.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -193,6 +239,15 @@ class SchedulerServiceServicer(object):
 
     def Unreserve(self, request, context):
         """Releases a reservation if no task uses it, and removes the data of its volumes. An unknown reservation is ignored.
+        A named framework must destroy the volumes first.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def DestroyVolume(self, request, context):
+        """Destroys a volume with its data, if no task uses it. The rest of its reservation stays. A volume that no reservation
+        has is ignored. Any framework may call it, if the master has CAPABILITY_NAMED_FRAMEWORKS.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -226,6 +281,21 @@ def add_SchedulerServiceServicer_to_server(servicer, server):
                     servicer.Subscribe,
                     request_deserializer=proffer_dot_v1_dot_scheduler__pb2.SubscribeRequest.FromString,
                     response_serializer=proffer_dot_v1_dot_scheduler__pb2.Event.SerializeToString,
+            ),
+            'SubscribeByName': grpc.unary_stream_rpc_method_handler(
+                    servicer.SubscribeByName,
+                    request_deserializer=proffer_dot_v1_dot_scheduler__pb2.SubscribeRequest.FromString,
+                    response_serializer=proffer_dot_v1_dot_scheduler__pb2.Event.SerializeToString,
+            ),
+            'KeepAlive': grpc.unary_unary_rpc_method_handler(
+                    servicer.KeepAlive,
+                    request_deserializer=proffer_dot_v1_dot_scheduler__pb2.KeepAliveRequest.FromString,
+                    response_serializer=proffer_dot_v1_dot_scheduler__pb2.KeepAliveResponse.SerializeToString,
+            ),
+            'WriteState': grpc.unary_unary_rpc_method_handler(
+                    servicer.WriteState,
+                    request_deserializer=proffer_dot_v1_dot_scheduler__pb2.WriteStateRequest.FromString,
+                    response_serializer=proffer_dot_v1_dot_scheduler__pb2.WriteStateResponse.SerializeToString,
             ),
             'Accept': grpc.unary_unary_rpc_method_handler(
                     servicer.Accept,
@@ -286,6 +356,11 @@ def add_SchedulerServiceServicer_to_server(servicer, server):
                     servicer.Unreserve,
                     request_deserializer=proffer_dot_v1_dot_scheduler__pb2.UnreserveRequest.FromString,
                     response_serializer=proffer_dot_v1_dot_scheduler__pb2.UnreserveResponse.SerializeToString,
+            ),
+            'DestroyVolume': grpc.unary_unary_rpc_method_handler(
+                    servicer.DestroyVolume,
+                    request_deserializer=proffer_dot_v1_dot_scheduler__pb2.DestroyVolumeRequest.FromString,
+                    response_serializer=proffer_dot_v1_dot_scheduler__pb2.DestroyVolumeResponse.SerializeToString,
             ),
             'UpdateFramework': grpc.unary_unary_rpc_method_handler(
                     servicer.UpdateFramework,

@@ -48,6 +48,30 @@ class SchedulerServiceStub:
     Subscribed.
     """
 
+    SubscribeByName: grpc.UnaryStreamMultiCallable[
+        proffer.v1.scheduler_pb2.SubscribeRequest,
+        proffer.v1.scheduler_pb2.Event,
+    ]
+    """The same with by_name, which it sets. A master without CAPABILITY_NAMED_FRAMEWORKS answers UNIMPLEMENTED, whereas its
+    Subscribe would ignore the field. Standby and StoredState can come before Subscribed.
+    """
+
+    KeepAlive: grpc.UnaryUnaryMultiCallable[
+        proffer.v1.scheduler_pb2.KeepAliveRequest,
+        proffer.v1.scheduler_pb2.KeepAliveResponse,
+    ]
+    """Does nothing. The active scheduler of a named framework must make some call at least every 5 seconds, because a
+    standby takes over after 15 seconds without one.
+    """
+
+    WriteState: grpc.UnaryUnaryMultiCallable[
+        proffer.v1.scheduler_pb2.WriteStateRequest,
+        proffer.v1.scheduler_pb2.WriteStateResponse,
+    ]
+    """Changes the stored state of a named framework, completely or not at all. It answers when the change is stored, so
+    wait for that before you send the launches and acknowledgements that depend on it.
+    """
+
     Accept: grpc.UnaryUnaryMultiCallable[
         proffer.v1.scheduler_pb2.AcceptRequest,
         proffer.v1.scheduler_pb2.AcceptResponse,
@@ -117,16 +141,28 @@ class SchedulerServiceStub:
         proffer.v1.scheduler_pb2.ReserveResponse,
     ]
     """Reserves resources of an agent for one of the framework's roles. They must be free or offered to this framework.
-    The reserved resources arrive as new offers. The call replaces a reservation with the same id. If you leave out an
-    existing volume, it is removed with its data. Only the caller's user or an operator can change the reservation.
-    Another user's task can only use it together with one of its volumes, and is rejected with CONFLICT otherwise.
+    The reserved resources arrive as new offers. The call replaces a reservation with the same id. A named framework
+    keeps the volumes that it leaves out. For any other framework, naming some volumes destroys the others.
+    Only this framework or an operator can change the reservation. Another framework's task can only use it together
+    with one of its volumes, and is rejected with CONFLICT otherwise. If this framework has no lasting name, its user's
+    other frameworks are only kept out while it is connected and the reservation has volumes.
     """
 
     Unreserve: grpc.UnaryUnaryMultiCallable[
         proffer.v1.scheduler_pb2.UnreserveRequest,
         proffer.v1.scheduler_pb2.UnreserveResponse,
     ]
-    """Releases a reservation if no task uses it, and removes the data of its volumes. An unknown reservation is ignored."""
+    """Releases a reservation if no task uses it, and removes the data of its volumes. An unknown reservation is ignored.
+    A named framework must destroy the volumes first.
+    """
+
+    DestroyVolume: grpc.UnaryUnaryMultiCallable[
+        proffer.v1.scheduler_pb2.DestroyVolumeRequest,
+        proffer.v1.scheduler_pb2.DestroyVolumeResponse,
+    ]
+    """Destroys a volume with its data, if no task uses it. The rest of its reservation stays. A volume that no reservation
+    has is ignored. Any framework may call it, if the master has CAPABILITY_NAMED_FRAMEWORKS.
+    """
 
     UpdateFramework: grpc.UnaryUnaryMultiCallable[
         proffer.v1.scheduler_pb2.UpdateFrameworkRequest,
@@ -155,6 +191,30 @@ class SchedulerServiceAsyncStub:
     ]
     """Registers a new framework, or a scheduler of an existing one, and streams its events. The first event is
     Subscribed.
+    """
+
+    SubscribeByName: grpc.aio.UnaryStreamMultiCallable[
+        proffer.v1.scheduler_pb2.SubscribeRequest,
+        proffer.v1.scheduler_pb2.Event,
+    ]
+    """The same with by_name, which it sets. A master without CAPABILITY_NAMED_FRAMEWORKS answers UNIMPLEMENTED, whereas its
+    Subscribe would ignore the field. Standby and StoredState can come before Subscribed.
+    """
+
+    KeepAlive: grpc.aio.UnaryUnaryMultiCallable[
+        proffer.v1.scheduler_pb2.KeepAliveRequest,
+        proffer.v1.scheduler_pb2.KeepAliveResponse,
+    ]
+    """Does nothing. The active scheduler of a named framework must make some call at least every 5 seconds, because a
+    standby takes over after 15 seconds without one.
+    """
+
+    WriteState: grpc.aio.UnaryUnaryMultiCallable[
+        proffer.v1.scheduler_pb2.WriteStateRequest,
+        proffer.v1.scheduler_pb2.WriteStateResponse,
+    ]
+    """Changes the stored state of a named framework, completely or not at all. It answers when the change is stored, so
+    wait for that before you send the launches and acknowledgements that depend on it.
     """
 
     Accept: grpc.aio.UnaryUnaryMultiCallable[
@@ -226,16 +286,28 @@ class SchedulerServiceAsyncStub:
         proffer.v1.scheduler_pb2.ReserveResponse,
     ]
     """Reserves resources of an agent for one of the framework's roles. They must be free or offered to this framework.
-    The reserved resources arrive as new offers. The call replaces a reservation with the same id. If you leave out an
-    existing volume, it is removed with its data. Only the caller's user or an operator can change the reservation.
-    Another user's task can only use it together with one of its volumes, and is rejected with CONFLICT otherwise.
+    The reserved resources arrive as new offers. The call replaces a reservation with the same id. A named framework
+    keeps the volumes that it leaves out. For any other framework, naming some volumes destroys the others.
+    Only this framework or an operator can change the reservation. Another framework's task can only use it together
+    with one of its volumes, and is rejected with CONFLICT otherwise. If this framework has no lasting name, its user's
+    other frameworks are only kept out while it is connected and the reservation has volumes.
     """
 
     Unreserve: grpc.aio.UnaryUnaryMultiCallable[
         proffer.v1.scheduler_pb2.UnreserveRequest,
         proffer.v1.scheduler_pb2.UnreserveResponse,
     ]
-    """Releases a reservation if no task uses it, and removes the data of its volumes. An unknown reservation is ignored."""
+    """Releases a reservation if no task uses it, and removes the data of its volumes. An unknown reservation is ignored.
+    A named framework must destroy the volumes first.
+    """
+
+    DestroyVolume: grpc.aio.UnaryUnaryMultiCallable[
+        proffer.v1.scheduler_pb2.DestroyVolumeRequest,
+        proffer.v1.scheduler_pb2.DestroyVolumeResponse,
+    ]
+    """Destroys a volume with its data, if no task uses it. The rest of its reservation stays. A volume that no reservation
+    has is ignored. Any framework may call it, if the master has CAPABILITY_NAMED_FRAMEWORKS.
+    """
 
     UpdateFramework: grpc.aio.UnaryUnaryMultiCallable[
         proffer.v1.scheduler_pb2.UpdateFrameworkRequest,
@@ -266,6 +338,36 @@ class SchedulerServiceServicer(metaclass=abc.ABCMeta):
     ) -> typing.Union[collections.abc.Iterator[proffer.v1.scheduler_pb2.Event], collections.abc.AsyncIterator[proffer.v1.scheduler_pb2.Event]]:
         """Registers a new framework, or a scheduler of an existing one, and streams its events. The first event is
         Subscribed.
+        """
+
+    @abc.abstractmethod
+    def SubscribeByName(
+        self,
+        request: proffer.v1.scheduler_pb2.SubscribeRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[collections.abc.Iterator[proffer.v1.scheduler_pb2.Event], collections.abc.AsyncIterator[proffer.v1.scheduler_pb2.Event]]:
+        """The same with by_name, which it sets. A master without CAPABILITY_NAMED_FRAMEWORKS answers UNIMPLEMENTED, whereas its
+        Subscribe would ignore the field. Standby and StoredState can come before Subscribed.
+        """
+
+    @abc.abstractmethod
+    def KeepAlive(
+        self,
+        request: proffer.v1.scheduler_pb2.KeepAliveRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[proffer.v1.scheduler_pb2.KeepAliveResponse, collections.abc.Awaitable[proffer.v1.scheduler_pb2.KeepAliveResponse]]:
+        """Does nothing. The active scheduler of a named framework must make some call at least every 5 seconds, because a
+        standby takes over after 15 seconds without one.
+        """
+
+    @abc.abstractmethod
+    def WriteState(
+        self,
+        request: proffer.v1.scheduler_pb2.WriteStateRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[proffer.v1.scheduler_pb2.WriteStateResponse, collections.abc.Awaitable[proffer.v1.scheduler_pb2.WriteStateResponse]]:
+        """Changes the stored state of a named framework, completely or not at all. It answers when the change is stored, so
+        wait for that before you send the launches and acknowledgements that depend on it.
         """
 
     @abc.abstractmethod
@@ -359,9 +461,11 @@ class SchedulerServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[proffer.v1.scheduler_pb2.ReserveResponse, collections.abc.Awaitable[proffer.v1.scheduler_pb2.ReserveResponse]]:
         """Reserves resources of an agent for one of the framework's roles. They must be free or offered to this framework.
-        The reserved resources arrive as new offers. The call replaces a reservation with the same id. If you leave out an
-        existing volume, it is removed with its data. Only the caller's user or an operator can change the reservation.
-        Another user's task can only use it together with one of its volumes, and is rejected with CONFLICT otherwise.
+        The reserved resources arrive as new offers. The call replaces a reservation with the same id. A named framework
+        keeps the volumes that it leaves out. For any other framework, naming some volumes destroys the others.
+        Only this framework or an operator can change the reservation. Another framework's task can only use it together
+        with one of its volumes, and is rejected with CONFLICT otherwise. If this framework has no lasting name, its user's
+        other frameworks are only kept out while it is connected and the reservation has volumes.
         """
 
     @abc.abstractmethod
@@ -370,7 +474,19 @@ class SchedulerServiceServicer(metaclass=abc.ABCMeta):
         request: proffer.v1.scheduler_pb2.UnreserveRequest,
         context: _ServicerContext,
     ) -> typing.Union[proffer.v1.scheduler_pb2.UnreserveResponse, collections.abc.Awaitable[proffer.v1.scheduler_pb2.UnreserveResponse]]:
-        """Releases a reservation if no task uses it, and removes the data of its volumes. An unknown reservation is ignored."""
+        """Releases a reservation if no task uses it, and removes the data of its volumes. An unknown reservation is ignored.
+        A named framework must destroy the volumes first.
+        """
+
+    @abc.abstractmethod
+    def DestroyVolume(
+        self,
+        request: proffer.v1.scheduler_pb2.DestroyVolumeRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[proffer.v1.scheduler_pb2.DestroyVolumeResponse, collections.abc.Awaitable[proffer.v1.scheduler_pb2.DestroyVolumeResponse]]:
+        """Destroys a volume with its data, if no task uses it. The rest of its reservation stays. A volume that no reservation
+        has is ignored. Any framework may call it, if the master has CAPABILITY_NAMED_FRAMEWORKS.
+        """
 
     @abc.abstractmethod
     def UpdateFramework(

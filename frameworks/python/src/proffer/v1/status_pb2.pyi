@@ -1,4 +1,5 @@
 from proffer.v1 import operator_pb2 as _operator_pb2
+from proffer.v1 import types_pb2 as _types_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
@@ -13,9 +14,10 @@ class AnnounceResponse(_message.Message):
     def __init__(self, now_ms: _Optional[int] = ...) -> None: ...
 
 class Announcement(_message.Message):
-    __slots__ = ["address", "behind_ms", "console_url", "framework_id", "framework_name", "is_standby", "now_ms", "problems", "role", "server_id", "started_ms", "url", "version", "zookeeper_path"]
+    __slots__ = ["address", "behind_ms", "capabilities", "console_url", "framework_id", "framework_name", "is_standby", "now_ms", "problems", "role", "server_id", "started_ms", "url", "version", "zookeeper_path"]
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     BEHIND_MS_FIELD_NUMBER: _ClassVar[int]
+    CAPABILITIES_FIELD_NUMBER: _ClassVar[int]
     CONSOLE_URL_FIELD_NUMBER: _ClassVar[int]
     FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
     FRAMEWORK_NAME_FIELD_NUMBER: _ClassVar[int]
@@ -30,6 +32,7 @@ class Announcement(_message.Message):
     ZOOKEEPER_PATH_FIELD_NUMBER: _ClassVar[int]
     address: str
     behind_ms: int
+    capabilities: _containers.RepeatedScalarFieldContainer[_types_pb2.Capability]
     console_url: str
     framework_id: str
     framework_name: str
@@ -42,7 +45,7 @@ class Announcement(_message.Message):
     url: str
     version: str
     zookeeper_path: str
-    def __init__(self, role: _Optional[str] = ..., address: _Optional[str] = ..., url: _Optional[str] = ..., version: _Optional[str] = ..., is_standby: bool = ..., framework_id: _Optional[str] = ..., framework_name: _Optional[str] = ..., problems: _Optional[_Iterable[_Union[Problem, _Mapping]]] = ..., now_ms: _Optional[int] = ..., server_id: _Optional[str] = ..., started_ms: _Optional[int] = ..., zookeeper_path: _Optional[str] = ..., console_url: _Optional[str] = ..., behind_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, role: _Optional[str] = ..., address: _Optional[str] = ..., url: _Optional[str] = ..., version: _Optional[str] = ..., is_standby: bool = ..., framework_id: _Optional[str] = ..., framework_name: _Optional[str] = ..., problems: _Optional[_Iterable[_Union[Problem, _Mapping]]] = ..., now_ms: _Optional[int] = ..., server_id: _Optional[str] = ..., started_ms: _Optional[int] = ..., zookeeper_path: _Optional[str] = ..., console_url: _Optional[str] = ..., behind_ms: _Optional[int] = ..., capabilities: _Optional[_Iterable[_Union[_types_pb2.Capability, str]]] = ...) -> None: ...
 
 class ClusterStatus(_message.Message):
     __slots__ = ["agent_versions", "authority", "causes", "cluster", "console_url", "control_machines", "is_secured", "problems", "registry", "servers", "used_cpus_milli", "used_memory_bytes"]

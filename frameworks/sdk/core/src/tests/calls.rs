@@ -109,7 +109,7 @@ fn outcome_unknown_is_looked_into() {
     let (call, asked) = world.call();
     assert_eq!(queried(&asked), ["t"]);
     let recovering = Answer::Recovering { task: id("t"), retry_after: Duration::from_secs(5) };
-    world.reply(call, Reply::Answers { answers: vec![recovering], more: false });
+    world.reply(call, Reply::Answers { answers: vec![recovering], more: false, incomplete: false });
     world.pass(Duration::from_secs(5));
     let (call, _) = world.call();
     world.reply(call, answers(&[("t", TaskState::Gone)]));
@@ -371,7 +371,7 @@ fn a_kill_is_made_again_in_a_new_session() {
     for policy in [KillPolicy::UNDRAINED, KillPolicy::default()] {
         world.user(UserCall::Kill { tasks: vec![id("t")], policy });
         let (call, _) = world.call();
-        world.reply(call, Reply::Answers { answers: Vec::new(), more: false });
+        world.reply(call, Reply::Answers { answers: Vec::new(), more: false, incomplete: false });
     }
     world.break_stream();
     world.reconnect();
@@ -389,7 +389,11 @@ fn a_kill_of_an_earlier_schedulers_task_waits_for_its_agent() {
     let retry_after = Duration::from_secs(5);
     world.reply(
         call,
-        Reply::Answers { answers: vec![Answer::Recovering { task: id("old"), retry_after }], more: false },
+        Reply::Answers {
+            answers: vec![Answer::Recovering { task: id("old"), retry_after }],
+            more: false,
+            incomplete: false,
+        },
     );
     world.pass(retry_after);
     let (call, asked) = world.call();

@@ -124,7 +124,7 @@ fn recovering_is_asked_again_and_never_told() {
     world.user(UserCall::Reconcile(vec![Query { task: id("t"), agent: None }]));
     let (call, _) = world.call();
     let recovering = Answer::Recovering { task: id("t"), retry_after: Duration::from_secs(5) };
-    world.reply(call, Reply::Answers { answers: vec![recovering], more: false });
+    world.reply(call, Reply::Answers { answers: vec![recovering], more: false, incomplete: false });
     assert!(world.delivered.is_empty());
     world.pass(Duration::from_secs(4));
     world.no_call();
@@ -141,7 +141,7 @@ fn a_repeated_question_still_names_the_agent() {
     world.user(UserCall::Reconcile(vec![Query { task: id("old"), agent: Some(agent()) }]));
     let (call, first) = world.call();
     let recovering = Answer::Recovering { task: id("old"), retry_after: Duration::from_secs(5) };
-    world.reply(call, Reply::Answers { answers: vec![recovering], more: false });
+    world.reply(call, Reply::Answers { answers: vec![recovering], more: false, incomplete: false });
     world.pass(Duration::from_secs(5));
     assert_eq!(world.call().1, first);
 }
@@ -205,7 +205,7 @@ fn what_an_answer_leaves_out_is_asked_again() {
     world.launched("t");
     world.user(UserCall::Reconcile(vec![Query { task: id("t"), agent: None }]));
     let (call, _) = world.call();
-    world.reply(call, Reply::Answers { answers: Vec::new(), more: false });
+    world.reply(call, Reply::Answers { answers: Vec::new(), more: false, incomplete: false });
     world.pass(Duration::from_secs(1));
     assert_eq!(queried(&world.call().1), ["t"]);
 }
@@ -220,7 +220,7 @@ fn everything_is_asked_about_piece_by_piece() {
     let Reply::Answers { answers: first, .. } = answers(&[("a", TaskState::Running), ("b", TaskState::Running)]) else {
         unreachable!("answers are answers");
     };
-    world.reply(call, Reply::Answers { answers: first, more: true });
+    world.reply(call, Reply::Answers { answers: first, more: true, incomplete: false });
     let (call, asked) = world.call();
     assert_eq!(asked, all(Some(id("b"))));
     world.reply(call, answers(&[("c", TaskState::Running)]));
@@ -261,7 +261,7 @@ fn a_long_wait_for_a_state_is_reported_every_ten_minutes() {
         for seconds in (0..700).step_by(5) {
             let (call, _) = world.call();
             let answers = vec![Answer::Recovering { task: id("old"), retry_after }];
-            world.reply(call, Reply::Answers { answers, more: false });
+            world.reply(call, Reply::Answers { answers, more: false, incomplete: false });
             times.extend(world.warnings.drain(..).filter(|warning| warning.contains(reason)).map(|_| seconds));
             world.event(Event::Updates(Vec::new()));
             world.pass(retry_after);

@@ -67,6 +67,8 @@ impl Competitor {
             drain_policy: DrainPolicy::StopTasks,
             small_offers: false,
             skips_reservations: false,
+            by_name: false,
+            state_version: None,
         });
         Input::Subscribe { connection: self.connection, principal: Principal::anonymous(), request }
     }

@@ -43,7 +43,7 @@ struct DelayedCall {
 }
 
 impl Connection {
-    pub(super) fn has_messages(&self) -> bool {
+    fn has_messages(&self) -> bool {
         !self.messages.is_empty()
     }
 
@@ -89,6 +89,39 @@ fn broken() -> Status {
 }
 
 impl Cluster {
+    /// Adds the connection of a second scheduler. Run its exchanges inside [`Cluster::as_standby`].
+    pub fn add_standby(&mut self) {
+        self.standby = Some(Connection::default());
+    }
+
+    /// Lets `work` talk for the second scheduler. Without one, it does nothing and returns none.
+    pub fn as_standby<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> Option<T> {
+        std::mem::swap(&mut self.connection, self.standby.as_mut()?);
+        let result = work(self);
+        std::mem::swap(&mut self.connection, self.standby.as_mut()?);
+        Some(result)
+    }
+
+    /// The second scheduler becomes the first, after that has ended.
+    pub fn replace_by_standby(&mut self) {
+        if let Some(standby) = self.standby.take() {
+            self.connection = standby;
+        }
+    }
+
+    /// Whether any scheduler has messages.
+    #[must_use]
+    pub fn has_messages(&self) -> bool {
+        self.connection.has_messages() || self.standby.as_ref().is_some_and(Connection::has_messages)
+    }
+
+    pub(super) fn connection_of(&mut self, stream: ConnectionId) -> &mut Connection {
+        match &mut self.standby {
+            Some(standby) if standby.streams.contains_key(&stream) => standby,
+            _ => &mut self.connection,
+        }
+    }
+
     /// Lets the cluster react to all requests so far, and returns the messages for the scheduler.
     pub fn take_messages(&mut self) -> Vec<ToScheduler> {
         self.settle();

@@ -43,6 +43,8 @@ pub struct Cluster {
     agents: BTreeMap<String, Agent>,
     environment: Environment,
     connection: Connection,
+    /// The connection of a second scheduler.
+    standby: Option<Connection>,
     /// The hostname of each link's agent.
     links: BTreeMap<LinkId, String>,
     /// The last number of a link or stream.
@@ -92,6 +94,7 @@ impl Default for Cluster {
                 competitors: Vec::new(),
             },
             connection: Connection::default(),
+            standby: None,
             links: BTreeMap::new(),
             last_number: 0,
             offers: BTreeSet::new(),
@@ -170,8 +173,10 @@ impl Cluster {
                 Body::ToAgent(link, message) => self.send_to_agent(link, message),
                 Body::CloseLink(link) => self.close_link(link),
                 Body::ToScheduler(connection, event) => self.send_to_scheduler(connection, &event),
-                Body::RefuseSubscription(connection, refusal) => self.connection.refuse(connection, &refusal),
-                Body::CloseConnection(connection) => self.connection.close(connection),
+                Body::RefuseSubscription(connection, refusal) => {
+                    self.connection_of(connection).refuse(connection, &refusal)
+                }
+                Body::CloseConnection(connection) => self.connection_of(connection).close(connection),
                 Body::Reply(_, reply) => answer = Some(Answer::Scheduler(reply)),
                 Body::OperatorReply(_, reply) => answer = Some(Answer::Operator(reply)),
                 Body::Changed(change) => self.note(change),
@@ -186,7 +191,7 @@ impl Cluster {
         let Environment { competitors, to_master, .. } = &mut self.environment;
         match competitors.iter_mut().find(|competitor| competitor.connection == connection) {
             Some(competitor) => to_master.extend(competitor.answer(&event.event)),
-            None => self.connection.send(connection, event),
+            None => self.connection_of(connection).send(connection, event),
         }
     }
 

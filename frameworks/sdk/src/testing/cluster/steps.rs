@@ -110,6 +110,7 @@ impl Cluster {
         // The old leader notices nothing.
         self.environment.to_master.clear();
         self.connection.break_off();
+        self.as_standby(|cluster| cluster.connection.break_off());
         self.offers.clear();
         self.master = elect(Epoch(self.master.epoch().0 + 1), self.registry.clone(), self.environment.now);
         for hostname in connected {

@@ -53,7 +53,7 @@ impl Cluster {
             // No scheduler is running.
             self.wait = None;
         }
-        while self.is_waiting() && !self.connection.has_messages() && timer.is_none_or(|due| self.now() < due) {
+        while self.is_waiting() && !self.has_messages() && timer.is_none_or(|due| self.now() < due) {
             let end = if let Some(Wait::Until(end)) = self.wait { Some(end) } else { None };
             let deadlines = self.agents.values().map(|agent| agent.next_deadline()).chain([end, timer.map(Monotonic)]);
             let now = self.environment.now.monotonic;

@@ -152,7 +152,7 @@ impl Cluster {
     fn problem(&self, kind: ProblemKind) -> Option<Problem> {
         let (mut detector, now) = (ProblemDetector::default(), self.world.now);
         for (id, one) in self.world.master.frameworks.iter() {
-            detector.note_framework(id, None, Some(&Arc::new(one.view())), now);
+            detector.note_framework(id, None, Some(&Arc::new(one.view(crate::Config::default().store_budget))), now);
         }
         detector.problems(&Observations::default(), now).into_iter().find(|one| one.kind == kind)
     }

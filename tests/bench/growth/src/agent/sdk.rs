@@ -43,6 +43,8 @@ fn config() -> Config {
         drain_policy: Default::default(),
         small_offers: false,
         skips_reservations: false,
+        by_name: false,
+        reports_reconciled: false,
         tasks_max: TASKS_MAX,
         connect_timeout: None,
     }

@@ -167,6 +167,8 @@ impl Cluster {
                 drain_policy: Default::default(),
                 small_offers: false,
                 skips_reservations: false,
+                by_name: false,
+                state_version: None,
                 framework,
                 incarnation: 1,
                 scheduler: None,

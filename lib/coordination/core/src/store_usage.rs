@@ -1,4 +1,4 @@
-//! Counts a framework's stored bytes by owner, and decides whether more may be stored.
+//! Counts a store's bytes by owner, and decides whether more may be stored.
 
 use imbl::OrdMap;
 use proto_types::{

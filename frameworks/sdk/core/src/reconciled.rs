@@ -1,0 +1,92 @@
+//! Tells the scheduler when every task that was asked about since a new session has an answer.
+
+use crate::Session;
+use proto_types::{SchedulerEvent, TaskId, time::Monotonic};
+use std::{collections::BTreeSet, time::Duration};
+
+/// How often a new master is asked whether it still waits for agents.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The answers that a new session still lacks.
+#[derive(Debug, Default)]
+pub(crate) struct Awaited {
+    tasks: BTreeSet<TaskId>,
+    list: TaskList,
+}
+
+/// How far the list of all tasks is.
+#[derive(Debug, Default)]
+enum TaskList {
+    #[default]
+    Complete,
+    Asked,
+    /// The master still waited for agents. The question after the last task costs it nothing, and shows when that ends.
+    Incomplete {
+        poll: Option<(Monotonic, Option<TaskId>)>,
+    },
+}
+
+impl Session {
+    pub(crate) fn await_reconciliation(&mut self) {
+        if self.config.reports_reconciled {
+            self.awaited.get_or_insert_default();
+        }
+    }
+
+    pub(crate) fn ask_about_all(&mut self, wanted: bool) {
+        self.queries.ask_all(None, wanted);
+        if let Some(awaited) = &mut self.awaited {
+            awaited.list = TaskList::Asked;
+        }
+    }
+
+    pub(crate) fn await_answer(&mut self, task: &TaskId) {
+        if let Some(awaited) = &mut self.awaited {
+            awaited.tasks.insert(task.clone());
+        }
+    }
+
+    pub(crate) fn note_answer(&mut self, task: &TaskId) {
+        if let Some(awaited) = &mut self.awaited {
+            awaited.tasks.remove(task);
+        }
+    }
+
+    /// A page of the list of all tasks has arrived. `last` is the last task of the list so far.
+    pub(crate) fn note_page(&mut self, last: Option<TaskId>, more: bool, incomplete: bool) {
+        let Some(awaited) = &mut self.awaited else { return };
+        match awaited.list {
+            TaskList::Complete => {}
+            _ if incomplete => {
+                let poll = (!more).then_some((self.now + POLL_INTERVAL, last));
+                awaited.list = TaskList::Incomplete { poll };
+            }
+            TaskList::Incomplete { .. } => self.ask_about_all(false),
+            TaskList::Asked if more => {}
+            TaskList::Asked => awaited.list = TaskList::Complete,
+        }
+    }
+
+    pub(crate) fn poll_due(&self) -> Option<Monotonic> {
+        match &self.awaited.as_ref()?.list {
+            TaskList::Incomplete { poll: Some((due, _)) } => Some(*due),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn poll_if_due(&mut self) {
+        if let Some(Awaited { list: TaskList::Incomplete { poll }, .. }) = &mut self.awaited
+            && let Some((_, last)) = poll.take_if(|(due, _)| *due <= self.now)
+        {
+            self.queries.ask_all(last, false);
+        }
+    }
+
+    /// The scheduler has handled all answers so far, and has asked its own questions.
+    pub(crate) fn report_if_reconciled(&mut self) {
+        let is_done = |awaited: &mut Awaited| awaited.tasks.is_empty() && matches!(awaited.list, TaskList::Complete);
+        if self.awaited.take_if(is_done).is_some() {
+            self.deliver(SchedulerEvent::Reconciled);
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! Standbys, stored state, the end of a reconciliation, and the order of calls.
+
+use super::*;
+use crate::{Question, Ticket};
+use proto_types::stored_state::{Changes, KEEP_ALIVE_INTERVAL};
+
+fn changes(keys: &[&str]) -> Changes {
+    Changes(keys.iter().map(|key| ((*key).to_owned(), Some(Arc::from(*b"1")))).collect())
+}
+
+fn named() -> World {
+    World::with(|config| {
+        config.by_name = true;
+        config.reports_reconciled = true;
+        config.connect_timeout = Some(Duration::from_secs(5));
+    })
+}
+
+/// The scheduler has version 4, and the question about all tasks has no answer yet.
+fn asking() -> (World, CallId) {
+    let mut world = named();
+    world.raw_event(0, Event::StoredState { version: 4, entries: changes(&["a"]) });
+    world.accept_subscription();
+    let (call, _) = world.call();
+    (world, call)
+}
+
+fn active() -> World {
+    let (mut world, call) = asking();
+    world.reply(call, answers(&[]));
+    world.handle(Input::Handled);
+    world.delivered.clear();
+    world
+}
+
+fn is_reconciled(world: &mut World) -> bool {
+    world.handle(Input::Handled);
+    std::mem::take(&mut world.delivered).contains(&SchedulerEvent::Reconciled)
+}
+
+#[test]
+fn a_standby_waits_without_a_limit_and_then_gets_the_whole_state_first() {
+    let mut world = named();
+    for _ in 0..10 {
+        world.raw_event(0, Event::Standby { framework: "F".parse().unwrap(), heartbeat_interval: HEARTBEAT });
+        world.pass(HEARTBEAT);
+    }
+    assert_eq!(Vec::from(std::mem::take(&mut world.delivered)), [SchedulerEvent::Standby("F".parse().unwrap())]);
+    world.raw_event(0, Event::StoredState { version: 1, entries: changes(&["of a broken stream"]) });
+    world.break_stream();
+    world.reconnect();
+    assert_eq!(world.subscribe.as_ref().unwrap().state_version, None);
+    world.delivered.clear();
+    for key in ["a", "b"] {
+        world.raw_event(0, Event::StoredState { version: 2, entries: changes(&[key]) });
+    }
+    world.accept_subscription();
+    assert!(
+        matches!(&world.delivered[0], SchedulerEvent::StoredState(all) if all.to_changes() == changes(&["a", "b"]))
+    );
+    assert!(matches!(world.delivered[1], SchedulerEvent::Subscribed { .. }));
+}
+
+#[test]
+fn launches_and_acknowledgements_wait_for_their_write_and_later_writes_gather() {
+    let mut world = active();
+    world.offer("o");
+    world.update("old", TaskState::Finished, 3);
+    world.user(UserCall::WriteState(changes(&["t"])));
+    world.user(accept("o", &["t"]));
+    world.handle(Input::Handled);
+    let (first, write) = world.call();
+    assert_eq!(write, Call::WriteState { version: 5, changes: changes(&["t"]) });
+    for key in ["u", "v"] {
+        world.user(UserCall::WriteState(changes(&[key])));
+        world.handle(Input::Handled);
+    }
+    world.no_call();
+    world.reply(first, Reply::Done);
+    assert_eq!(world.call().1, Call::WriteState { version: 6, changes: changes(&["u", "v"]) });
+    assert!(matches!(world.call().1, Call::Accept(_)));
+    assert_eq!(world.call().1, Call::Acknowledge(vec![(id("old"), 3)]));
+}
+
+#[test]
+fn an_unanswered_write_is_repeated_unchanged_at_the_next_leader() {
+    let mut world = active();
+    world.user(UserCall::WriteState(changes(&["t"])));
+    world.handle(Input::Handled);
+    let (_, write) = world.call();
+    world.user(UserCall::WriteState(changes(&["u"])));
+    world.break_stream();
+    world.reconnect();
+    assert_eq!(world.subscribe.as_ref().unwrap().state_version, Some(4));
+    world.epoch += 1;
+    world.accept_subscription();
+    assert_eq!(world.call().1, write);
+}
+
+#[test]
+fn a_refused_write_ends_the_scheduler_before_its_launch_leaves() {
+    let mut world = active();
+    world.offer("o");
+    world.user(UserCall::WriteState(changes(&["t"])));
+    world.user(accept("o", &["t"]));
+    world.handle(Input::Handled);
+    let (call, _) = world.call();
+    let refusal = Refusal::Conflict("too large".to_owned());
+    world.handle(Input::CallEnded { call, end: CallEnd::Refused(refusal.clone()) });
+    world.no_call();
+    assert_eq!(world.end, Some(Outcome::Refused(refusal)));
+}
+
+#[test]
+fn an_idle_scheduler_shows_that_it_is_alive() {
+    let mut world = active();
+    for _ in 0..2 {
+        assert_eq!(world.session.next_deadline(), Some(Monotonic(world.now + KEEP_ALIVE_INTERVAL)));
+        world.pass(KEEP_ALIVE_INTERVAL);
+        assert_eq!(world.call().1, Call::KeepAlive);
+    }
+}
+
+#[test]
+fn reconciliation_ends_when_the_agents_are_back_and_every_question_has_an_answer() {
+    let (mut world, all) = asking();
+    world.user(UserCall::Reconcile(vec![Query { task: id("stored"), agent: Some(agent()) }]));
+    assert!(!is_reconciled(&mut world));
+    let (stored, _) = world.call();
+    let Reply::Answers { answers: known, .. } = answers(&[("m", TaskState::Running)]) else { panic!() };
+    world.reply(all, Reply::Answers { answers: known, more: false, incomplete: true });
+    world.pass(Duration::from_secs(1));
+    let (poll, call) = world.call();
+    assert_eq!(call, Call::Reconcile { queries: Vec::new(), after: Some(id("m")) });
+    world.reply(poll, answers(&[]));
+    let (again, call) = world.call();
+    assert_eq!(call, Call::Reconcile { queries: Vec::new(), after: None });
+    assert!(!is_reconciled(&mut world));
+    world.reply(again, answers(&[("early", TaskState::Running), ("m", TaskState::Running)]));
+    assert!(!is_reconciled(&mut world));
+    world.reply(stored, answers(&[("stored", TaskState::Gone)]));
+    assert!(is_reconciled(&mut world));
+    assert!(!is_reconciled(&mut world));
+}
+
+#[test]
+fn any_two_calls_of_different_kinds_keep_their_order() {
+    let ask = |question| UserCall::Ask { ticket: Ticket(0), question };
+    let calls = [
+        UserCall::Decline { offers: vec!["o".parse().unwrap()], filters: Filters::default() },
+        UserCall::Kill { tasks: vec![id("t")], policy: KillPolicy::default() },
+        UserCall::Revive(Vec::new()),
+        ask(Question::Message { agent: agent(), executor: "e".parse().unwrap(), data: Vec::new() }),
+        ask(Question::DestroyVolume { agent: agent(), volume: "v".parse().unwrap() }),
+        ask(Question::Unreserve { agent: agent(), reservation: "r".parse().unwrap() }),
+        ask(Question::Stored),
+    ];
+    for first in &calls {
+        for second in calls.iter().filter(|second| *second != first) {
+            let mut world = World::subscribed();
+            world.offer("o");
+            world.user(first.clone());
+            world.user(second.clone());
+            world.handle(Input::Handled);
+            let (call, _) = world.call();
+            assert!(world.calls.is_empty(), "{second:?} overtakes {first:?}");
+            world.reply(call, Reply::Done);
+            assert_eq!(world.calls.len(), 1, "{second:?} after {first:?}");
+        }
+    }
+}

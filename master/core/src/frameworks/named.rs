@@ -1,0 +1,231 @@
+//! Frameworks with a lasting name: finds or creates them, and decides which of their schedulers is the active one.
+
+use super::{Framework, standbys::Standby, stored_state::StoredState};
+use crate::{Body, ConnectionId, Master};
+use proto_types::{
+    FrameworkId, FrameworkInfo, Principal, SchedulerId,
+    registry::Fact,
+    scheduling::{CloseReason, Refusal, Subscribe},
+    stored_state::SILENCE_TIMEOUT,
+    time::Monotonic,
+};
+use std::sync::Arc;
+
+/// What only a framework with a lasting name has.
+#[derive(Debug, Default)]
+pub(crate) struct Named {
+    /// The last active scheduler. Only it may return without reading the state again.
+    scheduler: Option<SchedulerId>,
+    /// When that scheduler last subscribed or made a call.
+    heard: Monotonic,
+    /// In the order of their subscriptions.
+    pub(super) standbys: Vec<Standby>,
+    pub(crate) state: StoredState,
+}
+
+/// What becomes of a scheduler that subscribes to a named framework.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Verdict {
+    Returns,
+    TakesOver,
+    Waits,
+    /// What it remembers of the state is no longer true.
+    IsFenced(&'static str),
+}
+
+const TAKEN_OVER: &str = "another scheduler of this framework has become the active one";
+const RESTORED: &str = "the stored state is older than this scheduler's last write, because a backup was restored";
+
+/// Whether two principals share their lasting names. Each instance of a service has its own principal, and a caller without
+/// a credential can call itself anything.
+pub(super) fn is_same_owner(one: &Principal, other: &Principal) -> bool {
+    one == other || (one.is_service() && other.is_service()) || !(one.is_verified() || other.is_verified())
+}
+
+impl Named {
+    pub(crate) fn set_scheduler(&mut self, scheduler: Option<SchedulerId>) {
+        self.scheduler = scheduler;
+    }
+
+    pub(crate) fn note_activity(&mut self, now: Monotonic) {
+        self.heard = now;
+    }
+
+    pub(crate) fn fact(&self, id: &FrameworkId) -> Fact {
+        Fact::FrameworkNamed { framework: id.clone(), scheduler: self.scheduler.clone() }
+    }
+}
+
+impl Framework {
+    /// Whether a standby may take over now.
+    pub(super) fn is_vacant(&self, now: Monotonic) -> bool {
+        let Some(named) = &self.named else { return false };
+        let is_heard = self.is_connected() && now.since(named.heard) < SILENCE_TIMEOUT;
+        named.scheduler.is_none() || !(is_heard || self.is_expected)
+    }
+
+    fn verdict(&self, request: &Subscribe, now: Monotonic) -> Verdict {
+        let recorded = self.named.as_ref().filter(|named| named.scheduler == request.scheduler);
+        match (recorded, request.state_version) {
+            (Some(named), Some(known)) if known > named.state.version() => Verdict::IsFenced(RESTORED),
+            (Some(_), _) => Verdict::Returns,
+            (None, Some(_)) => Verdict::IsFenced(TAKEN_OVER),
+            (None, None) if self.is_vacant(now) => Verdict::TakesOver,
+            (None, None) => Verdict::Waits,
+        }
+    }
+}
+
+impl Master {
+    pub(super) fn on_subscribe_by_name(
+        &mut self,
+        connection: ConnectionId,
+        principal: &Principal,
+        request: &Subscribe,
+    ) {
+        let id = match self.find_or_name(principal, request) {
+            Ok(id) => id,
+            Err(refusal) => return self.out.push(self.last_removal, Body::RefuseSubscription(connection, refusal)),
+        };
+        self.replace_earlier_standby(&id, request);
+        let Some(framework) = self.frameworks.get(&id) else { return };
+        match framework.verdict(request, self.now.monotonic) {
+            Verdict::Returns => self.reconnect_named(&id, connection, principal, request),
+            Verdict::TakesOver => self.take_over_named(&id, connection, principal, request),
+            Verdict::Waits => self.add_standby(&id, connection, principal, request),
+            Verdict::IsFenced(why) => {
+                self.close_without_session(connection, framework.written, CloseReason::Superseded, why);
+            }
+        }
+    }
+
+    /// The owner's framework of this lasting name.
+    pub(super) fn named_framework(&self, owner: &Principal, name: &str) -> Option<&FrameworkId> {
+        let mut named = self.frameworks.iter().filter(|(_, framework)| framework.named.is_some());
+        let found =
+            named.find(|(_, framework)| framework.info.name == name && is_same_owner(&framework.principal, owner));
+        found.map(|(id, _)| id)
+    }
+
+    fn find_or_name(&mut self, principal: &Principal, request: &Subscribe) -> Result<FrameworkId, Refusal> {
+        let name = &request.framework.name;
+        if request.scheduler.is_none() {
+            let message = "must not be empty, because it tells a named framework's schedulers apart".to_owned();
+            return Err(Refusal::Invalid { field: "scheduler_id".to_owned(), message });
+        }
+        let found = self.named_framework(principal, name).cloned();
+        let Some(id) = request.framework.id.clone() else {
+            return found.map_or_else(|| self.create_named(principal, request), Ok);
+        };
+        let existing = self.frameworks.get(&id);
+        let is_lost = existing.is_none() && self.may_be_lost_framework(&id);
+        if !is_lost && existing.is_none_or(|framework| framework.removed) {
+            return Err(Refusal::FrameworkRemoved(id));
+        }
+        match (found, existing) {
+            (Some(found), _) if found == id => Ok(id),
+            (Some(found), _) => {
+                Err(Refusal::Conflict(format!("the name {name} belongs to framework {found}, not to {id}")))
+            }
+            (None, Some(other)) if other.named.is_some() => Err(Refusal::Conflict(format!(
+                "framework {id} has the lasting name {} and belongs to {}",
+                other.info.name, other.principal
+            ))),
+            (None, _) => {
+                self.give_name(&id, principal, request);
+                Ok(id)
+            }
+        }
+    }
+
+    /// A framework from before the cluster was secured may be the caller's, and a second one would start without its state.
+    fn create_named(&mut self, principal: &Principal, request: &Subscribe) -> Result<FrameworkId, Refusal> {
+        let name = &request.framework.name;
+        if let Some(id) = self.named_framework(&Principal::anonymous(), name) {
+            return Err(Refusal::Conflict(format!(
+                "framework {id} has the name {name}, but no owner; an operator can give it to you with `proffer \
+                 framework hand-over {id} {}`",
+                principal.name()
+            )));
+        }
+        let id = self.ids.framework();
+        self.give_name(&id, principal, request);
+        Ok(id)
+    }
+
+    /// Stores the framework under the request's name, without an active scheduler.
+    fn give_name(&mut self, id: &FrameworkId, principal: &Principal, request: &Subscribe) {
+        if self.frameworks.get(id).is_some() {
+            self.replace_description(id, principal, request.framework.clone(), None);
+        } else {
+            let info = Arc::new(FrameworkInfo { id: Some(id.clone()), ..request.framework.clone() });
+            self.store_framework(id.clone(), info, request.incarnation, principal);
+            self.subscribe_roles(id);
+            self.arm_failover(id, request.framework.failover_timeout);
+        }
+        self.record_scheduler(id, None);
+    }
+
+    pub(super) fn record_scheduler(&mut self, id: &FrameworkId, scheduler: Option<SchedulerId>) {
+        let Some(framework) = self.frameworks.change(id) else { return };
+        let named = framework.named.get_or_insert_default();
+        named.scheduler = scheduler;
+        named.heard = self.now.monotonic;
+        framework.written = Some(self.out.append(&framework.principal, named.fact(id)));
+    }
+
+    /// The change is stored before either scheduler hears of it, so no later leader lets the earlier one return.
+    pub(super) fn take_over_named(
+        &mut self,
+        id: &FrameworkId,
+        connection: ConnectionId,
+        principal: &Principal,
+        request: &Subscribe,
+    ) {
+        let given = self.frameworks.get(id).map_or(0, |framework| framework.incarnation);
+        self.reregister_framework(id, principal, request);
+        self.record_scheduler(id, request.scheduler.clone());
+        self.frameworks.supersede_session(id, given);
+        self.close_stream(id, CloseReason::Superseded, TAKEN_OVER);
+        self.clear_filters(id, None);
+        self.send_state(id, connection);
+        self.make_active(id, connection, request);
+    }
+
+    fn reconnect_named(
+        &mut self,
+        id: &FrameworkId,
+        connection: ConnectionId,
+        principal: &Principal,
+        request: &Subscribe,
+    ) {
+        self.reregister_framework(id, principal, request);
+        self.close_stream(id, CloseReason::Reconnected, "this scheduler opened another stream");
+        self.note_activity(id);
+        if request.state_version.is_none() {
+            self.send_state(id, connection);
+        }
+        if self.frameworks.get(id).is_some_and(|framework| framework.active_scheduler.is_some()) {
+            self.continue_session(id, connection, request);
+        } else {
+            self.make_active(id, connection, request);
+        }
+    }
+
+    /// The framework's active scheduler is alive.
+    pub(super) fn note_activity(&mut self, id: &FrameworkId) {
+        if let Some(named) = self.frameworks.change_unseen(id).and_then(|framework| framework.named.as_mut()) {
+            named.note_activity(self.now.monotonic);
+        }
+    }
+
+    pub(super) fn check_name_kept(&self, id: &FrameworkId, new: &FrameworkInfo) -> Result<(), Refusal> {
+        match self.frameworks.get(id) {
+            Some(framework) if framework.named.is_some() && framework.info.name != new.name => Err(Refusal::Invalid {
+                field: "framework.name".to_owned(),
+                message: format!("the lasting name {} cannot change", framework.info.name),
+            }),
+            _ => Ok(()),
+        }
+    }
+}
