@@ -151,3 +151,23 @@ def test_a_stopped_login_node_still_names_its_masters(config, monkeypatch):
     monkeypatch.setenv("PROFFER_LOGIN_NODE_SOCKET", str(config / "socket"))
     (config / "socket.masters").write_text(REMOTE + "\n")
     assert proffer.Cluster().masters == [REMOTE]
+
+
+def test_a_token_file_is_followed_unless_it_is_damaged_or_names_another_ca(config, monkeypatch):
+    file = config / "file"
+    file.write_text(token(1))
+    monkeypatch.chdir(config)
+    monkeypatch.setenv("PROFFER_TOKEN_FILE", "file")
+    credentials = Credentials(None)
+    [first], _ = credentials.for_address(REMOTE)
+    monkeypatch.chdir("/")
+    file.write_text(token(2))
+    assert first.for_call().text == credentials.renewed(first).text == token(2)
+    file.write_text(token(3)[:50])
+    assert first.for_call().text == token(2)
+    file.unlink()
+    assert first.for_call().text == token(2)
+
+    file.write_text(token(4, fingerprint="b"))
+    assert first.for_call().text == token(1)
+    assert credentials.for_address(REMOTE)[0][0].text == token(4, fingerprint="b")

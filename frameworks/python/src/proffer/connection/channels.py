@@ -77,6 +77,12 @@ class Connection:
     def address(self) -> str:
         return self.target.address
 
+    @property
+    def has_old_token(self) -> bool:
+        """Whether the token's file has a new token that needs a new connection, because it names another CA."""
+        token = self.target.token
+        return token is not None and token.for_call() != token.latest()
+
     def close(self) -> None:
         """Closes the channel, which cancels its calls."""
         self.closed.set()
@@ -133,7 +139,7 @@ class _MethodWithToken:
         self._token = token
 
     def __call__(self, *arguments: Any, metadata: Any = None, **options: Any) -> Any:
-        metadata = (("authorization", f"Bearer {self._token.text}"), *(metadata or ()))
+        metadata = (("authorization", f"Bearer {self._token.for_call().text}"), *(metadata or ()))
         return self._method(*arguments, metadata=metadata, **options)
 
     def __getattr__(self, name: str) -> "_MethodWithToken":

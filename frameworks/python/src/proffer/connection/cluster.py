@@ -17,7 +17,15 @@ from proffer.connection.channels import AsyncConnection, Connection
 from proffer.connection.credentials import Credentials, recorded_masters
 from proffer.connection.search import FAILOVER_TIME, STAGGER_DELAY, Search, discover, without_lists
 from proffer.connection.tls import CONNECT_TIMEOUT, Verifier
-from proffer.errors import ConfigurationError, NotLeader, ProfferError, Unavailable, UntrustedServer, from_rpc
+from proffer.errors import (
+    ConfigurationError,
+    NotLeader,
+    ProfferError,
+    Unauthenticated,
+    Unavailable,
+    UntrustedServer,
+    from_rpc,
+)
 from proffer.fork import check_grpc_is_usable
 from proffer.v1.discovery_pb2 import ClusterAddresses, DiscoverRequest
 from proffer.v1.discovery_pb2_grpc import DiscoveryServiceStub
@@ -40,7 +48,7 @@ class Cluster:
         the task that runs this program, those of the login node, or 127.0.0.1:5050 unless another person's cluster
         listens there.
     token: a token, or "none". Default: PROFFER_TOKEN, PROFFER_TOKEN_FILE, a login, the task's token, or a token from
-        the login node.
+        the login node. A new token in PROFFER_TOKEN_FILE counts at once.
     ca: a file or text with PEM certificates, to verify servers by host name. Default: the CA that the token names.
     """
 
@@ -151,6 +159,9 @@ class Cluster:
                 if not connection.closed.is_set():
                     raise
                 failure = Unavailable("the connection was closed during the call", "CANCELLED")
+            if isinstance(failure, Unauthenticated) and connection.has_old_token:
+                self.forget(connection)
+                continue
             if not isinstance(failure, Unavailable):
                 raise failure
             # Closing the connection cancels the calls of other threads, and this failure may concern only one agent.

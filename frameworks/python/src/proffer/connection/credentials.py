@@ -17,6 +17,7 @@ _SETTING = re.compile(r"""^[ \t]*(\w+)[ \t]*=[ \t]*(["'])(.*?)\2[ \t]*(?:#.*)?\r
 # Stands among the fingerprints of a task's token while its cluster is not secured.
 _UNSECURED = "0" * 32
 _TOKEN_BYTES_MAX = 8192
+_FILE_VARIABLE = "PROFFER_TOKEN_FILE"
 _LOGINS_MAX = 16
 
 _LOGIN_NODE_SOCKET = "/run/proffer-login-node/socket"
@@ -32,6 +33,8 @@ class Token:
     text: str = field(repr=False)
     fingerprints: tuple[str, ...]
     origin: str
+    file: "_TokenFile | None" = field(default=None, repr=False, compare=False)
+    """Where its successor appears."""
 
     @classmethod
     def parse(cls, text: str, origin: str) -> "Token":
@@ -47,6 +50,33 @@ class Token:
     @property
     def is_optional(self) -> bool:
         return _UNSECURED in self.fingerprints
+
+    def latest(self) -> "Token":
+        """The token that its file has now."""
+        return self.file.read() if self.file else self
+
+    def for_call(self) -> "Token":
+        """The latest token, if it may be sent to a server that was verified for this one."""
+        latest = self.latest()
+        return latest if set(self.fingerprints) <= set(latest.fingerprints) else self
+
+
+class _TokenFile:
+    """A file whose token may be replaced while the program runs."""
+
+    def __init__(self, path: str, first: Token) -> None:
+        self._path = os.path.abspath(path)
+        self._text = ""
+        self.token = replace(first, file=self)
+
+    def read(self) -> Token:
+        """Keeps the last token while the file is missing or half written."""
+        with contextlib.suppress(OSError, ConfigurationError):
+            text = _read_token_file(self._path)
+            if text != self._text:
+                self.token = replace(Token.parse(text, self.token.origin), file=self)
+                self._text = text
+        return self.token
 
 
 @dataclass(frozen=True)
@@ -119,6 +149,9 @@ class Credentials:
         self.is_named = text is not None
         self.logins = read_logins()
         self._named = [] if text is None or text.strip().lower() == "none" else [Token.parse(text, origin)]
+        # A pipe can only be read once.
+        if self._named and origin == _FILE_VARIABLE and os.path.isfile(path := os.environ[_FILE_VARIABLE]):
+            self._named = [_TokenFile(path, self._named[0]).token]
         self._of_task = _token_of_task()
         self._of_login_node: list[Login] = []
 
@@ -129,8 +162,8 @@ class Credentials:
         return self._of_login_node
 
     def renewed(self, token: Token) -> Token:
-        """The login node's present token in the place of an earlier one."""
-        return self._of_login_node[0].token if token.origin == _LOGIN_NODE_ORIGIN else token
+        """The present token of the login node or of the token's file, in the place of an earlier one."""
+        return self._of_login_node[0].token if token.origin == _LOGIN_NODE_ORIGIN else token.latest()
 
     def for_address(self, address: str) -> tuple[list[Token], bool]:
         """The tokens to try, and whether the server may be used without TLS and without a token instead.
@@ -138,7 +171,8 @@ class Credentials:
         A program with a token uses TLS for other machines, so that nobody in between can turn it off.
         """
         if self.is_named:
-            return self._named, all(token.is_optional for token in self._named)
+            named = [token.latest() for token in self._named]
+            return named, all(token.is_optional for token in named)
         is_local = is_loopback(address)
         tokens = [login.token for login in self.logins if is_local or not login.is_local] + self._of_task
         tokens += [login.token for login in self.of_login_node() if is_local or not login.is_local]
@@ -152,7 +186,7 @@ class Credentials:
     def for_masters(self, masters: list[str]) -> Token | None:
         """The named token, or else that of a login or a task whose own masters include one of these."""
         if self.is_named:
-            return next(iter(self._named), None)
+            return self._named[0].latest() if self._named else None
         owners = [(login.token, login.master) for login in self.logins]
         owners += [(token, os.environ.get("PROFFER_TASK_MASTERS", "")) for token in self._of_task]
         owners += [(login.token, login.master) for login in self._of_login_node]
@@ -162,13 +196,17 @@ class Credentials:
 def _token_from_variables() -> tuple[str | None, str]:
     if text := os.environ.get("PROFFER_TOKEN"):
         return text, "PROFFER_TOKEN"
-    if not (path := os.environ.get("PROFFER_TOKEN_FILE")):
+    if not (path := os.environ.get(_FILE_VARIABLE)):
         return None, ""
     try:
-        with open(path, encoding="utf-8", errors="replace") as file:
-            return file.read(_TOKEN_BYTES_MAX), "PROFFER_TOKEN_FILE"
+        return _read_token_file(path), _FILE_VARIABLE
     except OSError as error:
-        raise ConfigurationError(f"PROFFER_TOKEN_FILE: {error.strerror}") from None
+        raise ConfigurationError(f"{_FILE_VARIABLE}: {error.strerror}") from None
+
+
+def _read_token_file(path: str) -> str:
+    with open(path, encoding="utf-8", errors="replace") as file:
+        return file.read(_TOKEN_BYTES_MAX)
 
 
 def _token_of_task() -> list[Token]:
