@@ -17,6 +17,8 @@ pub(super) enum Command {
     CloseStream { stream: u64 },
     Call { call: u64, method: String, request: Bytes },
     ForgetScheduler,
+    AddStandby,
+    ReplaceByStandby,
     MoveTime { timer: Option<u64> },
     Advance { duration: u64 },
     AddCompetitor { resources: String, duration: u64 },
@@ -78,6 +80,8 @@ impl Command {
             Self::CloseStream { stream } => cluster.close_stream(stream),
             Self::Call { call, method, request } => cluster.call(call, &method, request.0),
             Self::ForgetScheduler => cluster.forget_scheduler(),
+            Self::AddStandby => cluster.add_standby(),
+            Self::ReplaceByStandby => cluster.replace_by_standby(),
             Self::MoveTime { timer } => cluster.move_time(timer.map(Duration::from_nanos)),
             Self::Advance { duration } => cluster.advance(Duration::from_nanos(duration)),
             Self::AddCompetitor { resources, duration } => {

@@ -5,7 +5,8 @@
 mod command;
 mod protocol;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
+use command::Command;
 use proffer_framework::testing::cluster::Cluster;
 use protocol::{Request, message, nanoseconds};
 use serde_json::{Value, json};
@@ -35,19 +36,34 @@ fn serve(input: impl BufRead, mut output: impl Write) -> Result<()> {
 }
 
 fn answer(worlds: &mut BTreeMap<u64, Cluster>, line: &[u8]) -> Result<Value> {
-    let Request { world, commands, close } = serde_json::from_slice(line)?;
+    let Request { world, commands, standby, close } = serde_json::from_slice(line)?;
     if close {
         worlds.remove(&world);
         return Ok(json!({}));
     }
     let cluster = worlds.entry(world).or_default();
+    let (value, messages) = if standby {
+        cluster.as_standby(|cluster| exchange(cluster, commands)).context("the world has no standby")??
+    } else {
+        exchange(cluster, commands)?
+    };
+    let is_waiting = cluster.is_waiting();
+    Ok(json!({
+        "value": value,
+        "messages": messages,
+        "now": nanoseconds(cluster.now()),
+        "is_waiting": is_waiting,
+        "other_has_messages": cluster.has_messages(),
+    }))
+}
+
+/// Returns the value of the last command, and the messages for the scheduler.
+fn exchange(cluster: &mut Cluster, commands: Vec<Command>) -> Result<(Value, Vec<Value>)> {
     let mut value = Value::Null;
     for command in commands {
         value = command.apply(cluster)?;
     }
-    let messages: Vec<Value> = cluster.take_messages().into_iter().map(message).collect();
-    let is_waiting = cluster.is_waiting();
-    Ok(json!({ "value": value, "messages": messages, "now": nanoseconds(cluster.now()), "is_waiting": is_waiting }))
+    Ok((value, cluster.take_messages().into_iter().map(message).collect()))
 }
 
 #[cfg(test)]

@@ -16,6 +16,9 @@ pub(super) struct Request {
     /// The answer has the value of the last one.
     #[serde(default)]
     pub(super) commands: Vec<Command>,
+    /// Whether the commands and the answer's messages are those of the second scheduler.
+    #[serde(default)]
+    pub(super) standby: bool,
     /// Whether to remove the world instead.
     #[serde(default)]
     pub(super) close: bool,

@@ -1,149 +1,229 @@
-"""A work queue that scales with its backlog. Every file in DIRECTORY/waiting is a shell script that runs as one task.
+"""A work queue that scales with its backlog. Each job is a shell script that runs as one task.
 
-The queue takes as much of the cluster as its jobs need, and nothing while it is empty. Give every job its own name.
-Write it under a name that starts with a dot, and then rename it.
+    work_queue.py serve               runs a scheduler. A second one waits as a standby
+    work_queue.py submit JOB SCRIPT   adds a job unless its name is known, and prints its state
 
-You can kill the scheduler at any time and start it again: no job is lost, and none runs twice.
+Both need the same secret in WORK_QUEUE_SECRET. It signs the requests, but does not encrypt them.
+
+The jobs are in the framework's stored state. You can kill a scheduler at any time: no job is lost, and none runs twice.
 """
 
 import argparse
-import fcntl
+import hmac
+import http.server
+import json
 import os
+import re
 import secrets
 import sys
-from pathlib import Path
+import threading
+import urllib.error
+import urllib.parse
+import urllib.request
+from concurrent import futures
+from dataclasses import asdict, dataclass
 
 import proffer
 from proffer import RejectionKind, TaskState
 
-POLL_INTERVAL = 0.2
+TIMEOUT = 20
+SCRIPT_BYTES_MAX = 64 * 1024
+# The rest is for what launches add to the jobs.
+BACKLOG_BYTES_MAX = proffer.State.SIZE_MAX // 3
+# The latest results are kept, so that a client can repeat a request whose answer was lost.
+RESULTS_MAX = 1000
 # The task never started, or its machine is gone. An UNREACHABLE task may still run, so it is not retried.
 RETRIED = {TaskState.UNKNOWN, TaskState.DROPPED, TaskState.GONE, TaskState.GONE_BY_OPERATOR}
 EVICTIONS = {proffer.Reason.CONTAINER_PREEMPTED, proffer.Reason.AGENT_DRAINING}
 
 
-def agent_of(task_id: str) -> str:
-    """A task's id is JOB.RANDOM@AGENT, so one rename stores a launch with its agent."""
-    return Path(task_id).suffix.partition("@")[2]
-
-
-class Queue:
-    """The queue on disk. Each job is a file, and its directory is its state."""
-
-    def __init__(self, root: Path) -> None:
-        self.root = root
-        for state in ("waiting", "running", "done", "failed"):
-            (root / state).mkdir(parents=True, exist_ok=True)
-        try:
-            fcntl.flock(os.open(root, os.O_RDONLY), fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            raise OSError(f"another scheduler uses the queue {root}") from None
-
-    def jobs(self, state: str) -> list[str]:
-        return sorted(name for name in os.listdir(self.root / state) if not name.startswith("."))
-
-    def move(self, job: Path, state: str, name: str, message: str = "") -> None:
-        """The change is atomic, and is on disk when this returns."""
-        job.rename(self.root / state / name)
-        directory = os.open(self.root / state, os.O_RDONLY)
-        os.fsync(directory)
-        os.close(directory)
-        print(f"{job.name!r} {state}", message, flush=True)
+@dataclass
+class Job:
+    state: str
+    """One of waiting, running, done and failed."""
+    script: str = ""
+    task_id: str = ""
+    agent_id: str = ""
+    changed: int = 0
+    """Orders the jobs by their last change."""
 
 
 class WorkQueue(proffer.Scheduler):
-    def __init__(self, queue: Queue, needed: proffer.Resources, until_empty: bool) -> None:
-        self.queue = queue
+    def __init__(self, needed: proffer.Resources) -> None:
         self.needed = needed
-        self.until_empty = until_empty
-        self.has_started = False
+        self.jobs: dict[str, Job] = {}
+        self.changes = 0
+        self.is_active = False
         self.wants_offers = True
 
     def on_subscribed(self, framework_id: str, resumed: bool) -> None:
-        if not self.has_started:
-            self.has_started = True
-            # The previous scheduler may have died between storing a launch and sending it. The answer is then GONE.
-            # Without the task's agent, the master could not answer while any other agent is missing.
-            self.reconcile({task_id: agent_of(task_id) for task_id in self.queue.jobs("running")})
-            self.poll()
+        if self.is_active:
+            return
+        self.is_active = True
+        for name, value in self.state.items():
+            self.jobs[name] = Job(**json.loads(value))
+            self.changes = max(self.changes, self.jobs[name].changed)
+        # The previous scheduler may have died between storing a launch and sending it. The answer is then GONE.
+        # Without the task's agent, the master could not answer while any other agent is missing.
+        self.reconcile({job.task_id: job.agent_id for job in self.jobs.values() if job.state == "running"})
 
     def on_offers(self, offers: list[proffer.Offer]) -> None:
-        backlog = self.queue.jobs("waiting")[::-1]
+        backlog = self.names("waiting")
         for offer in offers:
-            packing, tasks = proffer.Packing(offer), []
+            packing = proffer.Packing(offer)
+            tasks = []
             while backlog and (resources := packing.take(self.needed)):
-                while backlog:
-                    if task := self.store_launch(backlog.pop(), offer.agent_id, resources):
-                        tasks.append(task)
-                        break
-            if tasks:
-                self.launch(offer, tasks)
-            else:
-                self.decline(offer)
-        self.want_offers(bool(backlog))
+                name = backlog.pop(0)
+                # Every attempt needs a new task id.
+                job = Job("running", self.jobs[name].script, f"{name}.{secrets.token_hex(4)}", offer.agent_id)
+                self.store(name, job)
+                tasks.append(proffer.Task(job.task_id, job.script, resources=resources))
+            self.launch(offer, tasks)
 
     def on_update(self, status: proffer.TaskStatus) -> None:
         was_evicted = status.state is TaskState.KILLED and status.reason in EVICTIONS
         if status.state in RETRIED or was_evicted:
-            self.store_end(status.task_id, "waiting", status.message)
-        elif status.state is TaskState.UNREACHABLE:
-            print(f"{status.task_id!r} may still run", status.message, flush=True)
+            self.end(status.task_id, "waiting")
         elif status.state.is_terminal:
-            self.store_end(status.task_id, "done" if status.state is TaskState.FINISHED else "failed", status.message)
+            self.end(status.task_id, "done" if status.state is TaskState.FINISHED else "failed")
 
     def on_rejected(self, task_id: str, rejection: proffer.Rejection) -> None:
+        print(task_id, rejection, flush=True)
         is_final = rejection.kind in (RejectionKind.INVALID, RejectionKind.UNAUTHORIZED)
-        self.store_end(task_id, "failed" if is_final else "waiting", str(rejection))
+        self.end(task_id, "failed" if is_final else "waiting")
 
-    def store_launch(self, name: str, agent_id: str, resources: proffer.Resources) -> proffer.Task | None:
-        """Stores the launch before it is sent. A job that is not a valid script fails instead."""
-        job = self.queue.root / "waiting" / name
-        try:
-            # Every attempt needs a new task id.
-            task_id = f"{name}.{secrets.token_hex(4)}@{agent_id}"
-            task = proffer.Task(task_id, job.read_text("utf-8"), resources=resources)
-        except (OSError, ValueError) as error:
-            if os.path.lexists(job):
-                self.queue.move(job, "failed", name, ascii(str(error)))
-            return None
-        self.queue.move(job, "running", task.id)
-        return task
+    def after_events(self) -> None:
+        for name in self.names("done", "failed")[:-RESULTS_MAX]:
+            del self.jobs[name]
+            del self.state[name]
+        has_backlog = bool(self.names("waiting"))
+        if self.is_active and has_backlog != self.wants_offers:
+            self.wants_offers = has_backlog
+            if has_backlog:
+                self.revive()
+            else:
+                self.suppress()
 
-    def store_end(self, task_id: str, state: str, message: str) -> None:
-        """Stores the end before it is acknowledged. After a restart, the same update may therefore arrive again."""
-        job = self.queue.root / "running" / task_id
-        if job.exists():
-            self.queue.move(job, state, job.stem, message)
-
-    def poll(self) -> None:
-        has_backlog = bool(self.queue.jobs("waiting"))
-        if self.until_empty and not has_backlog and not self.queue.jobs("running"):
-            self.teardown()
+    def add(self, name: str, script: str, reply: "futures.Future[str]") -> None:
+        if not self.is_active:
+            reply.set_exception(OSError("this scheduler is a standby"))
+        elif name not in self.jobs and self.state.size > BACKLOG_BYTES_MAX:
+            reply.set_exception(OSError("the queue is full"))
         else:
-            self.want_offers(has_backlog)
-            self.call_later(POLL_INTERVAL, self.poll)
+            if name not in self.jobs:
+                self.store(name, Job("waiting", script))
+            reply.set_result(self.jobs[name].state)
 
-    def want_offers(self, wanted: bool) -> None:
-        if wanted and not self.wants_offers:
-            self.revive()
-        elif self.wants_offers and not wanted:
-            self.suppress()
-        self.wants_offers = wanted
+    def end(self, task_id: str, state: str) -> None:
+        """After a takeover, the same update may arrive again."""
+        name = task_id.partition(".")[0]
+        job = self.jobs.get(name)
+        if job and job.task_id == task_id:
+            self.store(name, Job(state, job.script if state == "waiting" else ""))
+
+    def store(self, name: str, job: Job) -> None:
+        """The master has the change before the launches and acknowledgements of this batch leave."""
+        self.changes += 1
+        job.changed = self.changes
+        self.jobs[name] = job
+        self.state[name] = json.dumps(asdict(job)).encode()
+        print(name, job.state, flush=True)
+
+    def names(self, *states: str) -> list[str]:
+        found = [name for name, job in self.jobs.items() if job.state in states]
+        return sorted(found, key=lambda name: self.jobs[name].changed)
+
+
+def sign(path: str, script: bytes) -> str:
+    return hmac.new(os.environb[b"WORK_QUEUE_SECRET"], path.encode() + b"\n" + script, "sha256").hexdigest()
+
+
+def listen(queue: WorkQueue, host: str, port: int) -> str:
+    """Serves PUT /JOB on other threads, and returns the URL."""
+
+    class Request(http.server.BaseHTTPRequestHandler):
+        timeout = TIMEOUT
+
+        def do_PUT(self) -> None:
+            try:
+                code, text = 200, self.add_job()
+            except ValueError as error:
+                code, text = 400, str(error)
+            except (OSError, futures.TimeoutError, proffer.ProfferError) as error:
+                code, text = 503, f"try again: {str(error) or 'no answer in time'}"
+            self.send_response(code)
+            self.end_headers()
+            self.wfile.write(text.encode())
+
+        def add_job(self) -> str:
+            size = int(self.headers.get("Content-Length", 0))
+            if not 0 < size <= SCRIPT_BYTES_MAX:
+                raise ValueError(f"a script must have 1 to {SCRIPT_BYTES_MAX} bytes")
+            script = self.rfile.read(size)
+            if not hmac.compare_digest(self.headers.get("Signature", "").encode(), sign(self.path, script).encode()):
+                raise ValueError("the secret is wrong")
+            if not re.fullmatch(r"/[A-Za-z0-9][\w-]{0,99}", self.path, re.ASCII) or b"\0" in script:
+                raise ValueError("a name must have 1 to 100 letters, digits, - or _, and a script no NUL")
+            reply: futures.Future[str] = futures.Future()
+            queue.call_soon(queue.add, self.path[1:], script.decode(), reply)
+            state = reply.result(TIMEOUT)
+            queue.state.stored().result(TIMEOUT)
+            return state
+
+        def log_message(self, *_: object) -> None:
+            """The scheduler prints each change of a job."""
+
+    server = http.server.ThreadingHTTPServer((host, port), Request)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    return f"http://{host}:{server.server_port}"
+
+
+def submit(operator: proffer.Operator, queue: str, name: str, script: str) -> str:
+    """Returns the job's state. After an error, it is safe to call this again."""
+    found = [one for one in operator.frameworks() if one.named and one.connected and one.info.name == queue]
+    if len(found) != 1:
+        raise OSError(f"{len(found)} queues with the name {queue} are running")
+    # The framework's description is that of its active scheduler.
+    path = "/" + urllib.parse.quote(name, safe="")
+    headers = {"Signature": sign(path, script.encode())}
+    request = urllib.request.Request(found[0].info.webui_url + path, script.encode(), headers, method="PUT")
+    try:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=3 * TIMEOUT) as answer:
+            return answer.read().decode()
+    except urllib.error.HTTPError as error:
+        raise OSError(error.read().decode()) from None
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--name", default="work-queue", help="The queue's name. Default: work-queue")
+    commands = parser.add_subparsers(dest="command", required=True)
+    server = commands.add_parser("serve")
+    server.add_argument("--role", default="*", help="The role of the jobs. Default: *")
+    server.add_argument("--cpus", type=float, default=1, help="CPUs per job. Default: 1")
+    server.add_argument("--mem", type=int, default=128, help="Memory per job in MiB. Default: 128")
+    server.add_argument("--host", default="127.0.0.1", help="The address for clients. Default: 127.0.0.1")
+    server.add_argument("--port", type=int, default=0, help="The port for clients. Default: any free one")
+    client = commands.add_parser("submit")
+    client.add_argument("job")
+    client.add_argument("script")
+    arguments = parser.parse_args()
+    if not os.environ.get("WORK_QUEUE_SECRET"):
+        parser.error("set WORK_QUEUE_SECRET")
+    if arguments.command == "serve" and not (arguments.cpus >= 0.001 and arguments.mem > 0):
+        parser.error("--cpus and --mem must be positive")
+    return arguments
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("directory", type=Path)
-    parser.add_argument("--cpus", type=float, default=1, help="CPUs per job. Default: 1")
-    parser.add_argument("--mem", type=int, default=128, help="Memory per job in MiB. Default: 128")
-    parser.add_argument("--until-empty", action="store_true", help="Exit when all jobs have ended")
-    arguments = parser.parse_args()
-    if not (arguments.cpus >= 0.001 and arguments.mem > 0):
-        parser.error("--cpus and --mem must be positive")
+    arguments = parse_arguments()
     try:
-        needed = proffer.Resources(cpus=arguments.cpus, mem=arguments.mem)
-        scheduler = WorkQueue(Queue(arguments.directory), needed, arguments.until_empty)
-        scheduler.run("work-queue", id_file=arguments.directory / "framework-id")
+        if arguments.command == "submit":
+            print(submit(proffer.Operator(), arguments.name, arguments.job, arguments.script))
+        else:
+            queue = WorkQueue(proffer.Resources(cpus=arguments.cpus, mem=arguments.mem))
+            url = listen(queue, arguments.host, arguments.port)
+            queue.run(arguments.name, named=True, roles=arguments.role, webui_url=url)
     except (OSError, ValueError, proffer.ProfferError) as error:
         sys.exit(str(error))
 

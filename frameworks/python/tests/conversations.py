@@ -64,7 +64,8 @@ class Player:
     def _input(self, words, body):
         match words:
             case ["start", *options]:
-                self.session = Session(messages.Config(body, "explicit" in options, 1_000_000, None))
+                config = messages.Config(body, "explicit" in options, 1_000_000, None, reports_reconciled=body.by_name)
+                self.session = Session(config)
                 return messages.Tick()
             case ["wait", time]:
                 assert self.time_to_timer() == int(time)
@@ -108,6 +109,9 @@ def read_status(body):
 
 def user_call(method, request):
     match method:
+        case "WriteState":
+            changes = {entry.key: entry.value if entry.HasField("value") else None for entry in request.changes}
+            return messages.WriteState(changes)
         case "Accept":
             return messages.Accept(list(request.accepts), request.all_or_nothing)
         case "Decline":
@@ -149,6 +153,8 @@ def effect_line(effect):
         case messages.Deliver(handler, arguments):
             name = handler.removeprefix("on_")
             return " ".join(["handler", name, *handler_words(name, arguments)])
+        case messages.StateReceived(entries):
+            return " ".join(["handler stored_state", *entries])
         case messages.Answered(_, result):
             return "no answer" if isinstance(result, Exception) else "answer"
         case messages.StoreIdentity(identity):
@@ -177,6 +183,6 @@ def handler_words(name, arguments):
         case "agent_notices", notices, snapshot:
             each = [f"{notice.agent_id} drains={str(notice.drain is not None).lower()}" for notice in notices]
             return [f"snapshot={str(snapshot).lower()}", *each]
-        case "failure" | "refused", subject, *_:
+        case "failure" | "refused" | "standby", subject, *_:
             return [subject]
     return []

@@ -20,7 +20,7 @@ SHORT_TIMER = 1_000_000
 
 
 class Recorder:
-    def __init__(self, master, identity=None, **settings):
+    def __init__(self, master, identity=None, number=1, **settings):
         self.master = master
         self.lines = []
         self.offers = {}
@@ -30,7 +30,7 @@ class Recorder:
         self._channel = self._stream = self._events = None
         self._is_handling = False
         self._checked = 0
-        number = identity.incarnation + 1 if identity else 1
+        number = identity.incarnation + 1 if identity else number
         config = make_config("recorded", settings, identity=identity, incarnation=number, scheduler_id=f"s{number}")
         self._feed(write_line("start explicit" if config.explicit_acknowledgements else "start", config.subscribe))
 
@@ -62,6 +62,11 @@ class Recorder:
         if self._is_handling:
             self._is_handling = False
             self._feed("handled")
+
+    def end_batch(self):
+        """A driver also ends the batches that call no handler."""
+        self._is_handling = True
+        self.handled()
 
     def until(self, *patterns):
         """Goes on until each pattern has matched a line since the last `until`."""
@@ -155,15 +160,17 @@ class Recorder:
                 case messages.OpenStream(stream, leader, request):
                     self.master = leader or self.master
                     self._stream, self._channel = stream, Target(self.master).open()
-                    self._events = SchedulerServiceStub(self._channel).Subscribe(request, timeout=TIMEOUT)
+                    stub = SchedulerServiceStub(self._channel)
+                    subscribe = stub.SubscribeByName if request.by_name else stub.Subscribe
+                    self._events = subscribe(request, timeout=TIMEOUT)
                 case messages.CloseStream():
                     self.disconnect()
                 case messages.SendCall():
                     self.calls.append(effect)
                 case messages.Deliver(handler, arguments):
-                    self._on_handler(handler, arguments[0])
+                    self._on_handler(handler, *arguments[:1])
 
-    def _on_handler(self, handler, argument):
+    def _on_handler(self, handler, argument=None):
         self._is_handling = True
         if handler == "on_offers":
             self.offers.update((offer.hostname, offer) for offer in argument)

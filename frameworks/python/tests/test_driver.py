@@ -15,11 +15,14 @@ from proffer.v1 import scheduler_pb2
 class Script:
     """Gives a scheduler its inputs, and collects its calls."""
 
-    def __init__(self, scheduler, **settings):
+    def __init__(self, scheduler, early=(), **settings):
+        """`early` are the events before the subscription."""
         self.now, self.number, self.stream, self.calls, self.subscriptions = 0, 0, None, {}, []
         config = make_config("test", settings, identity=None, incarnation=1, scheduler_id="s")
         self.driver = Driver(scheduler, config, self, lambda: self.now, lambda: 0)
         self.driver.run_until_idle()
+        for event in early:
+            self.event(**event)
         self.event(subscribed={"framework_id": "f", "session_id": "1", "heartbeat_interval_ms": 15_000})
 
     def open(self, stream, leader, request):

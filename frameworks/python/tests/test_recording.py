@@ -323,3 +323,72 @@ def test_questions(cluster, operator):
     scheduler.until("^  answer")
     scheduler.tear_down()
     scheduler.save("questions", "A scheduler changes its roles, reserves resources, sends a message and asks why.")
+
+
+def write(scheduler, **changes):
+    scheduler.user("WriteState", changes=[{"key": key, "value": value} for key, value in changes.items()])
+
+
+def test_named(start_cluster):
+    cluster = start_cluster(resources=RESOURCES)
+    first = Recorder(cluster.master, named=True)
+    first.until("handler stored_state$", "handler reconciled")
+    offer = first.take_offer()
+    first.note("The launch waits for the write of its batch. The write's answer is lost, so it is repeated unchanged.")
+    write(first, a=b"launched", old=b"")
+    first.launch(offer, sleeper("a"))
+    first.user("Suppress")
+    first.lose_call(arrives=True)
+    write(first, b=b"gathered")
+    first.user("KeepAlive")
+    first.until("^  answer")
+    first.until("update a RUNNING")
+    # The acknowledgement waits for the write of its batch.
+    write(first, a=b"running", old=None)
+    first.handled()
+    assert [call.method for call in first.calls] == ["WriteState"]
+    first.finish_calls()
+    first.note("An idle scheduler shows that it is alive.")
+    first.wait()
+    first.until(r"reply \d+ KeepAlive")
+
+    second = Recorder(cluster.master, number=2, named=True, suppressed=True)
+    second.until("handler standby")
+    first.note("The stream breaks, and the standby takes over.")
+    first.break_stream()
+    second.until("handler stored_state a b$", "update a RUNNING", "handler reconciled")
+    first.until("stop superseded")
+    first.save("named", "The scheduler of a named framework writes its state, and is fenced after a takeover.")
+    survive_a_new_leader(cluster, second)
+    second.user("DestroyVolume", agent_id=cluster.agent_ids[0], volume_id="none")
+    second.until("^  answer")
+    second.tear_down()
+    second.save("named-standby", "A standby takes over a named framework with its state, and reconciles its tasks.")
+
+
+def survive_a_new_leader(cluster, scheduler):
+    scheduler.finish_calls()
+    scheduler.note("The leader dies during a write. The new one lacks the agent, so the tasks are not reconciled yet.")
+    write(scheduler, b=None)
+    scheduler.perform()
+    agent = cluster.processes["agent0"]
+    agent.send_signal(signal.SIGSTOP)
+    try:
+        cluster.kill_master(0)
+        cluster.start_master(0)
+        cluster.leader()
+        scheduler.break_stream()
+        scheduler.until("resumed=false")
+        scheduler.user("Reconcile")
+        scheduler.until("incomplete: true", "recovering")
+        scheduler.wait()
+    finally:
+        agent.send_signal(signal.SIGCONT)
+    with cluster.client() as client:
+        until("the agent is back", lambda: any(map(is_connected, Operator(client).agents())))
+    while scheduler.count("handler reconciled") < 2:
+        if not scheduler.calls:
+            scheduler.wait()
+        scheduler.finish_calls()
+        scheduler.end_batch()
+    scheduler.finish_calls()

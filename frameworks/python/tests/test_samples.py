@@ -3,22 +3,23 @@
 import contextlib
 import itertools
 import math
-import os
 import random
 import re
 import runpy
+import shutil
 import signal
 import subprocess
 import sys
 import tempfile
 from collections import Counter
+from concurrent.futures import Future
+from functools import partial
 from pathlib import Path
 
 import pytest
 
 import proffer
 from processes import free_port, until
-from proffer.testing import World
 
 SAMPLES = Path(__file__).parent.parent / "samples"
 
@@ -43,96 +44,150 @@ def run(cluster, name, *arguments, code=0):
         return output
 
 
-class Jobs:
-    """A work queue's directory. Each job appends its name to a file when it starts."""
+@pytest.fixture
+def work_queue(monkeypatch):
+    """The names of the sample."""
+    monkeypatch.setenv("WORK_QUEUE_SECRET", "shared")
+    return runpy.run_path(str(SAMPLES / "work_queue.py"))
 
-    def __init__(self, cluster):
+
+class Jobs:
+    """A client of a work queue. Each job appends its name to a file when it starts."""
+
+    def __init__(self, work_queue, cluster, client):
         self.directory = Path(tempfile.mkdtemp(dir=cluster.directory))
         self.directory.chmod(0o777)
-        self.queue = self.directory / "queue"
-        (self.queue / "waiting").mkdir(parents=True)
+        self.operator = proffer.Operator(client)
+        self.send = partial(work_queue["submit"], self.operator, "work-queue")
 
-    def script(self, name, rest=""):
-        return f"cd {self.directory}; echo {name} >>evidence; {rest}"
+    def submit(self, name, rest=""):
+        """Repeats the request until a scheduler answers, and returns the job's state."""
 
-    def submit(self, name, script):
-        (self.queue / "waiting/.new").write_text(script)
-        (self.queue / "waiting/.new").rename(self.queue / "waiting" / name)
+        def attempt():
+            with contextlib.suppress(OSError):
+                return self.send(name, f"cd {self.directory}; echo {name} >>evidence; {rest}")
 
-    def names(self, state):
-        return sorted(os.listdir(self.queue / state))
+        return until(f"the queue has {name}", attempt)
+
+    def wait_for(self, state, names):
+        for name in names:
+            until(f"{name} is {state}", lambda name=name: self.submit(name) == state)
+
+    def framework(self):
+        return next(one for one in self.operator.frameworks() if one.named and not one.removed)
 
     def evidence(self):
         path = self.directory / "evidence"
         return sorted(path.read_text().split()) if path.exists() else []
 
 
-def test_the_work_queue_follows_its_backlog_and_continues_after_a_kill(start_cluster):
+def test_the_work_queue_follows_its_backlog_and_its_standby_continues(start_cluster, work_queue, monkeypatch):
     cluster = start_cluster(agents=2, resources="cpus:2;mem:512")
-    jobs, gate = Jobs(cluster), "until [ -e gate ]; do sleep 0.25; done"
-    with sample(cluster, "work_queue", jobs.queue), cluster.client() as client:
-        jobs.submit("a", jobs.script("a", gate))
+    gate = "until [ -e gate ]; do sleep 0.25; done"
+    assert "0 queues" in run(cluster, "work_queue", "submit", "a", "true", code=1)
+    with sample(cluster, "work_queue", "serve") as first, cluster.client() as client:
+        jobs = Jobs(work_queue, cluster, client)
+        jobs.submit("a", gate)
         until("one job runs", lambda: jobs.evidence() == ["a"])
-        until("the queue wants no offers", lambda: proffer.Operator(client).frameworks()[0].suppressed_roles)
+        until("the queue wants no offers", lambda: jobs.framework().suppressed_roles)
         for name in "bcdef":
-            jobs.submit(name, jobs.script(name, gate))
+            jobs.submit(name, gate)
         until("both agents are full", lambda: jobs.evidence() == list("abcd"))
-        assert jobs.names("waiting") == ["e", "f"]
-        assert "another scheduler uses the queue" in run(cluster, "work_queue", jobs.queue, code=1)
+        assert run(cluster, "work_queue", "submit", "e", "true") == "waiting\n"
 
-    # A scheduler leaves this behind if it dies between storing a launch and sending it.
-    (jobs.queue / "running/g.0000abcd").write_text(jobs.script("g"))
-    invalid = {"empty": "", "exits": "exit 3", "long": "#" * 200_000, "not\\an id": "true", "\udcff": "true"}
-    for name, script in invalid.items():
-        jobs.submit(name, script)
-    (jobs.directory / "gate").touch()
-    run(cluster, "work_queue", jobs.queue, "--until-empty")
-    assert jobs.evidence() == jobs.names("done") == list("abcdefg")
-    assert jobs.names("failed") == sorted(invalid)
+        with sample(cluster, "work_queue", "serve") as second:
+            assert "waiting as a standby" in second.stdout.readline()
+            first.kill()
+            jobs.submit("g", "exit 3")
+            (jobs.directory / "gate").touch()
+            jobs.wait_for("done", "abcdef")
+            jobs.wait_for("failed", "g")
+            assert jobs.evidence() == list("abcdefg")
+
+            for name, script in [("empty", ""), ("nul", "\0"), ("no name", "true"), ("\xe4", "true")]:
+                with pytest.raises(OSError, match="must have"):
+                    jobs.send(name, script)
+            monkeypatch.setenv("WORK_QUEUE_SECRET", "other")
+            with pytest.raises(OSError, match="the secret is wrong"):
+                jobs.send("h", "true")
 
 
-def test_a_dead_agent_delays_only_launches_that_were_stored_without_their_agent(binary, tmp_path, caplog):
-    module = runpy.run_path(str(SAMPLES / "work_queue.py"))
-    queue = module["Queue"](tmp_path)
-    first, second = (module["WorkQueue"](queue, proffer.Resources(cpus=1, mem=32), False) for _ in range(2))
-    with World(binary) as world:
-        world.add_agent("dead")
-        world.lose_agent("dead")
-        world.new_leader()
-        world.advance(900)
-        (tmp_path / "waiting/job").write_text("true")
-        world.start(first, id_file=tmp_path / "id")
-        world.delay_calls()
-        world.add_agent("good")
-        world.kill_scheduler()
-        world.deliver_calls()
-        assert queue.jobs("running") and not world.started()
-        (tmp_path / "running/old.0000abcd").write_text("true")
-        world.restart_scheduler(second)
-        world.advance(50)
-        assert len(world.running()) == 1 and "still waiting" not in caplog.text
-        world.advance(30)
-        assert caplog.text.count("still waiting for the state of task old.0000abcd") == 1
+def add_job(queue, name, script="true"):
+    reply = Future()
+    queue.call_soon(queue.add, name, script, reply)
+    return reply
+
+
+def test_a_stored_launch_that_was_never_sent_is_repeated_although_an_agent_is_dead(world, work_queue):
+    class Dying(work_queue["WorkQueue"]):
+        def launch(self, offer, tasks):
+            self.stop()
+
+    needed = proffer.Resources(cpus=1, mem=32)
+    world.add_agent("dead")
+    world.lose_agent("dead")
+    world.new_leader()
+    first = world.start(Dying(needed), "queue", named=True)
+    add_job(first, "job")
+    world.add_agent("good")
+    assert first.jobs["job"].state == "running" and not world.started()
+    world.restart_scheduler(work_queue["WorkQueue"](needed))
+    world.advance(10)
+    assert len(world.running()) == 1
+    assert world.running() != [first.jobs["job"].task_id]
+
+
+def test_neither_results_nor_a_backlog_overflow_the_state(world, work_queue):
+    queue = world.start(work_queue["WorkQueue"](proffer.Resources(cpus=1, mem=32)), named=True)
+    queue.after_events.__globals__["RESULTS_MAX"] = 3
+    replies = [add_job(queue, f"job-{number:02}", "#" * 60_000) for number in range(20)]
+    world.settle()
+    assert [str(reply.exception()) for reply in replies[17:]] == ["None", "the queue is full", "the queue is full"]
+    world.add_agent("a", "cpus:1;mem:64")
+    while running := world.running():
+        world.finish(running[0])
+    assert list(queue.state) == ["job-15", "job-16", "job-17"]
+    assert queue.state.size < 1000
+
+
+@pytest.mark.requires("root")
+def test_the_app_file_runs_the_work_queue_with_a_standby(start_cluster, work_queue):
+    port = free_port()
+    cluster = start_cluster(agents=1, secure=True, resources=f"cpus:2;mem:512;ports:[{port}-{port}]")
+    port = free_port()
+    cluster.resources = f"cpus:2;mem:512;ports:[{port}-{port}]"
+    cluster.start_agent(1)
+    cluster.start_marathon()
+    cluster.run("secret", "set", "/shop/token", stdin=cluster.token)
+    cluster.run("secret", "set", "/shop/work-queue", stdin="shared")
+    shutil.copy(SAMPLES / "work_queue.py", cluster.directory)
+    app = (SAMPLES / "work_queue.yaml").read_text().replace("/home/shop", str(cluster.directory))
+    cluster.run("apply", "-f", "-", stdin=app.replace("python3", sys.executable))
+    with cluster.client() as client:
+        jobs = Jobs(work_queue, cluster, client)
+        jobs.wait_for("done", "a")
+        until("the standby waits", lambda: jobs.framework().standby_hostnames)
 
 
 # It starts thousands of processes, so its duration grows with the load of the machine.
 @pytest.mark.timeout(900)
 @pytest.mark.slow
-def test_forty_kills_of_the_scheduler_lose_and_repeat_none_of_1000_tasks(secured_cluster):
-    jobs, generator = Jobs(secured_cluster), random.Random(1)
+def test_forty_kills_of_the_scheduler_lose_and_repeat_none_of_1000_tasks(secured_cluster, work_queue):
+    generator = random.Random(1)
     names = [f"job-{number:04}" for number in range(1000)]
-    for first in range(0, 1000, 25):
-        # Jobs keep arriving, so every scheduler has work left when it is killed, however slow this test is.
-        for name in names[first : first + 25]:
-            jobs.submit(name, jobs.script(name, f"sleep {generator.choice([0, 0, 0.05, 0.5])}"))
-        steps = generator.randint(1, min(100, 2 * len(jobs.names("waiting"))))
-        with sample(secured_cluster, "work_queue", jobs.queue, "--cpus", "0.5") as scheduler:
-            # It prints a line after storing a step. The launch or the acknowledgement has then not been sent yet.
-            lines = list(itertools.islice(scheduler.stdout, steps))
-        assert scheduler.returncode == -signal.SIGKILL, lines
-    run(secured_cluster, "work_queue", jobs.queue, "--cpus", "0.5", "--until-empty")
+    with secured_cluster.client() as client:
+        jobs = Jobs(work_queue, secured_cluster, client)
+        for first in range(0, 1000, 25):
+            with sample(secured_cluster, "work_queue", "serve", "--cpus", "0.5") as scheduler:
+                for name in names[first : first + 25]:
+                    jobs.submit(name, f"sleep {generator.choice([0, 0, 0.05, 0.5])}")
+                # Each job makes three lines. A line comes before its write, launch or acknowledgement is sent.
+                lines = list(itertools.islice(scheduler.stdout, generator.randint(26, 75)))
+            assert scheduler.returncode == -signal.SIGKILL, lines
+        with sample(secured_cluster, "work_queue", "serve", "--cpus", "0.5"):
+            jobs.wait_for("done", names)
+        jobs.operator.teardown(jobs.framework().id)
     assert jobs.evidence() == names
-    assert jobs.names("done") == names
 
 
 def test_word_count_adds_up_the_counts_of_its_executors(start_cluster, tmp_path):

@@ -39,6 +39,7 @@ _EXPORTS = {
     "Packing": "scheduler",
     "Scheduler": "scheduler",
     "SchedulerStopped": "scheduler",
+    "State": "scheduler",
     "Strategy": "scheduler",
     "TaskQueue": "scheduler",
     "Timer": "scheduler",
@@ -107,6 +108,7 @@ if TYPE_CHECKING:
     from proffer.scheduler import Packing as Packing
     from proffer.scheduler import Scheduler as Scheduler
     from proffer.scheduler import SchedulerStopped as SchedulerStopped
+    from proffer.scheduler import State as State
     from proffer.scheduler import Strategy as Strategy
     from proffer.scheduler import TaskQueue as TaskQueue
     from proffer.scheduler import Timer as Timer

@@ -8,6 +8,7 @@ from proffer.scheduler.pending_calls import Answer, Timer
 from proffer.scheduler.placement import Candidate, Strategy
 from proffer.scheduler.plain import Scheduler
 from proffer.scheduler.settings import Constraint, OfferConstraints, Settings
+from proffer.scheduler.state import State
 from proffer.scheduler.task_queue import TaskQueue
 
 __all__ = [
@@ -23,6 +24,7 @@ __all__ = [
     "Scheduler",
     "SchedulerStopped",
     "Settings",
+    "State",
     "Strategy",
     "TaskQueue",
     "Timer",

@@ -56,6 +56,13 @@ class AsyncScheduler(BaseScheduler):
     async def on_subscribed(self, framework_id: str, resumed: bool) -> None:
         """See `Scheduler.on_subscribed`."""
 
+    async def on_reconciled(self) -> None:
+        """See `Scheduler.on_reconciled`."""
+
+    async def on_standby(self, framework_id: str) -> None:
+        """See `Scheduler.on_standby`."""
+        log.warning("another scheduler of framework %s is active; waiting as a standby", framework_id)
+
     async def on_disconnected(self, message: str) -> None:
         """See `Scheduler.on_disconnected`."""
         log.warning("not connected to a master: %s", message)

@@ -19,6 +19,7 @@ from proffer.scheduler.demand import Demand, valid_demands
 from proffer.scheduler.packing import REFUSE_DEFAULT, Acceptance, Launch
 from proffer.scheduler.pending_calls import Answer, PendingCalls, Timer
 from proffer.scheduler.settings import ChangeableSettings, apply, check_names, valid_roles
+from proffer.scheduler.state import State
 from proffer.task import ExecutorInfo, Task
 from proffer.types import Explanation, Offer, TaskStatus
 from proffer.v1 import scheduler_pb2, types_pb2
@@ -32,15 +33,28 @@ _T = TypeVar("_T")
 _MESSAGE_BYTES_MAX = 512 * 1024
 
 
+class _StateAttribute:
+    """Unlike a property, it lets a subclass keep an attribute or a dataclass field of the same name."""
+
+    def __get__(self, scheduler: BaseScheduler | None, _owner: type | None = None) -> State:
+        state = None if scheduler is None else scheduler._proffer_pending.state
+        if state is None:
+            raise AttributeError("the stored state only exists with named=True, and from on_subscribed on")
+        return state
+
+
 class BaseScheduler:
     """A scheduler's calls. They never block, and any thread may make them, also before the scheduler runs.
 
-    The calls of handlers leave together, after `after_events`. Once the scheduler has stopped, calls raise
-    `SchedulerStopped`. Times are in seconds.
+    The calls of handlers leave together, after `after_events`, and take effect in their order. Once the scheduler has
+    stopped, calls raise `SchedulerStopped`. Times are in seconds.
     """
 
     framework_id: str | None = None
     """The framework's id. None until the first subscription, unless the scheduler takes over a framework."""
+
+    state = _StateAttribute()
+    """The stored `State` of a named framework, from `on_subscribed` on."""
 
     _proffer_pending: PendingCalls
 
@@ -182,7 +196,7 @@ class BaseScheduler:
         """Reserves an agent's free or offered resources, and persistent volumes with their sizes in MiB.
 
         They arrive in new offers. This replaces a reservation with the same id. Without `volumes`, its volumes stay.
-        Otherwise those that are left out are deleted.
+        Otherwise those that are left out are deleted, unless the framework is named.
         """
         reservation = types_pb2.ReservationInfo(
             id=reservation_id,
@@ -196,9 +210,16 @@ class BaseScheduler:
         return answer
 
     def unreserve(self, agent_id: str, reservation_id: str) -> Answer[None]:
-        """Releases a reservation, and deletes the data on its volumes."""
+        """Releases a reservation, and deletes the data on its volumes. A named framework must destroy these first."""
         request = scheduler_pb2.UnreserveRequest(agent_id=agent_id, reservation_id=reservation_id)
         return _ask(self, "Unreserve", request, lambda _: None)
+
+    def destroy_volume(self, agent_id: str, volume_id: str) -> Answer[None]:
+        """Destroys a volume with its data, if no task uses it. The rest of its reservation stays."""
+        request = scheduler_pb2.DestroyVolumeRequest(
+            agent_id=valid_id("agent id", agent_id), volume_id=valid_id("volume id", volume_id)
+        )
+        return _ask(self, "DestroyVolume", request, lambda _: None)
 
     def call_soon(self, function: Callable[..., object], *arguments: object) -> Timer:
         """Calls a function like a handler. Other threads use this to reach the scheduler's state."""

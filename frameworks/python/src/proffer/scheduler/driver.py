@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import heapq
 import inspect
 import itertools
@@ -9,6 +10,7 @@ import logging
 import threading
 from collections import deque
 from collections.abc import Callable, Iterator
+from contextvars import ContextVar
 from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol
 
@@ -18,6 +20,7 @@ from proffer.scheduler.core import messages
 from proffer.scheduler.core.messages import SECOND, Config, Identity, NetworkInput, SchedulerStopped, WaitEnded
 from proffer.scheduler.core.session import Session
 from proffer.scheduler.pending_calls import Answer, Timer
+from proffer.scheduler.state import State
 from proffer.v1 import scheduler_pb2
 
 if TYPE_CHECKING:
@@ -27,6 +30,9 @@ if TYPE_CHECKING:
 _BATCH_MAX = 256
 # Beyond this, the transport stops reading events, and the master sees a slow reader.
 _INPUTS_MAX = 1024
+
+# The batch that the present code belongs to. Tasks that a handler starts inherit it, as in asyncio.gather.
+_BATCH: ContextVar[object] = ContextVar("proffer_batch", default=None)
 
 
 class Transport(Protocol):
@@ -69,7 +75,11 @@ class Driver:
         self.is_stopped = False
         self.is_interrupted = False
         self._scheduler = scheduler
+        if _overrides_on_reconciled(scheduler):
+            config = dataclasses.replace(config, reports_reconciled=True)
         self._session = Session(config)
+        self._is_named = config.subscribe.by_name
+        self._batch: object = None
         self._transport = transport
         self._clock = clock
         self._jitter = jitter
@@ -92,7 +102,7 @@ class Driver:
 
     @property
     def stores_id(self) -> bool:
-        return self._store is not None
+        return self._is_named or self._store is not None
 
     @property
     def has_room(self) -> bool:
@@ -106,6 +116,10 @@ class Driver:
             return True
         deadline = self._deadline()
         return self._session.is_stopped or (deadline is not None and deadline <= self._now())
+
+    def is_in_handler(self) -> bool:
+        """Whether the caller is a running handler. Other threads and other asyncio tasks are not."""
+        return self._is_handling and self.thread == threading.get_ident() and _BATCH.get() is self._batch
 
     def put(self, message: NetworkInput) -> None:
         self._inputs.append(message)
@@ -159,6 +173,7 @@ class Driver:
     def wait_for(self, answer: Answer[Any], timeout: float | None) -> None:
         """Keeps the session going while a handler blocks. Other handlers run afterwards."""
         end = None if timeout is None else self._now() + round(timeout * SECOND)
+        self._send_handlers_writes()
         self._exchange(answer)
         while not answer.done() and (end is None or self._now() < end):
             if not self._inputs:
@@ -169,6 +184,7 @@ class Driver:
 
     def on_awaited(self, answer: Answer[Any]) -> None:
         self._awaited.add(answer)
+        self._send_handlers_writes()
         self._exchange()
         while self._inputs and not answer.done():
             self._exchange()
@@ -205,6 +221,8 @@ class Driver:
         # Events that arrive while a handler waits for an answer go into the next batch, so that this one ends.
         batch, self._work, self._has_delivered = self._work, deque(), False
         count = self._session.unhandled_count
+        self._batch = object()
+        _BATCH.set(self._batch)
         self._is_handling = True
         for handler in batch:
             yield handler
@@ -217,6 +235,7 @@ class Driver:
         if self._session.is_stopped and not self._work:
             self.close()
             return
+        self._send_writes()
         self._take_calls()
         handled = messages.Handled(count if self._has_delivered else None)
         self._handle(messages.HandlerFailed() if self._has_failed else handled)
@@ -225,9 +244,13 @@ class Driver:
         return getattr(self._scheduler, name)(*arguments)
 
     def _fail(self, error: BaseException | None) -> None:
-        """No handler runs from now on, and the calls of this batch are not sent."""
-        if error is not None and not isinstance(error, WaitEnded) and not (self._has_failed and self.error):
+        """No handler runs from now on, and the calls and writes of this batch are not sent."""
+        # A handler that waited for an answer must not hide why the session has ended.
+        has_cause = self.error is not None and (self._has_failed or isinstance(error, SchedulerStopped))
+        if error is not None and not isinstance(error, WaitEnded) and not has_cause:
             self.error = error
+        if self._pending.state is not None:
+            self._pending.state._undo_changes()
         self._has_failed, self._has_delivered = True, False
         self._work.clear()
         self._timers.clear()
@@ -243,11 +266,33 @@ class Driver:
             for answer in waiting:
                 answer.resolve(WaitEnded("the scheduler was asked to end, and no master is connected"))
 
+    def _send_handlers_writes(self) -> None:
+        """Only a handler's own wait may split the write of its batch."""
+        if self.is_in_handler():
+            self._send_writes()
+
+    def _send_writes(self) -> None:
+        if self._pending.state is not None and (changes := self._pending.state._take_changes()):
+            self._handle(messages.WriteState(changes))
+
     def _take_calls(self) -> None:
+        if self._pending.state is not None and self._pending.state._has_changes:
+            # Even questions must not overtake the changes of a handler that is still running.
+            return
         for call in self._pending.take_questions() if self._is_handling else self._pending.take_calls():
             if isinstance(call, messages.Ask):
-                self._answers.add(call.answer)
-            self._handle(call)
+                self._ask(call)
+            else:
+                self._handle(call)
+
+    def _ask(self, question: messages.Ask) -> None:
+        if self._has_failed and question.method == "KeepAlive":
+            question.answer.resolve(
+                SchedulerStopped("a handler has failed, so the changes of its batch are not stored")
+            )
+            return
+        self._answers.add(question.answer)
+        self._handle(question)
 
     def _take_inputs(self) -> None:
         if not self._has_started:
@@ -292,6 +337,8 @@ class Driver:
                     answered.append(effect)
                 case messages.StoreIdentity(identity):
                     self._store_identity(identity)
+                case messages.StateReceived(entries):
+                    self._pending.state = State(self._pending, entries)
                 case messages.Warn(warning):
                     logging.getLogger("proffer.scheduler").warning(warning)
                 case messages.Stopped(error):
@@ -326,6 +373,11 @@ class Driver:
     def _time_to(self, *deadlines: int | None) -> float | None:
         deadline = _earliest(*deadlines)
         return None if deadline is None else min(max(deadline - self._now(), 0) / SECOND, threading.TIMEOUT_MAX)
+
+
+def _overrides_on_reconciled(scheduler: BaseScheduler) -> bool:
+    """One definition is the default. For other schedulers, the session asks nothing extra and starts no extra batch."""
+    return sum("on_reconciled" in vars(kind) for kind in type(scheduler).__mro__) > 1
 
 
 def _earliest(*deadlines: int | None) -> int | None:

@@ -13,6 +13,7 @@ from proffer.scheduler.core.messages import Ask, SchedulerStopped, Stop, Teardow
 
 if TYPE_CHECKING:
     from proffer.scheduler.driver import Driver
+    from proffer.scheduler.state import State
 
 _T = TypeVar("_T")
 
@@ -35,7 +36,8 @@ class Timer:
 class Answer(Future[_T]):
     """The master's answer to a call. Use `result`, `add_done_callback` or ``await``.
 
-    A handler may wait for it. That sends such calls at once, while its other calls still wait until it returns.
+    A handler may wait for it. That sends the changes of the stored state so far, and then such calls. Its other calls
+    still wait until it returns.
     """
 
     def __init__(self, pending: PendingCalls, read: Callable[[Any], _T]) -> None:
@@ -80,6 +82,7 @@ class PendingCalls:
 
     def __init__(self) -> None:
         self.driver: Driver | None = None
+        self.state: State | None = None
         self.clock: Callable[[], float] = time.monotonic
         self._lock = threading.RLock()
         self._calls: list[UserCall] = []
@@ -101,6 +104,7 @@ class PendingCalls:
             if self.driver is not None:
                 raise RuntimeError("this scheduler is already running")
             self.driver, self.clock, self._is_closed = driver, clock, False
+            self.state = None
 
     def put(self, item: UserCall | Timer) -> None:
         with self._lock:

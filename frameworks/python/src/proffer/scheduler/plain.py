@@ -41,7 +41,8 @@ class Scheduler(BaseScheduler):
         Raises:
             Superseded: Another scheduler of the framework has taken over.
             FrameworkRemoved: Somebody else tore the framework down, or its failover timeout expired.
-            ProfferError: The master refused the subscription, or none answered within `connect_timeout`.
+            ProfferError: The master refused the subscription or a write of the `state`, or none answered within
+                `connect_timeout`.
         """
         wakeups = _Wakeups()
         driver = cluster_driver(self, name, master, settings, wakeups.wake, wakeups.wait)
@@ -70,6 +71,17 @@ class Scheduler(BaseScheduler):
 
     def on_subscribed(self, framework_id: str, resumed: bool) -> None:
         """The scheduler is subscribed. Unless `resumed`, earlier offers are rescinded and all tasks are reconciled."""
+
+    def on_reconciled(self) -> None:
+        """Every task has a known state: those that the master has, and those that `on_subscribed` has asked about.
+
+        A new leader first waits for its agents. This is called once after each subscription that was not resumed.
+        Decide here which tasks to replace or to stop.
+        """
+
+    def on_standby(self, framework_id: str) -> None:
+        """Another scheduler of the named framework is active. `on_subscribed` follows a takeover. Default: log it."""
+        log.warning("another scheduler of framework %s is active; waiting as a standby", framework_id)
 
     def on_disconnected(self, message: str) -> None:
         """The subscription broke, or no master answers. This repeats while the scheduler retries. Default: log it."""

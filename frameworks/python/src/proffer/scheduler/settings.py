@@ -15,6 +15,9 @@ from proffer.types import DrainPolicy
 from proffer.v1 import scheduler_pb2, types_pb2
 
 _CREDIT_MAX = 100_000
+_FAILOVER_TIMEOUT = 3600
+# A named framework's state ends with it.
+_NAMED_FAILOVER_TIMEOUT = 365 * 24 * 3600
 _ROLE_PART = re.compile(r"(?!-|\.\.?$|\*$)[^\s\\\x00-\x1f\x7f-\x9f]+")
 _AGENT_FIELDS = {
     "hostname": types_pb2.AGENT_FIELD_HOSTNAME,
@@ -81,7 +84,7 @@ class ChangeableSettings(TypedDict, total=False):
     user: str | None
     """The Unix user of the tasks. Default: the agent's setting."""
     failover_timeout: float
-    """How long tasks keep running while no scheduler is connected. Default: one hour."""
+    """How long tasks keep running while no scheduler is connected. Default: one hour, or one year if `named`."""
     webui_url: str
     labels: Mapping[str, str]
     suppressed: bool | Sequence[str]
@@ -97,6 +100,12 @@ class ChangeableSettings(TypedDict, total=False):
 class Settings(ChangeableSettings, total=False):
     """The keyword arguments of `Scheduler.run`."""
 
+    named: bool
+    """Makes the name a lasting one: the master finds or creates your framework of that name, so nobody stores an id.
+
+    While another scheduler of it is active, this one waits as a standby. The framework has a stored `state`, and owns
+    its reservations. With `id_file` or `framework_id` too, that framework gets the name. It needs masters of 0.6.
+    """
     drain_policy: DrainPolicy
     skip_reservations: bool
     """Asks for no offers of the reservations that your other schedulers have made."""
@@ -105,7 +114,7 @@ class Settings(ChangeableSettings, total=False):
     framework_id: str | None
     """Takes over this framework, if you store its id yourself."""
     incarnation: int | None
-    """A scheduler takes over from one with a lower incarnation. Default: the start time."""
+    """A scheduler takes over from one with a lower incarnation. Default: the start time in milliseconds since 1970."""
     explicit_acknowledgements: bool
     """Turns off automatic acknowledgements. The scheduler must then call `acknowledge` for each update."""
     connect_timeout: float | None
@@ -130,6 +139,9 @@ def make_config(
     policy = settings.get("drain_policy", DrainPolicy.STOP_TASKS)
     if not isinstance(policy, DrainPolicy):
         raise TypeError(f"drain_policy: expected a DrainPolicy, not {policy!r}")
+    is_named = settings.get("named", False)
+    if not isinstance(is_named, bool):
+        raise TypeError(f"named: expected True or False, not {is_named!r}; the name is the first argument")
     if (framework_id := settings.get("framework_id")) is not None:
         identity = Identity(valid_id("framework_id", framework_id), "", 0)
     framework_id, cluster_id, previous = identity or ("", "", 0)
@@ -142,8 +154,10 @@ def make_config(
         scheduler_id=scheduler_id,
         drain_policy=_DRAIN_POLICIES[policy],
         skips_reservations=settings.get("skip_reservations", False),
+        by_name=is_named,
     )
-    apply(request, {"roles": (), "failover_timeout": 3600, "max_offers": _CREDIT_MAX, "max_updates": _CREDIT_MAX})
+    failover = _NAMED_FAILOVER_TIMEOUT if is_named else _FAILOVER_TIMEOUT
+    apply(request, {"roles": (), "failover_timeout": failover, "max_offers": _CREDIT_MAX, "max_updates": _CREDIT_MAX})
     apply(request, settings)
     _check_own_roles(request, settings)
     timeout = settings.get("connect_timeout")
@@ -152,6 +166,7 @@ def make_config(
         explicit_acknowledgements=settings.get("explicit_acknowledgements", False),
         tasks_max=valid_count("tasks_max", settings.get("tasks_max", 1_000_000)),
         connect_timeout=None if timeout is None else milliseconds("connect_timeout", timeout) * MILLISECOND,
+        reports_reconciled=is_named,
     )
 
 

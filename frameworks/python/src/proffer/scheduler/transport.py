@@ -11,7 +11,7 @@ import grpc
 from google.protobuf.message import Message
 
 from proffer.connection import Cluster, Connection
-from proffer.errors import ProfferError, Unavailable, from_rpc
+from proffer.errors import ProfferError, Unauthenticated, Unavailable, from_rpc
 from proffer.scheduler.core.messages import CallFailed, Received, Replied, StreamDelayed, StreamEnded
 from proffer.v1.scheduler_pb2 import SubscribeRequest
 from proffer.v1.scheduler_pb2_grpc import SchedulerServiceStub
@@ -53,11 +53,13 @@ class GrpcTransport:
             connection.close()
 
     def call(self, call: int, method: str, request: Message) -> None:
+        connection = self._connection
+
         def on_done(future: Any) -> None:
             if future.cancelled():
                 self.driver.put(CallFailed(call, Unavailable("the connection was closed", "CANCELLED")))
             elif (error := future.exception()) is not None:
-                self.driver.put(CallFailed(call, from_rpc(error)))
+                self.driver.put(CallFailed(call, _call_error(error, connection)))
             else:
                 self.driver.put(Replied(call, future.result()))
 
@@ -72,7 +74,9 @@ class GrpcTransport:
                     connection.close()
                     return
                 self._connection, self._stub = connection, SchedulerServiceStub(connection.channel)
-                events = self._stub.Subscribe(request)
+                # An earlier master's Subscribe would ignore by_name, and register another framework.
+                subscribe = self._stub.SubscribeByName if request.by_name else self._stub.Subscribe
+                events = subscribe(request)
             _start_thread("proffer-leader", self._watch_leader, stream, connection)
             for event in events:
                 while not self.driver.has_room and not closed.wait(_BACKLOG_PAUSE):
@@ -103,6 +107,14 @@ class GrpcTransport:
         """A leader that is frozen or cut off does not end its streams."""
         if self._cluster.wait_replaced(connection):
             self.driver.put(StreamEnded(stream, Unavailable("another master has become the leader")))
+
+
+def _call_error(failure: grpc.RpcError, connection: Connection | None) -> Exception:
+    """The master also ends the stream of an expired token, and the call can then be repeated with the new one."""
+    error = from_rpc(failure)
+    if isinstance(error, Unauthenticated) and connection is not None and connection.has_old_token:
+        return Unavailable(str(error), "UNAVAILABLE")
+    return error
 
 
 def _start_thread(name: str, function: Callable[..., None], *arguments: object) -> None:

@@ -28,9 +28,10 @@ class Runner:
     def __init__(
         self, scheduler: BaseScheduler, config: Config, transport: WorldTransport, store: MemoryIdStore | None
     ) -> None:
-        self.driver = Driver(scheduler, config, transport, transport.clock, lambda: 0.0, store)
-        self._transport = transport
-        self._loop = SimulatedLoop(transport.clock) if isinstance(scheduler, AsyncScheduler) else None
+        self.scheduler = scheduler
+        self.driver = Driver(scheduler, config, transport, transport.link.clock, lambda: 0.0, store)
+        self.transport = transport
+        self._loop = SimulatedLoop(transport.link.clock) if isinstance(scheduler, AsyncScheduler) else None
         self._batch: asyncio.Task[None] | None = None
         """The handlers of an AsyncScheduler that have not returned yet."""
         self._time_to_session: float | None = None
@@ -40,7 +41,7 @@ class Runner:
         """Exchanges messages and calls handlers until nothing is left to do at this instant."""
         for _ in range(TURNS_MAX):
             has_more = self._turn() if self._loop is None else self._turn_async(self._loop)
-            if not (self._transport.flush() or has_more):
+            if not (self.transport.flush() or has_more):
                 return
         raise endless_loop()
 
@@ -49,11 +50,11 @@ class Runner:
         waits = [self._time_to_session if self._batch else self.driver.time_to_deadline()]
         waits.append(self._loop.time_to_timer if self._loop else None)
         wait = min((wait for wait in waits if wait is not None), default=None)
-        return None if wait is None else self._transport.now + max(round(wait * NANOSECONDS), 1)
+        return None if wait is None else self.transport.link.now + max(round(wait * NANOSECONDS), 1)
 
     def close(self) -> None:
         self.driver.close()
-        self._transport.receive = None
+        self.transport.receive = None
         if self._loop:
             self._loop.cancel_and_close()
 

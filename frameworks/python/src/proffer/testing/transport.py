@@ -21,20 +21,45 @@ RESOURCE_EXHAUSTED FAILED_PRECONDITION ABORTED OUT_OF_RANGE UNIMPLEMENTED INTERN
 UNAUTHENTICATED""".split()  # noqa: SIM905
 
 
-class WorldTransport:
+class WorldLink:
+    """One world of the server. The transports of its schedulers share it."""
+
     def __init__(self, server: Server) -> None:
         self.now = 0
         """The simulated time in nanoseconds."""
         self.is_waiting = False
         """Whether the current step needs more time."""
-        self.receive: Callable[[messages.NetworkInput], None] | None = None
+        self.has_messages = False
+        """Whether messages wait for the scheduler that did not make the last exchange."""
         self._server = server
         self._world: int | None = next(server.world_numbers)
-        self._commands: list[dict[str, object]] = []
-        self._methods: dict[int, str] = {}
 
     def clock(self) -> float:
         return self.now / NANOSECONDS
+
+    def exchange(self, commands: list[dict[str, object]], is_standby: bool) -> dict[str, Any]:
+        if self._world is None:
+            raise WorldError("the world is closed")
+        answer = self._server.ask({"world": self._world, "commands": commands, "standby": is_standby})
+        self.now, self.is_waiting = answer["now"], answer["is_waiting"]
+        self.has_messages = answer.get("other_has_messages", False)
+        return answer
+
+    def remove_world(self) -> None:
+        world, self._world = self._world, None
+        if world is not None and self._server.is_running:
+            self._server.ask({"world": world, "close": True})
+
+
+class WorldTransport:
+    """The connection of one scheduler."""
+
+    def __init__(self, link: WorldLink, is_standby: bool = False) -> None:
+        self.link = link
+        self.is_standby = is_standby
+        self.receive: Callable[[messages.NetworkInput], None] | None = None
+        self._commands: list[dict[str, object]] = []
+        self._methods: dict[int, str] = {}
 
     def open(self, stream: int, leader: str | None, request: scheduler_pb2.SubscribeRequest, /) -> None:
         self._commands.append({"do": "subscribe", "stream": stream, "request": encode(request.SerializeToString())})
@@ -55,25 +80,18 @@ class WorldTransport:
         """Sends the scheduler's requests. Returns whether there were any."""
         if not self._commands:
             return False
-        self._exchange()
+        self.exchange()
         return True
 
     def send(self, command: str, **arguments: object) -> Any:
         """Sends the scheduler's requests and then this command. Returns the command's value."""
         self._commands.append({"do": command, **arguments})
-        return self._exchange()
+        return self.exchange()
 
-    def remove_world(self) -> None:
-        world, self._world = self._world, None
-        if world is not None and self._server.is_running:
-            self._server.ask({"world": world, "close": True})
-
-    def _exchange(self) -> Any:
+    def exchange(self) -> Any:
+        """Sends the commands so far, and fetches the scheduler's messages."""
         commands, self._commands = self._commands, []
-        if self._world is None:
-            raise WorldError("the world is closed")
-        answer = self._server.ask({"world": self._world, "commands": commands})
-        self.now, self.is_waiting = answer["now"], answer["is_waiting"]
+        answer = self.link.exchange(commands, self.is_standby)
         if self.receive:
             for message in answer["messages"]:
                 self.receive(self._read(message))

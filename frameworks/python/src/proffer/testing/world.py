@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 from base64 import b64decode
 from collections.abc import Mapping
@@ -11,11 +12,12 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from proffer.arguments import seconds
 from proffer.resources import Resources
 from proffer.scheduler.base import BaseScheduler
+from proffer.scheduler.core.messages import Config
 from proffer.scheduler.settings import Settings, make_config
 from proffer.task import Task
 from proffer.testing.runner import MemoryIdStore, Runner
 from proffer.testing.server import WorldError, shared_server
-from proffer.testing.transport import NANOSECONDS, WorldTransport, encode
+from proffer.testing.transport import NANOSECONDS, WorldLink, WorldTransport, encode
 from proffer.v1 import types_pb2
 
 if TYPE_CHECKING:
@@ -33,7 +35,9 @@ class StartedTask:
 
 
 class World:
-    """A simulated cluster with one scheduler. Only the network, the clock and the tasks' processes are not real.
+    """A simulated cluster with one scheduler, and perhaps its standby.
+
+    Only the network, the clock and the tasks' processes are not real.
 
     When a method returns, the scheduler has handled everything that follows from it. If the scheduler ends with an
     error, the method raises what `run` would raise. An impossible step raises `WorldError`.
@@ -44,8 +48,10 @@ class World:
 
     def __init__(self, binary: str | os.PathLike[str] | None = None) -> None:
         """`binary` is the command proffer. Default: PROFFER_TEST_BINARY, or else the one on PATH."""
-        self._transport = WorldTransport(shared_server(binary))
+        self._link = WorldLink(shared_server(binary))
+        self._transport = WorldTransport(self._link)
         self._runner: Runner | None = None
+        self._standby: Runner | None = None
         self._arguments: tuple[str | None, Settings] | None = None
         self._store = MemoryIdStore()
         self._starts = 0
@@ -57,10 +63,11 @@ class World:
         self.close()
 
     def close(self) -> None:
-        try:
-            self._close_runner()
-        finally:
-            self._transport.remove_world()
+        with contextlib.ExitStack() as stack:
+            stack.callback(self._link.remove_world)
+            for runner in self._runners():
+                stack.callback(runner.close)
+            self._runner = self._standby = None
 
     # The scheduler and the time
 
@@ -69,31 +76,42 @@ class World:
 
         The world keeps the framework's id in memory instead of in the `id_file`.
         """
-        if not isinstance(scheduler, BaseScheduler):
-            raise TypeError(f"scheduler: expected an instance of Scheduler or AsyncScheduler, not {scheduler!r}")
-        store = None if settings.get("id_file") is None else self._store
-        self._starts += 1
-        config = make_config(
-            type(scheduler).__name__ if name is None else name,
-            settings,
-            identity=store.identity if store else None,
-            incarnation=self._starts,
-            scheduler_id=f"start-{self._starts}",
-        )
+        config = self._configure(scheduler, name, settings)
         self.kill_scheduler()
         self._arguments = (name, settings)
-        self._runner = Runner(scheduler, config, self._transport, store)
+        self._add_runner(scheduler, config, settings)
+        return scheduler
+
+    def start_standby(self, scheduler: _S) -> _S:
+        """Starts and returns a second scheduler with the same settings.
+
+        If they have `named`, it waits until the first one ends or is disconnected. Steps on the scheduler and its
+        network still mean the first one.
+        """
         self.settle()
+        if self._runner is None or self._arguments is None:
+            raise WorldError("the world has no scheduler; call start first")
+        if self._standby is not None:
+            raise WorldError("the world already has a standby")
+        name, settings = self._arguments
+        self._add_runner(scheduler, self._configure(scheduler, name, settings), settings)
         return scheduler
 
     def kill_scheduler(self) -> None:
-        """Ends the scheduler as ``kill -9`` would. Its tasks run until the failover timeout expires."""
+        """Ends the scheduler as ``kill -9`` would. Its tasks run until the failover timeout expires.
+
+        A standby takes over, and is the world's scheduler from now on.
+        """
         if self._runner:
-            self._close_runner()
-            self._transport.send("forget_scheduler")
+            self._remove(self._runner)
+        if self._runner:
+            self.settle()
 
     def restart_scheduler(self, scheduler: _S) -> _S:
-        """Like `start`, with the same settings. With an `id_file`, the new scheduler takes over the framework."""
+        """Like `start`, with the same settings. With `id_file` or `named`, the new scheduler takes over the framework.
+
+        If a standby has taken over, the new scheduler becomes the standby.
+        """
         if self._arguments is None:
             raise WorldError("the world has had no scheduler; call start first")
         name, settings = self._arguments
@@ -114,8 +132,9 @@ class World:
     def settle(self) -> None:
         """Sends the calls that the test has made on the scheduler. All other steps and observations do this first."""
         error = self._settle_instant()
-        while self._transport.is_waiting:
-            self._transport.send("move_time", timer=self._runner.next_deadline() if self._runner else None)
+        while self._link.is_waiting:
+            deadlines = [runner.next_deadline() for runner in self._runners()]
+            self._transport.send("move_time", timer=min((due for due in deadlines if due is not None), default=None))
             error = self._settle_instant() or error
         if error is not None:
             raise error
@@ -248,12 +267,17 @@ class World:
 
     def now(self) -> float:
         """The simulated time since the world was created."""
-        return self._transport.clock()
+        return self._link.clock()
 
     def has_scheduler(self) -> bool:
         """Whether a scheduler was started, and has neither stopped nor been killed."""
         self.settle()
         return self._runner is not None
+
+    def standby(self) -> BaseScheduler | None:
+        """The second scheduler, also after it has taken over from a disconnected one. None: there is only one."""
+        self.settle()
+        return self._standby.scheduler if self._standby else None
 
     def running(self) -> list[str]:
         """The ids of the tasks whose processes run, in the order of their starts. This includes disconnected agents."""
@@ -282,20 +306,57 @@ class World:
         self.settle()
         return value
 
-    def _settle_instant(self) -> BaseException | None:
-        """Returns the scheduler's error if it has ended now."""
-        if self._runner is None:
-            return None
-        self._runner.settle()
-        driver = self._runner.driver
-        if driver.is_stopped or driver.error is not None:
-            self.kill_scheduler()
-        return driver.error
+    def _configure(self, scheduler: BaseScheduler, name: str | None, settings: Settings) -> Config:
+        if not isinstance(scheduler, BaseScheduler):
+            raise TypeError(f"scheduler: expected an instance of Scheduler or AsyncScheduler, not {scheduler!r}")
+        self._starts += 1
+        return make_config(
+            type(scheduler).__name__ if name is None else name,
+            settings,
+            identity=None if settings.get("id_file") is None else self._store.identity,
+            incarnation=self._starts,
+            scheduler_id=f"start-{self._starts}",
+        )
 
-    def _close_runner(self) -> None:
-        runner, self._runner = self._runner, None
-        if runner:
-            runner.close()
+    def _add_runner(self, scheduler: BaseScheduler, config: Config, settings: Settings) -> None:
+        store = None if settings.get("id_file") is None else self._store
+        if self._runner is None:
+            self._runner = Runner(scheduler, config, self._transport, store)
+        else:
+            self._transport.send("add_standby")
+            self._standby = Runner(scheduler, config, WorldTransport(self._link, is_standby=True), store)
+        self.settle()
+
+    def _runners(self) -> list[Runner]:
+        return [runner for runner in (self._runner, self._standby) if runner is not None]
+
+    def _settle_instant(self) -> BaseException | None:
+        """Returns a scheduler's error if it has ended now."""
+        error = None
+        while True:
+            has_ended = False
+            for runner in self._runners():
+                runner.settle()
+                if runner.driver.is_stopped or runner.driver.error is not None:
+                    self._remove(runner)
+                    has_ended = True
+                    error = error or runner.driver.error
+            if not self._runner or not (has_ended or self._link.has_messages):
+                return error
+            for runner in self._runners():
+                runner.transport.exchange()
+
+    def _remove(self, runner: Runner) -> None:
+        """Ends a scheduler. A standby takes the place of the first one."""
+        if runner is self._runner:
+            self._runner = self._standby
+        self._standby = None
+        runner.close()
+        runner.transport.send("forget_scheduler")
+        if self._runner and self._runner.transport.is_standby:
+            self._transport = self._runner.transport
+            self._transport.is_standby = False
+            self._transport.send("replace_by_standby")
 
 
 def _nanoseconds(name: str, duration: float) -> int:

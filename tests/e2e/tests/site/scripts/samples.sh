@@ -5,7 +5,14 @@ samples=/usr/src/frameworks/python/samples
 
 ~/bin/custom-executor 10.0.0.5:5050 | is '17984 primes below 200000'
 
-drains_queue python $samples/work_queue.py
+export WORK_QUEUE_SECRET=shared
+python $samples/work_queue.py --name python-queue serve &>queue.log &
+submit() { python $samples/work_queue.py --name python-queue submit "$@"; }
+eventually 'submit good true | is "done"'
+eventually 'submit bad false | is failed'
+kill $!
+proffer teardown --yes python-queue
+
 python $samples/monte_carlo.py --tolerance 0.002 | grep 'pi = 3\.1'
 
 # This environment is in the shared home.

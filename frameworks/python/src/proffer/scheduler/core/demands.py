@@ -46,7 +46,7 @@ class Demands:
         latest = before._replace(demands=tuple(demand for demand in demands if demand.count))
         self._declare(latest)
         is_urgent = latest.replaced_tasks() - before.replaced_tasks() or latest.periods() != before.periods()
-        return self._take(latest, is_barrier=True) if is_urgent else None
+        return self._take(latest) if is_urgent else None
 
     def release_on_request(self) -> None:
         self._declare((self._latest or _Declaration())._replace(releases_tasks=True))
@@ -57,32 +57,30 @@ class Demands:
             self._step.deliver("on_demands_unsupported")
         if self._has_release_requests and not is_resumed:
             self.on_release([])
-        self.send_again()
+        # The master may lack the demands.
+        self._sent = None
+        self._due = None if self._latest is None else self._step.now
 
     def on_release(self, requests: list[ReleaseRequest]) -> None:
         self._has_release_requests = bool(requests)
         self._step.deliver("on_release", requests)
 
-    def send_again(self) -> None:
-        """The master may lack the demands, because a call was lost or a subscription has begun."""
-        self._sent, self._due = None, None if self._latest is None else self._step.now
-
     def due(self) -> int | None:
-        """Demands leave one at a time, and must not overtake the call that adds their role."""
-        if self._due is None or not self.are_supported or self._calls.waiting:
+        """When the demands may leave. None: they are unchanged, or the last ones have no answer yet."""
+        if self._due is None or not self.are_supported:
             return None
-        return None if any(map(self._calls.count_in_flight, ("SetDemands", "UpdateFramework"))) else self._due
+        return None if any(call.method == "SetDemands" for call in self._calls.unanswered()) else self._due
 
     def take_call(self) -> Call | None:
         if self._latest is None or (due := self.due()) is None or due > self._step.now:
             return None
-        return self._take(self._latest, is_barrier=False)
+        return self._take(self._latest)
 
     def take_first_call(self) -> Call | None:
-        """A new session's demands must precede the repeated kills, and must not wait for an earlier leader."""
+        """A new session's demands must precede the repeated kills."""
         if self._latest is None or not self.are_supported:
             return None
-        return self._take(self._latest, is_barrier=bool(self._latest.replaced_tasks()))
+        return self._take(self._latest)
 
     def _declare(self, latest: _Declaration) -> None:
         if self._latest is None and self._link.is_open and not self.are_supported:
@@ -93,10 +91,10 @@ class Demands:
         elif self._due is None:
             self._due = self._step.now + _GATHER
 
-    def _take(self, latest: _Declaration, is_barrier: bool) -> Call:
+    def _take(self, latest: _Declaration) -> Call:
         self._version += 1
         self._sent, self._due = latest, None
         request = scheduler_pb2.SetDemandsRequest(
             version=self._version, demands=latest.demands, releases_tasks=latest.releases_tasks
         )
-        return Call("SetDemands", request, precedes_kills=is_barrier)
+        return Call("SetDemands", request)

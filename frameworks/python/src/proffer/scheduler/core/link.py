@@ -43,6 +43,12 @@ class Link:
         self._streams = 0
         self._failures = 0
         self._redirects = 0
+        self._answered: int | None = None
+        """The last stream on which a master has taken the scheduler, as the active one or as a standby."""
+
+    @property
+    def has_reached_master(self) -> bool:
+        return self._answered is not None
 
     @property
     def is_open(self) -> bool:
@@ -63,10 +69,15 @@ class Link:
 
     def on_subscribed(self, heartbeat_ms: int) -> None:
         self._state = _State.OPEN
-        self._redirects = 0
-        self._next_notice = None
-        self._silence_max = max(heartbeat_ms, 1) * MILLISECOND * _HEARTBEATS_MISSED_MAX
-        self.on_activity()
+        self._on_answer(heartbeat_ms)
+
+    def on_standby(self, framework_id: str, heartbeat_ms: int) -> None:
+        """The subscription stays open while the master repeats that this is a standby."""
+        if self._answered != self.stream:
+            self._step.deliver("on_standby", framework_id)
+        self._on_answer(heartbeat_ms)
+        self._failures = 0
+        self._opening_notice = self._until
 
     def on_activity(self) -> None:
         if self.is_open:
@@ -117,6 +128,13 @@ class Link:
             self._step.effects.append(CloseStream(self.stream))
         self.stream = None
         self._state = _State.IDLE
+
+    def _on_answer(self, heartbeat_ms: int) -> None:
+        self._answered = self.stream
+        self._redirects = 0
+        self._next_notice = None
+        self._silence_max = max(heartbeat_ms, 1) * MILLISECOND * _HEARTBEATS_MISSED_MAX
+        self._until = self._step.now + self._silence_max
 
     def _break(self, message: str) -> None:
         was_open = self.is_open

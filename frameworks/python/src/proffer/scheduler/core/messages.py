@@ -32,6 +32,8 @@ class Config:
     explicit_acknowledgements: bool
     tasks_max: int
     connect_timeout: int | None
+    reports_reconciled: bool = False
+    """Whether the scheduler is told when its tasks are reconciled."""
 
 
 class Identity(NamedTuple):
@@ -109,6 +111,14 @@ class HandlerFailed:
 
 
 @dataclass(frozen=True)
+class WriteState:
+    """Later calls and acknowledgements wait until this is stored, so send it first in a batch."""
+
+    changes: Mapping[str, bytes | None]
+    """None removes a key."""
+
+
+@dataclass(frozen=True)
 class Accept:
     acceptances: Sequence[scheduler_pb2.OfferAcceptance]
     all_or_nothing: bool
@@ -183,7 +193,8 @@ class Stop:
 
 
 UserCall = (
-    Accept
+    WriteState
+    | Accept
     | Decline
     | Revive
     | Suppress
@@ -243,6 +254,13 @@ class StoreIdentity:
 
 
 @dataclass(frozen=True)
+class StateReceived:
+    """The scheduler has become the active one of a named framework."""
+
+    entries: Mapping[str, bytes]
+
+
+@dataclass(frozen=True)
 class Warn:
     message: str
 
@@ -254,7 +272,7 @@ class Stopped:
     error: Exception | None
 
 
-Effect = OpenStream | CloseStream | SendCall | Deliver | Answered | StoreIdentity | Warn | Stopped
+Effect = OpenStream | CloseStream | SendCall | Deliver | Answered | StoreIdentity | StateReceived | Warn | Stopped
 
 
 @dataclass

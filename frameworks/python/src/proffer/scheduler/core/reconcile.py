@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 from proffer.scheduler.core.calls import ITEMS_MAX, Call, Calls
 from proffer.scheduler.core.messages import MILLISECOND, SECOND, Step, Warn
+from proffer.scheduler.core.reconciled import AwaitedAnswers
 from proffer.scheduler.core.tasks import Phase, Tasks
 from proffer.scheduler.core.updates import Updates
 from proffer.types import Rejection, RejectionKind, TaskState, TaskStatus
@@ -67,18 +68,27 @@ class _AllTasks(NamedTuple):
 class Reconciler:
     """Queries about tasks, and their answers."""
 
-    def __init__(self, step: Step, tasks: Tasks, calls: Calls, updates: Updates) -> None:
+    def __init__(self, step: Step, tasks: Tasks, calls: Calls, updates: Updates, awaited: AwaitedAnswers) -> None:
         self._step = step
         self._tasks = tasks
         self._calls = calls
         self._updates = updates
+        self._awaited = awaited
         self._by_task: dict[str, _Query] = {}
         self._by_time: list[tuple[int, str]] = []
         self._all: _AllTasks | None = None
         self._last_recovering: int | None = None
         self._next_warning = 0
 
-    def ask_all(self, is_wanted: bool, after: str = "") -> None:
+    def ask_all(self, is_wanted: bool) -> None:
+        self._awaited.await_all()
+        self._ask_page(is_wanted, "")
+
+    def poll_if_due(self) -> None:
+        if (last_task := self._awaited.take_poll()) is not None:
+            self._ask_page(is_wanted=False, after=last_task)
+
+    def _ask_page(self, is_wanted: bool, after: str) -> None:
         waiting = self._all or _AllTasks(after, is_wanted)
         self._all = _AllTasks(min(after, waiting.after), is_wanted or waiting.is_wanted)
 
@@ -93,7 +103,7 @@ class Reconciler:
 
     def ask_again(self, call: Call, delay: int = 0) -> None:
         if isinstance(call.tag, _AllTasks):
-            self.ask_all(call.tag.is_wanted, call.tag.after)
+            self._ask_page(call.tag.is_wanted, call.tag.after)
             return
         for task_id, query in call.tag.items():
             self.ask(task_id, query.agent_id, delay, query.is_wanted)
@@ -119,12 +129,9 @@ class Reconciler:
             request.tasks.add(task_id=task_id, agent_id=queries[task_id].agent_id or "")
         return Call("Reconcile", request, tag=queries) if queries else None
 
-    def on_reconciled(self, call: Call, answers: list[Answer], more: bool) -> None:
+    def on_reconciled(self, call: Call, answers: list[Answer], more: bool, incomplete: bool) -> None:
         if isinstance(call.tag, _AllTasks):
-            if more and answers and answers[-1].task_id > call.tag.after:
-                self.ask_all(call.tag.is_wanted, answers[-1].task_id)
-            for answer in answers:
-                self._on_answer(answer, call.tag.is_wanted)
+            self._on_page(call.tag, answers, more, incomplete)
             return
         for answer in answers:
             if query := call.tag.pop(answer.task_id, None):
@@ -137,6 +144,15 @@ class Reconciler:
         if more:
             for task_id in sorted(set(task_ids) - {answer.task_id for answer in unknown}):
                 self.ask(task_id)
+
+    def _on_page(self, asked: _AllTasks, answers: list[Answer], more: bool, incomplete: bool) -> None:
+        last_task = answers[-1].task_id if answers else asked.after
+        if self._awaited.on_page(last_task, more, incomplete):
+            self.ask_all(is_wanted=False)
+        if more and last_task > asked.after:
+            self._ask_page(asked.is_wanted, last_task)
+        for answer in answers:
+            self._on_answer(answer, asked.is_wanted)
 
     def _first(self) -> tuple[int, str] | None:
         """The earliest query. Entries of the heap stay there when their query is moved or sent."""
@@ -153,6 +169,7 @@ class Reconciler:
             self.ask(answer.task_id, query.agent_id if query else None, answer.retry_after, is_wanted)
             self._warn_of_long_wait(answer.task_id)
             return
+        self._awaited.on_answer(answer.task_id)
         if answer.state is TaskState.UNREACHABLE:
             # A master that does not know the task says nothing when its agent returns without it.
             self.ask(answer.task_id, answer.agent_id, _UNREACHABLE_RETRY)

@@ -12,6 +12,8 @@ from proffer.scheduler.core.demands import Demands
 from proffer.scheduler.core.link import Link
 from proffer.scheduler.core.messages import SECOND, Answered, Config, Effect, Identity, Input, SchedulerStopped, Step
 from proffer.scheduler.core.reconcile import Reconciler, read_answers
+from proffer.scheduler.core.reconciled import AwaitedAnswers
+from proffer.scheduler.core.stored_state import StoredState
 from proffer.scheduler.core.tasks import Tasks
 from proffer.scheduler.core.updates import Updates
 from proffer.types import AgentNotice, Offer, ReleaseRequest, TaskStatus
@@ -24,7 +26,8 @@ _TEARDOWN_TIMEOUT = 15 * SECOND
 _WAITING_MAX = 10_000
 # Earlier masters don't say that another scheduler has the same incarnation. They only replace the stream.
 _REPLACEMENTS_MAX = 3
-_QUESTIONS = ("Explain", "SendMessage", "ShutdownExecutor", "Reserve", "Unreserve")
+# A standby takes over from a scheduler that has made no call for three times as long.
+_KEEP_ALIVE_INTERVAL = 5 * SECOND
 
 
 class Session:
@@ -39,8 +42,10 @@ class Session:
         self._link = Link(self._step, self._subscription)
         self._tasks = Tasks()
         self._calls = Calls(self._step, config.subscribe.scheduler_id)
-        self._updates = Updates(self._step, self._tasks, self._calls, config.explicit_acknowledgements)
-        self._reconciler = Reconciler(self._step, self._tasks, self._calls, self._updates)
+        self._state = StoredState(self._step, self._calls)
+        self._updates = Updates(self._step, self._tasks, self._calls, self._state, config.explicit_acknowledgements)
+        self._awaited = AwaitedAnswers(self._step, config.reports_reconciled)
+        self._reconciler = Reconciler(self._step, self._tasks, self._calls, self._updates, self._awaited)
         self._launcher = Launcher(self._step, self._tasks, self._calls, self._reconciler, config.tasks_max)
         self._demands = Demands(self._step, self._link, self._calls)
         self._started: int | None = None
@@ -90,6 +95,7 @@ class Session:
             deadlines.append(self._calls.held_until)
         elif self._link.is_open:
             deadlines += [self._reconciler.due(), self._updates.due(self._subscribe.credit.updates)]
+            deadlines += [self._keep_alive_due(), self._awaited.poll_due]
             deadlines.append(self._demands.due() if self._stop_deadline is None else None)
         return min((deadline for deadline in deadlines if deadline is not None), default=None)
 
@@ -98,7 +104,7 @@ class Session:
             case messages.Received(stream, event) if stream == self._link.stream:
                 self._on_event(event)
             case messages.StreamEnded(stream, error) if stream == self._link.stream:
-                self._on_session_error(error)
+                self._on_stream_ended(error)
             case messages.StreamDelayed(stream, reason) if stream == self._link.stream and not self._link.is_open:
                 self._link.report(reason)
             case messages.Replied(number, response) if number in self._calls.in_flight:
@@ -109,6 +115,8 @@ class Session:
                 self._on_tick()
             case messages.Handled(count):
                 self._updates.on_handled(count)
+                if count is None and self._session_id:
+                    self._awaited.report_if_done()
             case messages.HandlerFailed():
                 self._has_failed = True
                 if not self._tears_down:
@@ -126,13 +134,20 @@ class Session:
             self._link.on_tick()
 
     def _connect_deadline(self) -> int | None:
-        if self._session_id or self._started is None or self._config.connect_timeout is None:
+        if self._link.has_reached_master or self._started is None or self._config.connect_timeout is None:
             return None
         return self._started + self._config.connect_timeout
 
+    def _keep_alive_due(self) -> int | None:
+        return self._calls.last_sent + _KEEP_ALIVE_INTERVAL if self._subscribe.by_name else None
+
     def _subscription(self) -> scheduler_pb2.SubscribeRequest:
+        """The request of a new stream."""
+        self._state.forget_parts()
         resume = scheduler_pb2.Resume(session_id=self._session_id, after_event=self._last_event)
-        request = scheduler_pb2.SubscribeRequest(resume=resume if self._is_resumable else None)
+        request = scheduler_pb2.SubscribeRequest(
+            resume=resume if self._is_resumable else None, state_version=self._state.version
+        )
         request.MergeFrom(self._subscribe)
         return request
 
@@ -147,7 +162,7 @@ class Session:
         elif kind == "closed":
             self._on_closed(event.closed)
         elif not self._link.is_open:
-            self._link.lose("the master's first event was not the subscription")
+            self._on_early_event(event)
         elif event.number > self._last_event + (kind != "heartbeat"):
             self._link.lose(f"event {self._last_event + 1} is missing")
         elif kind == "heartbeat":
@@ -158,6 +173,17 @@ class Session:
                 self._last_event = event.number
             except ValueError as error:
                 self._link.lose(f"the master sent an invalid event: {error}")
+
+    def _on_early_event(self, event: scheduler_pb2.Event) -> None:
+        match event.WhichOneof("event"):
+            case "standby":
+                # After a restore, the id lets this scheduler find the framework's tasks even if its name is lost.
+                self._subscribe.framework.id = event.standby.framework_id
+                self._link.on_standby(event.standby.framework_id, event.standby.heartbeat_interval_ms)
+            case "stored_state":
+                self._state.on_part(event.stored_state)
+            case _:
+                self._link.lose("the master's first event was not the subscription")
 
     def _on_numbered(self, event: scheduler_pb2.Event) -> None:
         match event.WhichOneof("event"):
@@ -186,20 +212,33 @@ class Session:
         self._subscribe.framework.id, self._subscribe.cluster_id = subscribed.framework_id, subscribed.cluster_id
         if self.identity != identity:
             self._step.effects.append(messages.StoreIdentity(self.identity))
+        self._state.on_subscribed()
         self._step.deliver("on_subscribed", subscribed.framework_id, subscribed.resumed)
         is_resumed = subscribed.resumed and subscribed.session_id == self._session_id
         self._demands.on_subscribed(types_pb2.CAPABILITY_DEMANDS in subscribed.capabilities, is_resumed)
         if is_resumed:
             return
-        if identity and not self._session_id:
-            self._reconciler.ask_all(is_wanted=False)
+        is_adopted = not self._session_id and (identity is not None or self._subscribe.by_name)
         self._session_id, self._last_event, self._is_resumable = subscribed.session_id, event.number, True
+        self._begin_session(is_adopted)
+
+    def _begin_session(self, is_adopted: bool) -> None:
+        """`is_adopted`: the framework may have tasks that this scheduler has never heard of."""
+        self._awaited.on_new_session()
         self._launcher.on_new_session(self._epoch)
+        # The master of an earlier session may never answer, and later calls would wait for it.
+        while self._calls.in_flight:
+            _, call = self._calls.in_flight.popitem()
+            # Each new session gets the latest demands first.
+            if call.method != "SetDemands":
+                self._repeat(call, errors.Unavailable("the session was replaced", "UNAVAILABLE"))
         self._calls.held_until = None
-        self._calls.forget_sent_demands()
-        if self._stop_deadline is None and (call := self._demands.take_first_call()):
-            self._calls.send(call, self._session_id, self._epoch)
+        if self._stop_deadline is None and (demands := self._demands.take_first_call()):
+            self._calls.waiting.appendleft(demands)
+        if is_adopted:
+            self._reconciler.ask_all(is_wanted=False)
         for task_id in self._tasks.to_be_reconciled():
+            self._awaited.await_task(task_id)
             self._reconciler.ask(task_id)
         # The leader may have changed before the agents heard of the kills.
         for task_id, policy in self._tasks.to_be_killed():
@@ -224,6 +263,12 @@ class Session:
                     message = "another scheduler of this framework has the same incarnation; raise it at each start"
                     self._stop(errors.Superseded(message, "ABORTED"))
 
+    def _on_stream_ended(self, error: Exception) -> None:
+        if self._subscribe.by_name and _is_unimplemented(error):
+            self._stop(_lacks_capability("named frameworks"))
+        else:
+            self._on_session_error(error)
+
     def _on_session_error(self, error: Exception) -> None:
         if isinstance(error, errors.NotLeader):
             self._link.follow(error.leader)
@@ -239,6 +284,8 @@ class Session:
 
     def _on_user_call(self, message: messages.UserCall) -> None:
         match message:
+            case messages.WriteState(changes):
+                self._state.write(changes)
             case messages.Accept(acceptances, True):
                 self._launcher.accept_all_or_nothing(acceptances)
             case messages.Accept(acceptances):
@@ -260,9 +307,10 @@ class Session:
                 if not agents:
                     self._reconciler.ask_all(is_wanted=True)
                 for task_id, agent_id in agents.items():
+                    self._awaited.await_task(task_id)
                     self._reconciler.ask(task_id, agent_id, is_wanted=True)
             case messages.Ask(answer, method, request):
-                self._enqueue(Call(method, request, tag=answer))
+                self._enqueue(Call(method, request, tag=answer, is_question=True))
             case messages.Teardown():
                 self._tears_down, self._stop_deadline = True, self._step.now + _TEARDOWN_TIMEOUT
                 self._calls.waiting.append(Call("Teardown", scheduler_pb2.TeardownRequest()))
@@ -285,17 +333,23 @@ class Session:
         if not self._link.is_open or (held_until is not None and held_until > self._step.now):
             return
         self._calls.held_until = None
-        while call := self._take_call():
+        self._send(self._state.take_call())
+        if self._stop_deadline is None and (demands := self._demands.take_call()):
+            self._calls.waiting.append(demands)
+        while call := self._calls.take_next(self._state.version):
             if call.method != "SetDemands" or self._demands.are_supported:
-                self._calls.send(call, self._session_id, self._epoch)
+                self._send(call)
+        while call := self._updates.take_call(self._subscribe.credit.updates):
+            self._send(call)
+        self._reconciler.poll_if_due()
+        while call := self._reconciler.take_call():
+            self._send(call)
+        if (due := self._keep_alive_due()) is not None and due <= self._step.now:
+            self._send(Call("KeepAlive", scheduler_pb2.KeepAliveRequest()))
 
-    def _take_call(self) -> Call | None:
-        return (
-            self._calls.take_next()
-            or (self._demands.take_call() if self._stop_deadline is None else None)
-            or self._updates.take_call(self._subscribe.credit.updates)
-            or self._reconciler.take_call()
-        )
+    def _send(self, call: Call | None) -> None:
+        if call is not None:
+            self._calls.send(call, self._session_id, self._epoch)
 
     def _on_reply(self, call: Call, response: Any) -> None:
         try:
@@ -304,10 +358,13 @@ class Session:
             elif call.method == "Kill":
                 self._reconciler.on_killed(call.request.task_ids, read_answers(response.unknown), response.more)
             elif call.method == "Reconcile":
-                self._reconciler.on_reconciled(call, read_answers(response.answers), response.more)
+                self._reconciler.on_reconciled(call, read_answers(response.answers), response.more, response.incomplete)
+            elif call.method == "WriteState":
+                self._state.on_stored(call.request.version)
+                self._updates.on_stored(call.request.version)
             elif call.method == "Teardown":
                 self._stop(None, is_removed=True)
-            elif call.method in _QUESTIONS:
+            elif call.is_question:
                 self._step.effects.append(Answered(call.tag, response))
             self._calls.on_answered()
         except ValueError as error:
@@ -327,6 +384,8 @@ class Session:
             self._repeat(call, error)
             if is_current and self._link.is_open:
                 self._link.follow(error.leader)
+        elif _is_unimplemented(error):
+            self._on_refused(call, _lacks_capability(f"the call {call.method}"))
         elif _is_transient(error):
             self._calls.on_lost()
             self._repeat(call, error)
@@ -337,21 +396,23 @@ class Session:
         """Sends an unanswered call again, unless that could do harm."""
         if call.method in ("Explain", "SendMessage", "ShutdownExecutor"):
             self._step.effects.append(Answered(call.tag, error))
-        elif call.method == "SetDemands" and not call.is_barrier:
-            self._demands.send_again()
         elif call.method == "Acknowledge":
             for acknowledgement in call.request.acknowledgements:
-                self._updates.acknowledge(acknowledgement.task_id, acknowledgement.sequence)
+                self._updates.make_ready(acknowledgement.task_id, acknowledgement.sequence)
         elif call.method == "Reconcile":
             self._reconciler.ask_again(call)
-        else:
+        elif call.kind is not None:
+            # A write and the session's own KeepAlive leave again by themselves.
             self._calls.waiting.appendleft(call)
 
     def _on_refused(self, call: Call, error: Exception) -> None:
         if call.method == "Accept":
             self._launcher.on_refused(call.request, error)
-        elif call.method in _QUESTIONS:
+        elif call.is_question:
             self._step.effects.append(Answered(call.tag, error))
+        elif call.method == "WriteState":
+            # The scheduler believes what the store lacks, so nothing that it has decided since may leave.
+            self._stop(error)
         else:
             self._step.deliver("on_refused", call.method, error)
 
@@ -365,15 +426,16 @@ class Session:
                 self._stop(errors.Unavailable(f"the teardown was not confirmed: {reason}", "UNAVAILABLE"))
             return
         is_handling = self._updates.unhandled and not self._has_failed
-        is_busy = self._calls.waiting or self._calls.in_flight or self._updates.ready or is_handling
+        is_writing = self._state.awaited_version is not None
+        is_busy = self._calls.waiting or self._calls.in_flight or self._updates.ready or is_writing or is_handling
         if is_late or not is_busy or not self._link.is_open:
             self._stop(None)
 
     def _stop(self, error: Exception | None, is_removed: bool = False) -> None:
         self.is_stopped = True
         self._link.close()
-        for call in (*self._calls.waiting, *self._calls.in_flight.values()):
-            if call.method in _QUESTIONS:
+        for call in self._calls.unanswered():
+            if call.is_question:
                 self._answer_stopped(call.tag)
         if is_removed:
             self._step.effects.append(messages.StoreIdentity(None))
@@ -386,6 +448,14 @@ class Session:
 def _is_transient(error: Exception) -> bool:
     """Whether the error is no refusal, so that a retry may succeed."""
     return isinstance(error, errors.Unavailable | errors.ResourceExhausted) or type(error) is errors.CallError
+
+
+def _is_unimplemented(error: Exception) -> bool:
+    return isinstance(error, errors.CallError) and error.code == "UNIMPLEMENTED"
+
+
+def _lacks_capability(what: str) -> errors.InvalidArgument:
+    return errors.InvalidArgument(f"the master lacks the capability for {what}; upgrade it", "UNIMPLEMENTED")
 
 
 def _change_subscription(

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from collections import deque
+
 from proffer.scheduler.core.calls import ITEMS_MAX, Call, Calls
 from proffer.scheduler.core.messages import MILLISECOND, Step
+from proffer.scheduler.core.stored_state import StoredState
 from proffer.scheduler.core.tasks import Tasks, is_from_master
 from proffer.types import TaskState, TaskStatus
 from proffer.v1 import scheduler_pb2
@@ -18,7 +21,7 @@ _GATHERED_MAX = 200
 class Updates:
     """Status updates and their acknowledgements."""
 
-    def __init__(self, step: Step, tasks: Tasks, calls: Calls, is_explicit: bool) -> None:
+    def __init__(self, step: Step, tasks: Tasks, calls: Calls, state: StoredState, is_explicit: bool) -> None:
         self.unhandled: list[tuple[str, int]] = []
         """Updates to acknowledge when the scheduler has handled them."""
         self.ready: dict[tuple[str, bool], int] = {}
@@ -26,6 +29,9 @@ class Updates:
         self._step = step
         self._tasks = tasks
         self._calls = calls
+        self._state = state
+        self._unstored: deque[tuple[int, str, int]] = deque()
+        """Acknowledgements that wait until a version of the state is stored, each after that version."""
         self._is_explicit = is_explicit
         self._is_handling = False
         self._last_sent: int | None = None
@@ -60,6 +66,18 @@ class Updates:
     def acknowledge(self, task_id: str, sequence: int) -> None:
         if not sequence:
             return
+        if (version := self._state.awaited_version) is None:
+            self.make_ready(task_id, sequence)
+        else:
+            self._unstored.append((version, task_id, sequence))
+
+    def on_stored(self, version: int) -> None:
+        while self._unstored and self._unstored[0][0] <= version:
+            _, task_id, sequence = self._unstored.popleft()
+            self.make_ready(task_id, sequence)
+
+    def make_ready(self, task_id: str, sequence: int) -> None:
+        """Lets an acknowledgement leave, because the changes of its batch are stored."""
         index = is_from_master(sequence)
         if task := self._tasks.get(task_id):
             task.handled[index] = max(task.handled[index], sequence)
@@ -89,7 +107,7 @@ class Updates:
             return True
         index = is_from_master(status.sequence)
         if status.sequence <= task.handled[index]:
-            self.acknowledge(status.task_id, task.handled[index])
+            self.make_ready(status.task_id, task.handled[index])
             return False
         if status.sequence <= task.seen[index]:
             return False
