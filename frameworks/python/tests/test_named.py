@@ -162,10 +162,10 @@ def test_a_refused_write_ends_the_scheduler_and_its_launch_stays(world):
     assert stored_state(world) == {}
 
 
-def test_a_handler_that_waits_sends_its_writes_first(world):
+def test_a_handler_that_waits_for_stored_sends_its_writes_first(world):
     def work():
         scheduler.state["early"] = b"1"
-        scheduler.explain().result()
+        scheduler.state.stored().result()
         scheduler.state["late"] = b"2"
         raise OSError
 
@@ -176,7 +176,7 @@ def test_a_handler_that_waits_sends_its_writes_first(world):
     assert stored_state(world) == {"early": b"1"}
 
 
-def test_an_async_handler_that_waits_sends_its_writes_first(world):
+def test_an_async_handler_that_waits_for_stored_sends_its_writes_first(world):
     async def work():
         scheduler.state["early"] = b"1"
         await asyncio.gather(scheduler.state.stored(), scheduler.explain())
@@ -284,6 +284,13 @@ def test_reconciled_reaches_any_scheduler_that_overrides_it(world):
     scheduler = world.start(Asking())
     world.new_leader()
     assert scheduler.seen == ["never", "reconciled", "reconciled"]
+
+
+def test_reconciled_reaches_a_function_that_is_assigned_to_the_instance():
+    scheduler, seen = proffer.Scheduler(), []
+    scheduler.on_reconciled = lambda: seen.append("reconciled")
+    Script(scheduler).answer_all()
+    assert seen == ["reconciled"]
 
 
 def test_only_destroy_volume_removes_a_named_frameworks_volume(world):

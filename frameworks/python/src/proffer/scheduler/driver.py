@@ -19,7 +19,7 @@ from google.protobuf.message import Message
 from proffer.scheduler.core import messages
 from proffer.scheduler.core.messages import SECOND, Config, Identity, NetworkInput, SchedulerStopped, WaitEnded
 from proffer.scheduler.core.session import Session
-from proffer.scheduler.pending_calls import Answer, Timer
+from proffer.scheduler.pending_calls import Answer, Confirmation, Timer
 from proffer.scheduler.state import State
 from proffer.v1 import scheduler_pb2
 
@@ -173,7 +173,7 @@ class Driver:
     def wait_for(self, answer: Answer[Any], timeout: float | None) -> None:
         """Keeps the session going while a handler blocks. Other handlers run afterwards."""
         end = None if timeout is None else self._now() + round(timeout * SECOND)
-        self._send_handlers_writes()
+        self._send_writes_for(answer)
         self._exchange(answer)
         while not answer.done() and (end is None or self._now() < end):
             if not self._inputs:
@@ -184,7 +184,7 @@ class Driver:
 
     def on_awaited(self, answer: Answer[Any]) -> None:
         self._awaited.add(answer)
-        self._send_handlers_writes()
+        self._send_writes_for(answer)
         self._exchange()
         while self._inputs and not answer.done():
             self._exchange()
@@ -228,6 +228,8 @@ class Driver:
             yield handler
             if self._has_failed:
                 break
+            if self._is_named:
+                self._handle(messages.StillHandling())
         self._is_handling = False
         if self._has_failed and self._must_interrupt:
             # on_interrupt may still tear the framework down.
@@ -259,31 +261,36 @@ class Driver:
             self._handle(messages.Teardown())
 
     def _exchange(self, *blocking: Answer[Any]) -> None:
-        self._take_calls()
+        self._take_calls(*blocking)
         self._take_inputs()
         if self._is_handling and not self._session.is_subscribed and (self._must_interrupt or self._pending.has_ending):
             waiting, self._awaited = [*blocking, *self._awaited], set()
             for answer in waiting:
                 answer.resolve(WaitEnded("the scheduler was asked to end, and no master is connected"))
 
-    def _send_handlers_writes(self) -> None:
-        """Only a handler's own wait may split the write of its batch."""
-        if self.is_in_handler():
+    def _send_writes_for(self, answer: Answer[Any]) -> None:
+        """Only a handler's own wait for `stored` may split the write of its batch."""
+        if isinstance(answer, Confirmation) and self.is_in_handler():
             self._send_writes()
 
     def _send_writes(self) -> None:
         if self._pending.state is not None and (changes := self._pending.state._take_changes()):
             self._handle(messages.WriteState(changes))
 
-    def _take_calls(self) -> None:
-        if self._pending.state is not None and self._pending.state._has_changes:
-            # Even questions must not overtake the changes of a handler that is still running.
-            return
-        for call in self._pending.take_questions() if self._is_handling else self._pending.take_calls():
+    def _take_calls(self, *blocking: Answer[Any]) -> None:
+        for call in self._take_questions(*blocking) if self._is_handling else self._pending.take_calls():
             if isinstance(call, messages.Ask):
                 self._ask(call)
             else:
                 self._handle(call)
+
+    def _take_questions(self, *blocking: Answer[Any]) -> list[messages.UserCall]:
+        """The calls that may leave while a batch runs."""
+        if self._pending.state is None or not self._pending.state._has_changes:
+            return self._pending.take_questions()
+        # Only awaited calls overtake the changes. Those of other tasks count too, since the handler may await them.
+        awaited = {answer for answer in (*blocking, *self._awaited) if not isinstance(answer, Confirmation)}
+        return self._pending.take_questions(awaited)
 
     def _ask(self, question: messages.Ask) -> None:
         if self._has_failed and question.method == "KeepAlive":
@@ -377,7 +384,7 @@ class Driver:
 
 def _overrides_on_reconciled(scheduler: BaseScheduler) -> bool:
     """One definition is the default. For other schedulers, the session asks nothing extra and starts no extra batch."""
-    return sum("on_reconciled" in vars(kind) for kind in type(scheduler).__mro__) > 1
+    return sum("on_reconciled" in vars(owner) for owner in (scheduler, *type(scheduler).__mro__)) > 1
 
 
 def _earliest(*deadlines: int | None) -> int | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import threading
 import time
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Container, Generator
 from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -36,8 +36,8 @@ class Timer:
 class Answer(Future[_T]):
     """The master's answer to a call. Use `result`, `add_done_callback` or ``await``.
 
-    A handler may wait for it. That sends the changes of the stored state so far, and then such calls. Its other calls
-    still wait until it returns.
+    A handler may wait for it. That sends this call at once, even before the batch's changes of the stored state.
+    Launches and the like still wait until the batch ends.
     """
 
     def __init__(self, pending: PendingCalls, read: Callable[[Any], _T]) -> None:
@@ -75,6 +75,10 @@ class Answer(Future[_T]):
     def _own_driver(self) -> Driver | None:
         driver = self._pending.driver
         return driver if driver and driver.thread == threading.get_ident() else None
+
+
+class Confirmation(Answer[None]):
+    """The answer of `State.stored`. Unlike others, it cannot come before the changes are stored."""
 
 
 class PendingCalls:
@@ -123,10 +127,13 @@ class PendingCalls:
             calls, self._calls = self._calls, []
         return calls
 
-    def take_questions(self) -> list[UserCall]:
+    def take_questions(self, only: Container[Answer[Any]] | None = None) -> list[UserCall]:
+        def is_taken(call: UserCall) -> bool:
+            return isinstance(call, Ask) and (only is None or call.answer in only)
+
         with self._lock:
-            calls, self._calls = self._calls, [call for call in self._calls if not isinstance(call, Ask)]
-        return [call for call in calls if isinstance(call, Ask)]
+            calls, self._calls = self._calls, [call for call in self._calls if not is_taken(call)]
+        return [call for call in calls if is_taken(call)]
 
     def take_timers(self) -> list[Timer]:
         with self._lock:

@@ -42,7 +42,7 @@ class Scheduler(BaseScheduler):
             Superseded: Another scheduler of the framework has taken over.
             FrameworkRemoved: Somebody else tore the framework down, or its failover timeout expired.
             ProfferError: The master refused the subscription or a write of the `state`, or none answered within
-                `connect_timeout`.
+                `connect_timeout`, or none confirmed the teardown or the last changes of the `state`.
         """
         wakeups = _Wakeups()
         driver = cluster_driver(self, name, master, settings, wakeups.wake, wakeups.wait)
@@ -76,7 +76,7 @@ class Scheduler(BaseScheduler):
         """Every task has a known state: those that the master has, and those that `on_subscribed` has asked about.
 
         A new leader first waits for its agents. This is called once after each subscription that was not resumed.
-        Decide here which tasks to replace or to stop.
+        Decide here which tasks to replace or to stop. Unless the framework is named, define it before `run`.
         """
 
     def on_standby(self, framework_id: str) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, MutableMapping
 
 from proffer.scheduler.core.messages import Ask
-from proffer.scheduler.pending_calls import Answer, PendingCalls
+from proffer.scheduler.pending_calls import Answer, Confirmation, PendingCalls
 from proffer.v1 import scheduler_pb2
 
 _KEY_BYTES_MAX = 256
@@ -20,7 +20,8 @@ class State(MutableMapping[str, bytes]):
     together, before any call or acknowledgement of that batch leaves. If a handler raises, they are dropped. If the
     master refuses them, nothing of the batch leaves, and `run` raises the refusal.
 
-    A handler that waits for an `Answer` first sends the changes so far, which splits its batch's write in two.
+    Only a handler that waits for `stored` splits its batch's write. If it waits for another `Answer`, that call leaves
+    before the changes.
 
     A key has 1 to 256 bytes in UTF-8, and a value at most 512 KiB. All together may have `SIZE_MAX`.
     """
@@ -44,8 +45,11 @@ class State(MutableMapping[str, bytes]):
         """Is answered when all changes so far are stored. Wait for it before you confirm a client's request.
 
         Any thread may call this. The answer raises `SchedulerStopped` if the changes may be lost.
+
+        For other threads and asyncio tasks, it comes after a running batch that has changes. So before a handler with
+        changes waits for such a task, it must wait for `stored` itself.
         """
-        answer = Answer(self._pending, lambda _: None)
+        answer = Confirmation(self._pending, lambda _: None)
         self._pending.put(Ask(answer, "KeepAlive", scheduler_pb2.KeepAliveRequest()))
         return answer
 

@@ -98,6 +98,11 @@ class Tick:
 
 
 @dataclass(frozen=True)
+class StillHandling:
+    """One handler of a batch has returned. Only a KeepAlive may leave, so that a long batch causes no takeover."""
+
+
+@dataclass(frozen=True)
 class Handled:
     """The scheduler has handled everything that was delivered, and has made its calls."""
 
@@ -208,7 +213,7 @@ UserCall = (
     | Teardown
     | Stop
 )
-Input = NetworkInput | Tick | Handled | HandlerFailed | UserCall
+Input = NetworkInput | Tick | StillHandling | Handled | HandlerFailed | UserCall
 
 
 @dataclass(frozen=True)

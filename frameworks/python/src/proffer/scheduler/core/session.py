@@ -79,6 +79,8 @@ class Session:
         elif isinstance(message, messages.UserCall):
             # Whatever else the scheduler asks for until Handled travels in the same calls.
             self._on_user_call(message)
+        elif isinstance(message, messages.StillHandling):
+            self._keep_alive_if_due()
         else:
             self._on_input(message)
             self._send_calls()
@@ -344,7 +346,10 @@ class Session:
         self._reconciler.poll_if_due()
         while call := self._reconciler.take_call():
             self._send(call)
-        if (due := self._keep_alive_due()) is not None and due <= self._step.now:
+        self._keep_alive_if_due()
+
+    def _keep_alive_if_due(self) -> None:
+        if self._link.is_open and (due := self._keep_alive_due()) is not None and due <= self._step.now:
             self._send(Call("KeepAlive", scheduler_pb2.KeepAliveRequest()))
 
     def _send(self, call: Call | None) -> None:
@@ -425,9 +430,13 @@ class Session:
                 reason = self._link.last_error or "the master did not answer"
                 self._stop(errors.Unavailable(f"the teardown was not confirmed: {reason}", "UNAVAILABLE"))
             return
+        if self._state.awaited_version is not None:
+            if is_late:
+                message = "no master confirmed the last changes of the stored state, so they may be lost"
+                self._stop(errors.Unavailable(message, "UNAVAILABLE"))
+            return
         is_handling = self._updates.unhandled and not self._has_failed
-        is_writing = self._state.awaited_version is not None
-        is_busy = self._calls.waiting or self._calls.in_flight or self._updates.ready or is_writing or is_handling
+        is_busy = self._calls.waiting or self._calls.in_flight or self._updates.ready or is_handling
         if is_late or not is_busy or not self._link.is_open:
             self._stop(None)
 
