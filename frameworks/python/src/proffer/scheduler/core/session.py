@@ -11,8 +11,9 @@ from proffer.scheduler.core.calls import Call, Calls
 from proffer.scheduler.core.demands import Demands
 from proffer.scheduler.core.link import Link
 from proffer.scheduler.core.messages import SECOND, Answered, Config, Effect, Identity, Input, SchedulerStopped, Step
-from proffer.scheduler.core.reconcile import Reconciler, read_answers
+from proffer.scheduler.core.reconcile import Reconciler
 from proffer.scheduler.core.reconciled import AwaitedAnswers
+from proffer.scheduler.core.replies import Replies, is_transient, is_unimplemented, lacks_capability
 from proffer.scheduler.core.stored_state import StoredState
 from proffer.scheduler.core.tasks import Tasks
 from proffer.scheduler.core.updates import Updates
@@ -48,6 +49,17 @@ class Session:
         self._reconciler = Reconciler(self._step, self._tasks, self._calls, self._updates, self._awaited)
         self._launcher = Launcher(self._step, self._tasks, self._calls, self._reconciler, config.tasks_max)
         self._demands = Demands(self._step, self._link, self._calls)
+        self._replies = Replies(
+            self._step,
+            self._link,
+            self._calls,
+            self._state,
+            self._updates,
+            self._reconciler,
+            self._launcher,
+            self._on_session_error,
+            self._stop,
+        )
         self._started: int | None = None
         self._epoch = 0
         self._session_id = ""
@@ -110,9 +122,9 @@ class Session:
             case messages.StreamDelayed(stream, reason) if stream == self._link.stream and not self._link.is_open:
                 self._link.report(reason)
             case messages.Replied(number, response) if number in self._calls.in_flight:
-                self._on_reply(self._calls.in_flight.pop(number), response)
+                self._replies.on_reply(self._calls.in_flight.pop(number), response)
             case messages.CallFailed(number, error) if number in self._calls.in_flight:
-                self._on_call_failed(self._calls.in_flight.pop(number), error)
+                self._replies.on_failure(self._calls.in_flight.pop(number), error, self._session_id)
             case messages.Tick():
                 self._on_tick()
             case messages.Handled(count):
@@ -228,13 +240,7 @@ class Session:
         """`is_adopted`: the framework may have tasks that this scheduler has never heard of."""
         self._awaited.on_new_session()
         self._launcher.on_new_session(self._epoch)
-        # The master of an earlier session may never answer, and later calls would wait for it.
-        while self._calls.in_flight:
-            _, call = self._calls.in_flight.popitem()
-            # Each new session gets the latest demands first.
-            if call.method != "SetDemands":
-                self._repeat(call, errors.Unavailable("the session was replaced", "UNAVAILABLE"))
-        self._calls.held_until = None
+        self._replies.repeat_old_calls()
         if self._stop_deadline is None and (demands := self._demands.take_first_call()):
             self._calls.waiting.appendleft(demands)
         if is_adopted:
@@ -266,8 +272,8 @@ class Session:
                     self._stop(errors.Superseded(message, "ABORTED"))
 
     def _on_stream_ended(self, error: Exception) -> None:
-        if self._subscribe.by_name and _is_unimplemented(error):
-            self._stop(_lacks_capability("named frameworks"))
+        if self._subscribe.by_name and is_unimplemented(error):
+            self._stop(lacks_capability("named frameworks"))
         else:
             self._on_session_error(error)
 
@@ -279,7 +285,7 @@ class Session:
             self._link.lose(str(error))
         elif isinstance(error, errors.FrameworkRemoved):
             self._stop(None if self._tears_down else error, is_removed=True)
-        elif _is_transient(error):
+        elif is_transient(error):
             self._link.lose(str(error))
         else:
             self._stop(error)
@@ -328,7 +334,8 @@ class Session:
         if len(self._calls.waiting) < _WAITING_MAX:
             self._calls.waiting.append(call)
         else:
-            self._on_refused(call, errors.ResourceExhausted(f"{_WAITING_MAX} calls are already waiting for the master"))
+            error = errors.ResourceExhausted(f"{_WAITING_MAX} calls are already waiting for the master")
+            self._replies.on_refused(call, error)
 
     def _send_calls(self) -> None:
         held_until = self._calls.held_until
@@ -355,71 +362,6 @@ class Session:
     def _send(self, call: Call | None) -> None:
         if call is not None:
             self._calls.send(call, self._session_id, self._epoch)
-
-    def _on_reply(self, call: Call, response: Any) -> None:
-        try:
-            if call.method == "Accept":
-                self._launcher.on_verdicts(call.request, response)
-            elif call.method == "Kill":
-                self._reconciler.on_killed(call.request.task_ids, read_answers(response.unknown), response.more)
-            elif call.method == "Reconcile":
-                self._reconciler.on_reconciled(call, read_answers(response.answers), response.more, response.incomplete)
-            elif call.method == "WriteState":
-                self._state.on_stored(call.request.version)
-                self._updates.on_stored(call.request.version)
-            elif call.method == "Teardown":
-                self._stop(None, is_removed=True)
-            elif call.is_question:
-                self._step.effects.append(Answered(call.tag, response))
-            self._calls.on_answered()
-        except ValueError as error:
-            self._on_call_failed(call, errors.Unavailable(f"the master sent an invalid answer: {error}"))
-
-    def _on_call_failed(self, call: Call, error: Exception) -> None:
-        is_current = call.session_id == self._session_id
-        if isinstance(error, errors.StaleSession):
-            self._repeat(call, error)
-            # A teardown ends the session, and may overtake other calls. Its own answer counts.
-            if is_current and not self._calls.count_in_flight("Teardown"):
-                self._on_session_error(error)
-        elif isinstance(error, errors.Superseded | errors.FrameworkRemoved):
-            self._repeat(call, error)
-            self._on_session_error(error)
-        elif isinstance(error, errors.NotLeader):
-            self._repeat(call, error)
-            if is_current and self._link.is_open:
-                self._link.follow(error.leader)
-        elif _is_unimplemented(error):
-            self._on_refused(call, _lacks_capability(f"the call {call.method}"))
-        elif _is_transient(error):
-            self._calls.on_lost()
-            self._repeat(call, error)
-        else:
-            self._on_refused(call, error)
-
-    def _repeat(self, call: Call, error: Exception) -> None:
-        """Sends an unanswered call again, unless that could do harm."""
-        if call.method in ("Explain", "SendMessage", "ShutdownExecutor"):
-            self._step.effects.append(Answered(call.tag, error))
-        elif call.method == "Acknowledge":
-            for acknowledgement in call.request.acknowledgements:
-                self._updates.make_ready(acknowledgement.task_id, acknowledgement.sequence)
-        elif call.method == "Reconcile":
-            self._reconciler.ask_again(call)
-        elif call.kind is not None:
-            # A write and the session's own KeepAlive leave again by themselves.
-            self._calls.waiting.appendleft(call)
-
-    def _on_refused(self, call: Call, error: Exception) -> None:
-        if call.method == "Accept":
-            self._launcher.on_refused(call.request, error)
-        elif call.is_question:
-            self._step.effects.append(Answered(call.tag, error))
-        elif call.method == "WriteState":
-            # The scheduler believes what the store lacks, so nothing that it has decided since may leave.
-            self._stop(error)
-        else:
-            self._step.deliver("on_refused", call.method, error)
 
     def _stop_if_done(self) -> None:
         if self._stop_deadline is None or self.is_stopped:
@@ -452,19 +394,6 @@ class Session:
 
     def _answer_stopped(self, answer: Any) -> None:
         self._step.effects.append(Answered(answer, SchedulerStopped("the scheduler stopped before the answer arrived")))
-
-
-def _is_transient(error: Exception) -> bool:
-    """Whether the error is no refusal, so that a retry may succeed."""
-    return isinstance(error, errors.Unavailable | errors.ResourceExhausted) or type(error) is errors.CallError
-
-
-def _is_unimplemented(error: Exception) -> bool:
-    return isinstance(error, errors.CallError) and error.code == "UNIMPLEMENTED"
-
-
-def _lacks_capability(what: str) -> errors.InvalidArgument:
-    return errors.InvalidArgument(f"the master lacks the capability for {what}; upgrade it", "UNIMPLEMENTED")
 
 
 def _change_subscription(
