@@ -181,6 +181,7 @@ async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Maintenance(Lazy(options)) => admin::maintenance::run(options).await,
         Command::Backup(Lazy(action)) => admin::backup::run(*action).await,
         Command::Framework(Lazy(frameworks::Action::HandOver(options))) => admin::hand_over::run(options).await,
+        Command::Framework(Lazy(frameworks::Action::Accept(options))) => admin::hand_over::accept(options).await,
         Command::Teardown(Lazy(options)) => admin::teardown::run(options).await,
         Command::Server(Lazy(action)) => admin::server::run(action).await,
         Command::Status(Lazy(options)) => inspect::status::run(options).await,

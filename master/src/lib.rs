@@ -16,6 +16,7 @@ mod console;
 mod driver;
 mod error;
 mod events;
+mod framework_servers;
 mod http;
 mod leadership;
 mod lists;

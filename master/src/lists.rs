@@ -3,12 +3,12 @@
 use crate::{
     read_model::{
         ListError, Page, PageRequest, ReadModel, Snapshot,
-        records::{agent_record, framework_record, role_record, task_record, volume_record},
+        records::{agent_record, agent_state, framework_record, role_record, task_record, volume_record},
     },
     security::Visibility,
 };
 use imbl::OrdMap;
-use master_core::effect::{AgentState, TaskView};
+use master_core::effect::{AgentState, AgentView, TaskView};
 use proffer_proto::{convert::quantities_to_wire, v1};
 use prost::Message;
 use proto_types::{AgentId, FrameworkId, OfferId, Role, TaskId, TaskKey, VolumeId};
@@ -49,9 +49,32 @@ pub(crate) fn agents(
     visibility: &Visibility,
     page: &PageRequest,
 ) -> Result<v1::ListAgentsResponse, ListError> {
-    let page =
-        list(model, page, |s| &s.agents, |text| AgentId::new(text).ok(), agent_record, |_| visibility.is_complete())?;
+    let record = |id: &AgentId, view: &AgentView| match visibility.is_complete() {
+        true => agent_record(id, view),
+        false => own_part(id, view, visibility),
+    };
+    let is_seen = |agent: &v1::AgentRecord| visibility.is_complete() || !agent.reservations.is_empty();
+    let page = list(model, page, |s| &s.agents, |text| AgentId::new(text).ok(), record, is_seen)?;
     Ok(v1::ListAgentsResponse { agents: page.items, next_page_token: page.next })
+}
+
+/// What a caller without `view` needs of an agent to manage their reservations there.
+fn own_part(id: &AgentId, view: &AgentView, visibility: &Visibility) -> v1::AgentRecord {
+    let mut record = v1::AgentRecord {
+        id: id.to_string(),
+        info: Some(v1::AgentInfo { hostname: view.info.hostname.clone(), ..v1::AgentInfo::default() }),
+        state: agent_state(view.state).into(),
+        since_ms: view.since.0,
+        ..v1::AgentRecord::default()
+    };
+    for reservation in &view.reservations {
+        let owner = view.volume_details.reserved_by.get(&reservation.id);
+        if let Some(owner) = owner.filter(|owner| visibility.owns_reservation(owner.as_str())) {
+            record.reservations.push((&**reservation).into());
+            record.reservation_owners.insert(reservation.id.to_string(), owner.to_string());
+        }
+    }
+    record
 }
 
 pub(crate) fn frameworks(

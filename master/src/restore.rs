@@ -143,7 +143,7 @@ fn service_of(change: &RegistryChange) -> Option<(FrameworkId, String)> {
 }
 
 /// The frameworks that users have registered since the backup, and the later ids of its services. Agents report their
-/// tasks, but not whose they are.
+/// tasks, but not whose they are. Their lasting names and stored state stay, because their tasks keep running.
 fn later_frameworks(backup: &[RegistryChange], present: &[RegistryChange]) -> Vec<RegistryChange> {
     let removed = backup.iter().chain(present).filter_map(removed);
     let settled: BTreeSet<_> = backup.iter().filter_map(registered).chain(removed).collect();
@@ -152,7 +152,38 @@ fn later_frameworks(backup: &[RegistryChange], present: &[RegistryChange]) -> Ve
         (change.principal.user().is_some() || service_of(change).is_some_and(|(_, name)| services.contains(&name)))
             && registered(change).is_some_and(|id| !settled.contains(&id))
     };
-    present.iter().filter(is_later).cloned().collect()
+    let later: BTreeSet<_> = present.iter().filter(is_later).filter_map(registered).collect();
+    // An owner has one framework of each name, and the backup's keeps it.
+    let taken: BTreeSet<_> = lasting_names(backup).into_values().collect();
+    let names = lasting_names(present);
+    let is_kept = |change: &&RegistryChange| match &change.fact {
+        Fact::FrameworkRegistered { info, .. } => info.id.as_ref().is_some_and(|id| later.contains(id)),
+        Fact::FrameworkHandedOver { framework } => later.contains(framework),
+        Fact::FrameworkNamed { framework, .. } | Fact::StateWritten { framework, .. } => {
+            later.contains(framework) && names.get(framework).is_some_and(|name| !taken.contains(name))
+        }
+        _ => false,
+    };
+    present.iter().filter(is_kept).cloned().collect()
+}
+
+/// The user and the name of each named framework. No user: it is a service's, or nobody's.
+fn lasting_names(changes: &[RegistryChange]) -> BTreeMap<FrameworkId, (Option<&str>, &str)> {
+    let mut names = BTreeMap::new();
+    let mut named = BTreeSet::new();
+    for change in changes {
+        match &change.fact {
+            Fact::FrameworkRegistered { info, .. } => {
+                names.extend(info.id.clone().map(|id| (id, (change.principal.user(), info.name.as_str()))));
+            }
+            Fact::FrameworkNamed { framework, .. } => {
+                named.insert(framework);
+            }
+            _ => {}
+        }
+    }
+    names.retain(|id, _| named.contains(id));
+    names
 }
 
 /// Pairs each service's id that no longer exists with its later one. An id that still exists may still have tasks.

@@ -69,9 +69,9 @@ const OPERATORS: [Route; 24] = [
     call!("Operator", "ScheduleMaintenance", Operate).changes("schedule maintenance"),
     call!("Operator", "CancelMaintenance", Operate).changes("cancel maintenance"),
     call!("Operator", "ReserveResources", Operate).changes("reserve"),
-    call!("Operator", "UnreserveResources", Operate).changes("unreserve"),
+    call!("Operator", "UnreserveResources", Caller).changes("unreserve"),
     call!("Operator", "ListVolumes", Caller),
-    call!("Operator", "RemoveVolume", Operate).changes("remove volume"),
+    call!("Operator", "RemoveVolume", Caller).changes("remove volume"),
 ];
 
 const ACCESS: [Route; 12] = [
@@ -124,7 +124,7 @@ const MONITORING: [Route; 20] = [
     call!("Rehearsal", "ListVacancies", View),
     call!("Terminal", "Exec", Caller).changes("run command in task").relayed(),
     call!("Terminal", "Copy", Caller).changes("copy files of task").relayed(),
-    // The handler checks `operate`, so that the audit log names the volume of a refusal.
+    // The handler decides by the volume's owner.
     call!("Exec", "ExportVolume", Caller).changes("export volume").relayed(),
     call!("Exec", "ImportVolume", Caller).changes("import volume").relayed(),
 ];

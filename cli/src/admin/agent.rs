@@ -1,6 +1,9 @@
 //! `proffer agent list`, `drain`, `deactivate`, `reactivate` and `gone`.
 
-use super::reservation::{self, Reserve, Unreserve};
+use super::{
+    reservation::{self, Reserve, Unreserve},
+    reservation_list,
+};
 use crate::{
     dry_run,
     inspect::lists::{ListOptions, agents},
@@ -30,6 +33,8 @@ pub(crate) enum Action {
     Reactivate(Named),
     /// Reserve resources of an agent for a role, with persistent volumes.
     Reserve(Reserve),
+    /// List reservations with their owners, resources and volumes.
+    Reservations(reservation_list::Options),
     /// Remove a reservation and destroy the data of its volumes.
     Unreserve(Unreserve),
     /// Remove agents permanently and report their tasks as gone. Their persistent volumes don't move.
@@ -111,6 +116,7 @@ pub(crate) async fn run(action: Action) -> Result<ExitCode> {
             }
         }
         Action::Reserve(reserve) => reservation::reserve(reserve).await?,
+        Action::Reservations(options) => reservation_list::run(options).await?,
         Action::Unreserve(unreserve) => reservation::unreserve(unreserve).await?,
         Action::Downgrade(downgrade) => eprintln!("{}", downgrade.run()?),
         Action::Gone(Gone { named, confirmation }) => {

@@ -5,6 +5,7 @@ pub(crate) mod backup;
 pub(crate) mod hand_over;
 pub(crate) mod maintenance;
 mod reservation;
+pub(crate) mod reservation_list;
 pub(crate) mod role;
 pub(crate) mod server;
 pub(crate) mod setup;

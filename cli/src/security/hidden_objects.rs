@@ -9,7 +9,7 @@ use proffer_framework::operator::{Operator, v1};
 const GROUPS: [&str; 7] = ["agent", "app", "deployment", "group", "job", "maintenance", "pod"];
 
 /// Their subcommands that only look.
-const READ_ONLY_SUBCOMMANDS: [&str; 5] = ["list", "show", "versions", "wait", "why"];
+const READ_ONLY_SUBCOMMANDS: [&str; 6] = ["list", "reservations", "show", "versions", "wait", "why"];
 
 /// What a command is about to do, in the words of the audit log. None: it only looks.
 pub(crate) fn purpose(matches: &ArgMatches) -> Option<String> {

@@ -1,7 +1,7 @@
 //! `proffer user remove`: removes a user, and lists or removes the work that they leave.
 
 use super::call;
-use crate::{inspect::status::has_server, master_option::MasterOption, output};
+use crate::{admin::reservation_list::reservations, inspect::status::has_server, master_option::MasterOption, output};
 use anyhow::{Context, Result, bail, ensure};
 use batch_commands::BatchClient;
 use batch_core::JobSummary;
@@ -69,6 +69,7 @@ pub(super) async fn run(Options { name, purge, hand_over, master }: Options) -> 
         Box::pin(left.jobs()).await,
         Box::pin(left.docker()).await,
         left.persistent_volumes().await,
+        left.reservations().await,
     ];
     let failures: Vec<String> = results.into_iter().filter_map(|one| Some(format!("{:#}", one.err()?))).collect();
     let user = left.name();
@@ -126,6 +127,25 @@ impl Leftovers {
         }
         if !volumes.is_empty() {
             eprintln!("Persistent volumes stay open to their role until you remove them with `proffer volume rm`");
+        }
+        Ok(())
+    }
+
+    /// These stay even with `--purge`, because releasing one destroys its volumes.
+    async fn reservations(&mut self) -> Result<()> {
+        let mut all = reservations(&self.operator.agents().await.context("cannot list their reservations")?);
+        all.retain(|one| one.owner.as_deref().and_then(access::Owner::user) == Some(&self.id));
+        for one in &all {
+            let v1::ReservationInfo { id, role, .. } = &one.info;
+            let texts = [id, &one.hostname, role, &one.contents()];
+            let [id, hostname, role, contents] =
+                texts.map(|text| printable::line(text, NAME_CHARACTERS_MAX).into_owned());
+            output::text(&format!("left: reservation {id} on {hostname}, of role {role}, with {contents}"))?;
+        }
+        if !all.is_empty() {
+            eprintln!(
+                "Reservations stay until you release them with `proffer agent unreserve`, or pass them on with --hand-over"
+            );
         }
         Ok(())
     }

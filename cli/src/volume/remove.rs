@@ -7,7 +7,10 @@ use super::{
     find::Named,
     list::{Volume, is_named_for_app, with_apps},
 };
-use crate::services::client::{Marathon, MarathonOption};
+use crate::{
+    admin::reservation_list::reservations,
+    services::client::{Marathon, MarathonOption},
+};
 use anyhow::{Result, bail, ensure};
 use clap::Args;
 use proffer_framework::operator::{Operator, v1};
@@ -56,7 +59,24 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         wait(&mut operator, &marathon, record).await?;
         eprintln!("volume {} is removed with its data", record.id);
     }
+    // marathon-lite releases an app's reservation with its last volume.
+    if volume.of_app.is_none() && volume.of_docker.is_none() {
+        say_what_stays(&mut operator, record).await;
+    }
     Ok(ExitCode::SUCCESS)
+}
+
+/// The volume is removed, so the command does not fail for want of this hint.
+async fn say_what_stays(operator: &mut Operator, volume: &v1::VolumeRecord) {
+    let (agent, id) = (&volume.agent_id, &volume.reservation_id);
+    let all = reservations(&operator.agents().await.unwrap_or_default());
+    let Some(rest) = all.iter().find(|one| one.agent_id == *agent && one.info.id == *id) else { return };
+    let danger = if rest.info.volumes.is_empty() { "" } else { " and destroy its volumes" };
+    let hint = format!(
+        "reservation {id} still holds {}; to release it{danger}, run `proffer agent unreserve {agent} {id}`",
+        rest.contents()
+    );
+    eprintln!("{}", proffer_client::printable::lines(&hint));
 }
 
 fn check(options: &Options, volume: &Volume) -> Result<()> {

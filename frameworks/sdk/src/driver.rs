@@ -8,10 +8,13 @@ use crate::{
     timers::Clock,
     transport,
 };
-use framework_core::{Config, Effect, Input, Moment, Session, StreamEnd, StreamId};
+use framework_core::{CallId, Config, Effect, Input, Moment, Session, StreamEnd, StreamId};
 use proffer_client::discovery::{Discovery, Leader, Retry};
 use proffer_proto::v1::scheduler_service_client::SchedulerServiceClient;
-use proto_types::scheduling::Subscribe;
+use proto_types::{
+    SessionId,
+    scheduling::{Call, Subscribe},
+};
 use std::{
     collections::HashMap,
     hash::{BuildHasher, RandomState},
@@ -31,6 +34,8 @@ const BATCH_MAX: usize = 256;
 const DETECTION_TIMEOUT: Duration = Duration::from_secs(8);
 /// Inputs that may wait; then the event stream waits, and the master sees a slow reader.
 const INPUTS_MAX: usize = 1024;
+/// How long a batch rests, so that the runtime can send a KeepAlive.
+const KEEP_ALIVE_PAUSE: Duration = Duration::from_millis(10);
 
 /// Who leads, for a stream that waits for it.
 struct Found {
@@ -47,6 +52,7 @@ pub(crate) struct Driver<'a, S> {
     id_store: Option<IdStore>,
     stored_id: Option<crate::FrameworkId>,
     incarnation: u64,
+    is_named: bool,
     started: Instant,
     inputs: mpsc::Sender<Input>,
     client: Option<SchedulerServiceClient<Channel>>,
@@ -90,6 +96,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
             id_store,
             stored_id,
             incarnation,
+            is_named,
             started,
             inputs: sender,
             client: None,
@@ -168,12 +175,11 @@ impl<'a, S: Scheduler> Driver<'a, S> {
                         task.abort();
                     }
                 }
-                Effect::Call { call, session, body } => {
-                    if let Some(client) = self.client.clone() {
-                        self.work.spawn(transport::call(client, call, (session, body), self.inputs.clone()));
-                    }
+                Effect::Call { call, session, body } => self.call(call, session, body),
+                Effect::Deliver(notice) => {
+                    self.handlers.deliver(self.scheduler, notice);
+                    self.keep_alive().await;
                 }
-                Effect::Deliver(notice) => self.handlers.deliver(self.scheduler, notice),
                 Effect::Answer { ticket, result } => self.handlers.answer(self.scheduler, ticket, result),
                 Effect::Keep { framework, cluster } => {
                     self.stored_id = Some(framework.clone());
@@ -191,6 +197,26 @@ impl<'a, S: Scheduler> Driver<'a, S> {
             }
         }
         Ok(None)
+    }
+
+    fn call(&mut self, call: CallId, session: SessionId, body: Call) {
+        if let Some(client) = self.client.clone() {
+            self.work.spawn(transport::call(client, call, (session, body), self.inputs.clone()));
+        }
+    }
+
+    /// Many slow handlers in one batch must not look like a dead scheduler.
+    async fn keep_alive(&mut self) {
+        if !self.is_named {
+            return;
+        }
+        for effect in self.session.keep_alive(self.handlers.timers.now()) {
+            if let Effect::Call { call, session, body } = effect {
+                self.call(call, session, body);
+                // With a runtime of one thread, the call only leaves while the driver waits.
+                tokio::time::sleep(KEEP_ALIVE_PAUSE).await;
+            }
+        }
     }
 
     /// Looks for the leader, where the stream is then opened. `master` is a given address or a known leader.

@@ -72,6 +72,9 @@ pub enum Error {
     /// No master confirmed the teardown in time.
     #[error("the teardown was not confirmed: {0}")]
     TeardownUnconfirmed(String),
+    /// The scheduler stopped before a master confirmed its last changes of the stored state.
+    #[error("no master confirmed the last changes of the stored state, so they may be lost")]
+    StateUnconfirmed,
     /// The driver has stopped.
     #[error("the driver has stopped")]
     Stopped,

@@ -175,6 +175,7 @@ impl Handlers {
         match outcome {
             Outcome::Asked | Outcome::TornDown => Ok(()),
             Outcome::TeardownUnconfirmed { message } => Err(Error::TeardownUnconfirmed(message)),
+            Outcome::StateUnconfirmed => Err(Error::StateUnconfirmed),
             Outcome::NeverConnected { message } => Err(Error::Unreachable { masters: self.masters.clone(), message }),
             Outcome::Superseded { message, by } => {
                 self.handle.superseded(by);

@@ -111,6 +111,15 @@ async fn a_refused_subscription_ends_it_with_the_field() {
 }
 
 #[tokio::test]
+async fn an_old_master_is_said_to_lack_named_frameworks() {
+    let master = Master::start().await;
+    let framework = Framework::builder("test").master(&master.address).named().build().unwrap();
+    let error = framework.run(&mut Counting::new(1)).await.unwrap_err();
+    let text = proffer_framework::Trouble(&error).to_string();
+    assert!(text.contains("lacks the capability for named frameworks"), "{text}");
+}
+
+#[tokio::test]
 async fn the_leader_is_followed() {
     let (standby, leader) = (Master::start().await, Master::start().await);
     let framework = Framework::builder("test").master(&standby.address).build().unwrap();

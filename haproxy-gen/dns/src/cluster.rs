@@ -1,5 +1,6 @@
-//! Watches the master for the addresses of agents, masters and schedulers.
+//! Watches the master for the addresses of agents, masters, schedulers and tasks.
 
+use super::discovered::Discovered;
 use haproxy_gen::source::BACKOFF;
 use imbl::OrdMap;
 use proffer_client::discovery::Discovery;
@@ -25,6 +26,9 @@ const SILENCE_MAX: Duration = Duration::from_secs(60);
 /// The bounds of the pause between an agent's requests. The master chooses within them.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(2), Duration::from_secs(300));
 
+/// The same for `proffer dns`. A cluster has few of these servers, however large it is.
+const SERVER_PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(1));
+
 /// Where something listens, as it says itself: a name or an address, and a port.
 pub(crate) type HostPort = (String, u16);
 
@@ -36,6 +40,7 @@ pub struct Cluster {
     pub(crate) leader: Option<HostPort>,
     /// Where schedulers are found, by the id of their framework.
     pub(crate) schedulers: OrdMap<String, Scheduler>,
+    pub(crate) discovered: Discovered,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -55,19 +60,42 @@ pub(crate) struct Agent {
 /// Follows the masters for as long as somebody watches. What was known stays while none answers.
 pub(crate) fn follow(masters: Vec<MasterAddress>) -> watch::Receiver<Arc<Cluster>> {
     let (sender, receiver) = watch::channel(Arc::default());
+    let (watcher, watched) = watch::channel(Arc::default());
+    let listed = poll(Operator::of(masters.clone()).discovery().clone(), SERVER_PAUSES);
     tokio::spawn(async move {
         tokio::select! {
             () = sender.closed() => {}
-            () = keep_watching(masters, &sender) => {}
+            () = keep_watching(masters, &watcher) => {}
+            () = keep_merging(watched, listed, &sender) => {}
         }
     });
     receiver
 }
 
+async fn keep_merging(
+    mut watched: watch::Receiver<Arc<Cluster>>,
+    mut listed: watch::Receiver<Arc<Cluster>>,
+    sender: &watch::Sender<Arc<Cluster>>,
+) {
+    loop {
+        tokio::select! {
+            Ok(()) = watched.changed() => {}
+            Ok(()) = listed.changed() => {}
+            else => return,
+        }
+        let merged = watched.borrow_and_update().with_names_of_users(&listed.borrow_and_update());
+        sender.send_replace(Arc::new(merged));
+    }
+}
+
 /// The same for an agent's network. It polls, because a watch would send every change of every agent to every agent.
 #[must_use]
 pub fn follow_for_agent(discovery: Discovery) -> watch::Receiver<Arc<Cluster>> {
-    let (sender, receiver) = watch::channel(Arc::default());
+    poll(discovery, PAUSES)
+}
+
+fn poll(discovery: Discovery, pauses: (Duration, Duration)) -> watch::Receiver<Arc<Cluster>> {
+    let (sender, receiver) = watch::channel(Arc::<Cluster>::default());
     tokio::spawn(async move {
         let (mut digest, mut backoff) = (String::new(), BACKOFF);
         while !sender.is_closed() {
@@ -77,9 +105,10 @@ pub fn follow_for_agent(discovery: Discovery) -> watch::Receiver<Arc<Cluster>> {
                 continue;
             };
             backoff.reset();
-            let pause = Duration::from_millis(machines.pause_ms).clamp(PAUSES.0, PAUSES.1);
+            let pause = Duration::from_millis(machines.pause_ms).clamp(pauses.0, pauses.1);
             if std::mem::replace(&mut digest, machines.digest.clone()) != machines.digest {
-                sender.send_replace(Arc::new(Cluster::of(machines)));
+                let discovered = sender.borrow().discovered.updated(&machines);
+                sender.send_replace(Arc::new(Cluster { discovered, ..Cluster::of(machines) }));
             }
             sleep(pause).await;
         }
@@ -170,6 +199,17 @@ impl Cluster {
             cluster.take_framework(framework);
         }
         cluster
+    }
+
+    /// Takes users' tasks and schedulers from the master's list, because only that respects who owns a name.
+    fn with_names_of_users(&self, listed: &Self) -> Self {
+        let mut schedulers = self.schedulers.clone();
+        if listed.leader.is_some() {
+            let own = self.schedulers.iter().filter(|(_, scheduler)| !scheduler.is_of_user);
+            let of_users = listed.schedulers.iter().filter(|(_, scheduler)| scheduler.is_of_user);
+            schedulers = own.chain(of_users).map(|(id, scheduler)| (id.clone(), scheduler.clone())).collect();
+        }
+        Self { schedulers, discovered: listed.discovered.clone(), ..self.clone() }
     }
 
     /// Returns whether the cluster changed.

@@ -14,6 +14,7 @@
 mod answer;
 mod cluster;
 mod datagrams;
+mod discovered;
 mod forward;
 mod metrics;
 mod names;

@@ -27,7 +27,10 @@ impl Names {
 
     /// Whether this name has no other records than those in the zone.
     pub(crate) fn knows(&self, name: &Name) -> bool {
-        self.are_complete() && (self.loaded.contains(&Origin::Master) || !self.zone.options().is_of_machine(name))
+        let options = self.zone.options();
+        self.are_complete()
+            && (self.loaded.contains(&Origin::Master) || !options.is_of_machine(name))
+            && (self.loaded.contains(&Origin::Tasks) || !options.is_of_discovered_task(name))
     }
 }
 

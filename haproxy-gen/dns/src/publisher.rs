@@ -123,8 +123,11 @@ impl Publisher {
 
     /// The saved records serve until the hosts of the new ones have addresses.
     fn finish_loading(&mut self) {
-        let origins =
-            [(Origin::Marathon, self.names.snapshot.apps.is_some()), (Origin::Master, self.cluster.leader.is_some())];
+        let origins = [
+            (Origin::Marathon, self.names.snapshot.apps.is_some()),
+            (Origin::Master, self.cluster.leader.is_some()),
+            (Origin::Tasks, self.cluster.discovered.is_complete),
+        ];
         for (origin, has_answered) in origins {
             if has_answered && !self.names.loaded.contains(&origin) && !self.hosts.has_new() {
                 self.names.loaded.insert(origin);
@@ -164,6 +167,7 @@ impl Publisher {
         addresses.extend(agents.into_iter().map(|agent| (agent.host, agent.address)));
         (self.cluster, self.found) = (cluster, found);
         self.names.zone.set_hosts(addresses);
+        self.names.zone.set_discovered(&self.cluster.discovered.tasks);
     }
 
     /// Takes in the apps that are different, new or gone.
@@ -196,6 +200,7 @@ fn hosts<'a>(zone: &'a Zone, cluster: &'a Cluster) -> BTreeSet<&'a str> {
     let machines = cluster.agents.values().map(|agent| agent.host.as_str());
     let machines = machines.chain(cluster.masters.iter().map(of_place));
     let machines = machines.chain(cluster.schedulers.values().map(|known| of_place(&known.place)));
+    let machines = machines.chain(cluster.discovered.tasks.iter().map(|task| task.host.as_str()));
     let mut hosts: BTreeSet<&str> = zone.hosts_named().collect();
     hosts.extend(machines.filter(|host| !host.is_empty() && host.parse::<IpAddr>().is_err()));
     hosts

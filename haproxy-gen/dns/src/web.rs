@@ -94,7 +94,14 @@ async fn enumerate(State(state): State<WebState>) -> Answered {
     require_known(names.are_complete())?;
     let apps = names.snapshot.apps.iter().flat_map(|apps| apps.values());
     let tasks: Vec<Value> = apps.flat_map(|app| tasks(&names, app)).collect();
-    Ok(Json(json!({"frameworks": [{"name": &*state.framework, "tasks": tasks}]})))
+    let mut others: BTreeMap<&str, Vec<Value>> = BTreeMap::new();
+    for (task, records) in names.zone.discovered() {
+        let records: Vec<Value> = records.iter().map(|(name, record)| written(name, record)).collect();
+        others.entry(&task.framework).or_default().push(json!({"name": task.name, "id": task.id, "records": records}));
+    }
+    let frameworks = [(&*state.framework, tasks)].into_iter().chain(others);
+    let frameworks: Vec<Value> = frameworks.map(|(name, tasks)| json!({"name": name, "tasks": tasks})).collect();
+    Ok(Json(json!({"frameworks": frameworks})))
 }
 
 /// All records, as a name server's copy would have them.

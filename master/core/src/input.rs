@@ -123,6 +123,10 @@ pub enum OperatorCall {
     TeardownFramework(FrameworkId),
     /// Gives a framework with its reservations to this user.
     HandOverFramework(FrameworkId, Principal),
+    /// The same for its owner, who needs that user's agreement.
+    HandOverOwnFramework(FrameworkId, Principal),
+    /// The caller agrees to get this framework from its owner.
+    AcceptFramework(FrameworkId),
     /// Gives all frameworks and reservations of a user to another one.
     HandOverAll {
         from: Principal,

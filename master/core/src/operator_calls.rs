@@ -74,6 +74,11 @@ impl Master {
                 let written = self.hand_over_framework(&id, &to);
                 return self.answer_written(call, written);
             }
+            OperatorCall::HandOverOwnFramework(id, to) => {
+                let written = self.hand_over_own_framework(&id, &to);
+                return self.answer_written(call, written);
+            }
+            OperatorCall::AcceptFramework(id) => self.accept_framework(&id, principal).map(|()| OperatorReply::Done),
             OperatorCall::HandOverAll { from, to } => {
                 let written = self.hand_over_all(&from, &to);
                 return self.answer_written(call, written);

@@ -1,31 +1,15 @@
 //! The list of persistent volumes. The master knows which exist, and marathon-lite knows their apps.
 
-use super::{
-    agents::TABS,
-    apps_and_jobs::{SearchError, check_reachable, get, leaders},
-    context::PageContext,
+use super::{agents::TABS, context::PageContext};
+use crate::{
+    framework_servers::{AppVolume, Asker, leaders},
+    read_model::records::volume_record,
 };
-use crate::read_model::records::volume_record;
 use axum::response::Response;
 use proffer_proto::v1;
 use proto_types::{AgentId, wording};
-use serde::Deserialize;
 use std::{collections::BTreeMap, time::Duration};
 use web_console::{Area, Body, Cell, Filter, List, Page, Section, Tone, places::MARATHON};
-
-#[derive(Deserialize)]
-struct AppVolumes {
-    volumes: Vec<AppVolume>,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct AppVolume {
-    name: String,
-    app: String,
-    state: String,
-    expires_in_seconds: Option<u64>,
-}
 
 struct Row {
     agent: AgentId,
@@ -54,10 +38,11 @@ pub(super) async fn list_page(context: PageContext) -> Response {
 /// The volumes of every marathon-lite by name, and a sentence for each that does not answer.
 async fn volumes_of_apps(context: &PageContext) -> (BTreeMap<String, AppVolume>, Vec<String>) {
     let (mut all, mut gaps) = (BTreeMap::new(), Vec::new());
-    let servers: Vec<_> = leaders(context).filter(|(_, said)| said.role == MARATHON).collect();
+    let asker = Asker { caller: &context.request.caller, security: &context.shared.security };
+    let servers: Vec<_> = leaders(&context.status).filter(|(_, said)| said.role == MARATHON).collect();
     for (server, said) in servers {
-        match ask(context, server, said).await {
-            Ok(listed) => all.extend(listed.volumes.into_iter().map(|volume| (volume.name.clone(), volume))),
+        match asker.volumes(server, said).await {
+            Ok(listed) => all.extend(listed.into_iter().map(|volume| (volume.name.clone(), volume))),
             Err(error) => {
                 let why = proffer_client::exit::chain(&error);
                 gaps.push(format!("The apps of the marathon-lite at {} are missing: {why}", said.address));
@@ -65,15 +50,6 @@ async fn volumes_of_apps(context: &PageContext) -> (BTreeMap<String, AppVolume>,
         }
     }
     (all, gaps)
-}
-
-async fn ask(
-    context: &PageContext,
-    server: &v1::ServerRecord,
-    said: &v1::Announcement,
-) -> Result<AppVolumes, SearchError> {
-    check_reachable(server, said)?;
-    get(context, &said.address, "/v2/volumes").await
 }
 
 impl Row {

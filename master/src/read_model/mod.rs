@@ -3,6 +3,7 @@
 
 mod counts;
 mod diff;
+mod discoverable;
 mod logging;
 mod pages;
 pub(crate) mod records;
@@ -13,6 +14,7 @@ pub(crate) use diff::difference;
 pub(crate) use pages::{ListError, Page, PageRequest};
 pub(crate) use transitions::{Transition, TransitionReceiver};
 
+use discoverable::Discoverable;
 use imbl::{OrdMap, OrdSet};
 use master_core::{
     Change,
@@ -40,6 +42,7 @@ pub(crate) struct Snapshot {
     pub(crate) tasks: OrdMap<TaskKey, Arc<TaskView>>,
     /// The tasks again, by where they are.
     pub(crate) by_agent: OrdSet<(AgentId, TaskKey)>,
+    pub(crate) discoverable: Discoverable,
     pub(crate) offers: OrdMap<OfferId, Arc<Offer>>,
     pub(crate) roles: OrdMap<Role, Arc<RoleView>>,
     pub(crate) counts: Counts,
@@ -180,12 +183,14 @@ impl Snapshot {
             Change::Task(key, view) => {
                 let old = self.tasks.insert(key.clone(), Arc::clone(view));
                 self.place(key, old.as_deref(), Some(view));
+                self.discoverable.note(key, view);
                 self.counts.task(old.as_deref(), Some(view));
                 transition = Transition::of_task(key, old, view);
             }
             Change::TaskForgotten(key) => {
                 let old = self.tasks.remove(key);
                 self.place(key, old.as_deref(), None);
+                self.discoverable.forget(key);
                 self.counts.task(old.as_deref(), None);
                 let is_abandoned = old.is_some_and(|old| !old.latest.state.is_terminal());
                 transition = is_abandoned.then(|| Transition::TaskAbandoned(key.clone()));

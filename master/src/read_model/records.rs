@@ -68,7 +68,7 @@ fn agent_admin_state(duty: AdminState) -> v1::AgentDuty {
     }
 }
 
-fn agent_state(state: AgentState) -> v1::AgentState {
+pub(crate) fn agent_state(state: AgentState) -> v1::AgentState {
     match state {
         AgentState::Connected => v1::AgentState::Connected,
         AgentState::Disconnected => v1::AgentState::Disconnected,

@@ -1,14 +1,13 @@
 //! Authorises `exec` and `cp` sessions, and passes them on to the task's agent.
 
 use crate::{
-    driver::handle::Handle,
     read_model::Snapshot,
     security::{
         Visibility,
         authorise::{caller, forbidden},
     },
     shared::Shared,
-    transfers::{self, Transfers},
+    transfers,
 };
 use access::{Forbidden, Identity, Permission, Permissions, directory::Directory, tasks};
 use futures::{FutureExt, StreamExt, stream, stream::BoxStream};
@@ -23,7 +22,7 @@ use proffer_proto::{
 };
 use proffer_server::gate::Caller;
 use proto_types::{Principal, TaskKey, TaskState, unix_id::UnixId};
-use std::{sync::Arc, task::Poll, time::Duration};
+use std::{task::Poll, time::Duration};
 use tokio::sync::oneshot;
 use tonic::{Code, Request, Response, Status, Streaming, service::Routes};
 
@@ -48,9 +47,7 @@ type Check = fn(Option<&Action>) -> Result<String, Invalid>;
 
 #[derive(Debug)]
 struct ExecHandler {
-    handle: Arc<Handle>,
-    security: Arc<crate::security::Security>,
-    transfers: Arc<Transfers>,
+    shared: Shared,
 }
 
 pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
@@ -107,11 +104,7 @@ impl ExecService for ExecHandler {
 
 impl ExecHandler {
     fn of(shared: &Shared) -> Self {
-        Self {
-            handle: Arc::clone(&shared.handle),
-            security: Arc::clone(&shared.security),
-            transfers: Arc::clone(&shared.transfers),
-        }
+        Self { shared: shared.clone() }
     }
 
     async fn open(&self, request: Request<Streaming<v1::ExecInput>>, check: Check) -> Result<Outputs, Status> {
@@ -129,7 +122,7 @@ impl ExecHandler {
         };
         // The audit log names the method, so the method decides the direction.
         transfer.import_options = imports.then_some(transfer.import_options.unwrap_or_default());
-        Ok(failure.ending(self.transfers.volume(&self.handle, caller, transfer, rest).await?))
+        Ok(failure.ending(self.shared.transfers.volume(&self.shared, caller, transfer, rest).await?))
     }
 
     async fn start(
@@ -141,22 +134,25 @@ impl ExecHandler {
         check: Check,
     ) -> Result<Outputs, Status> {
         let what = check(start.action.as_ref())?;
-        let place =
-            transfers::locate(&self.handle, principal, [start.framework_id.as_str(), start.task_id.as_str(), ""])
-                .await?;
+        let place = transfers::locate(
+            &self.shared.handle,
+            principal,
+            [start.framework_id.as_str(), start.task_id.as_str(), ""],
+        )
+        .await?;
         caller.set_audit_object(format!(
             "{}: {}",
             place.key,
             proffer_client::printable::line(&what, AUDITED_CHARACTERS_MAX)
         ));
-        let directory = self.security.access().await?.directory();
-        let only_user = authorise(&directory, caller, &self.handle.model()?.snapshot(), &place.key)?;
+        let directory = self.shared.security.access().await?.directory();
+        let only_user = authorise(&directory, caller, &self.shared.handle.model()?.snapshot(), &place.key)?;
         let input = Some(v1::ExecInput { input: Some(Input::Start(start)) });
         let first = v1::MasterData { input, only_user, volume_bytes: None };
         let rest = rest.map(|input| v1::MasterData { input: Some(input), ..Default::default() });
         // The session ends with the caller's interest in its output, not with its input.
         let inputs = stream::iter([first]).chain(rest).chain(stream::pending());
-        self.transfers.session(&self.handle, caller, &place, inputs.boxed()).await
+        self.shared.transfers.session(&self.shared.handle, caller, &place, inputs.boxed()).await
     }
 }
 

@@ -1,6 +1,8 @@
 //! The list of machines for the resolvers of agents. It is made once for all who ask within a short time.
 
+use super::task_names::{self, Labels};
 use crate::read_model::Snapshot;
+use master_core::effect::AgentState;
 use proffer_proto::v1;
 use prost::Message;
 use std::{
@@ -36,8 +38,13 @@ fn list(snapshot: &Snapshot, masters: &[String]) -> v1::Machines {
         let info = Some(v1::AgentInfo { hostname, address, ..v1::AgentInfo::default() });
         v1::AgentRecord { id: id.to_string(), info, ..v1::AgentRecord::default() }
     });
+    // Resolvers keep the names of the tasks on agents that a new leader waits for.
+    let awaited = snapshot.agents.iter().filter(|(_, agent)| agent.state == AgentState::Recovered);
+    let state = v1::AgentState::Recovered.into();
+    let awaited = awaited.map(|(id, _)| v1::AgentRecord { id: id.to_string(), state, ..v1::AgentRecord::default() });
+    let labels = Labels::of(snapshot);
     let frameworks = snapshot.frameworks.iter().filter(|(_, framework)| framework.connected && !framework.removed);
-    let frameworks = frameworks.filter_map(|(id, framework)| {
+    let frameworks = frameworks.filter(|(id, _)| !labels.is_taken(id)).filter_map(|(id, framework)| {
         let v1::FrameworkRecord { id, info, principal, .. } =
             crate::read_model::records::framework_record(id, framework);
         let v1::FrameworkInfo { name, webui_url, .. } = info.filter(|info| !info.webui_url.is_empty())?;
@@ -46,7 +53,8 @@ fn list(snapshot: &Snapshot, masters: &[String]) -> v1::Machines {
     });
     let machines = v1::Machines {
         masters: masters.to_vec(),
-        agents: agents.collect(),
+        agents: agents.chain(awaited).collect(),
+        tasks: task_names::list(snapshot, &labels),
         frameworks: frameworks.collect(),
         pause_ms: PAUSE_PER_AGENT_MS * snapshot.agents.len() as u64,
         ..v1::Machines::default()

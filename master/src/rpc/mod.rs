@@ -9,6 +9,7 @@ mod disconnect;
 mod discovery;
 mod dry_run;
 pub(crate) mod exec;
+mod hand_over;
 mod history;
 mod link_route;
 mod machines;
@@ -18,6 +19,7 @@ mod owners;
 mod scheduler;
 mod secrets;
 mod status;
+mod task_names;
 mod usage;
 mod watch;
 

@@ -12,16 +12,13 @@ use crate::{
     shared::Shared,
     transfers::{Chunks, Transfers},
 };
-use access::{Kind, Permission};
+use access::Permission;
 use master_core::{Audience, OperatorCall, OperatorReply, RoleChange};
 use proffer_proto::{
     convert::{
         Invalid, check_request, limits_from_wire, quantities_from_wire, reservation_from_wire, unavailability_from_wire,
     },
-    v1::{
-        self, explain_subject_request::Subject, hand_over_request::Subject as HandedOver,
-        operator_service_server::OperatorService,
-    },
+    v1::{self, explain_subject_request::Subject, operator_service_server::OperatorService},
 };
 use proffer_server::gate::Caller;
 use proto_types::{
@@ -243,7 +240,13 @@ impl OperatorService for OperatorHandler {
             None => return Err(invalid("subject", "name a framework, a task, a role or an agent")),
         };
         self.may_explain(&caller, &principal, &call).await?;
-        Ok(Response::new(self.explain(principal, call).await?.into()))
+        let unnamed = match &call {
+            OperatorCall::ExplainFramework(id, _) => super::task_names::explain(&self.handle.model()?.snapshot(), id),
+            _ => None,
+        };
+        let mut response: v1::ExplainResponse = self.explain(principal, call).await?.into();
+        response.reasons.extend(unnamed);
+        Ok(Response::new(response))
     }
 
     async fn update_role(
@@ -313,23 +316,7 @@ impl OperatorService for OperatorHandler {
 
     async fn hand_over(&self, request: Request<v1::HandOverRequest>) -> Result<Response<v1::HandOverResponse>, Status> {
         let (caller, principal) = caller(&request)?;
-        let v1::HandOverRequest { subject, successor } = request.into_inner();
-        let subject = subject.ok_or_else(|| invalid("subject", "name a framework or a user"))?;
-        let (HandedOver::FrameworkId(name) | HandedOver::UserId(name)) = &subject;
-        caller.set_audit_object(format_args!("{name} to {successor}"));
-        let found = self.security.access().await?.directory().user(&successor);
-        let successor = found.ok_or_else(|| Status::not_found(format!("there is no user {successor}")))?;
-        let call = match subject {
-            HandedOver::FrameworkId(id) => {
-                let id = FrameworkId::new(id).map_err(|error| invalid("framework_id", error))?;
-                authorise(&caller, &self.handle.model()?.snapshot(), Action::HandOver(&id, &successor))?;
-                OperatorCall::HandOverFramework(id, successor.principal)
-            }
-            HandedOver::UserId(id) => {
-                caller.require(&Permission::Operate).map_err(forbidden)?;
-                OperatorCall::HandOverAll { from: Principal::of(Kind::User, &id), to: successor.principal }
-            }
-        };
+        let call = self.hand_over_call(&caller, request.into_inner()).await?;
         self.handle.operate(principal, call).await?;
         Ok(Response::new(v1::HandOverResponse {}))
     }
@@ -396,12 +383,15 @@ impl OperatorService for OperatorHandler {
         &self,
         request: Request<v1::UnreserveResourcesRequest>,
     ) -> Result<Response<v1::UnreserveResourcesResponse>, Status> {
-        let principal = operator(&request, |request| format!("{} on {}", request.reservation_id, request.agent_id))?;
+        let (caller, principal) = caller(&request)?;
         let request = request.into_inner();
+        caller.set_audit_object(format_args!("{} on {}", request.reservation_id, request.agent_id));
         let reservation = ReservationId::new(&request.reservation_id);
         let reservation = reservation.map_err(|error| invalid("reservation_id", error))?;
-        let call = OperatorCall::Unreserve { agent: agent_id(&request.agent_id)?, reservation };
-        self.handle.operate(principal, call).await?;
+        let agent = agent_id(&request.agent_id)?;
+        self.handle.inputs().await?;
+        authorise(&caller, &self.handle.model()?.snapshot(), Action::Unreserve(&agent, &reservation))?;
+        self.handle.operate(principal, OperatorCall::Unreserve { agent, reservation }).await?;
         Ok(Response::new(v1::UnreserveResourcesResponse {}))
     }
 
@@ -423,10 +413,14 @@ impl OperatorService for OperatorHandler {
         &self,
         request: Request<v1::RemoveVolumeRequest>,
     ) -> Result<Response<v1::RemoveVolumeResponse>, Status> {
-        let principal = operator(&request, |request| format!("{} on {}", request.volume_id, request.agent_id))?;
+        let (caller, principal) = caller(&request)?;
         let request = request.into_inner();
+        caller.set_audit_object(format_args!("{} on {}", request.volume_id, request.agent_id));
         let volume = VolumeId::new(&request.volume_id).map_err(|error| invalid("volume_id", error))?;
-        self.handle.operate(principal, OperatorCall::RemoveVolume(agent_id(&request.agent_id)?, volume)).await?;
+        let agent = agent_id(&request.agent_id)?;
+        self.handle.inputs().await?;
+        authorise(&caller, &self.handle.model()?.snapshot(), Action::RemoveVolume(&agent, &volume))?;
+        self.handle.operate(principal, OperatorCall::RemoveVolume(agent, volume)).await?;
         Ok(Response::new(v1::RemoveVolumeResponse {}))
     }
 

@@ -50,7 +50,9 @@ impl SchedulerHandler {
         let is_own_name = |framework: &Arc<FrameworkView>| {
             framework.named.is_some() && framework.info.name == name && framework.principal == principal
         };
-        if subscribe.by_name && snapshot.frameworks.values().any(is_own_name) {
+        // An id could be that of somebody else's framework.
+        let finds_own = subscribe.framework.id.is_none() && snapshot.frameworks.values().any(is_own_name);
+        if subscribe.by_name && finds_own {
             authorise(&caller, &snapshot, Action::Describe(&subscribe.framework))?;
         } else {
             authorise(&caller, &snapshot, Action::Schedule(&subscribe.framework, &access))?;
@@ -88,6 +90,18 @@ impl SchedulerHandler {
         };
         let message = format!("the master {} lacks the capability for named frameworks; upgrade it first", old.address);
         Err(status::refused(&Refusal::Conflict(message)))
+    }
+
+    /// The usual default of an hour would soon remove a named framework with its state.
+    fn keep_named_timeout(&self, request: &mut v1::UpdateFrameworkRequest) {
+        let (Some(info), Ok(model)) = (&mut request.framework, self.handle.model()) else { return };
+        for framework in model.snapshot().frameworks.values() {
+            let session = framework.named.as_ref().and_then(|named| named.session.as_ref());
+            if session.is_some_and(|session| session.as_str() == request.session_id) {
+                let present = u64::try_from(framework.info.failover_timeout.as_millis()).unwrap_or(u64::MAX);
+                info.failover_timeout_ms.get_or_insert(present);
+            }
+        }
     }
 
     /// Leaves out or refuses what the caller may not do, and says what the audit log gets.
@@ -268,8 +282,9 @@ impl SchedulerService for SchedulerHandler {
 
     async fn update_framework(
         &self,
-        request: Request<v1::UpdateFrameworkRequest>,
+        mut request: Request<v1::UpdateFrameworkRequest>,
     ) -> Result<Response<v1::UpdateFrameworkResponse>, Status> {
+        self.keep_named_timeout(request.get_mut());
         self.call(request).await
     }
 

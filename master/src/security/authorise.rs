@@ -1,13 +1,18 @@
-//! Checks whether a caller may act on a framework or task. The table of routes says who may make a call at all.
+//! Checks whether a caller may act on a framework, task, reservation or volume.
+//!
+//! The table of routes says who may make a call at all.
 
 use crate::{
     read_model::Snapshot,
     security::{AccessStore, Visibility, task_users::authorise_owner},
 };
 use access::{Forbidden, Identity, Kind, Permission, directory::Directory, tasks};
+use master_core::effect::VolumeView;
 use proffer_proto::convert::scheduling::LeftOut;
 use proffer_server::gate::Caller;
-use proto_types::{FrameworkId, FrameworkInfo, Principal, TaskKey, scheduling::Accept};
+use proto_types::{
+    AgentId, FrameworkId, FrameworkInfo, Principal, ReservationId, Role, TaskKey, VolumeId, scheduling::Accept,
+};
 use tonic::{Request, Status};
 
 /// The metadata in which a caller without a credential may say who they are.
@@ -22,10 +27,16 @@ pub(crate) enum Action<'a> {
     /// Keep other frameworks off agents, with a demand that has a period.
     ReserveAgents,
     Teardown(&'a FrameworkId),
-    /// Give this framework to this user.
-    HandOver(&'a FrameworkId, &'a Identity),
+    HandOver(&'a FrameworkId),
+    /// Agree to get this framework from its owner.
+    Accept(&'a FrameworkId),
     Kill(&'a TaskKey),
     Read(&'a TaskKey),
+    Unreserve(&'a AgentId, &'a ReservationId),
+    RemoveVolume(&'a AgentId, &'a VolumeId),
+    /// Export a volume. marathon-lite may have named its app.
+    ExportVolume(&'a AgentId, &'a VolumeId, Option<&'a str>),
+    ImportVolume,
 }
 
 /// Who calls, and under which name it is stored.
@@ -54,17 +65,16 @@ pub(crate) fn authorise(caller: &Caller, snapshot: &Snapshot, action: Action<'_>
         Action::Describe(framework) => return may_describe(caller, framework).map_err(forbidden),
         // The batch framework checks that an operator has asked for it.
         Action::ReserveAgents => caller.kind == Kind::Service,
-        Action::Teardown(framework) => visibility.owns_framework(snapshot, framework),
-        Action::HandOver(framework, successor) => {
-            let owned = snapshot.frameworks.get(framework).filter(|_| visibility.owns_framework(snapshot, framework));
-            // Its tasks count towards the successor's limits, so only somebody who shares its roles may get it.
-            if let Some(owned) = owned.filter(|_| !caller.may(&Permission::Operate)) {
-                may_use_roles(successor, &owned.info).map_err(forbidden)?;
-            }
-            owned.is_some()
-        }
+        Action::Teardown(framework) | Action::HandOver(framework) => visibility.owns_framework(snapshot, framework),
+        Action::Accept(framework) => return may_accept(caller, snapshot, framework).map_err(forbidden),
         Action::Kill(task) => visibility.owns_task(snapshot, task),
         Action::Read(task) => visibility.owns_task(snapshot, task) || caller.task.as_ref() == Some(task),
+        Action::Unreserve(agent, id) => return may_manage(caller, reservation_owner(snapshot, agent, id)),
+        Action::RemoveVolume(agent, id) | Action::ExportVolume(agent, id, None) => {
+            return may_manage(caller, find_volume(snapshot, agent, id).and_then(volume_owner));
+        }
+        Action::ExportVolume(_, _, Some(app)) => return caller.require(&Permission::to_deploy(app)).map_err(forbidden),
+        Action::ImportVolume => return may_import(caller).map_err(forbidden),
     };
     if is_own || caller.may(&Permission::Operate) {
         return Ok(());
@@ -73,6 +83,50 @@ pub(crate) fn authorise(caller: &Caller, snapshot: &Snapshot, action: Action<'_>
         Action::Kill(task) | Action::Read(task) => to_control(snapshot, task),
         _ => Permission::Operate,
     })))
+}
+
+/// Whether the caller's right to a volume depends on its app. What a user has reserved is no team's, whatever its name.
+pub(crate) fn depends_on_app(caller: &Identity, snapshot: &Snapshot, agent: &AgentId, id: &VolumeId) -> bool {
+    let is_of_no_user =
+        |volume: VolumeView| volume.reserved_by.or(volume.info.owner).is_none_or(|owner| owner.user().is_none());
+    !caller.may(&Permission::Operate) && find_volume(snapshot, agent, id).is_some_and(is_of_no_user)
+}
+
+fn find_volume(snapshot: &Snapshot, agent: &AgentId, id: &VolumeId) -> Option<VolumeView> {
+    snapshot.agents.get(agent)?.volumes().find(|volume| volume.info.id == *id)
+}
+
+fn volume_owner(volume: VolumeView) -> Option<(Principal, Role)> {
+    // Without a reservation, the agent's record counts. An app's data stays closed, as it does for schedulers.
+    let recorded = volume.info.owner.filter(|_| volume.info.app.is_none());
+    Some((volume.reserved_by.or(recorded)?, volume.info.role?))
+}
+
+fn reservation_owner(snapshot: &Snapshot, agent: &AgentId, id: &ReservationId) -> Option<(Principal, Role)> {
+    let agent = snapshot.agents.get(agent)?;
+    let reservation = agent.reservations.iter().find(|reservation| reservation.id == *id)?;
+    Some((agent.volume_details.reserved_by.get(id)?.clone(), reservation.role.clone()))
+}
+
+/// An owner also needs the role, as their scheduler does. A stranger is not told whether the object exists.
+fn may_manage(caller: &Caller, owner: Option<(Principal, Role)>) -> Result<(), Status> {
+    if caller.may(&Permission::Operate) {
+        return Ok(());
+    }
+    let visibility = Visibility::of(caller.identity());
+    match owner.filter(|(owner, _)| visibility.owns_reservation(owner.as_str())) {
+        Some((_, role)) => caller.require(&Permission::Framework(role.to_string())).map_err(forbidden),
+        None => {
+            let why = caller.lacks(&Permission::Operate);
+            Err(Status::permission_denied(format!("it is not known to be yours, and {why}")))
+        }
+    }
+}
+
+/// Not even owners may import, because their tasks could not create such files.
+fn may_import(caller: &Identity) -> Result<(), Forbidden> {
+    let explain = |Forbidden(why)| Forbidden(format!("an import can create files of any Unix user, and {why}"));
+    caller.require(&Permission::Operate).map_err(explain)
 }
 
 /// The smallest permission with which somebody else may kill a task and read its files.
@@ -128,6 +182,15 @@ fn may_schedule(
     };
     let why = |Forbidden(why)| Forbidden(format!("the framework belongs to {whose}, and {why}"));
     if is_free { Ok(()) } else { caller.require(&Permission::Operate).map_err(why) }
+}
+
+/// The answer is the same for a framework that does not exist, so that a stranger learns nothing.
+fn may_accept(caller: &Identity, snapshot: &Snapshot, id: &FrameworkId) -> Result<(), Forbidden> {
+    if snapshot.frameworks.get(id).is_none_or(|framework| may_use_roles(caller, &framework.info).is_err()) {
+        let why = format!("there is no framework {id} whose roles you may all use; `proffer whoami` lists yours");
+        return Err(Forbidden(why));
+    }
+    may_add_framework(caller, snapshot)
 }
 
 fn may_add_framework(caller: &Identity, snapshot: &Snapshot) -> Result<(), Forbidden> {

@@ -6,7 +6,7 @@ use proffer_proto::v1;
 use proto_types::{FrameworkId, TaskKey, TaskOptions};
 use std::sync::Arc;
 
-/// What a caller may see: with `view` everything, otherwise their own frameworks, roles and tasks.
+/// What a caller may see: with `view` everything, otherwise their own frameworks, roles, tasks and reservations.
 #[derive(Debug, Clone)]
 pub(crate) struct Visibility {
     caller: Arc<Identity>,
@@ -33,7 +33,9 @@ impl Visibility {
     }
 
     pub(crate) fn volume(&self, volume: &v1::VolumeRecord) -> bool {
-        self.is_complete || !volume.role.is_empty() && self.role(&volume.role)
+        self.is_complete
+            || self.owns_reservation(&volume.reserved_by)
+            || !volume.role.is_empty() && self.role(&volume.role)
     }
 
     pub(crate) fn offer(&self, offer: &v1::Offer) -> bool {
@@ -46,6 +48,11 @@ impl Visibility {
             || self.is(&task.principal)
             || self.caller.task.as_ref().is_some_and(is_itself)
             || task.info.as_ref().is_some_and(|info| self.controls(&task.principal, &ownership(info)))
+    }
+
+    /// Whether a reservation with this recorded owner is the caller's. Services manage theirs as schedulers.
+    pub(crate) fn owns_reservation(&self, owner: &str) -> bool {
+        self.caller.kind == Kind::User && !self.caller.is_for_leftovers && self.is(owner)
     }
 
     pub(crate) fn owns_framework(&self, snapshot: &Snapshot, id: &FrameworkId) -> bool {

@@ -22,6 +22,7 @@ pub(super) fn volume_info(wire: v1::VolumeInfo, at: &FieldPath<'_>) -> Result<Vo
         app: Some(wire.app_id).filter(|app| !app.is_empty()),
         path: Some(wire.path).filter(|path| !path.is_empty()),
         owner: wire.owner.parse().ok(),
+        framework: wire.framework_id.parse().ok(),
         resources: bag(wire.resources, &at.field("resources")).unwrap_or_default(),
     })
 }
@@ -36,6 +37,7 @@ impl From<VolumeInfo> for v1::VolumeInfo {
             app_id: info.app.unwrap_or_default(),
             path: info.path.unwrap_or_default(),
             owner: or_empty(info.owner),
+            framework_id: or_empty(info.framework),
             resources: resources_to_wire(&info.resources),
         }
     }

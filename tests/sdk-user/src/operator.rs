@@ -43,6 +43,9 @@ pub async fn change(operator: &mut Operator) -> Result {
     operator.cancel_maintenance(&[]).await?;
     operator.update_role(v1::UpdateRoleRequest::default()).await?;
     operator.kill(v1::KillTaskRequest::default()).await?;
+    operator.hand_over("f", "ann").await?;
+    operator.accept_framework("f").await?;
+    operator.hand_over_all("u", "ann").await?;
     operator.teardown("f").await?;
     operator.access(|mut client| async move { client.who_am_i(v1::WhoAmIRequest {}).await }).await?;
     let client = v1::access_service_client::AccessServiceClient::new;

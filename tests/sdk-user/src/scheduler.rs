@@ -4,7 +4,7 @@ use crate::Result;
 use proffer_framework::{
     Acceptance, AgentId, Attributes, Command, ContainerStatus, Context, Credit, Demand, DrainPolicy, ExecutorInfo,
     Explanation, Filters, Framework, FrameworkInfo, Handle, KillPolicy, Launch, Offer, Query, Rejection,
-    ReservationInfo, Role, Scalar, Scheduler, Subject, TaskId, TaskInfo, TaskQueue, TaskStatus, Wall, Wants,
+    ReservationInfo, Role, Scalar, Scheduler, State, Subject, TaskId, TaskInfo, TaskQueue, TaskStatus, Wall, Wants,
     constraints::OfferConstraints, operator::Credential,
 };
 use std::time::Duration;
@@ -19,7 +19,7 @@ pub async fn run(scheduler: &mut impl Scheduler, time: Duration) -> Result {
     let builder = builder.failover_timeout(time).connect_timeout(time).webui_url("http://localhost").label("a", "1");
     let builder = builder.constraints("shop", OfferConstraints::default()).small_offers().skip_reservations();
     let builder = builder.credit(1, 1).drain_policy(DrainPolicy::MoveTasks).id_file("id").incarnation(1);
-    let builder = builder.id_in_zookeeper("zk://127.0.0.1:2181/all");
+    let builder = builder.id_in_zookeeper("zk://127.0.0.1:2181/all").named();
     let builder = builder.credential(Credential::of_token("text".parse()?, "the settings"));
     let framework = builder.explicit_acknowledgements().tasks_max(1).build()?;
     let _: Option<u64> = framework.handle().superseded_by();
@@ -43,6 +43,7 @@ pub fn launch(context: &mut Context<'_>, offer: &Offer, task: &TaskInfo) -> Resu
     context.decline(offer);
     context.decline_for([offer.id.clone()], context.now());
     context.reserve(offer.agent.clone(), reservation()?);
+    context.destroy_volume(offer.agent.clone(), "data".parse()?);
     context.unreserve(offer.agent.clone(), reservation()?.id);
     context.set_demands([Demand::new("work", &task.resources, 1)]);
     Ok(())
@@ -67,6 +68,16 @@ pub fn control(context: &mut Context<'_>, status: &TaskStatus, framework: Framew
     context.teardown();
 }
 
+pub fn store(context: &mut Context<'_>) -> Result {
+    let state: &mut State = context.state().ok_or("the framework has no lasting name")?;
+    state.put("tasks/1", "launched");
+    let _: Option<&[u8]> = state.get("tasks/1");
+    let _: Vec<(&str, &[u8])> = state.with_prefix("tasks/").collect();
+    let _: bool = state.bytes() < State::BYTES_MAX;
+    state.remove("tasks/1");
+    Ok(())
+}
+
 pub async fn ask(handle: &Handle, agent: AgentId, task: TaskId) -> Result {
     let _: Explanation = handle.explain(Subject::Task(task.clone())).await?;
     handle.kill(vec![task], KillPolicy::default()).await?;
@@ -74,7 +85,9 @@ pub async fn ask(handle: &Handle, agent: AgentId, task: TaskId) -> Result {
     handle.shutdown_executor(agent.clone(), "mine".parse()?).await?;
     let reservation = reservation()?;
     handle.reserve(agent.clone(), reservation.clone()).await?;
+    handle.destroy_volume(agent.clone(), "data".parse()?).await?;
     handle.unreserve(agent, reservation.id).await?;
+    handle.stored().await?;
     handle.stop().await?;
     Ok(handle.teardown().await?)
 }

@@ -78,6 +78,8 @@ pub(crate) enum Action {
     List(Options),
     /// Give a framework with its state, tasks and reservations to another user.
     HandOver(crate::admin::hand_over::Options),
+    /// Agree to get a framework from its owner.
+    Accept(crate::admin::hand_over::AcceptOptions),
 }
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {

@@ -145,6 +145,9 @@ impl Scheduler for Database {
     }
 
     fn update(&mut self, context: &mut Context<'_>, status: TaskStatus) {
+        for server in &mut self.servers {
+            server.adopt(&status.task);
+        }
         let Some(server) = self.server_of(&status.task) else { return };
         // An UNREACHABLE server may still run, and its data is nowhere else. So it is waited for.
         server.is_healthy = status.state == TaskState::Running && status.healthy == Some(true) && !server.is_stopping;

@@ -86,6 +86,16 @@ impl Server {
         }
     }
 
+    /// A restored backup lacks the later launches, whose task may still run.
+    pub(crate) fn adopt(&mut self, task: &TaskId) {
+        let number = task.as_str().strip_prefix(&self.name).and_then(|rest| rest.split('.').nth(1));
+        let Some(launch) = number.and_then(|number| number.parse().ok()) else { return };
+        if launch > self.launches && self.id_of_launch(launch) == task.as_str() {
+            self.launches = launch;
+            self.is_launched = true;
+        }
+    }
+
     pub(crate) fn demand(&self) -> Demand {
         let mut demand = Demand::new(&self.name, &needs(), 1);
         demand.agents.insert(self.agent.clone());

@@ -112,3 +112,14 @@ fn a_server_only_starts_empty_if_its_agent_is_given_up() {
     world.restart_scheduler(next);
     assert_eq!(running_after(&mut world, 10), ["db-0.1.moved1", "db-1.1", "db-2.1"]);
 }
+
+#[test]
+fn a_launch_that_a_restored_state_lacks_is_adopted() {
+    let mut server = crate::server::Server::read("db-0 A1-1 31000 0 2 false 1").unwrap();
+    for other in ["db-0.1", "db-1.3", "db-0.3.moved1"] {
+        server.adopt(&other.parse().unwrap());
+        assert_eq!(server.task_id(), None);
+    }
+    server.adopt(&"db-0.3".parse().unwrap());
+    assert_eq!(server.task_id().unwrap().as_str(), "db-0.3");
+}

@@ -3,13 +3,14 @@
 //! Calls overtake each other on their way, so one rule keeps their order: a call leaves when all earlier ones are answered,
 //! unless these are of its own [`Kind`].
 
-use crate::{CallId, Effect, Question, Session, Ticket, reconcile::SentQueries};
+use crate::{
+    CallId, Effect, Session, Ticket,
+    outgoing::{Kind, Outgoing},
+};
 use proto_types::{
-    Epoch, Filters, FrameworkInfo, KillPolicy, OfferId, RequestId, Role, SessionId, TaskId,
-    demand::SetDemands,
+    Epoch, Filters, KillPolicy, OfferId, RequestId, SessionId, TaskId,
     retry::Backoff,
-    scheduling::{Accept, Acceptance, Call, Wants},
-    stored_state::{Changes, KEEP_ALIVE_INTERVAL},
+    scheduling::{Accept, Acceptance},
     time::Monotonic,
     weight::{BASE, Weigh},
 };
@@ -38,40 +39,6 @@ const SEARCHED_MAX: usize = 32;
 /// How long calls wait after one was lost.
 const HOLD: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(5));
 
-/// A call as the session knows it, with what it takes to send it again.
-#[derive(Debug, Clone)]
-pub(crate) enum Outgoing {
-    Accept { accept: Accept, weight: usize, sent: Option<Epoch> },
-    Decline { offers: Vec<OfferId>, filters: Filters },
-    Kill { tasks: Vec<TaskId>, policy: KillPolicy },
-    Revive(Vec<Role>),
-    Suppress(Vec<Role>),
-    SetDemands(SetDemands),
-    UpdateFramework { framework: Box<FrameworkInfo>, wants: Wants },
-    Ask { ticket: Ticket, question: Question },
-    Teardown,
-    Acknowledge(Vec<(TaskId, u64)>),
-    Reconcile(SentQueries),
-    WriteState { version: u64, changes: Changes },
-    KeepAlive,
-}
-
-/// Calls of one kind have the same result in any order, so they may travel together.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Kind {
-    /// Each offer is answered once, and demands have versions.
-    OffersAndDemands,
-    Kills,
-    /// Controls have numbers.
-    Controls,
-    /// No order is promised among messages.
-    Messages,
-    /// They change nothing.
-    Questions,
-    /// It travels with no other call.
-    Alone,
-}
-
 /// An entry of the queue.
 #[derive(Debug)]
 enum Queued {
@@ -94,74 +61,14 @@ pub(crate) struct Calls {
     next_request: u64,
     next_call: u64,
     queue: VecDeque<Queued>,
+    /// The lists of demands in the queue. Searching for them after each answer would make a long queue quadratic.
+    waiting_demands: usize,
     in_flight: BTreeMap<CallId, InFlight>,
     held_until: Option<Monotonic>,
     losses: u32,
     acknowledged_at: Option<Monotonic>,
     /// When the last call left.
-    sent_at: Monotonic,
-}
-
-impl Outgoing {
-    pub(crate) const fn name(&self) -> &'static str {
-        match self {
-            Self::Accept { .. } => "Accept",
-            Self::Decline { .. } => "Decline",
-            Self::Kill { .. } => "Kill",
-            Self::Revive(_) => "Revive",
-            Self::Suppress(_) => "Suppress",
-            Self::SetDemands { .. } => "SetDemands",
-            Self::UpdateFramework { .. } => "UpdateFramework",
-            Self::Ask { .. } => "Ask",
-            Self::Teardown => "Teardown",
-            Self::Acknowledge(_) => "Acknowledge",
-            Self::Reconcile(_) => "Reconcile",
-            Self::WriteState { .. } => "WriteState",
-            Self::KeepAlive => "KeepAlive",
-        }
-    }
-
-    pub(crate) const fn ticket(&self) -> Option<Ticket> {
-        match self {
-            Self::Ask { ticket, .. } => Some(*ticket),
-            _ => None,
-        }
-    }
-
-    /// None: the session makes the call by itself, outside the order of the scheduler's calls.
-    const fn kind(&self) -> Option<Kind> {
-        Some(match self {
-            Self::Accept { .. } | Self::Decline { .. } | Self::SetDemands(_) => Kind::OffersAndDemands,
-            Self::Kill { .. } => Kind::Kills,
-            Self::Ask { question: Question::ControlTask { .. }, .. } => Kind::Controls,
-            Self::Ask { question: Question::Message { .. }, .. } => Kind::Messages,
-            Self::Ask { question: Question::Explain(_) | Question::Stored, .. } => Kind::Questions,
-            Self::Ask { .. } | Self::Revive(_) | Self::Suppress(_) | Self::UpdateFramework { .. } | Self::Teardown => {
-                Kind::Alone
-            }
-            Self::Acknowledge(_) | Self::Reconcile(_) | Self::WriteState { .. } | Self::KeepAlive => return None,
-        })
-    }
-
-    fn to_call(&self) -> Call {
-        match self {
-            Self::Accept { accept, .. } => Call::Accept(accept.clone()),
-            Self::Decline { offers, filters } => Call::Decline { offers: offers.clone(), filters: *filters },
-            Self::Kill { tasks, policy } => Call::Kill { tasks: tasks.clone(), policy: *policy },
-            Self::Revive(roles) => Call::Revive(roles.clone()),
-            Self::Suppress(roles) => Call::Suppress(roles.clone()),
-            Self::SetDemands(demands) => Call::SetDemands(demands.clone()),
-            Self::UpdateFramework { framework, wants } => {
-                Call::UpdateFramework { framework: framework.clone(), wants: wants.clone() }
-            }
-            Self::Ask { question, .. } => question.to_call(),
-            Self::Teardown => Call::Teardown,
-            Self::Acknowledge(acknowledgements) => Call::Acknowledge(acknowledgements.clone()),
-            Self::Reconcile(asked) => asked.call(),
-            Self::WriteState { version, changes } => Call::WriteState { version: *version, changes: changes.clone() },
-            Self::KeepAlive => Call::KeepAlive,
-        }
-    }
+    pub(crate) sent_at: Monotonic,
 }
 
 impl Calls {
@@ -175,6 +82,7 @@ impl Calls {
             next_request: 0,
             next_call: 0,
             queue,
+            waiting_demands: 0,
             in_flight,
             held_until: None,
             losses: 0,
@@ -193,7 +101,7 @@ impl Calls {
 
     /// Whether a list of demands waits or is under way. Later changes gather meanwhile.
     pub(crate) fn has_demands(&self) -> bool {
-        self.unanswered().any(|call| matches!(call, Outgoing::SetDemands(_)))
+        self.waiting_demands > 0 || self.count(|call| matches!(call, Outgoing::SetDemands(_))) > 0
     }
 
     /// A teardown is under way.
@@ -215,6 +123,7 @@ impl Calls {
     }
 
     pub(crate) fn push(&mut self, call: Outgoing) {
+        self.waiting_demands += usize::from(matches!(call, Outgoing::SetDemands(_)));
         self.queue.push_back(Queued::Call(call));
     }
 
@@ -225,6 +134,7 @@ impl Calls {
 
     /// Sends a call again, before all others.
     pub(crate) fn push_front(&mut self, call: Outgoing) {
+        self.waiting_demands += usize::from(matches!(call, Outgoing::SetDemands(_)));
         self.queue.push_front(Queued::Call(call));
     }
 
@@ -362,6 +272,7 @@ impl Calls {
                 return None;
             }
         }
+        self.waiting_demands -= usize::from(matches!(head, Outgoing::SetDemands(_)));
         match self.queue.pop_front()? {
             Queued::Call(call) => Some(call),
             Queued::Version(_) => None,
@@ -386,10 +297,6 @@ impl Session {
                 .flatten()
                 .min(),
         }
-    }
-
-    fn keep_alive_due(&self) -> Option<Monotonic> {
-        self.config.by_name.then(|| self.calls.sent_at + KEEP_ALIVE_INTERVAL)
     }
 
     /// When what is to be acknowledged may leave; none: there is nothing, or an answer lets go of it.
@@ -439,12 +346,10 @@ impl Session {
             let Some(asked) = self.queries.take(self.now, ITEMS_MAX, &self.tasks) else { break };
             self.send(Outgoing::Reconcile(asked));
         }
-        if self.keep_alive_due().is_some_and(|due| due <= self.now) {
-            self.send(Outgoing::KeepAlive);
-        }
+        self.keep_alive_if_due();
     }
 
-    fn send(&mut self, call: Outgoing) {
+    pub(crate) fn send(&mut self, call: Outgoing) {
         let Some(subscription) = &self.subscription else { return };
         self.calls.next_call += 1;
         self.calls.sent_at = self.now;

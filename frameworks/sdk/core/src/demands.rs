@@ -1,6 +1,6 @@
 //! Keeps the master informed of the scheduler's latest demands.
 
-use crate::{Session, calls::Outgoing};
+use crate::{Session, outgoing::Outgoing};
 use proto_types::{
     SchedulerEvent, TaskId,
     capabilities::Capability,

@@ -51,6 +51,8 @@ pub enum Outcome {
     TeardownUnconfirmed {
         message: String,
     },
+    /// The scheduler stopped before a master confirmed its last changes of the stored state.
+    StateUnconfirmed,
     /// No master answered within the connect timeout.
     NeverConnected {
         message: String,

@@ -21,8 +21,10 @@ mod demands;
 mod effect;
 mod events;
 mod input;
+mod keep_alive;
 mod link;
 mod long_waits;
+mod outgoing;
 mod packing;
 pub mod placement;
 mod reconcile;
@@ -241,7 +243,13 @@ impl Session {
             }
             return;
         }
-        let quiet = self.calls.is_idle() && self.state.awaited_version().is_none() && self.acknowledgements.is_empty();
+        if self.state.awaited_version().is_some() {
+            if late {
+                self.stop(Outcome::StateUnconfirmed);
+            }
+            return;
+        }
+        let quiet = self.calls.is_idle() && self.acknowledgements.is_empty();
         if late || quiet || !self.link.is_open() {
             self.stop(Outcome::Asked);
         }

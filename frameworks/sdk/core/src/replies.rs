@@ -1,9 +1,6 @@
 //! How calls end.
 
-use crate::{
-    CallEnd, CallId, Effect, Outcome, Session, Unanswered,
-    calls::{InFlight, Outgoing},
-};
+use crate::{CallEnd, CallId, Effect, Outcome, Session, Unanswered, calls::InFlight, outgoing::Outgoing};
 use proto_types::{
     SchedulerEvent, TaskId,
     reconcile::Answer,
@@ -48,7 +45,10 @@ impl Session {
     /// The master of an earlier session may never answer, and later calls would wait for it.
     pub(crate) fn repeat_old_calls(&mut self) {
         while let Some(call) = self.calls.take_latest() {
-            self.again(call, "the session was replaced");
+            // Each new session gets the latest demands first.
+            if !matches!(call, Outgoing::SetDemands(_)) {
+                self.again(call, "the session was replaced");
+            }
         }
     }
 

@@ -3,7 +3,7 @@
 //! One write is under way at a time, and the changes of later batches gather for the next. Calls and acknowledgements
 //! wait for the version that has all changes before them.
 
-use crate::{Outcome, Session, calls::Outgoing};
+use crate::{Outcome, Session, outgoing::Outgoing};
 use proto_types::{
     SchedulerEvent,
     scheduling::Refusal,

@@ -1,10 +1,10 @@
 //! Handles the calls that the scheduler makes.
 
-use crate::{Effect, STOP_TIMEOUT, Session, Stopping, TEARDOWN_TIMEOUT, Unanswered, UserCall, calls::Outgoing};
+use crate::{Effect, STOP_TIMEOUT, Session, Stopping, TEARDOWN_TIMEOUT, Unanswered, UserCall, outgoing::Outgoing};
 use proto_types::{Filters, KillPolicy, OfferId, Role, SchedulerEvent, TaskId, reconcile::Query, scheduling::Refusal};
 use std::{collections::BTreeSet, time::Duration};
 
-/// Calls that may wait for a connection. Launches, refusals, kills and acknowledgements are merged and count little.
+/// Calls that may wait for a connection. Launches, refusals and kills are never dropped for this limit.
 const WAITING_MAX: usize = 10_000;
 
 impl Session {

@@ -22,9 +22,9 @@ pub(super) fn line(effect: Effect) -> Line {
         Effect::Stop(Outcome::Superseded { .. }) => "stop superseded".to_owned(),
         Effect::Stop(Outcome::Removed { .. }) => "stop removed".to_owned(),
         Effect::Stop(Outcome::Refused(_)) => "stop refused".to_owned(),
-        Effect::Stop(Outcome::NeverConnected { .. } | Outcome::TeardownUnconfirmed { .. }) => {
-            "stop unanswered".to_owned()
-        }
+        Effect::Stop(
+            Outcome::NeverConnected { .. } | Outcome::TeardownUnconfirmed { .. } | Outcome::StateUnconfirmed,
+        ) => "stop unanswered".to_owned(),
     };
     Line::parse(&text)
 }

@@ -262,6 +262,14 @@ impl Operator {
         self.hand_over_subject(v1::hand_over_request::Subject::FrameworkId(framework.to_owned()), user).await
     }
 
+    /// Agrees to get a framework. Without this, only an operator can hand it over to the caller.
+    ///
+    /// # Errors
+    /// The call failed, or the master is older than 0.6.
+    pub async fn accept_framework(&mut self, framework: &str) -> Result<(), OperatorError> {
+        self.hand_over_subject(v1::hand_over_request::Subject::AcceptedFrameworkId(framework.to_owned()), "").await
+    }
+
     /// Gives all frameworks and reservations of the user with this id to another user.
     ///
     /// # Errors

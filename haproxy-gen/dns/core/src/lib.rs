@@ -3,6 +3,7 @@
 
 mod agents;
 mod apps;
+mod discovered;
 mod machines;
 mod name;
 mod options;
@@ -15,10 +16,11 @@ mod upstreams;
 mod zone;
 
 pub use agents::Agent;
+pub use discovered::{DiscoveredPort, DiscoveredTask};
 pub use haproxy_gen_core::problems::{Unnamed, UpstreamFault};
-pub use machines::{Master, Scheduler};
+pub use machines::{Master, Scheduler, plain};
 pub use name::{Name, NameError};
-pub use options::DnsOptions;
+pub use options::{DnsOptions, is_reserved_label};
 pub use records::{Kind, Record};
 pub use saved::Origin;
 pub use upstreams::{Probe, Upstreams};

@@ -68,7 +68,8 @@ pub(crate) fn server(addresses: &[IpAddr], options: &DnsOptions) -> Records {
 }
 
 /// What Mesos-DNS makes of a framework's name: letters, digits and hyphens in labels.
-fn plain(name: &str) -> String {
+#[must_use]
+pub fn plain(name: &str) -> String {
     let letters = name.to_ascii_lowercase().replace(['_', ' '], "-");
     let labels = letters.split('.').map(|label| {
         let kept: String = label.chars().filter(|letter| letter.is_ascii_alphanumeric() || *letter == '-').collect();

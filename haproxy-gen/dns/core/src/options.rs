@@ -1,6 +1,21 @@
 //! The domain and the other settings that shape the names.
 
-use super::{Name, NameError};
+use super::{Name, NameError, plain};
+
+/// The labels below which the cluster's own parts have their names.
+const RESERVED: [&str; 6] = ["marathon", "batch", "docker", "vip", "agent", "slave"];
+
+/// Whether every zone uses this framework label itself, or one above it. The label is a result of [`plain`].
+#[must_use]
+pub fn is_reserved_label(label: &str) -> bool {
+    let last = label.rsplit('.').next().unwrap_or(label);
+    let is_master = last.trim_end_matches(|one: char| one.is_ascii_digit()) == "master";
+    is_master || RESERVED.contains(&last) || ["leader", "ns1"].contains(&last)
+}
+
+fn is_within(name: &str, domain: &str) -> bool {
+    name.strip_suffix(domain).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
+}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DnsOptions {
@@ -36,8 +51,27 @@ impl DnsOptions {
 
     /// Whether a name in the domain is that of one of the cluster's own parts, or lies below one.
     pub(crate) fn is_reserved(&self, name: &str) -> bool {
-        let is_within = |own: &str| name.strip_suffix(own).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'));
-        [self.framework.as_str(), "marathon", "batch", "docker", "vip", "agent", "slave"].into_iter().any(is_within)
+        is_within(name, &self.framework) || RESERVED.iter().any(|own| is_within(name, own))
+    }
+
+    /// The options for the tasks of another framework. None: their names could be those of apps or machines.
+    pub(crate) fn of_framework(&self, label: &str) -> Option<Self> {
+        let encloses_apps = is_within(&self.framework.to_ascii_lowercase(), label);
+        let is_free = plain(label) == label && !self.is_used(label) && !encloses_apps;
+        is_free.then(|| Self { framework: label.to_owned(), ..self.clone() })
+    }
+
+    /// Whether a name has the form of those of other frameworks' tasks.
+    #[must_use]
+    pub fn is_of_discovered_task(&self, name: &Name) -> bool {
+        let name = name.to_string();
+        let Some(name) = name.strip_suffix(&format!(".{}", self.domain)) else { return false };
+        let name = name.strip_suffix(".slave").unwrap_or(name);
+        name.contains('.') && !name.ends_with("._tcp") && !name.ends_with("._udp") && !self.is_used(name)
+    }
+
+    fn is_used(&self, name: &str) -> bool {
+        is_reserved_label(name) || is_within(name, &self.framework.to_ascii_lowercase())
     }
 
     /// Whether a name has the form of those of masters, agents and the cluster's own frameworks.

@@ -13,15 +13,18 @@ use std::{collections::BTreeMap, fmt::Write};
 pub enum Origin {
     Marathon,
     Master,
+    /// The master too, in its list of tasks. That is complete later than its other lists.
+    Tasks,
 }
 
 impl Origin {
-    const ALL: [Self; 2] = [Self::Marathon, Self::Master];
+    const ALL: [Self; 3] = [Self::Marathon, Self::Master, Self::Tasks];
 
     fn word(self) -> &'static str {
         match self {
             Self::Marathon => "marathon",
             Self::Master => "master",
+            Self::Tasks => "tasks",
         }
     }
 
@@ -30,6 +33,7 @@ impl Origin {
             Owner::Server => None,
             Owner::Masters | Owner::Agents | Owner::Schedulers | Owner::UserSchedulers => Some(Self::Master),
             Owner::App(_) | Owner::Plain(_) | Owner::Shortened(_) | Owner::Stable(_) => Some(Self::Marathon),
+            Owner::Discovered(_) => Some(Self::Tasks),
             Owner::Saved(origin) => Some(*origin),
         }
     }

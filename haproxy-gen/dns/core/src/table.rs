@@ -24,6 +24,8 @@ pub(crate) enum Owner {
     Stable(AppId),
     /// The frameworks that users have started.
     UserSchedulers,
+    /// The tasks that have one name in such a framework, as in `cache-0.cache`.
+    Discovered(Arc<str>),
     /// The records of an earlier run, until their sources answer.
     Saved(super::Origin),
 }

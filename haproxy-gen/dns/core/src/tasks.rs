@@ -8,7 +8,7 @@ use super::{
 use haproxy_gen_core::source::{App, Task, TaskId, TaskState};
 use imbl::OrdSet;
 use sha2::{Digest as _, Sha256};
-use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
+use std::{collections::BTreeMap, iter::repeat, net::IpAddr, sync::Arc};
 
 pub(crate) type Hosts = Arc<BTreeMap<String, IpAddr>>;
 
@@ -89,6 +89,15 @@ impl Layout {
             self.branches.push(SharedNames { stem: stem.to_owned(), side, owner: owner.clone(), addresses, services });
         }
         Ok(())
+    }
+
+    /// The records of one task with their names, sorted.
+    pub(crate) fn list(&self, records: &TaskRecords) -> Vec<(Name, Record)> {
+        let shared = self.shared.iter().flat_map(|((_, name), number)| repeat(name).zip(records.of_shared(*number)));
+        let own = records.own.iter().flat_map(|((_, name), records)| repeat(name).zip(records));
+        let mut all: Vec<_> = shared.chain(own).map(|(name, record)| (name.clone(), record.clone())).collect();
+        all.sort();
+        all
     }
 
     /// The records of one task, or none if it is not to be found now.

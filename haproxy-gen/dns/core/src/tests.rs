@@ -9,11 +9,11 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
-fn name(text: &str) -> Name {
+pub(crate) fn name(text: &str) -> Name {
     Name::new(text).expect("a name")
 }
 
-fn zone() -> Zone {
+pub(crate) fn zone() -> Zone {
     let mut zone = Zone::new(DnsOptions::new("proffer", "marathon").expect("names"));
     let agent = |number: u8| Agent {
         id: format!("x-S{number}"),
@@ -49,7 +49,7 @@ fn web(tasks: &[Value]) -> Value {
 }
 
 /// Records as text, sorted.
-fn ask(zone: &Zone, text: &str, kind: Kind) -> Vec<String> {
+pub(crate) fn ask(zone: &Zone, text: &str, kind: Kind) -> Vec<String> {
     match zone.lookup(&name(text), kind) {
         Answer::Records(records) => records
             .iter()

@@ -4,13 +4,14 @@ use super::{
     DnsOptions, Kind, Master, Name, Record, Scheduler,
     agents::NamedAgent,
     apps::NamedApp,
+    discovered::NamedTasks,
     machines::{self, Records},
     table::{self, Entry, Owner, Owners, Table},
     tasks::{Hosts, Layout, withheld},
 };
 use haproxy_gen_core::source::{App, AppId, Task, TaskId};
 use imbl::{OrdMap, OrdSet};
-use std::{collections::BTreeSet, iter::repeat, net::IpAddr, sync::Arc};
+use std::{collections::BTreeSet, net::IpAddr, sync::Arc};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
@@ -36,6 +37,7 @@ pub struct Zone {
     /// The tasks on each host that is known by a name.
     pub(crate) tasks_by_host: OrdMap<Arc<str>, TaskSet>,
     pub(crate) has_new_hosts: bool,
+    pub(crate) discovered: Arc<NamedTasks>,
     serial: u32,
 }
 
@@ -51,6 +53,7 @@ impl Zone {
             apps: OrdMap::new(),
             tasks_by_host: OrdMap::new(),
             has_new_hosts: false,
+            discovered: Arc::default(),
             serial: 1,
         }
     }
@@ -131,11 +134,7 @@ impl Zone {
         let is_given_out = !withheld(app, &self.options).contains(&task.id);
         let records =
             layout.records(app, task, &self.hosts, &self.options).filter(|_| is_given_out).unwrap_or_default();
-        let shared = layout.shared.iter().flat_map(|((_, name), number)| repeat(name).zip(records.of_shared(*number)));
-        let own = records.own.iter().flat_map(|((_, name), records)| repeat(name).zip(records));
-        let mut all: Vec<_> = shared.chain(own).map(|(name, record)| (name.clone(), record.clone())).collect();
-        all.sort();
-        all
+        layout.list(&records)
     }
 
     /// The ports at which a name is reached: those of records that name it, or else of its owner's records that name the same

@@ -68,7 +68,7 @@ async fn no_name_is_denied_before_its_origin_has_answered() {
     api.has(&[app("/web", &[task("web.1", "localhost")])]);
     server.says("nobody.marathon.proffer.", ResponseCode::NXDomain).await;
     assert!(!server.ask("web.marathon.proffer.", RecordType::ANY).await.answers.is_empty());
-    for name in ["leader", "master0", "_leader._tcp", "node1.agent", "marathon"] {
+    for name in ["leader", "master0", "_leader._tcp", "node1.agent", "marathon", "cache-0.cache"] {
         let answer = server.ask(&format!("{name}.proffer."), RecordType::A).await;
         assert_eq!(answer.metadata.response_code, ResponseCode::ServFail, "{name}");
     }

@@ -90,7 +90,7 @@ impl StoreUsage {
             title: format!("The store of {what} is {} % full", percent(self.total)),
             reason: format!(
                 "Its budget is {} (--store-mib). From 75 % on, new {what} are refused, first those of whoever has most. \
-                 Running work is not affected.{}",
+                 Running tasks are not affected.{}",
                 bytes(self.budget),
                 named.unwrap_or_default()
             ),

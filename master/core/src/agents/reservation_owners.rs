@@ -89,7 +89,7 @@ impl Agent {
     }
 
     /// Notes where a new task has its volumes, and adds their owners. The agent stores both beside the data.
-    pub(crate) fn describe_volumes(&mut self, task: &mut Arc<TaskInfo>) {
+    pub(crate) fn describe_volumes(&mut self, task: &mut Arc<TaskInfo>, frameworks: &Frameworks) {
         let owner = |one: &Resource| {
             let (volume, reserved) = (one.kind.volume.as_ref()?, self.reservation_of(one)?);
             reserved.by.is_verified().then(|| (volume.clone(), reserved.by.clone()))
@@ -97,6 +97,15 @@ impl Agent {
         let owners = task.resources.iter().filter_map(owner).collect();
         if task.options.volume_owners != owners {
             Arc::make_mut(task).options.volume_owners = owners;
+        }
+        let keeper = |one: &Resource| {
+            let id = self.reservation_of(one)?.framework.as_ref()?;
+            frameworks.get(id)?.named.as_ref()?;
+            Some((one.kind.volume.clone()?, id.clone()))
+        };
+        let keepers = task.resources.iter().filter_map(keeper).collect();
+        if task.options.volume_frameworks != keepers {
+            Arc::make_mut(task).options.volume_frameworks = keepers;
         }
         self.volume_paths.extend(VolumeInfo::of_task(task).filter_map(|info| Some((info.id, info.path?))));
     }
@@ -145,14 +154,15 @@ impl Master {
     pub(super) fn operators_reservation(&self, operator: &Principal, agent: &Agent, info: ReservationInfo) -> Reserved {
         let found = info.volumes.keys().find_map(|volume| agent.unreserved.get(volume));
         let old = agent.reservations.get(&info.id).filter(|old| old.info.role == info.role);
+        let of_role = found.filter(|volume| volume.role.as_ref() == Some(&info.role));
         let (by, by_scheduler) = match old {
             Some(old) => (Some(&old.by).filter(|by| by.is_verified() || old.is_schedulers()), old.by_scheduler),
-            None => {
-                let of_role = found.filter(|volume| volume.role.as_ref() == Some(&info.role));
-                (of_role.and_then(|volume| volume.owner.as_ref()), found.is_none().then_some(false))
-            }
+            None => (of_role.and_then(|volume| volume.owner.as_ref()), found.is_none().then_some(false)),
         };
-        let framework = old.and_then(|old| old.framework.clone());
+        let framework = match old {
+            Some(old) => old.framework.clone(),
+            None => of_role.and_then(|volume| volume.framework.clone()),
+        };
         let mut reserved =
             Reserved { info: Arc::new(info), by: by.unwrap_or(operator).clone(), by_scheduler, framework };
         if self.seems_schedulers(&reserved) {

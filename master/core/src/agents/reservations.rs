@@ -159,7 +159,9 @@ impl Master {
         agent_id: &AgentId,
         id: &ReservationId,
     ) -> Result<Option<LogIndex>, Refusal> {
-        self.forget_lost_reservation(framework, principal, agent_id, id);
+        if !self.is_named(framework) {
+            self.forget_lost_reservation(framework, principal, agent_id, id);
+        }
         let agent = self.reservable(agent_id)?;
         let Some(old) = agent.reservations.get(id) else { return Ok(agent.written) };
         self.check_change(framework, old, "reservation_id")?;

@@ -20,7 +20,9 @@ impl Agent {
         let reservations = std::mem::take(&mut self.reservations);
         let volumes = reservations.values().flat_map(|reserved| {
             let owner = Some(reserved.by.clone()).filter(Principal::is_verified);
-            VolumeInfo::of_reservation(&reserved.info).map(move |info| VolumeInfo { owner: owner.clone(), ..info })
+            let describe =
+                move |info| VolumeInfo { owner: owner.clone(), framework: reserved.framework.clone(), ..info };
+            VolumeInfo::of_reservation(&reserved.info).map(describe)
         });
         self.unreserved = volumes.map(|info| (info.id.clone(), Arc::new(info))).collect();
         self.discarded.clear();
@@ -31,15 +33,19 @@ impl Agent {
         let mut all = BTreeMap::new();
         for volume in self.unreserved.values() {
             let (Some(id), Some(role), Some(size)) = (&volume.reservation, &volume.role, volume.size) else { continue };
-            let (reservation, _) = all.entry(id).or_insert_with(|| {
+            let (reservation, ..) = all.entry(id).or_insert_with(|| {
                 let (resources, volumes) = (Resources::default(), BTreeMap::new());
                 let owner = volume.owner.clone().unwrap_or_else(Principal::anonymous);
-                (ReservationInfo { id: id.clone(), role: role.clone(), resources, volumes }, owner)
+                (
+                    ReservationInfo { id: id.clone(), role: role.clone(), resources, volumes },
+                    owner,
+                    volume.framework.clone(),
+                )
             });
             reservation.volumes.insert(volume.id.clone(), size);
         }
         all.into_values()
-            .map(|(info, by)| Reserved { info: Arc::new(info), by, by_scheduler: None, framework: None })
+            .map(|(info, by, framework)| Reserved { info: Arc::new(info), by, by_scheduler: None, framework })
             .collect()
     }
 
@@ -92,7 +98,7 @@ impl Master {
             lost.info.id == *reservation
                 && self.may_reserve_for(framework, &lost.info.role)
                 && !self.is_closed_reservation(framework, lost)
-                && !self.is_another_users(framework, &lost.by)
+                && self.check_owner(framework, lost, "reservation_id").is_ok()
         };
         let Some(lost) = agent.lost_reservations().into_iter().find(is_meant) else { return };
         for volume in lost.info.volumes.keys() {
@@ -156,6 +162,11 @@ impl Master {
                 let message = format!("the agent has a volume {id} with data of {owner}; use another id");
                 return Err(Refusal::Invalid { field: format!("reservation.volumes[{index}].id"), message });
             }
+            if let Some(keeper) = self.named_keeper(volume, framework) {
+                let message =
+                    format!("the agent has a volume {id} with data of the framework {keeper}; use another id");
+                return Err(Refusal::Invalid { field: format!("reservation.volumes[{index}].id"), message });
+            }
             // Under another reservation it would look free, and a second task could get it.
             let is_same = volume.reservation.as_ref() == Some(&info.id) && volume.role.as_ref() == Some(&info.role);
             if !is_same && agent.uses_volume(id) {
@@ -164,6 +175,14 @@ impl Master {
             }
         }
         Ok(())
+    }
+
+    /// The name of the named framework that keeps an unreserved volume from this other one.
+    fn named_keeper(&self, volume: &VolumeInfo, other: Option<&FrameworkId>) -> Option<&str> {
+        let other = other?;
+        let id = volume.framework.as_ref().filter(|id| *id != other)?;
+        let keeper = self.frameworks.get(id).filter(|keeper| keeper.named.is_some())?;
+        Some(&keeper.info.name)
     }
 
     /// A restored registry must not repeat its unconfirmed removals, because newer volumes may have those ids by now.

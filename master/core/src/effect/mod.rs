@@ -216,11 +216,15 @@ pub struct FrameworkView {
     pub named: Option<NamedView>,
     /// When connected schedulers were last superseded by a higher incarnation, the earliest first.
     pub takeovers: Vec<Wall>,
+    /// Lower for an owner who has used its name for longer. Only the order lasts beyond this term.
+    pub name_rank: u64,
 }
 
 /// What the master shows of a framework with a lasting name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NamedView {
+    /// The active scheduler's session.
+    pub session: Option<proto_types::SessionId>,
     /// The machine of each standby, the next one to take over last.
     pub standbys: Vec<String>,
     pub state_bytes: u64,

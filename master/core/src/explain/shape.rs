@@ -53,7 +53,7 @@ impl Master {
         let reserved = resources.iter().filter(|one| one.kind.reservation.is_some()).cloned().collect();
         let need = Need { resources, amounts: resources.quantities(), ports: resources.ports(), reserved };
         let mut reasons = vec![self.explain_fit(id, role, &need)];
-        if !self.roles.headroom(role).admit(&need.amounts) {
+        if reasons[0].code != "limit" && !self.roles.headroom(role).admit(&need.amounts) {
             let headroom = self.roles.headroom(role);
             reasons.push(line("limit", format!("the limits of role {role} allow only {headroom} more"), 0));
         }

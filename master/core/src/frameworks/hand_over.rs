@@ -1,6 +1,6 @@
 //! Gives frameworks and reservations to another user.
 
-use super::stored_state::store_owner;
+use super::{Framework, stored_state::store_owner};
 use crate::{LogIndex, Master, agents::Reserved};
 use proto_types::{
     FrameworkId, Principal, TaskKey,
@@ -9,18 +9,56 @@ use proto_types::{
 };
 
 impl Master {
-    pub(crate) fn hand_over_framework(
+    pub(crate) fn accept_framework(&mut self, id: &FrameworkId, successor: &Principal) -> Result<(), Refusal> {
+        self.users_framework(id)?;
+        if let Some(framework) = self.frameworks.change_unseen(id) {
+            framework.accepted_by.insert(successor.clone());
+        }
+        Ok(())
+    }
+
+    /// A scheduler trusts the state that it finds under its name, so no user may put one there for another.
+    pub(crate) fn hand_over_own_framework(
         &mut self,
         id: &FrameworkId,
         to: &Principal,
     ) -> Result<Option<LogIndex>, Refusal> {
+        let framework = self.users_framework(id)?;
+        if framework.principal == *to {
+            return Ok(framework.written);
+        }
+        if !framework.accepted_by.contains(to) {
+            let message = format!("{} has to agree first, with `proffer framework accept {id}`", to.name());
+            return Err(Refusal::Conflict(message));
+        }
+        let bytes = framework.state_bytes();
+        if bytes > 0 {
+            self.store_usage.admit(store_owner(to), bytes).map_err(|full| Refusal::Conflict(full.to_string()))?;
+        }
+        self.hand_over_framework(id, to)
+    }
+
+    fn users_framework(&self, id: &FrameworkId) -> Result<&Framework, Refusal> {
         let framework = self.frameworks.get(id).filter(|framework| !framework.removed);
         let framework = framework.ok_or_else(|| Refusal::NotFound(format!("there is no framework {id}")))?;
         if framework.principal.is_service() {
             return Err(Refusal::Conflict(format!("framework {id} belongs to a service, so no user can have it")));
         }
+        Ok(framework)
+    }
+
+    pub(crate) fn hand_over_framework(
+        &mut self,
+        id: &FrameworkId,
+        to: &Principal,
+    ) -> Result<Option<LogIndex>, Refusal> {
+        let framework = self.users_framework(id)?;
         if framework.principal == *to {
             return Ok(framework.written);
+        }
+        if framework.info.failover_timeout.is_zero() {
+            let message = format!("framework {id} has no failover timeout, so it would end with its present scheduler");
+            return Err(Refusal::Conflict(message));
         }
         self.check_name_free(id, to)?;
         let written = self.change_owner(id, to);
@@ -62,6 +100,7 @@ impl Master {
         framework.principal = to.clone();
         framework.subscriber = to.clone();
         framework.first_owner = None;
+        framework.accepted_by.clear();
         self.out.append(to, framework.fact());
         framework.written = Some(self.out.append(to, Fact::FrameworkHandedOver { framework: id.clone() }));
         let mut tasks = Vec::new();
@@ -72,6 +111,7 @@ impl Master {
         if framework.named.is_some() {
             self.record_scheduler(id, None);
         }
+        self.frameworks.update_name_rank(id);
         for key in tasks {
             self.frameworks.touched_tasks.insert(key);
         }

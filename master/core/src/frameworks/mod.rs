@@ -2,6 +2,7 @@
 
 pub(crate) mod active_scheduler;
 mod hand_over;
+mod name_ranks;
 pub(crate) mod named;
 pub(crate) mod scheduler_calls;
 pub(crate) mod session;
@@ -54,6 +55,7 @@ pub(crate) struct Frameworks {
     sessions: Map<SessionId, FrameworkId>,
     /// Sessions of schedulers that were replaced while they were connected: their calls are told so.
     superseded: Superseded,
+    name_ranks: name_ranks::NameRanks,
     /// Those that want offers which they did not want at the last round.
     pub(crate) dirty: BTreeSet<FrameworkId>,
     /// Those that have or had demands with a period.
@@ -69,6 +71,8 @@ pub(crate) struct Framework {
     pub(crate) principal: Principal,
     /// The user from whom an operator has taken it over, and who may take it back.
     pub(crate) first_owner: Option<Principal>,
+    /// The users who have agreed to get it from its owner, in this term.
+    accepted_by: BTreeSet<Principal>,
     /// Who subscribed last. Only they may call in its session.
     pub(crate) subscriber: Principal,
     pub(crate) registered: Wall,
@@ -79,6 +83,8 @@ pub(crate) struct Framework {
     pub(crate) active_scheduler: Option<ActiveScheduler>,
     /// None: its name is only for people.
     pub(crate) named: Option<Box<Named>>,
+    /// See [`FrameworkView::name_rank`].
+    name_rank: u64,
     /// Whether its scheduler was connected to the previous leader, and still has time to reach this one.
     pub(crate) is_expected: bool,
     /// When connected schedulers were last superseded, the earliest first.
@@ -195,6 +201,8 @@ impl Framework {
             session: None,
             active_scheduler: None,
             named: None,
+            name_rank: 0,
+            accepted_by: BTreeSet::new(),
             is_expected: false,
             takeovers: Vec::new(),
             has_reserved: false,
@@ -232,7 +240,7 @@ impl Framework {
         }
     }
 
-    pub(crate) fn hand_over(&mut self, to: Principal) {
+    pub(crate) fn pass_to_subscriber(&mut self, to: Principal) {
         let from = std::mem::replace(&mut self.principal, to);
         let first = self.first_owner.take().or_else(|| from.user().is_some().then_some(from));
         self.first_owner = first.filter(|first| *first != self.principal);
@@ -269,13 +277,15 @@ impl Framework {
     pub(crate) fn named_view(&self, store_budget: u64) -> Option<NamedView> {
         let named = self.named.as_ref()?;
         let standbys = named.standbys.iter().map(|standby| standby.hostname().to_owned()).collect();
-        Some(NamedView { standbys, state_bytes: named.state.bytes(), store_budget })
+        let session = self.session.as_ref().map(|session| session.id.clone());
+        Some(NamedView { session, standbys, state_bytes: named.state.bytes(), store_budget })
     }
 
     pub(crate) fn view(&self, store_budget: u64) -> FrameworkView {
         FrameworkView {
             named: self.named_view(store_budget),
             takeovers: self.takeovers.clone(),
+            name_rank: self.name_rank,
             info: Arc::clone(&self.info),
             connected: self.is_connected(),
             incarnation: self.incarnation,
@@ -375,13 +385,15 @@ impl Frameworks {
 
     pub(crate) fn insert(&mut self, id: FrameworkId, framework: Framework) {
         self.touched.insert(id.clone());
-        self.by_id.insert(id, framework);
+        self.by_id.insert(id.clone(), framework);
+        self.update_name_rank(&id);
     }
 
     pub(crate) fn remove(&mut self, id: &FrameworkId) -> Option<Framework> {
         self.set_session(id, None);
         self.dirty.remove(id);
         let framework = self.by_id.remove(id)?;
+        self.update_name_rank(id);
         for agent in &framework.listed_on {
             if let Some(listed) = self.by_agent.get_mut(agent) {
                 listed.remove(id);

@@ -16,6 +16,8 @@ use std::sync::Arc;
 pub(crate) struct Named {
     /// The last active scheduler. Only it may return without reading the state again.
     scheduler: Option<SchedulerId>,
+    /// The version of the state at that scheduler's takeover. It is 0 if a snapshot has replaced that part of the log.
+    first_version: u64,
     /// When that scheduler last subscribed or made a call.
     heard: Monotonic,
     /// In the order of their subscriptions.
@@ -45,6 +47,13 @@ pub(super) fn is_same_owner(one: &Principal, other: &Principal) -> bool {
 impl Named {
     pub(crate) fn set_scheduler(&mut self, scheduler: Option<SchedulerId>) {
         self.scheduler = scheduler;
+        self.first_version = self.state.version();
+    }
+
+    /// Whether another scheduler has written since the recorded one knew this version. A subscription that was long on
+    /// its way can make a replaced scheduler the recorded one again. Of its own writes, only the last can be unanswered.
+    fn has_other_writes_after(&self, known: u64) -> bool {
+        known < self.first_version || known < self.state.version().saturating_sub(1)
     }
 
     pub(crate) fn note_activity(&mut self, now: Monotonic) {
@@ -68,6 +77,7 @@ impl Framework {
         let recorded = self.named.as_ref().filter(|named| named.scheduler == request.scheduler);
         match (recorded, request.state_version) {
             (Some(named), Some(known)) if known > named.state.version() => Verdict::IsFenced(RESTORED),
+            (Some(named), Some(known)) if named.has_other_writes_after(known) => Verdict::IsFenced(TAKEN_OVER),
             (Some(_), _) => Verdict::Returns,
             (None, Some(_)) => Verdict::IsFenced(TAKEN_OVER),
             (None, None) if self.is_vacant(now) => Verdict::TakesOver,
@@ -169,7 +179,7 @@ impl Master {
     pub(super) fn record_scheduler(&mut self, id: &FrameworkId, scheduler: Option<SchedulerId>) {
         let Some(framework) = self.frameworks.change(id) else { return };
         let named = framework.named.get_or_insert_default();
-        named.scheduler = scheduler;
+        named.set_scheduler(scheduler);
         named.heard = self.now.monotonic;
         framework.written = Some(self.out.append(&framework.principal, named.fact(id)));
     }

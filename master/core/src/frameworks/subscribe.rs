@@ -188,7 +188,7 @@ impl Master {
             return;
         }
         if is_claimed {
-            framework.hand_over(principal.clone());
+            framework.pass_to_subscriber(principal.clone());
         }
         let info = Arc::new(info);
         let old = std::mem::replace(&mut framework.info, Arc::clone(&info));
@@ -198,6 +198,7 @@ impl Master {
         let dropped: BTreeSet<Role> = old.roles.iter().filter(|role| !kept.contains(role)).cloned().collect();
         let lost = |role: &Role| dropped.contains(role);
         let offers: Vec<_> = framework.offers.iter().cloned().collect();
+        self.frameworks.update_name_rank(id);
         let gone = offers.into_iter().filter(|offer| self.offers.get(offer).is_some_and(|offer| lost(&offer.role)));
         let gone: Vec<_> = gone.collect();
         self.rescind(gone);

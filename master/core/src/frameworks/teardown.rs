@@ -33,6 +33,7 @@ impl Master {
         self.close_stream(id, CloseReason::Removed, "the framework was removed");
         self.close_standbys(id, CloseReason::Removed, "the framework was removed");
         self.drop_name(id);
+        self.frameworks.update_name_rank(id);
         self.offer_reservations_again(id);
         for offer in offers {
             self.release_offer(&offer);
@@ -60,7 +61,9 @@ impl Master {
         let Some(framework) = self.frameworks.change(id) else { return };
         let Some(named) = framework.named.take() else { return };
         self.store_usage.change(store_owner(&framework.principal), named.state.bytes(), 0, self.now.wall);
-        self.frameworks.has_removed_state = true;
+        // While one is left, older masters cannot read the log anyway.
+        let was_last = self.frameworks.iter().all(|(_, other)| other.named.is_none());
+        self.frameworks.has_removed_state = was_last;
     }
 
     /// Nothing of the removed framework runs any more: only people still want to see it.

@@ -33,7 +33,9 @@ impl Master {
         for mut launch in step.launches {
             for info in &mut launch.tasks {
                 self.shared_resources.share(info);
-                self.agents.change(&step.agent).into_iter().for_each(|agent| agent.describe_volumes(info));
+                if let Some(agent) = self.agents.change(&step.agent) {
+                    agent.describe_volumes(info, &self.frameworks);
+                }
             }
             self.launch(principal, id, &step.agent, &step.role, launch);
         }

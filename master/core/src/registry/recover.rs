@@ -162,8 +162,9 @@ impl Master {
                             (info, incarnation, drain_policy);
                         framework.periods = periods;
                         if change.principal.is_verified() {
-                            framework.hand_over(change.principal);
+                            framework.pass_to_subscriber(change.principal);
                         }
+                        self.frameworks.update_name_rank(&id);
                     }
                     None => {
                         let mut framework = Framework::new(info, incarnation, change.principal, registered);
@@ -294,7 +295,7 @@ impl Master {
                 push(&agent.unavailability_by, fact);
             }
         }
-        for (id, framework) in self.frameworks.iter().filter(|(_, framework)| !framework.removed) {
+        for (id, framework) in self.frameworks.by_name_rank() {
             for owner in framework.first_owner.iter().chain([&framework.principal]) {
                 push(owner, framework.fact());
             }

@@ -13,6 +13,7 @@ mod explaining;
 mod failing_over;
 mod growing;
 pub(crate) mod harness;
+mod name_ranks;
 mod named;
 mod named_reservations;
 mod offering;

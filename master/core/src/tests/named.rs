@@ -2,6 +2,7 @@
 
 use super::{
     harness::{Scheduler, World, framework, principal},
+    problems::Monitored,
     reserving::why,
 };
 use crate::{Body, Config, ConnectionId, Input, OperatorCall};
@@ -156,6 +157,36 @@ fn a_new_leader_waits_for_the_active_scheduler_but_not_for_ever() {
 }
 
 #[test]
+fn a_late_first_subscription_does_not_let_a_replaced_scheduler_return() {
+    let mut world = World::new();
+    let first = start(&mut world, "db", "s1");
+    close(&mut world, first.connection);
+    let second = start(&mut world, "db", "s2");
+    write(&mut world, &second, 1, &[("a", Some(1))]).unwrap();
+    close(&mut world, second.connection);
+    // The scheduler has given this stream up long ago, and reads nothing from it.
+    let late = start(&mut world, "db", "s1");
+    close(&mut world, late.connection);
+    let back = come_back(&mut world, &first, "s1", 0);
+    assert_eq!(closed(&world, back), Some(CloseReason::Superseded));
+    world.fail_over();
+    let back = come_back(&mut world, &first, "s1", 0);
+    assert_eq!(closed(&world, back), Some(CloseReason::Superseded));
+}
+
+#[test]
+fn a_scheduler_that_lacks_two_writes_is_fenced_after_a_snapshot() {
+    let mut world = World::new();
+    let first = start(&mut world, "db", "s1");
+    write(&mut world, &first, 1, &[("a", Some(1))]).unwrap();
+    write(&mut world, &first, 2, &[("b", Some(1))]).unwrap();
+    world.registry = world.master.snapshot();
+    world.fail_over();
+    let back = come_back(&mut world, &first, "s1", 0);
+    assert_eq!(closed(&world, back), Some(CloseReason::Superseded));
+}
+
+#[test]
 fn a_scheduler_that_is_ahead_of_a_restored_state_has_to_start_again() {
     let mut world = World::new();
     let first = start(&mut world, "db", "s1");
@@ -200,11 +231,24 @@ fn state_beyond_a_limit_is_refused_and_other_owners_keep_their_room() {
 }
 
 #[test]
+fn a_state_near_its_limit_is_a_problem() {
+    let mut monitored = Monitored::new();
+    let db = start(&mut monitored.world, "db", "s1");
+    write(&mut monitored.world, &db, 1, &["a", "b", "c", "d", "e"].map(|key| (key, Some(VALUE_BYTES_MAX)))).unwrap();
+    assert_eq!(monitored.only().title, "The stored state of db is 83 % full");
+    write(&mut monitored.world, &db, 2, &[("a", None)]).unwrap();
+    assert_eq!(monitored.problems(), []);
+}
+
+#[test]
 fn a_removed_framework_leaves_no_name_state_or_standby() {
     let mut world = World::new();
     let first = start(&mut world, "db", "s1");
     let second = standby(&mut world, "s2");
     write(&mut world, &first, 1, &[("a", Some(1))]).unwrap();
+    let other = start(&mut world, "other", "s4");
+    world.call(&other, Call::Teardown).unwrap();
+    assert!(!world.master.take_snapshot_request());
     world.call(&first, Call::Teardown).unwrap();
     assert_eq!(closed(&world, second), Some(CloseReason::Removed));
     assert!(world.master.take_snapshot_request());
@@ -249,6 +293,32 @@ fn a_hand_over_ends_the_old_schedulers_and_lasts() {
     world.subscriber = principal("user:bob");
     let heir = start(&mut world, "db", "s5");
     assert_eq!((&heir.id, received(&world, heir.connection)), (&first.id, (1, vec!["a".to_owned()])));
+}
+
+#[test]
+fn an_owner_only_hands_over_to_a_user_who_has_accepted() {
+    let mut world = World::new();
+    world.subscriber = principal("user:ann");
+    let first = start(&mut world, "db", "s1");
+    let to = |user: &str| OperatorCall::HandOverOwnFramework(first.id.clone(), principal(user));
+    assert_eq!(why(world.operate(to("user:bob"))), "bob has to agree first, with `proffer framework accept F1-1`");
+    world.master.accept_framework(&first.id, &principal("user:bob")).unwrap();
+    world.master.accept_framework(&first.id, &principal("user:eve")).unwrap();
+    world.operate(to("user:bob")).unwrap();
+    assert_eq!(world.master.frameworks.get(&first.id).unwrap().principal, principal("user:bob"));
+    assert!(why(world.operate(to("user:eve"))).starts_with("eve has to agree first"));
+}
+
+#[test]
+fn a_hand_over_does_not_end_a_framework_without_a_failover_timeout() {
+    let mut world = World::new();
+    let mut brief = request("db", "s1");
+    brief.framework.failover_timeout = Duration::ZERO;
+    let connection = world.request(brief);
+    let id = active(&world, connection).unwrap().id;
+    let refused = world.operate(OperatorCall::HandOverFramework(id, principal("user:bob")));
+    assert!(why(refused).contains("has no failover timeout"));
+    assert_eq!(closed(&world, connection), None);
 }
 
 #[test]

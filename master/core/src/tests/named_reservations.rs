@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{OperatorCall, RoleChange};
 use proto_types::{
-    RejectionKind, ReservationInfo, Resources, TaskInfo,
+    RejectionKind, ReservationInfo, Resources, TaskInfo, VolumeInfo,
     scheduling::{Call, Subject},
     stored_state::SILENCE_TIMEOUT,
 };
@@ -106,6 +106,25 @@ fn a_named_framework_only_destroys_a_volume_by_saying_so() {
     }
     assert!(volumes(&world, &agent).is_empty());
     world.call(&prod, unreserve).unwrap();
+}
+
+#[test]
+fn a_named_framework_keeps_its_volume_when_the_agent_joins_anew() {
+    let (mut world, agent, prod) = reserved(true);
+    world.call(&prod, Call::Revive(Vec::new())).unwrap();
+    assert_eq!(try_launch(&mut world, &prod, "t1", with_volumes(&["data"]).makes()), None);
+    let launched = world.master.frameworks.get(&prod.id).unwrap().tasks.values().next().unwrap();
+    let on_disk = VolumeInfo::of_task(launched.info.as_ref().unwrap()).collect();
+    world.call(&prod, Call::Suppress(Vec::new())).unwrap();
+    world.operate(OperatorCall::MarkAgentGone(agent.id.clone())).unwrap();
+    let staging = world.scheduler("staging", &["a"]);
+    world.call(&staging, Call::Suppress(Vec::new())).unwrap();
+    assert!(why(world.call(&staging, destroy(&agent, "data"))).contains("belongs to the framework prod"));
+    world.volumes = on_disk;
+    let agent = world.agent(AGENT);
+    let refused = reserve_own(&mut world, &staging, &agent, with_volumes(&["data"]));
+    assert!(why(refused).contains("with data of the framework prod"));
+    reserve_own(&mut world, &prod, &agent, with_volumes(&["data"])).unwrap();
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 use super::{
     harness::{AgentHandle, Scheduler, World, framework, launch, principal, task},
+    named::close,
     reserving::{owner, reservation, reserve, reserve_own, why},
 };
 use crate::OperatorCall;
@@ -101,7 +102,8 @@ fn only_the_owner_uses_a_reservation_without_naming_its_volume() {
     world.allocate();
     assert_eq!(world.offered(&amy), ["cpus:1"], "she would take it again and again");
     for (by, task) in [("user:amy", on(database().makes())), ("user:ann", cpu())] {
-        let (mut world, ..) = reserved();
+        let (mut world, _, ann) = reserved();
+        close(&mut world, ann.connection);
         let other = scheduler(&mut world, by);
         assert_eq!(try_launch(&mut world, &other, task), None, "{by}");
     }
@@ -115,8 +117,9 @@ fn reservations_of_earlier_releases_migrate() {
             world.call(&ann, Call::Teardown).unwrap();
         }
         for change in &mut world.registry {
-            if let Fact::AgentReserved { by_scheduler, .. } = &mut change.fact {
+            if let Fact::AgentReserved { by_scheduler, framework, .. } = &mut change.fact {
                 *by_scheduler = None;
+                *framework = None;
             }
         }
         assert_eq!(offered_after_a_failover(&mut world, &agent), expected);
@@ -152,8 +155,9 @@ fn a_volume_keeps_its_owner_when_the_registry_lacks_it() {
 
 #[test]
 fn only_its_owner_takes_a_lost_volume_off_the_list() {
-    let (mut world, agent, _) = reserved();
+    let (mut world, agent, maker) = reserved();
     world.operate(OperatorCall::MarkAgentGone(agent.id.clone())).unwrap();
+    world.call(&maker, Call::Teardown).unwrap();
     world.fail_over();
     for (by, left) in [("user:amy", 1), ("user:ann", 0)] {
         let other = scheduler(&mut world, by);
@@ -168,6 +172,7 @@ fn a_reservation_from_before_the_cluster_was_secured_goes_to_the_scheduler_that_
     let agent = world.agent(AGENT);
     let [before, ann, amy] = ["anonymous", "user:ann", "user:amy"].map(|by| scheduler(&mut world, by));
     reserve_own(&mut world, &before, &agent, database()).unwrap();
+    close(&mut world, before.connection);
     reserve_own(&mut world, &ann, &agent, database()).unwrap();
     assert!(why(reserve_own(&mut world, &amy, &agent, reservation("r", "a", "cpus:1", &[]))).contains("user:ann"));
 }

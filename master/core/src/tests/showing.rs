@@ -31,7 +31,7 @@ impl Shown {
             assert_eq!(*self.agents[id], agent.view(), "agent {id}");
         }
         for (id, framework) in master.frameworks.iter() {
-            assert_eq!(*self.frameworks[id], framework.view(crate::Config::default().store_budget), "framework {id}");
+            assert_eq!(*self.frameworks[id], framework.view(master.config.store_budget), "framework {id}");
         }
     }
 }

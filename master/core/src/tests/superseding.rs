@@ -1,6 +1,9 @@
 //! Two schedulers of one framework with the same incarnation: the later one wins, and the earlier one stops.
 
-use super::harness::{Scheduler, World, framework, launch, task};
+use super::{
+    harness::{Scheduler, World, framework, launch, task},
+    problems::Monitored,
+};
 use crate::{ConnectionId, Input};
 use proto_types::{
     Filters, FrameworkInfo, RequestId, SchedulerId,
@@ -132,4 +135,19 @@ fn the_later_scheduler_may_use_the_request_ids_of_the_earlier_one() {
         assert_eq!(world.accept_all(&scheduler, accept)[0].task.as_str(), id);
         scheduler = next(&mut world, again(&scheduler, false));
     }
+}
+
+#[test]
+fn schedulers_that_keep_superseding_each_other_are_a_problem_until_they_stop() {
+    let mut monitored = Monitored::new();
+    let earlier = first(&mut monitored.world);
+    for _ in 0..4 {
+        assert_eq!(monitored.problems(), []);
+        next(&mut monitored.world, again(&earlier, false));
+    }
+    let problem = monitored.only();
+    assert_eq!(problem.title, "Two schedulers of f keep superseding each other");
+    assert!(problem.reason.contains("Give the framework a lasting name"), "{problem:?}");
+    monitored.skip(180);
+    assert_eq!(monitored.problems(), []);
 }

@@ -112,6 +112,7 @@ fn a_user_cannot_reserve_unreserved_data_that_may_be_an_apps() {
         let agent = world.agent(AGENT);
         let [service, bob] = ["service:marathon", "user:bob"].map(|by| scheduler(&mut world, by));
         assert_eq!(reserve_own(&mut world, &bob, &agent, database()).is_err(), is_closed);
+        super::named::close(&mut world, bob.connection);
         reserve_own(&mut world, &service, &agent, database()).unwrap();
     }
 }

@@ -177,6 +177,16 @@ fn an_unreserved_volume_is_a_problem_whose_remedy_keeps_the_rest_of_the_reservat
 }
 
 #[test]
+fn the_remedy_for_an_agent_that_joined_anew_reserves_what_the_volumes_task_had() {
+    let mut monitored = Monitored::new();
+    let reserved = reservation("r", "a", "cpus:1", &[("v", 100)]).makes();
+    let task = proto_types::TaskInfo { resources: reserved, ..(*super::harness::task("t", "cpus:1")).clone() };
+    monitored.world.volumes = VolumeInfo::of_task(&task).collect();
+    monitored.world.agent(AGENT);
+    assert_eq!(monitored.only().remedy, "proffer agent reserve host1 r --role a --resources cpus:1 --volume v:100");
+}
+
+#[test]
 fn a_pilot_gets_no_volume() {
     let mut world = World::new();
     let agent = world.agent(AGENT);

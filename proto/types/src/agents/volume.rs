@@ -25,6 +25,8 @@ pub struct VolumeInfo {
     pub path: Option<String>,
     /// The owner of its last reservation, once the registry lacks that.
     pub owner: Option<Principal>,
+    /// The framework that kept that reservation, once the registry lacks that.
+    pub framework: Option<crate::FrameworkId>,
     /// What the last task had of that reservation besides volumes, as plain resources. Only agents know this.
     pub resources: Resources,
 }
@@ -41,6 +43,7 @@ impl VolumeInfo {
             app: None,
             path: None,
             owner: None,
+            framework: None,
             resources: Resources::default(),
         }
     }
@@ -73,6 +76,7 @@ impl VolumeInfo {
                     .as_registered(),
                 path: path_of(task, &id).filter(|path| path.len() <= TEXT_BYTES_MAX).cloned(),
                 owner: task.options.volume_owners.get(&id).cloned(),
+                framework: task.options.volume_frameworks.get(&id).cloned(),
                 id,
                 reservation: reservation.id.clone(),
                 role: Some(reservation.role.clone()),

@@ -168,6 +168,7 @@ impl Weigh for TaskInfo {
             + gpus.map(|gpu| BASE + gpu.to_string().len()).sum::<usize>()
             + self.options.volume_paths.iter().map(|(id, path)| BASE + id.as_str().len() + path.len()).sum::<usize>()
             + self.options.volume_owners.keys().map(|id| 2 * BASE + id.as_str().len()).sum::<usize>()
+            + self.options.volume_frameworks.keys().map(|id| 2 * BASE + id.as_str().len()).sum::<usize>()
             + self.discovery.as_ref().map_or(0, Weigh::weight)
             + texts(&self.options.health_check_host)
             + self.health_check.as_ref().map_or(0, Weigh::weight);

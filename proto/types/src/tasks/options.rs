@@ -1,6 +1,8 @@
 //! The optional features of a task. A new feature gets a field here.
 
-use crate::{GpuDevice, Login, Principal, ResolvedImage, VolumeId, ipc::PrivateIpc, limits::ResourceLimits};
+use crate::{
+    FrameworkId, GpuDevice, Login, Principal, ResolvedImage, VolumeId, ipc::PrivateIpc, limits::ResourceLimits,
+};
 use std::{collections::BTreeMap, time::Duration};
 
 /// The optional features of a task. `TaskInfo` in `proto/v1/types.proto` describes each in full.
@@ -46,6 +48,8 @@ pub struct TaskOptions {
     pub volume_paths: BTreeMap<VolumeId, String>,
     /// The owners that it stores there. The master sets them.
     pub volume_owners: BTreeMap<VolumeId, Principal>,
+    /// The named frameworks that it stores there. The master sets them.
+    pub volume_frameworks: BTreeMap<VolumeId, FrameworkId>,
     /// The id of the demand that the task serves.
     pub demand_id: Option<String>,
     /// Whether the task's app runs on every agent.

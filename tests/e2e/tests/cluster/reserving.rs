@@ -102,7 +102,8 @@ async fn data_returns_with_a_gone_agents_directory_and_only_volume_rm_destroys_i
     })
     .await?;
     assert_eq!(volumes(&cluster), json!([["data", 100, "unreserved"], ["r.0", 5, "lost"]]));
-    proffer(&cluster, &remedy).success();
+    // A shell would remove the quotes.
+    proffer(&cluster, &remedy.replace('\'', "")).success();
     proffer(&cluster, &reserve(remedy.split(' ').nth(2).context("it names the agent")?)).success();
     run(&mut subscribe(&cluster).await?, "reads", "grep kept data/file").await?;
 

@@ -8,3 +8,4 @@ mod responses;
 mod scaling;
 mod secrets;
 mod stable_addresses;
+mod task_names;

@@ -99,7 +99,10 @@ fn operator_call(body: &OperatorCall) -> impl Display {
         OperatorCall::CheckVolumeReports => write!(f, "check volume reports"),
         OperatorCall::RemoveVolume(agent, volume) => write!(f, "remove volume {volume} on {agent}"),
         OperatorCall::KillTask { task, .. } => write!(f, "kill {task}"),
-        OperatorCall::HandOverFramework(id, to) => write!(f, "hand {id} over to {to}"),
+        OperatorCall::HandOverFramework(id, to) | OperatorCall::HandOverOwnFramework(id, to) => {
+            write!(f, "hand {id} over to {to}")
+        }
+        OperatorCall::AcceptFramework(id) => write!(f, "accept {id}"),
         OperatorCall::HandOverAll { from, to } => write!(f, "hand all of {from} over to {to}"),
         OperatorCall::TeardownFramework(id) => write!(f, "tear {id} down"),
         OperatorCall::DeactivateAgent(id) => write!(f, "deactivate {id}"),

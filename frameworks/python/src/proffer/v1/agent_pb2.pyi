@@ -441,8 +441,9 @@ class UserLookup(_message.Message):
     def __init__(self, name: _Optional[str] = ..., is_known: bool = ...) -> None: ...
 
 class VolumeInfo(_message.Message):
-    __slots__ = ["app_id", "id", "owner", "path", "reservation_id", "resources", "role", "size_mib"]
+    __slots__ = ["app_id", "framework_id", "id", "owner", "path", "reservation_id", "resources", "role", "size_mib"]
     APP_ID_FIELD_NUMBER: _ClassVar[int]
+    FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     OWNER_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
@@ -451,6 +452,7 @@ class VolumeInfo(_message.Message):
     ROLE_FIELD_NUMBER: _ClassVar[int]
     SIZE_MIB_FIELD_NUMBER: _ClassVar[int]
     app_id: str
+    framework_id: str
     id: str
     owner: str
     path: str
@@ -458,7 +460,7 @@ class VolumeInfo(_message.Message):
     resources: _containers.RepeatedCompositeFieldContainer[_types_pb2.Resource]
     role: str
     size_mib: int
-    def __init__(self, id: _Optional[str] = ..., reservation_id: _Optional[str] = ..., role: _Optional[str] = ..., size_mib: _Optional[int] = ..., app_id: _Optional[str] = ..., owner: _Optional[str] = ..., path: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., reservation_id: _Optional[str] = ..., role: _Optional[str] = ..., size_mib: _Optional[int] = ..., app_id: _Optional[str] = ..., owner: _Optional[str] = ..., path: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., framework_id: _Optional[str] = ...) -> None: ...
 
 class RefusedReason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []

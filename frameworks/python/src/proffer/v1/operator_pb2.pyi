@@ -201,14 +201,16 @@ class GetClusterRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class HandOverRequest(_message.Message):
-    __slots__ = ["framework_id", "successor", "user_id"]
+    __slots__ = ["accepted_framework_id", "framework_id", "successor", "user_id"]
+    ACCEPTED_FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
     FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
     SUCCESSOR_FIELD_NUMBER: _ClassVar[int]
     USER_ID_FIELD_NUMBER: _ClassVar[int]
+    accepted_framework_id: str
     framework_id: str
     successor: str
     user_id: str
-    def __init__(self, framework_id: _Optional[str] = ..., user_id: _Optional[str] = ..., successor: _Optional[str] = ...) -> None: ...
+    def __init__(self, framework_id: _Optional[str] = ..., user_id: _Optional[str] = ..., accepted_framework_id: _Optional[str] = ..., successor: _Optional[str] = ...) -> None: ...
 
 class HandOverResponse(_message.Message):
     __slots__ = []

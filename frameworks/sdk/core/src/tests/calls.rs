@@ -323,17 +323,19 @@ fn preempt(world: &mut World, tasks: &[&str]) {
 }
 
 #[test]
-fn kills_wait_for_the_controls_of_their_tasks_and_leave_together() {
+fn each_kill_waits_for_the_control_before_it() {
     let mut world = World::subscribed();
     preempt(&mut world, &["a", "b"]);
-    let controls = [world.call(), world.call()];
-    preempt(&mut world, &["later"]);
-    for (control, call) in controls {
+    for task in ["a", "b"] {
+        let (control, call) = world.call();
         assert!(matches!(call, Call::ControlTask { .. }), "{call:?}");
         world.no_call();
         world.reply(control, Reply::Sent(true));
+        let (kill, call) = world.call();
+        assert_eq!(call, Call::Kill { tasks: vec![id(task)], policy: KillPolicy::default() });
+        world.no_call();
+        world.reply(kill, Reply::Done);
     }
-    assert_eq!(world.call().1, Call::Kill { tasks: vec![id("a"), id("b")], policy: KillPolicy::default() });
 }
 
 #[test]

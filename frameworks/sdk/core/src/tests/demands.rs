@@ -104,6 +104,7 @@ fn a_change_of_periods_is_answered_before_a_later_question_leaves() {
         });
         let (call, _) = counts(&mut world);
         world.reply(call, Reply::Done);
-        assert!(matches!(world.call().1, Call::Explain(_)));
+        let (question, Call::Explain(_)) = world.call() else { panic!("another call") };
+        world.reply(question, Reply::Done);
     }
 }

@@ -65,10 +65,9 @@ fn a_standby_waits_without_a_limit_and_then_gets_the_whole_state_first() {
 fn launches_and_acknowledgements_wait_for_their_write_and_later_writes_gather() {
     let mut world = active();
     world.offer("o");
-    world.update("old", TaskState::Finished, 3);
-    world.user(UserCall::WriteState(changes(&["t"])));
+    world.event(Event::Updates(vec![status("old", TaskState::Finished, 3)]));
+    world.handle(Input::User(UserCall::WriteState(changes(&["t"]))));
     world.user(accept("o", &["t"]));
-    world.handle(Input::Handled);
     let (first, write) = world.call();
     assert_eq!(write, Call::WriteState { version: 5, changes: changes(&["t"]) });
     for key in ["u", "v"] {
@@ -109,6 +108,28 @@ fn a_refused_write_ends_the_scheduler_before_its_launch_leaves() {
     world.handle(Input::CallEnded { call, end: CallEnd::Refused(refusal.clone()) });
     world.no_call();
     assert_eq!(world.end, Some(Outcome::Refused(refusal)));
+}
+
+#[test]
+fn a_scheduler_that_stops_learns_if_its_last_write_is_unconfirmed() {
+    let mut world = active();
+    world.user(UserCall::WriteState(changes(&["t"])));
+    world.user(UserCall::Stop);
+    world.handle(Input::Handled);
+    world.break_stream();
+    assert_eq!(world.end, None);
+    world.pass(crate::STOP_TIMEOUT);
+    assert_eq!(world.end, Some(Outcome::StateUnconfirmed));
+}
+
+#[test]
+fn a_long_batch_shows_that_it_is_alive_and_lets_nothing_else_leave() {
+    let mut world = active();
+    world.offer("o");
+    world.user(accept("o", &["t"]));
+    assert!(world.session.keep_alive(Monotonic(world.now)).is_empty());
+    let effects = world.session.keep_alive(Monotonic(world.now + KEEP_ALIVE_INTERVAL));
+    assert!(matches!(effects[..], [Effect::Call { body: Call::KeepAlive, .. }]), "{effects:?}");
 }
 
 #[test]

@@ -27,6 +27,7 @@ macro_rules! message {
 pub(super) fn variants(route: &Route) -> &'static [&'static str] {
     match names(route) {
         ("Scheduler", "Subscribe") => &["new framework", ""],
+        ("Scheduler", "SubscribeByName") => &["new framework"],
         ("Scheduler", _) => &[OWN_FRAMEWORK, ""],
         ("Membership", "Enrol") => &["agent", "master"],
         ("Access", "CreateToken") => &["own", "", "agent", "service", "master"],
@@ -46,6 +47,7 @@ pub(super) fn request(objects: &Objects, session: &Session, case: &Case) -> Vec<
             subscription(&session.framework, "taken").encode_to_vec()
         }
         ("Scheduler", "Subscribe") => subscription("", "new").encode_to_vec(),
+        ("Scheduler", "SubscribeByName") => subscription("", "named").encode_to_vec(),
         ("Scheduler", method) => of_scheduler(method, session, &objects.task.id),
         ("Operator", method) => of_operator(method, objects),
         ("Access", method) => of_access(method, case.variant, objects),
@@ -138,6 +140,7 @@ fn of_scheduler(method: &str, session: &Session, task: &str) -> Vec<u8> {
         "SendMessage" => message!(SendMessageRequest { session_id: id, agent_id: NO_AGENT, executor_id: "any" }),
         "Reserve" => message!(ReserveRequest { session_id: id, agent_id: NO_AGENT, reservation: reservation() }),
         "Unreserve" => message!(UnreserveRequest { session_id: id, agent_id: NO_AGENT, reservation_id: "kept" }),
+        "DestroyVolume" => message!(DestroyVolumeRequest { session_id: id, agent_id: NO_AGENT, volume_id: "v" }),
         "UpdateFramework" => {
             let v1::SubscribeRequest { framework, suppressed_roles, .. } = subscription(&session.framework, "changed");
             message!(UpdateFrameworkRequest {
@@ -164,6 +167,12 @@ fn of_operator(method: &str, objects: &Objects) -> Vec<u8> {
         "ReadFiles" => message!(FileRequest { task_id: task, action: v1::FileAction::List }),
         "KillTask" => message!(KillTaskRequest { task_id: task }),
         "TeardownFramework" => message!(TeardownFrameworkRequest { framework_id: &objects.session.framework }),
+        "HandOver" => {
+            let subject = v1::hand_over_request::Subject::FrameworkId(objects.session.framework.clone());
+            message!(HandOverRequest { subject: subject, successor: "spare" })
+        }
+        "UnreserveResources" => message!(UnreserveResourcesRequest { agent_id: NO_AGENT, reservation_id: "kept" }),
+        "RemoveVolume" => message!(RemoveVolumeRequest { agent_id: NO_AGENT, volume_id: "v" }),
         "UpdateRole" => message!(UpdateRoleRequest { role: "research", weight_milli: 2000_u64 }),
         _ => Vec::new(),
     }

@@ -127,7 +127,7 @@ impl Objects {
         self.made += 1;
         match (case.role, case.route.path.rsplit('/').next().unwrap_or_default()) {
             (Role::Master, "KillTask" | "kill") => self.start_task(cluster).await,
-            (Role::Master, "Subscribe" | "TeardownFramework" | "teardown") => {
+            (Role::Master, "Subscribe" | "HandOver" | "TeardownFramework" | "teardown") => {
                 self.session = Session::open(self.owner.channel(cluster.address(Role::Master)).await?, OWNER).await?;
                 Ok(())
             }
