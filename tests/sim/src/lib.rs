@@ -9,6 +9,7 @@
 //!                                           │  coordination_core::Candidacy, Detection
 //!                                           └───── ZooKeeper ─┘
 //!   users ── Marathon, Batch: schedulers with a store (durable) ── haproxy_gen_core ── HAProxy (balancer)
+//!   supervisor ── WorkQueue: schedulers with standbys, whose state is in the master (named)
 //!   one queue of events · one seed · one record, whose bytes are the same for the same seed
 //! ```
 //!
@@ -22,6 +23,7 @@ pub mod durable;
 pub mod faults;
 pub mod kernel;
 pub mod masters;
+pub mod named;
 pub mod record;
 pub mod sabotage;
 pub mod schedulers;

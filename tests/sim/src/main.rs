@@ -152,6 +152,8 @@ fn report(world: &World, seed: u64, wall: Duration) {
     println!("tasks run   {}", world.checker.evidence.started);
     println!("app changes {}", world.checker.apps.changes);
     println!("jobs        {}", world.checker.jobs.submitted.len());
+    println!("writes      {}", world.checker.states.acknowledged_writes);
+    println!("takeovers   {}", world.checker.fencing.takeovers);
     println!("epochs      {}", world.coordination.epoch);
     println!("at rest     {rested} after the last fault");
     println!("violations  {}", world.checker.violations.len());
@@ -238,7 +240,7 @@ fn sabotage(seeds: u64, only: Option<Switch>) -> ExitCode {
 
 /// The worlds that a soak takes in turn. With fewer frameworks and faults, more deployments and jobs run to their end.
 /// Their number is odd, so that each gets odd and even seeds.
-const SOAK_WORLDS: [(Frameworks, &str); 9] = [
+const SOAK_WORLDS: [(Frameworks, &str); 11] = [
     (Frameworks::Marathon, "drain,failover,balancer"),
     (Frameworks::All, "all"),
     (Frameworks::Durable, "all"),
@@ -248,6 +250,8 @@ const SOAK_WORLDS: [(Frameworks, &str); 9] = [
     (Frameworks::Sharing, "agent,reboot,drain"),
     (Frameworks::Sharing, "master,failover,agent,reboot,drain"),
     (Frameworks::Sharing, "all"),
+    (Frameworks::Named, "all"),
+    (Frameworks::Named, "standby,network,master,stall,depose,log,disk"),
 ];
 
 fn soak(length: Duration, first: u64, agents: u32) -> ExitCode {

@@ -100,6 +100,7 @@ impl Settings {
             ("succeeding", "batch", Behaviour::Succeeding { tasks }),
             ("marathon", "services", Behaviour::Marathon),
             ("jobs", "jobs", Behaviour::Jobs),
+            ("queue", "queue", Behaviour::Named { tasks }),
         ];
         let mut settings = Self::base(seed, agents, length, faults);
         settings.masters = masters;
@@ -226,6 +227,10 @@ impl Settings {
         if per_agent && self.agents > 10 {
             return (mean * 4 / self.agents).max(Duration::from_millis(500));
         }
+        // Each is one of many disturbances, and the rules are about their overlaps.
+        if kind == FaultKind::Standby {
+            return mean / 3;
+        }
         if rare { mean * 5 } else { mean }
     }
 
@@ -251,7 +256,7 @@ fn framework(name: &str, of: &str, behaviour: Behaviour) -> FrameworkSettings {
 /// Which frameworks a world has.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum Frameworks {
-    /// marathon-lite, the batch framework, and a dozen simple frameworks that compete with them.
+    /// marathon-lite, the batch framework, a named framework, and a dozen simple frameworks that compete with them.
     #[default]
     All,
     /// Only marathon-lite and the batch framework.
@@ -262,6 +267,8 @@ pub enum Frameworks {
     Batch,
     /// marathon-lite, the batch framework, an old scheduler and a greedy one, always on three full agents.
     Sharing,
+    /// Only a named framework, with a standby and stored state.
+    Named,
 }
 
 impl Frameworks {
@@ -274,6 +281,7 @@ impl Frameworks {
             Self::Marathon => "marathon",
             Self::Batch => "batch",
             Self::Sharing => "sharing",
+            Self::Named => "named",
         }
     }
 
@@ -283,6 +291,7 @@ impl Frameworks {
             Self::Durable => behaviour.is_durable(),
             Self::Marathon => *behaviour == Behaviour::Marathon,
             Self::Batch => *behaviour == Behaviour::Jobs,
+            Self::Named => behaviour.is_named(),
         }
     }
 }

@@ -224,6 +224,8 @@ impl World {
             Event::SchedulerTicks(index, life) => self.on_scheduler_ticks(index, life),
             Event::SchedulerActs(index, life) => self.on_scheduler_acts(index, life),
             Event::SchedulerStarts(index, life) => self.on_scheduler_starts(index, life),
+            Event::SchedulerWakes(index, life) => self.on_scheduler_wakes(index, life),
+            Event::SupervisorActs(framework) => self.on_supervisor_acts(framework),
             Event::SchedulerTakesOver(framework) => self.on_scheduler_takes_over(framework),
             Event::Term(index, life, event) => self.on_term_event(index, life, event),
             Event::AppUserActs if self.settings.sharing => self.act_on_shared_apps(),

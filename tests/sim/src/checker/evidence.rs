@@ -164,6 +164,9 @@ impl Checker {
                 format!("{key} was reported never to run and starts on {index}"),
             );
         }
+        if !self.is_given_up(key) {
+            self.check_task_is_stored(&key.framework, &key.task, "starts");
+        }
         if ran {
             return;
         }

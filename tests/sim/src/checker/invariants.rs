@@ -158,6 +158,18 @@ invariants! {
     NoInstanceIsReleasedInUse = "no_instance_is_released_in_use",
     /// HAProxy serves an app at the same port until the app is deleted.
     AnAppKeepsItsPort = "an_app_keeps_its_port",
+    /// Once a master has made another scheduler of a named framework active, no call of the earlier one takes effect.
+    OneSchedulerActsAtATime = "one_scheduler_acts_at_a_time",
+    /// A new active scheduler reads the state after a whole batch, with every write that was answered.
+    NoAcknowledgedWriteIsLost = "no_acknowledged_write_is_lost",
+    /// A task of a named framework is launched only after the write of its batch is stored.
+    NoTaskIsLaunchedThatTheStateLacks = "no_task_is_launched_that_the_state_lacks",
+    /// The end of such a task is acknowledged only after the write of its batch is stored.
+    NoEndIsAcknowledgedThatTheStateLacks = "no_end_is_acknowledged_that_the_state_lacks",
+    /// A scheduler is told that it is reconciled only after it has heard of every task that it has asked about.
+    ReconciledFollowsAllAnswers = "reconciled_follows_all_answers",
+    /// Once healed, a named framework has one active scheduler, which is reconciled and has done all work.
+    EveryNamedFrameworkDoesItsWork = "every_named_framework_does_its_work_once_healed",
     /// Once healed, all deployments end, and exactly the wanted instances of each app's current version run.
     EveryAppHasItsInstances = "every_app_has_its_instances_once_healed",
     /// Once healed, a correct file makes a stack run, whatever was released and rolled back before.

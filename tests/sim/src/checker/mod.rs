@@ -1,9 +1,11 @@
 //! The checker: it watches everything from outside, keeps books of its own, and compares. It takes nothing from the
 //! cores but what they say and do.
 
+mod agents;
 mod apps;
 mod evidence;
 mod fence;
+mod fencing;
 pub mod invariants;
 mod jobs;
 mod journals;
@@ -14,6 +16,7 @@ mod registry;
 mod releases;
 mod rest;
 mod sharing;
+mod stored_state;
 mod traffic;
 mod updates;
 
@@ -29,6 +32,7 @@ use crate::kernel::{
 use apps::AppHistory;
 use evidence::Evidence;
 use fence::Fence;
+use fencing::Fencing;
 use invariants::{Invariant, Violation};
 use jobs::JobHistory;
 use journals::Journal;
@@ -37,7 +41,7 @@ use master_core::{Body, CallId, Change, ConnectionId, Effect, Input, OperatorCal
 use offers::{AcceptWatch, Offers};
 use policy::PolicyHistory;
 use proto_types::{
-    AgentId, Epoch, FrameworkId, Role, SessionId, TaskId, TaskKey,
+    AgentId, Epoch, FrameworkId, Role, SchedulerId, SessionId, TaskId, TaskKey,
     link::ToAgent,
     registry::{Fact, RegistryChange},
     resources::{Limits, Quantities},
@@ -47,6 +51,7 @@ use registry::Registry;
 use releases::ReleaseHistory;
 use sharing::SharingHistory;
 use std::{collections::BTreeMap, time::Duration};
+use stored_state::StateHistory;
 use traffic::TrafficHistory;
 
 /// So many violations are kept; the first is what matters.
@@ -67,6 +72,9 @@ pub struct Checker {
     /// What the batch framework was asked for.
     pub jobs: JobHistory,
     pub sharing: SharingHistory,
+    pub fencing: Fencing,
+    /// What the schedulers of named frameworks have written.
+    pub states: StateHistory,
     policy: PolicyHistory,
     releases: ReleaseHistory,
     traffic: TrafficHistory,
@@ -99,6 +107,7 @@ pub struct Watch {
     declined: Vec<proto_types::OfferId>,
     limit: Option<(Role, Limits)>,
     incarnation: Option<u64>,
+    fenced_caller: Option<SchedulerId>,
     is_tick: bool,
     promised: std::cell::RefCell<Vec<(Role, Quantities)>>,
     answered: std::cell::Cell<bool>,
@@ -117,6 +126,8 @@ impl Checker {
             apps: AppHistory::default(),
             jobs: JobHistory::default(),
             sharing: SharingHistory::default(),
+            fencing: Fencing::default(),
+            states: StateHistory::default(),
             policy: PolicyHistory::default(),
             releases: ReleaseHistory::default(),
             traffic: TrafficHistory::default(),
@@ -179,8 +190,12 @@ impl Checker {
     /// A master is about to react to something.
     pub fn master_takes(&mut self, now: Time, epoch: Epoch, ticked: Time, input: &Input) -> Watch {
         let mut watch = Watch::default();
+        if epoch == self.elected {
+            watch.fenced_caller = self.fenced_caller(input);
+        }
         match input {
             Input::Tick => watch.is_tick = true,
+            Input::Subscribe { connection, request, .. } if request.by_name => self.fencing.note(*connection, request),
             Input::Subscribe { connection, request, .. } => {
                 self.streams.insert(*connection, request.incarnation);
                 watch.incarnation = Some(request.incarnation);
@@ -217,6 +232,10 @@ impl Checker {
 
     /// A master does something, though it may have to wait.
     pub fn master_makes(&mut self, now: Time, epoch: Epoch, watch: &Watch, effect: &Effect) {
+        if epoch == self.elected {
+            self.check_fencing(watch, effect);
+            self.check_stored_state(effect);
+        }
         match &effect.body {
             // A leader that is none any more cannot write, and cannot know what others wrote.
             Body::Append(..) if epoch != self.elected => {}
@@ -404,68 +423,5 @@ impl Checker {
         for task in tasks {
             self.evidence.killed(&TaskKey { framework: framework.clone(), task: task.clone() });
         }
-    }
-
-    /// An agent is about to receive a message.
-    pub fn agent_receives(&mut self, index: AgentIndex, epoch: Epoch) {
-        self.fences[index.0 as usize].receives(epoch);
-    }
-
-    /// It has received the message.
-    pub fn agent_received(&mut self, index: AgentIndex) {
-        self.fences[index.0 as usize].received();
-    }
-
-    /// An agent does something, though it may have to wait.
-    pub fn agent_makes(&mut self, index: AgentIndex, effect: &agent_core::Effect) {
-        if let Some(detail) = self.fences[index.0 as usize].makes(effect) {
-            self.violate(Invariant::NoAgentActsOnALowerEpoch, format!("{index} {detail}"));
-        }
-    }
-
-    /// Something of an agent leaves.
-    pub fn agent_sends(&mut self, index: AgentIndex, effect: &agent_core::Effect) {
-        if let Some(detail) = self.journals[index.0 as usize].judge(effect) {
-            self.violate(Invariant::NothingIsDoneBeforeItIsJournalled, format!("{index} {detail}"));
-        }
-    }
-
-    /// Records of an agent's journal are stored.
-    pub fn journal_stored(&mut self, index: AgentIndex, facts: &[agent_core::Fact]) {
-        for fact in facts {
-            self.journals[index.0 as usize].store(fact);
-            self.fences[index.0 as usize].stored(fact);
-            self.evidence.journalled(index, fact);
-            if let agent_core::Fact::Identified { agent, .. } = fact {
-                self.identities.insert(agent.clone(), index);
-            }
-        }
-    }
-
-    /// The first records of an agent's journal outlive the machine.
-    pub fn journal_synced(&mut self, index: AgentIndex, records: usize) {
-        self.journals[index.0 as usize].sync(records);
-    }
-
-    /// An agent's journal is begun anew with so many records.
-    pub fn journal_replaced(&mut self, index: AgentIndex, records: usize) {
-        self.journals[index.0 as usize].replace(records);
-    }
-
-    /// The agent process is gone; its journal holds this.
-    pub fn journal_settled(&mut self, index: AgentIndex, facts: &[agent_core::Fact]) {
-        self.journals[index.0 as usize].rebuild(facts);
-        self.fences[index.0 as usize].crashed();
-        for fact in facts {
-            self.fences[index.0 as usize].stored(fact);
-            self.evidence.journalled(index, fact);
-        }
-    }
-
-    /// The machine was started anew; its journal holds this.
-    pub fn journal_lost(&mut self, index: AgentIndex, facts: &[agent_core::Fact]) {
-        self.journals[index.0 as usize].rebuild(facts);
-        self.evidence.lost(index);
-        facts.iter().for_each(|fact| self.evidence.journalled(index, fact));
     }
 }

@@ -4,11 +4,12 @@ use super::invariants::Invariant;
 use crate::kernel::time::Time;
 use master_core::{Body, ConnectionId, Effect};
 use proto_types::{
-    AgentId, FrameworkId, ReservationId, TaskState, VolumeId,
+    AgentId, FrameworkId, ReservationId, SchedulerId, TaskState, VolumeId,
     link::ToAgent,
     registry::{Fact, RegistryChange},
     scheduling::{CloseReason, Event, Refusal},
     status::Source,
+    stored_state::Entries,
 };
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -37,6 +38,14 @@ struct Facts {
     withdrawn: BTreeMap<AgentId, bool>,
     /// Volumes by agent and reservation. No two in the world have one name.
     volumes: BTreeMap<(AgentId, ReservationId), BTreeSet<VolumeId>>,
+    named: BTreeMap<FrameworkId, Named>,
+}
+
+/// What the log holds of a framework with a lasting name.
+#[derive(Debug, Default, Clone)]
+struct Named {
+    active: Option<SchedulerId>,
+    state: Entries,
 }
 
 impl Facts {
@@ -61,7 +70,12 @@ impl Facts {
                     self.withdrawn.remove(agent);
                 }
             }
-            Fact::FrameworkNamed { .. } | Fact::StateWritten { .. } | Fact::FrameworkHandedOver { .. } => {}
+            Fact::FrameworkNamed { framework, scheduler } => {
+                self.named.entry(framework.clone()).or_default().active.clone_from(scheduler);
+            }
+            Fact::StateWritten { framework, changes, .. } => {
+                self.named.entry(framework.clone()).or_default().state.apply(changes.clone());
+            }
             Fact::AgentReserved { agent, reservation, .. } => {
                 let volumes = reservation.volumes.keys().cloned().collect();
                 self.volumes.insert((agent.clone(), reservation.id.clone()), volumes);
@@ -78,6 +92,7 @@ impl Facts {
             | Fact::AgentMaintenanceScheduled { .. }
             | Fact::FrameworkDisconnected { .. }
             | Fact::FrameworkConnected { .. }
+            | Fact::FrameworkHandedOver { .. }
             | Fact::AccessChanged { .. }
             | Fact::ServerChanged(_)
             | Fact::RoleUpdated { .. } => {}
@@ -129,6 +144,16 @@ impl Registry {
     #[must_use]
     pub fn incarnation_made(&self, framework: &FrameworkId) -> Option<u64> {
         self.made.frameworks.get(framework).copied()
+    }
+
+    /// The scheduler that a master has last made the active one, whether that is stored yet or not.
+    pub(crate) fn active_scheduler(&self, framework: &FrameworkId) -> Option<&SchedulerId> {
+        self.made.named.get(framework)?.active.as_ref()
+    }
+
+    /// The state of a named framework that the log holds.
+    pub(super) fn stored_state(&self, framework: &FrameworkId) -> Option<&Entries> {
+        self.stored.named.get(framework).map(|named| &named.state)
     }
 
     /// Whether the framework is dead for good.

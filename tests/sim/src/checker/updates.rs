@@ -7,13 +7,14 @@ use proto_types::{FrameworkId, TaskId, TaskKey, TaskState, TaskStatus, status::M
 impl Checker {
     /// Whether the task was started on an agent that is gone: by an operator's word, or after a long time. Then it is
     /// over for everybody but the machine, which ends it when it hears of that.
-    fn is_given_up(&self, key: &TaskKey) -> bool {
+    pub(super) fn is_given_up(&self, key: &TaskKey) -> bool {
         let Some(started) = self.evidence.tasks.get(key).and_then(|record| record.started) else { return false };
         self.registry.gone().any(|agent| self.identities.get(agent) == Some(&started))
     }
 
     /// A scheduler acknowledges an update, or its session does so for it.
     pub fn scheduler_acknowledges(&mut self, key: &TaskKey, sequence: u64) {
+        self.check_end_is_stored(key, sequence);
         let Some(record) = self.evidence.tasks.get_mut(key) else { return };
         record.end_acknowledged |= record.over.is_some_and(|over| over.sequence == 0 || over.sequence == sequence);
     }

@@ -74,6 +74,8 @@ kinds! {
     Restore = "restore",
     /// Machines fail every launch for a while. Their running tasks stay.
     Launch = "launch",
+    /// The schedulers of named frameworks crash, lose power, stall, are cut off and are updated.
+    Standby = "standby",
 }
 
 impl FaultKind {

@@ -70,6 +70,8 @@ pub enum Fault {
     Restore(FrameworkIndex),
     /// A machine fails every launch.
     FailedLaunches(AgentIndex),
+    /// The schedulers of a named framework are disturbed.
+    Standby(FrameworkIndex),
 }
 
 impl World {
@@ -130,6 +132,11 @@ impl World {
                 let all = (0..).map(FrameworkIndex).zip(&self.frameworks);
                 let durable: Vec<_> = all.filter(|(_, one)| one.behaviour.is_durable()).collect();
                 Fault::Failover(rng.pick(&durable)?.0)
+            }
+            FaultKind::Standby => {
+                let all = (0..).map(FrameworkIndex).zip(&self.frameworks);
+                let named: Vec<_> = all.filter(|(_, one)| one.behaviour.is_named()).collect();
+                Fault::Standby(rng.pick(&named)?.0)
             }
             FaultKind::Address => Fault::NewAddress(agent),
             FaultKind::Launch => Fault::FailedLaunches(agent),
@@ -271,6 +278,7 @@ impl World {
                 let length = self.draw_length(5_000, 90_000);
                 self.kernel.after(length, Event::FaultOver(fault));
             }
+            Fault::Standby(framework) => self.disturb_named(framework),
             Fault::Balancer => self.disturb_balancer(),
             Fault::SlowDisk => {
                 self.slow_disk = true;
@@ -419,6 +427,7 @@ impl Fault {
             Self::NewAddress(_) => FaultKind::Address,
             Self::Restore(_) => FaultKind::Restore,
             Self::FailedLaunches(_) => FaultKind::Launch,
+            Self::Standby(_) => FaultKind::Standby,
         }
     }
 }

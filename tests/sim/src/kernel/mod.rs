@@ -92,6 +92,10 @@ pub enum Event {
     /// A scheduler has thought about what it wants.
     SchedulerActs(SchedulerIndex, Life),
     SchedulerStarts(SchedulerIndex, Life),
+    /// A scheduler goes on after a stall.
+    SchedulerWakes(SchedulerIndex, Life),
+    /// The supervisor of a named framework looks at its schedulers.
+    SupervisorActs(FrameworkIndex),
     /// A framework gets another scheduler.
     SchedulerTakesOver(FrameworkIndex),
     /// Something happens to a scheduler with stored state.

@@ -71,6 +71,9 @@ pub fn schedulers(world: &World) -> String {
             (Some(outcome), ..) => format!("{outcome:?}"),
             (None, false, _) => "down".to_owned(),
             (None, true, true) => "subscribed".to_owned(),
+            (None, true, false) if scheduler.named.as_ref().is_some_and(|named| named.is_standby()) => {
+                "standby".to_owned()
+            }
             (None, true, false) => "not subscribed".to_owned(),
         };
         let offers = scheduler.offers.keys().map(ToString::to_string).collect::<Vec<_>>().join(" ");

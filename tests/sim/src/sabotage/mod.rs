@@ -27,8 +27,8 @@ impl Switch {
     /// A small world in which the broken rule matters.
     #[must_use]
     pub fn settings(self, seed: u64) -> Settings {
-        let mut settings =
-            self.durable_world(seed).or_else(|| self.shared_world(seed)).unwrap_or_else(|| self.basic_world(seed));
+        let special = self.durable_world(seed).or_else(|| self.shared_world(seed)).or_else(|| self.named_world(seed));
+        let mut settings = special.unwrap_or_else(|| self.basic_world(seed));
         settings.sabotage = Some(self);
         settings.rest_within = Duration::from_secs(120);
         settings
@@ -102,6 +102,7 @@ impl World {
     }
 
     pub(crate) fn tamper_registry(&self, mut registry: Vec<RegistryChange>) -> Vec<RegistryChange> {
+        self.tamper_stored_state(&mut registry);
         if self.sabotages(Switch::GoneForgotten) {
             registry.retain(|change| !matches!(change.fact, registry::Fact::AgentMarkedGone { .. }));
         }
@@ -137,6 +138,7 @@ impl World {
 
     pub(crate) fn tamper_master_input(&self, mut input: Input) -> Input {
         let Some(switch) = self.settings.sabotage else { return input };
+        self.tamper_named_input(&mut input);
         match (switch, &mut input) {
             (Switch::OfferUsedTwice, Input::Call { body: Call::Accept(accept), .. }) => {
                 for offer in accept.acceptances.iter_mut().flat_map(|acceptance| &mut acceptance.offers) {

@@ -153,6 +153,18 @@ switches! {
     DemandsIgnored = "demands-ignored" found by NoDemandWithinItsShareStarves,
     /// The master keeps the place of an instance that needs no replacement.
     PlaceNeverFreed = "place-never-freed" found by NoRoomIsKeptForNothing,
+    /// The master takes the call of a fenced scheduler for one of the active scheduler.
+    FencedCallObeyed = "fenced-call-obeyed" found by OneSchedulerActsAtATime,
+    /// A fenced scheduler becomes a standby, and takes over again.
+    FencedSchedulerReturns = "fenced-scheduler-returns" found by OneSchedulerActsAtATime,
+    /// A new leader does not read the last write of a named framework.
+    LastWriteForgotten = "last-write-forgotten" found by NoAcknowledgedWriteIsLost,
+    /// The master does not store one key of a batch.
+    BatchWrittenPartly = "batch-written-partly" found by NoAcknowledgedWriteIsLost,
+    /// The launches of a batch do not wait for its write.
+    LaunchBeforeWrite = "launch-before-write" found by NoTaskIsLaunchedThatTheStateLacks,
+    /// The acknowledgements of a batch do not wait for its write.
+    EndAcknowledgedBeforeWrite = "end-acknowledged-before-write" found by NoEndIsAcknowledgedThatTheStateLacks,
 }
 
 impl fmt::Display for Switch {

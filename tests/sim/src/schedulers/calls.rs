@@ -17,7 +17,7 @@ use proto_types::{KillPolicy, SessionId, TaskId, TaskKey, TaskState, reconcile::
 use std::time::Duration;
 
 impl World {
-    pub(super) fn plan_act(&mut self, index: SchedulerIndex) {
+    pub(crate) fn plan_act(&mut self, index: SchedulerIndex) {
         let host = &mut self.schedulers[index.0 as usize];
         if std::mem::replace(&mut host.acts, true) {
             return;
@@ -36,6 +36,12 @@ impl World {
             return;
         }
         host.acts = false;
+        if host.stalled.is_some() {
+            return;
+        }
+        if host.named.is_some() {
+            return self.finish_named_batch(index);
+        }
         let framework = host.framework;
         let newest = self.framework(framework).scheduler == Some(index);
         if self.scheduler(index).term.is_some() {
@@ -113,8 +119,8 @@ impl World {
         let host = self.scheduler(index);
         let Some(master) = host.master else { return };
         let caller = Caller { scheduler: index, life: host.life, call };
-        let framework = host.framework;
-        if let Some(id) = self.framework(framework).id.clone() {
+        self.note_named_call(index, call, &body);
+        if let Some(id) = self.framework_id_of(index) {
             match &body {
                 Call::Accept(accept) => self.checker.scheduler_accepts(&id, accept, call.is_some()),
                 Call::Kill { tasks, .. } => self.checker.scheduler_kills(&id, tasks),
@@ -178,6 +184,7 @@ impl World {
         if let CallResult::Answered(reply) = &result {
             self.kernel.note(format_args!("{} <- {}", caller.scheduler, brief::reply(reply)));
         }
+        self.note_named_answer(caller.scheduler, call, matches!(result, CallResult::Answered(Ok(_))));
         let end = match result {
             CallResult::Answered(Ok(reply)) => CallEnd::Reply(reply),
             CallResult::Answered(Err(refusal)) => CallEnd::Refused(refusal),

@@ -26,6 +26,9 @@ impl World {
                 self.answer_term(index, ticket, &result);
                 self.answers.insert(ticket, result);
             }
+            Effect::Keep { framework, .. } if self.scheduler(index).named.is_some() => {
+                self.keep_named(index, framework)
+            }
             Effect::Keep { framework, cluster } => {
                 let owner = self.scheduler(index).framework;
                 if self.framework(owner).scheduler != Some(index) {
@@ -80,6 +83,7 @@ impl World {
                 if let proto_types::scheduling::Event::Subscribed { session, .. } = &event.event {
                     self.scheduler_mut(index).master_session = Some(session.clone());
                 }
+                self.note_named_event(index, connection, &event.event);
                 let event = self.tamper_event(event);
                 return self.give_scheduler(index, Input::Event { stream, event });
             }
@@ -102,6 +106,7 @@ impl World {
 
     pub(super) fn notify_scheduler(&mut self, index: SchedulerIndex, notice: SchedulerEvent) {
         self.notify_term(index, &notice);
+        self.notify_named(index, &notice);
         let now = self.kernel.now;
         let owner = self.scheduler(index).framework;
         let host = &mut self.schedulers[index.0 as usize];
@@ -128,7 +133,7 @@ impl World {
             SchedulerEvent::Rejected { task, rejection } => {
                 self.kernel
                     .note(format_args!("{index} task {task} rejected: {:?} {}", rejection.kind, rejection.message));
-                if let Some(id) = self.framework(owner).id.clone() {
+                if let Some(id) = self.framework_id_of(index) {
                     self.checker.scheduler_sees_rejection(&id, &task);
                 }
                 self.framework_mut(owner).refused(&task);
@@ -153,7 +158,10 @@ impl World {
         let now = self.kernel.now;
         let reason = update.reason.map_or(String::new(), |reason| format!(" ({reason:?})"));
         self.kernel.note(format_args!("{index} sees {}{reason}", brief::status(update)));
-        let Some(id) = self.framework(owner).id.clone() else { return };
+        let Some(id) = self.framework_id_of(index) else { return };
+        if self.scheduler(index).named.is_some() {
+            return self.checker.scheduler_sees(index, &id, update, true);
+        }
         self.checker.scheduler_sees(index, &id, update, self.frameworks[owner.0 as usize].behaviour.is_durable());
         self.framework_mut(owner).see(&update.task, update.state, now);
     }

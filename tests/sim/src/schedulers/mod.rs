@@ -3,8 +3,10 @@
 pub mod behaviour;
 mod calls;
 mod events;
+mod stalls;
 
 use crate::{
+    checker::invariants::Invariant,
     durable::Term,
     kernel::{
         Event,
@@ -12,6 +14,7 @@ use crate::{
         network::NetId,
         time::Time,
     },
+    named::{NamedScheduler, Supervisor},
     settings::FrameworkSettings,
     world::World,
 };
@@ -33,7 +36,7 @@ pub struct FrameworkHost {
     pub role: Role,
     /// How long its tasks outlive its scheduler.
     pub failover_timeout: Duration,
-    /// Which scheduler process is its newest.
+    /// Which scheduler process is its newest. For a named framework, it is the last one that has become active.
     pub scheduler: Option<SchedulerIndex>,
     /// How many schedulers it had.
     pub incarnation: u64,
@@ -52,6 +55,8 @@ pub struct FrameworkHost {
     pub objects: Objects,
     /// A copy of its stored state that is about to be restored.
     pub backup: Option<Objects>,
+    /// What keeps its schedulers running, if it is a named one.
+    pub supervisor: Supervisor,
 }
 
 /// A task as its framework knows it.
@@ -88,6 +93,10 @@ pub struct SchedulerHost {
     pub master_session: Option<SessionId>,
     /// Its core, if its framework has stored state and the process runs.
     pub term: Option<Box<Term>>,
+    /// What it has as a scheduler of a named framework.
+    pub named: Option<Box<NamedScheduler>>,
+    /// What it will react to after its stall. None: it is not stalled.
+    stalled: Option<Vec<Input>>,
     streams: BTreeMap<StreamId, NetId>,
     master: Option<MasterIndex>,
     tick_at: Time,
@@ -115,12 +124,13 @@ impl FrameworkHost {
             over: false,
             objects: Objects::new(),
             backup: None,
+            supervisor: Supervisor::default(),
         }
     }
 
     pub(crate) fn info(&self) -> FrameworkInfo {
         FrameworkInfo {
-            id: self.id.clone(),
+            id: self.id.clone().filter(|_| !self.behaviour.is_named()),
             name: self.name.clone(),
             user: None,
             roles: vec![self.role.clone()],
@@ -209,12 +219,25 @@ impl World {
         &mut self.frameworks[index.0 as usize]
     }
 
+    /// The id of the framework for which this scheduler acts.
+    pub(crate) fn framework_id_of(&self, index: SchedulerIndex) -> Option<FrameworkId> {
+        let host = self.scheduler(index);
+        match &host.named {
+            Some(named) => named.framework.clone(),
+            None => self.framework(host.framework).id.clone(),
+        }
+    }
+
     /// One more framework joins the world. It has no scheduler yet.
     pub fn add_framework(&mut self, framework: FrameworkSettings) -> FrameworkIndex {
         let FrameworkSettings { name, role, behaviour, failover_timeout } = framework;
         self.add_clients(&behaviour);
+        let index = FrameworkIndex(self.frameworks.len() as u32);
+        if behaviour.is_named() {
+            self.plan_supervisor(index);
+        }
         self.frameworks.push(FrameworkHost::new(name, behaviour, role, failover_timeout));
-        FrameworkIndex(self.frameworks.len() as u32 - 1)
+        index
     }
 
     /// Gives a framework another scheduler, of a higher incarnation.
@@ -231,7 +254,9 @@ impl World {
         let index = SchedulerIndex(self.schedulers.len() as u32);
         let host = self.framework_mut(framework);
         host.incarnation += 1;
-        host.scheduler = Some(index);
+        if !host.behaviour.is_named() {
+            host.scheduler = Some(index);
+        }
         let incarnation = host.incarnation;
         self.schedulers.push(SchedulerHost {
             framework,
@@ -244,6 +269,8 @@ impl World {
             outcome: None,
             master_session: None,
             term: None,
+            named: None,
+            stalled: None,
             streams: BTreeMap::new(),
             master: None,
             tick_at: Time::NEVER,
@@ -273,8 +300,8 @@ impl World {
             drain_policy: self.drain_policy(&framework.behaviour),
             small_offers: false,
             skips_reservations: false,
-            by_name: false,
-            reports_reconciled: false,
+            by_name: framework.behaviour.is_named(),
+            reports_reconciled: framework.behaviour.is_named(),
             explicit_acknowledgements: framework.behaviour.is_durable(),
             tasks_max: framework_core::TASKS_MAX,
             connect_timeout: None,
@@ -282,6 +309,8 @@ impl World {
         let name = &config.framework.name;
         self.kernel.note(format_args!("{index} starts for {name} as incarnation {}", config.incarnation));
         let host = self.scheduler_mut(index);
+        host.named = config.by_name.then(|| Box::new(NamedScheduler::new(&config.request_prefix)));
+        host.stalled = None;
         host.session = Some(Session::new(config));
         host.offers.clear();
         (host.subscribed, host.suppressed, host.outcome, host.acts, host.asks) = (false, false, None, false, true);
@@ -301,6 +330,9 @@ impl World {
 
     /// The session reacts to something.
     pub(crate) fn give_scheduler(&mut self, index: SchedulerIndex, input: Input) {
+        if let Some(inbox) = &mut self.scheduler_mut(index).stalled {
+            return inbox.push(input);
+        }
         let moment = Moment {
             now: self.kernel.now.now(0).monotonic,
             jitter_permille: self.kernel.rngs.backoff.below(1001) as u16,
@@ -343,6 +375,14 @@ impl World {
         host.life.0 += 1;
         host.outcome = Some(outcome.clone());
         self.kernel.abandon(Host::Scheduler(index), true);
+        if self.scheduler(index).named.is_some() {
+            // The supervisor starts another one.
+            if let Outcome::Refused(refusal) = outcome {
+                self.checker
+                    .violate(Invariant::EveryNamedFrameworkDoesItsWork, format!("{index} is refused: {refusal}"));
+            }
+            return;
+        }
         if !newest {
             return;
         }
@@ -359,7 +399,11 @@ impl World {
             Outcome::TeardownUnconfirmed { .. } => {
                 self.kernel.after(Duration::from_secs(5), Event::SchedulerTakesOver(owner));
             }
-            Outcome::Asked | Outcome::NeverConnected { .. } | Outcome::Superseded { .. } | Outcome::Refused(_) => {
+            Outcome::Asked
+            | Outcome::StateUnconfirmed
+            | Outcome::NeverConnected { .. }
+            | Outcome::Superseded { .. }
+            | Outcome::Refused(_) => {
                 self.framework_mut(owner).over = true;
             }
         }

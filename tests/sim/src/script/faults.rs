@@ -47,10 +47,10 @@ impl Runner {
                 self.world.faults_over = true;
             }
             "cut" | "heal" => self.cut_or_heal(verb == "cut", words)?,
-            "stall" => {
-                let master = self.master(words.word("a master")?)?;
-                let length = words.duration()?;
-                self.world.stall(master, length);
+            "stall" => self.stall(words)?,
+            "update" => {
+                let framework = self.framework(words.word("a framework")?)?;
+                self.world.update_schedulers(framework);
             }
             "depose" => {
                 let blind = words.duration()?;
@@ -115,6 +115,19 @@ impl Runner {
             Host::Agent(index) => self.world.crash_agent(index, true),
             Host::Scheduler(index) => self.world.crash_scheduler(index),
             Host::ZooKeeper => self.world.lose_ensemble(Loss::Whole),
+        }
+        Ok(())
+    }
+
+    fn stall(&mut self, words: &mut Words<'_>) -> Result<(), CommandError> {
+        let host = self.host(words.word("a process")?)?;
+        let length = words.duration()?;
+        match host {
+            Host::Master(index) => self.world.stall(index, length),
+            Host::Scheduler(index) => self.world.stall_scheduler(index, length),
+            Host::Agent(_) | Host::ZooKeeper => {
+                return Err(CommandError::Impossible("only masters and schedulers stall"));
+            }
         }
         Ok(())
     }

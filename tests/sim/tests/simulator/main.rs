@@ -2,6 +2,7 @@
 
 mod broken_agents;
 mod determinism;
+mod named;
 mod sabotage;
 mod scripts;
 mod sharing;

@@ -97,4 +97,10 @@ each_is_found! {
     victims_not_named: VictimsNotNamed,
     demands_ignored: DemandsIgnored at 6,
     place_never_freed: PlaceNeverFreed,
+    fenced_call_obeyed: FencedCallObeyed,
+    fenced_scheduler_returns: FencedSchedulerReturns,
+    last_write_forgotten: LastWriteForgotten,
+    batch_written_partly: BatchWrittenPartly,
+    launch_before_write: LaunchBeforeWrite,
+    end_acknowledged_before_write: EndAcknowledgedBeforeWrite,
 }

@@ -87,6 +87,11 @@ pub enum Behaviour {
     Marathon,
     /// Runs the core of the batch framework.
     Jobs,
+    /// Runs a work queue under a lasting name, with a standby and with its state in the master.
+    Named {
+        /// So many tasks at once.
+        tasks: usize,
+    },
     /// Does only what a script says.
     Scripted(Wants),
 }
@@ -112,6 +117,12 @@ impl Behaviour {
         matches!(self, Self::Marathon | Self::Jobs)
     }
 
+    /// Whether it subscribes by a lasting name.
+    #[must_use]
+    pub fn is_named(&self) -> bool {
+        matches!(self, Self::Named { .. })
+    }
+
     /// Whether it does things without being told anything.
     #[must_use]
     pub fn acts_by_itself(&self) -> bool {
@@ -130,7 +141,7 @@ impl Behaviour {
         let behaviour = framework.behaviour.clone();
         let mut decision = Decision { framework, scheduler, now, rng, calls: Vec::new(), raw: Vec::new() };
         match behaviour {
-            Self::Scripted(_) | Self::Marathon | Self::Jobs => {}
+            Self::Scripted(_) | Self::Marathon | Self::Jobs | Self::Named { .. } => {}
             Self::Hoarding if faults_over => {}
             Self::Hoarding => decision.use_what_is_old(),
             Self::Declining => decision.decline_all(Duration::ZERO, Duration::from_secs(8)),
