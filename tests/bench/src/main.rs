@@ -14,6 +14,7 @@ mod growth;
 mod harness;
 mod idle;
 mod launch;
+mod named;
 mod nomad;
 mod offers;
 mod python;
@@ -51,6 +52,10 @@ enum Name {
     Latency,
     /// Offer round trips per second, against echoes; without and with TLS.
     Offers,
+    /// Short processes per second of a scheduler that stores them in the master, against one that does not.
+    StoredState,
+    /// From the end or the silence of a named framework's scheduler until its standby is active.
+    Standby,
     /// What an idle cluster costs.
     Idle,
     /// From the start of an agent to all its 200 running tasks known again.
@@ -160,6 +165,7 @@ async fn run() -> Result<()> {
     match arguments.as_slice() {
         [_, word, address] if word == "echo" => return floor::echo::serve(address).await,
         [_, word, rest @ ..] if word == failover::simulated::WORD => return failover::simulated::run(rest).await,
+        [_, word, master] if word == named::standby::WORD => return named::standby::run_scheduler(master).await,
         _ => {}
     }
     let options = Options::parse();
@@ -195,6 +201,8 @@ async fn measure(name: Name, options: &Options) -> Result<()> {
         Name::Docker => docker::run(&figures("docker"), runs),
         Name::Latency => launch::latency::run(&figures("latency")).await,
         Name::Offers => offers::run(&figures("offers"), options.zk, runs).await,
+        Name::StoredState => named::stored_state::run(&figures("stored-state"), runs).await,
+        Name::Standby => named::standby::run(&figures("standby"), runs).await,
         Name::Idle => idle::run(&figures("idle")).await,
         Name::AgentRestart => restart::agent::run(&figures("agent-restart"), runs).await,
         Name::LargeAgent => restart::large_agent::run(&figures("large-agent")).await,

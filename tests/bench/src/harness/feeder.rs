@@ -46,17 +46,38 @@ pub(crate) struct Feeder<F> {
     start: Option<Instant>,
     end: Option<Instant>,
     error: Option<String>,
+    stores_tasks: bool,
 }
 
 impl<F: FnMut(usize) -> TaskBuilder + Send> Feeder<F> {
     /// `count` tasks, each as `make` makes it and with these cpus.
     pub(crate) fn new(count: usize, cpus: Scalar, until: Until, make: F) -> Self {
-        Self { make, cpus, count, until, launched: 0, done: 0, start: None, end: None, error: None }
+        Self {
+            make,
+            cpus,
+            count,
+            until,
+            launched: 0,
+            done: 0,
+            start: None,
+            end: None,
+            error: None,
+            stores_tasks: false,
+        }
+    }
+
+    /// Runs as a named framework, which stores each task in the master from its launch to its end.
+    pub(crate) fn storing_tasks(self) -> Self {
+        Self { stores_tasks: true, ..self }
     }
 
     /// Runs them on the cluster of this master.
     pub(crate) async fn run(mut self, master: &str) -> Result<Outcome> {
-        Framework::builder("bench").master(master).run(&mut self).await.context("run the framework")?;
+        let mut framework = Framework::builder("bench").master(master);
+        if self.stores_tasks {
+            framework = framework.named();
+        }
+        framework.run(&mut self).await.context("run the framework")?;
         if let Some(error) = self.error {
             bail!("{error}");
         }
@@ -83,6 +104,11 @@ impl<F: FnMut(usize) -> TaskBuilder + Send> Scheduler for Feeder<F> {
             let fit = offer.resources.scalar(&ResourceName::Cpus).milli() / self.cpus.milli();
             let wanted = (self.count - self.launched).min(usize::try_from(fit).unwrap_or(usize::MAX));
             let tasks: Vec<Arc<TaskInfo>> = (0..wanted).filter_map(|_| self.task()).map(Arc::new).collect();
+            if let Some(state) = context.state() {
+                for task in &tasks {
+                    state.put(task.id.as_str(), offer.agent.as_str());
+                }
+            }
             let launches =
                 if tasks.is_empty() { Vec::new() } else { vec![Launch { executor: None, tasks, group: false }] };
             // What is left over is too little now and will be more with the next task that ends.
@@ -98,6 +124,9 @@ impl<F: FnMut(usize) -> TaskBuilder + Send> Scheduler for Feeder<F> {
         };
         if status.state == wanted {
             self.done += 1;
+            if let Some(state) = context.state() {
+                state.remove(status.task.as_str());
+            }
         } else if status.state.is_terminal() {
             self.give_up(context, format!("task {} ended {}: {}", status.task, status.state, status.message));
         }

@@ -1,0 +1,4 @@
+//! Benchmarks of named frameworks.
+
+pub(crate) mod standby;
+pub(crate) mod stored_state;
