@@ -2,7 +2,9 @@
 
 mod broken_agents;
 mod control_machines;
+mod databases;
 mod machines;
+mod schedulers_as_apps;
 mod stateful;
 mod trial_clusters;
 mod units;
@@ -43,6 +45,12 @@ async fn leader(site: &Site) -> Result<String> {
     let status: Value =
         serde_json::from_str(&site.shell("ann", "laptop").attempt("proffer status --json").await?.output)?;
     status["cluster"]["leader"].as_str().map(str::to_owned).with_context(|| format!("no leader in {status}"))
+}
+
+async fn leading_machine(site: &Site) -> Result<String> {
+    let address = leader(site).await?;
+    let number = ["10.0.0.5:5050", "10.0.0.6:5050", "10.0.0.7:5050"].iter().position(|one| *one == address);
+    Ok(format!("control{}", number.context("an unknown leader")? + 1))
 }
 
 #[harness::test]

@@ -1,6 +1,9 @@
 //! Two users in one role run the database sample while a third fills the cluster, and every part is killed.
 
-use super::{SCRIPTS, leader};
+use super::{
+    databases::{Client, servers},
+    leading_machine,
+};
 use anyhow::{Context, Result, ensure};
 use e2e::{
     binary::sample,
@@ -43,12 +46,7 @@ async fn inject(site: &Site, fault: Fault) -> Result<()> {
         Fault::Servers(node) => kill(site.shell("root", node), "^redis-server").await,
         Fault::Executors(node) => kill(site.shell("root", node), "^[^ ]*proffer executor").await,
         Fault::Agent(node) => kill(site.shell("root", node), "^[^ ]*proffer agent").await,
-        Fault::Leader => {
-            let address = leader(site).await?;
-            let number = ["10.0.0.5:5050", "10.0.0.6:5050", "10.0.0.7:5050"].iter().position(|one| *one == address);
-            let machine = format!("control{}", number.context("an unknown leader")? + 1);
-            kill(site.shell("root", &machine), "^[^ ]*proffer master").await
-        }
+        Fault::Leader => kill(site.shell("root", &leading_machine(site).await?), "^[^ ]*proffer master").await,
     }
 }
 
@@ -85,9 +83,8 @@ async fn two_databases_in_one_role_keep_their_rows_through_faults() -> Result<()
     for user in OWNERS {
         keep_running(&laptop, user, &format!("./database {user} shop redis $(cat {user}.revision)")).await?;
     }
-    laptop.run(&format!("setsid --fork python {SCRIPTS}/rows.py write &>rows.log")).await?;
-    let check = async || laptop.run(&format!("python {SCRIPTS}/rows.py check")).await;
-    check().await?;
+    let client = Client::start(&site, &OWNERS).await?;
+    client.check().await?;
 
     let mut faults = vec![Fault::Leader; 2];
     faults.extend(OWNERS.into_iter().flat_map(|user| [Fault::Scheduler(user), Fault::RollingRestart(user)]));
@@ -96,10 +93,18 @@ async fn two_databases_in_one_role_keep_their_rows_through_faults() -> Result<()
     faults.shuffle(&mut StdRng::seed_from_u64(SEED));
     for fault in faults {
         eventually(async || inject(&site, fault).await).await?;
-        println!("{fault:?}: {}", check().await.with_context(|| format!("after {fault:?}"))?);
+        println!("{fault:?}: {}", client.check().await.with_context(|| format!("after {fault:?}"))?);
     }
-    eventually(async || laptop.run("test $(cat *.servers | grep -c 'true redis 2$') = 6").await).await?;
-    check().await?;
+    for database in OWNERS {
+        eventually(async || {
+            let servers = servers(&site, database).await?;
+            let restarted = servers.keys().filter(|task| !task.ends_with(".1")).count();
+            ensure!(restarted == NODES.len(), "{servers:?}");
+            Ok(())
+        })
+        .await?;
+    }
+    client.check().await?;
     for node in NODES {
         let starts = count_single_writers(&site.shell("root", node)).await?;
         ensure!(starts >= 2 * OWNERS.len(), "{node} has only started {starts} servers");
