@@ -4,7 +4,7 @@ use crate::security::{
     client::{Client, call},
     cluster::{Cluster, Role},
 };
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use e2e::{cluster::manual::ManualCluster, wait::eventually};
 use proffer_proto::{convert::resources_to_wire, v1};
 use prost::Message;
@@ -40,10 +40,13 @@ async fn add_owner(cluster: &Cluster, agent: &str, user: &str) -> Result<String>
         suppressed_roles: roles,
         ..Default::default()
     };
-    let (first, _events) =
+    let (mut message, mut events) =
         call(channel.clone(), "/proffer.v1.SchedulerService/SubscribeByName", request.encode_to_vec()).await?;
-    let Some(v1::event::Event::Subscribed(subscribed)) = v1::Event::decode(&*first)?.event else {
-        bail!("the first event is another one");
+    let subscribed = loop {
+        if let Some(v1::event::Event::Subscribed(subscribed)) = v1::Event::decode(&*message)?.event {
+            break subscribed;
+        }
+        message = events.message().await?.context("the stream ends early")?;
     };
     let reservation = v1::ReservationInfo {
         id: name.clone(),

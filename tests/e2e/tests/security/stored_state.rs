@@ -5,7 +5,10 @@ use crate::security::{
     cluster::Role,
 };
 use anyhow::{Context, Result, ensure};
-use e2e::{cluster::manual::ManualCluster, wait::eventually};
+use e2e::{
+    cluster::manual::ManualCluster,
+    wait::{eventually, until},
+};
 use nix::sys::signal::Signal;
 use proffer_proto::v1::{self, event::Event};
 use prost::Message;
@@ -167,5 +170,33 @@ async fn a_restore_brings_back_the_state_of_the_backup_and_keeps_that_of_later_f
         assert_eq!(after.subscribed.framework_id, before.subscribed.framework_id, "{name}");
         assert_eq!(after.values, [value], "{name}");
     }
+    Ok(())
+}
+
+#[harness::test]
+async fn an_update_without_a_failover_timeout_keeps_that_of_a_named_framework() -> Result<()> {
+    let site = ManualCluster::new()?;
+    let _master = site.found("").await?;
+    let ann = add_user(&site, "ann", "framework:db").await?;
+    let scheduler = Scheduler::start(&site, &ann, "db").await?;
+    let info = v1::FrameworkInfo {
+        id: scheduler.subscribed.framework_id.clone(),
+        name: "db".to_owned(),
+        roles: vec!["db".to_owned()],
+        hostname: "updated".to_owned(),
+        ..Default::default()
+    };
+    let session_id = scheduler.subscribed.session_id.clone();
+    let request = v1::UpdateFrameworkRequest { session_id, framework: Some(info), ..Default::default() };
+    call(scheduler.channel.clone(), "/proffer.v1.SchedulerService/UpdateFramework", request.encode_to_vec()).await?;
+    let timeout = until("the list shows the update", async || {
+        let request = v1::ListFrameworksRequest::default().encode_to_vec();
+        let path = "/proffer.v1.OperatorService/ListFrameworks";
+        let (answer, _) = call(scheduler.channel.clone(), path, request).await.ok()?;
+        let listed = v1::ListFrameworksResponse::decode(&*answer).ok()?.frameworks.pop()?.info?;
+        (listed.hostname == "updated").then_some(listed.failover_timeout_ms)
+    })
+    .await?;
+    assert_eq!(timeout, Some(365 * 24 * 3_600_000));
     Ok(())
 }

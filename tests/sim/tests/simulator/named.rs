@@ -2,21 +2,25 @@
 
 use sim::{Frameworks, Header, Record, World, faults::parse_kinds};
 
+/// A fenced scheduler's call rarely reaches the leader, so one run may have none.
+const SEEDS: u64 = 6;
+
 fn assert_sound(masters: u32, faults: &str) {
-    let faults = parse_kinds(faults).expect("the faults exist");
-    let frameworks = Frameworks::Named;
-    let header = Header { seed: 1, agents: 3, masters, seconds: 600, frameworks, faults, sabotage: None };
-    let mut world = World::new(header.settings(), Record::new(None));
-    world.run(None);
-    assert!(world.rested_at.is_some(), "{:?}", world.checker.violations);
-    let checker = &world.checker;
-    let counts = [
-        checker.fencing.takeovers,
-        checker.fencing.fenced_calls,
-        checker.states.acknowledged_writes,
-        checker.evidence.started,
-    ];
-    assert!(counts.iter().all(|count| *count > 1), "takeovers, fenced calls, writes and tasks: {counts:?}");
+    let mut counts = [0; 4];
+    for seed in 1..=SEEDS {
+        let faults = parse_kinds(faults).expect("the faults exist");
+        let frameworks = Frameworks::Named;
+        let header = Header { seed, agents: 3, masters, seconds: 600, frameworks, faults, sabotage: None };
+        let mut world = World::new(header.settings(), Record::new(None));
+        world.run(None);
+        let checker = &world.checker;
+        assert!(world.rested_at.is_some() && checker.violations.is_empty(), "seed {seed}: {:?}", checker.violations);
+        counts[0] += checker.fencing.takeovers;
+        counts[1] += checker.fencing.fenced_calls;
+        counts[2] += checker.states.acknowledged_writes;
+        counts[3] += checker.evidence.started;
+    }
+    assert!(counts.iter().all(|count| *count > 0), "takeovers, fenced calls, writes and tasks: {counts:?}");
 }
 
 #[test]
