@@ -1,8 +1,9 @@
 # Runs the work queue's scheduler with a standby. The agents need a Python that has the package proffer.
 id: /shop/work-queue
-cmd: PROFFER_MASTER=$PROFFER_TASK_MASTERS exec python3 work_queue.py serve --role shop --host "$HOST" --port "$PORT0"
-fetch:
-  - {uri: "file:///home/shop/work_queue.py"}
+# The program is on a disk that the agents share. Without one, add `fetch` with its URL.
+cmd: >-
+  PROFFER_MASTER=$PROFFER_TASK_MASTERS
+  exec python3 /home/shop/work_queue.py serve --role shop --host "$HOST" --port "$PORT0"
 cpus: 0.1
 mem: 128
 instances: 2

@@ -1,8 +1,7 @@
 # Runs the sample's scheduler with a standby. docs/frameworks/stateful.md explains it.
 id: /shop/cache-scheduler
-cmd: PROFFER_MASTER=$PROFFER_TASK_MASTERS exec ./database "$NAME" shop "$IMAGE" "$REVISION"
-fetch:
-  - {uri: "file:///home/shop/database", executable: true}
+# The program is on a disk that the agents share. Without one, add `fetch` with its URL.
+cmd: PROFFER_MASTER=$PROFFER_TASK_MASTERS exec /home/shop/database "$NAME" shop "$IMAGE" "$REVISION"
 cpus: 0.1
 mem: 64
 instances: 2

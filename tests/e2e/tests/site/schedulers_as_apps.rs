@@ -38,7 +38,7 @@ impl Shop {
         ann.run("proffer token create user --quiet | proffer secret set /shop/token").await?;
         for database in DATABASES {
             fs::write(ann.home().join(format!("{database}.yaml")), APP.replace("cache", database))?;
-            ann.run(&format!("proffer apply {database}.yaml")).await?;
+            ann.run(&format!("proffer apply -f {database}.yaml")).await?;
         }
         let client = Client::start(&site, &DATABASES).await?;
         client.check().await?;
@@ -127,20 +127,22 @@ async fn schedulers_are_updated_and_lose_power_while_their_servers_keep_running(
     shop.ann.run("proffer run -- getent hosts production-0.production.proffer").await?;
 
     for database in DATABASES {
-        shop.ann.run(&format!("sed -i 's/mem: 64/mem: 96/' {database}.yaml && proffer apply {database}.yaml")).await?;
+        shop.ann
+            .run(&format!("sed -i 's/mem: 64/mem: 96/' {database}.yaml && proffer apply -f {database}.yaml"))
+            .await?;
     }
     shop.check("an update of the schedulers").await?;
 
     for database in DATABASES {
         let host = shop.host_of_scheduler(database).await?;
-        shop.site.shell("root", &host).run(&format!("pkill -KILL -f '^./database {database}'")).await?;
+        shop.site.shell("root", &host).run(&format!("pkill -KILL -f '^/home/shop/database {database}'")).await?;
     }
     shop.check("a kill of the schedulers").await?;
 
     shop.replace_token().await?;
     shop.check("a new token").await?;
 
-    shop.ann.run("sed -i 's/REVISION: .*/REVISION: \"2\"/' staging.yaml && proffer apply staging.yaml").await?;
+    shop.ann.run("sed -i 's/REVISION: .*/REVISION: \"2\"/' staging.yaml && proffer apply -f staging.yaml").await?;
     shop.expect_restarts(|server, _| server.starts_with("staging"))?;
     shop.check("a new revision of staging").await?;
 
