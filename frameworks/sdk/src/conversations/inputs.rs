@@ -98,7 +98,7 @@ fn user_call(line: &Line) -> UserCall {
         "Unreserve" => read!(UnreserveRequest),
         "DestroyVolume" => read!(DestroyVolumeRequest),
         "WriteState" => read!(WriteStateRequest),
-        "KeepAlive" => read!(KeepAliveRequest),
+        "KeepAlive" => v1::KeepAliveRequest { session_id: "-".to_owned() }.read().unwrap().1,
         "Explain" => read!(ExplainRequest),
         _ => panic!("unknown call {line:?}"),
     };

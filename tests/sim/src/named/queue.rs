@@ -59,7 +59,7 @@ pub(crate) fn tasks(state: &Entries) -> BTreeMap<TaskId, Option<AgentId>> {
     let mut tasks = BTreeMap::new();
     for (key, value) in state.values() {
         if let Some(Ok(task)) = key.strip_prefix(TASK_PREFIX).map(TaskId::new) {
-            tasks.insert(task, AgentId::new(String::from_utf8_lossy(value).into_owned()).ok());
+            tasks.insert(task, AgentId::new(String::from_utf8_lossy(value)).ok());
         }
     }
     tasks
