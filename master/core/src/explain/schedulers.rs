@@ -1,4 +1,4 @@
-//! Explains what a framework's schedulers do: who is active, who waits, and which launch was last rejected.
+//! Explains what a framework's schedulers do: who is active, who waits, and which request was last rejected.
 
 use super::line;
 use crate::{Master, frameworks::Framework, problems::names};
@@ -16,9 +16,7 @@ impl Master {
     pub(super) fn explain_rejection(&self, framework: &Framework) -> Option<ReasonLine> {
         let last = framework.last_rejection.as_ref()?;
         let ago = self.now.monotonic.since(last.at);
-        let field = if last.field.is_empty() { String::new() } else { format!("{}: ", last.field) };
-        let message =
-            format!("its launch of task {} was rejected {} ago: {field}{}", last.task, span(ago), last.message);
+        let message = format!("its {} was rejected {} ago: {}", last.what, span(ago), last.reason);
         (ago < REJECTION_SHOWN_FOR).then(|| line("rejected", message, 0))
     }
 }

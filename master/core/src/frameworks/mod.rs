@@ -91,7 +91,7 @@ pub(crate) struct Framework {
     pub(crate) takeovers: Vec<Wall>,
     /// Whether it has made a reservation, as far as this leader knows.
     pub(crate) has_reserved: bool,
-    pub(crate) last_rejection: Option<RejectedLaunch>,
+    pub(crate) last_rejection: Option<RejectedRequest>,
     /// Whether a scheduler has asked about all tasks in this term. It then hears of those on agents that return later.
     pub(crate) has_reconciled_all: bool,
     pub(crate) expiry: ExpiryBackoff,
@@ -141,13 +141,12 @@ pub(crate) struct Framework {
     pub(crate) lost_tasks: u32,
 }
 
-/// A task that the master did not launch, for `proffer why`.
+/// A launch or a reservation that the master has rejected, for `proffer why`.
 #[derive(Debug)]
-pub(crate) struct RejectedLaunch {
+pub(crate) struct RejectedRequest {
     pub(crate) at: Monotonic,
-    pub(crate) task: TaskId,
-    pub(crate) field: String,
-    pub(crate) message: String,
+    pub(crate) what: String,
+    pub(crate) reason: String,
 }
 
 /// While a framework has no scheduler.
@@ -182,9 +181,10 @@ impl Superseded {
     }
 }
 
-impl RejectedLaunch {
-    pub(crate) fn new(at: Monotonic, task: &TaskId, rejection: &Rejection) -> Self {
-        Self { at, task: task.clone(), field: rejection.field.clone(), message: rejection.message.clone() }
+impl RejectedRequest {
+    pub(crate) fn launch(at: Monotonic, task: &TaskId, rejection: &Rejection) -> Self {
+        let field = if rejection.field.is_empty() { String::new() } else { format!("{}: ", rejection.field) };
+        Self { at, what: format!("launch of task {task}"), reason: format!("{field}{}", rejection.message) }
     }
 }
 

@@ -19,6 +19,13 @@ use proto_types::{
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Master {
+    fn note_rejection(&mut self, id: &FrameworkId, what: String, refusal: &Refusal) {
+        let rejected = super::RejectedRequest { at: self.now.monotonic, what, reason: refusal.to_string() };
+        if let Some(framework) = self.frameworks.change_unseen(id) {
+            framework.last_rejection = Some(rejected);
+        }
+    }
+
     pub(crate) fn on_call(
         &mut self,
         call: CallId,
@@ -67,9 +74,11 @@ impl Master {
             Call::ControlTask { agent, control } => Ok(self.on_control_task(&id, &agent, control)),
             Call::ShutdownExecutor { agent, executor } => self.on_shutdown_executor(&id, &agent, executor),
             Call::Reserve { agent, reservation } => {
+                let what = format!("reservation {}", reservation.id);
                 let written = self.reserve(Some(&id), principal, &agent, *reservation);
-                if written.is_ok() {
-                    self.note_use_of_room(&id);
+                match &written {
+                    Ok(_) => self.note_use_of_room(&id),
+                    Err(refusal) => self.note_rejection(&id, what, refusal),
                 }
                 return self.answer_written_call(call, written);
             }

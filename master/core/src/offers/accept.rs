@@ -9,7 +9,7 @@ use crate::{
         volume_access::OF_SERVICE,
         volumes::check_mounts,
     },
-    frameworks::RejectedLaunch,
+    frameworks::RejectedRequest,
     roles::ancestors,
     state::ids::epoch_of,
     tasks::{successors::ChainHeads, validate::validate_task},
@@ -62,7 +62,7 @@ impl Master {
                 verdicts.iter().filter_map(|verdict| Some((&verdict.task, verdict.result.as_ref().err()?)));
             let is_mistake = |kind| !matches!(kind, RejectionKind::OfferGone | RejectionKind::GangAborted);
             if let Some((task, rejection)) = rejected.find(|(_, rejection)| is_mistake(rejection.kind)) {
-                framework.last_rejection = Some(RejectedLaunch::new(self.now.monotonic, task, rejection));
+                framework.last_rejection = Some(RejectedRequest::launch(self.now.monotonic, task, rejection));
             }
             framework.verdict_cache.keep(accept.request, verdicts.clone());
         }

@@ -182,6 +182,8 @@ fn another_user_cannot_repeat_a_schedulers_reservation() {
     let (mut world, agent, ann) = reserved();
     let bob = scheduler(&mut world, "user:bob");
     assert!(why(reserve_own(&mut world, &bob, &agent, database())).contains("belongs to user:ann"));
+    let explained = world.explain(&bob, Subject::Framework);
+    assert!(explained.contains("its reservation r was rejected") && explained.contains("user:ann"), "{explained}");
     reserve_own(&mut world, &ann, &agent, database()).unwrap();
 }
 
