@@ -178,11 +178,14 @@ def listen(queue: WorkQueue, host: str, port: int) -> str:
     return f"http://{host}:{server.server_port}"
 
 
-def submit(operator: proffer.Operator, queue: str, name: str, script: str) -> str:
+def submit(operator: proffer.Operator, queue: str, name: str, script: str, owner: str = "") -> str:
     """Returns the job's state. After an error, it is safe to call this again."""
-    found = [one for one in operator.frameworks() if one.named and one.connected and one.info.name == queue]
-    if len(found) != 1:
-        raise OSError(f"{len(found)} queues with the name {queue} are running")
+    # Each user has their own names, so another user's queue may have this name too.
+    principal = f"user:{owner}" if owner else operator.who_am_i().principal
+    running = [one for one in operator.frameworks() if one.named and one.connected]
+    found = [one for one in running if one.principal == principal and one.info.name == queue]
+    if not found:
+        raise OSError(f"{principal} runs no queue with the name {queue}")
     # The framework's description is that of its active scheduler.
     path = "/" + urllib.parse.quote(name, safe="")
     headers = {"Signature": sign(path, script.encode())}
@@ -205,6 +208,7 @@ def parse_arguments() -> argparse.Namespace:
     server.add_argument("--host", default="127.0.0.1", help="The address for clients. Default: 127.0.0.1")
     server.add_argument("--port", type=int, default=0, help="The port for clients. Default: any free one")
     client = commands.add_parser("submit")
+    client.add_argument("--owner", default="", help="The user who runs the queue. Default: you")
     client.add_argument("job")
     client.add_argument("script")
     arguments = parser.parse_args()
@@ -219,7 +223,7 @@ def main() -> None:
     arguments = parse_arguments()
     try:
         if arguments.command == "submit":
-            print(submit(proffer.Operator(), arguments.name, arguments.job, arguments.script))
+            print(submit(proffer.Operator(), arguments.name, arguments.job, arguments.script, arguments.owner))
         else:
             queue = WorkQueue(proffer.Resources(cpus=arguments.cpus, mem=arguments.mem))
             url = listen(queue, arguments.host, arguments.port)

@@ -84,7 +84,7 @@ class Jobs:
 def test_the_work_queue_follows_its_backlog_and_its_standby_continues(start_cluster, work_queue, monkeypatch):
     cluster = start_cluster(agents=2, resources="cpus:2;mem:512")
     gate = "until [ -e gate ]; do sleep 0.25; done"
-    assert "0 queues" in run(cluster, "work_queue", "submit", "a", "true", code=1)
+    assert "runs no queue" in run(cluster, "work_queue", "submit", "a", "true", code=1)
     with sample(cluster, "work_queue", "serve") as first, cluster.client() as client:
         jobs = Jobs(work_queue, cluster, client)
         jobs.submit("a", gate)
@@ -94,6 +94,7 @@ def test_the_work_queue_follows_its_backlog_and_its_standby_continues(start_clus
             jobs.submit(name, gate)
         until("both agents are full", lambda: jobs.evidence() == list("abcd"))
         assert run(cluster, "work_queue", "submit", "e", "true") == "waiting\n"
+        assert "user:bob runs no queue" in run(cluster, "work_queue", "submit", "--owner", "bob", "e", "true", code=1)
 
         with sample(cluster, "work_queue", "serve") as second:
             assert "waiting as a standby" in second.stdout.readline()

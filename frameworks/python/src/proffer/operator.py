@@ -9,8 +9,9 @@ from proffer.arguments import optional_milliseconds
 from proffer.connection import Cluster
 from proffer.errors import InvalidArgument, from_rpc
 from proffer.resources import Resources
-from proffer.v1 import agent_pb2, scheduler_pb2, status_pb2
+from proffer.v1 import access_pb2, agent_pb2, scheduler_pb2, status_pb2
 from proffer.v1 import operator_pb2 as pb
+from proffer.v1.access_pb2_grpc import AccessServiceStub
 from proffer.v1.operator_pb2_grpc import OperatorServiceStub
 from proffer.v1.status_pb2_grpc import StatusServiceStub
 
@@ -32,6 +33,11 @@ class Operator:
         """The leader, counts, resources and problems, as `proffer status` shows them."""
         request = status_pb2.GetStatusRequest()
         return self.cluster.call(lambda channel: StatusServiceStub(channel).GetStatus(request, timeout=_TIMEOUT))
+
+    def who_am_i(self) -> access_pb2.Identity:
+        """The caller's principal and permissions."""
+        request = access_pb2.WhoAmIRequest()
+        return self.cluster.call(lambda channel: AccessServiceStub(channel).WhoAmI(request, _TIMEOUT)).identity
 
     def agents(self) -> list[pb.AgentRecord]:
         pages = self._pages(lambda stub, page: stub.ListAgents(pb.ListAgentsRequest(page=page), _TIMEOUT))
