@@ -27,9 +27,10 @@ async fn main() -> Result<()> {
     let ([name, role, image] | [name, role, image, _]) = arguments.as_slice() else {
         bail!("usage: database NAME ROLE IMAGE [REVISION]");
     };
-    let mut database = Database::new(name, image, &arguments[2..].join(" "))?;
+    let mut database = Database::new(name, role, image, &arguments[2..].join(" "))?;
     if let Ok(agent) = std::env::var("GIVE_UP_AGENT") {
         database.give_up(agent.parse()?);
     }
-    Ok(framework(name, role).run(&mut database).await?)
+    framework(name, role).run(&mut database).await?;
+    database.error.map_or(Ok(()), Err)
 }

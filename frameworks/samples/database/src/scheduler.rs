@@ -1,7 +1,7 @@
 //! Places the servers, launches them on their reservations, and stops them one at a time.
 
 use crate::server::{self, Server};
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use proffer_framework::{
     AgentId, AgentNotices, Context, Demand, FrameworkId, Offer, OfferId, Query, Rejection, Scheduler, State, TaskId,
     TaskState, TaskStatus,
@@ -13,12 +13,16 @@ use std::{
 
 const SERVERS: usize = 3;
 
+/// The key of the reservations' role in the stored state. The other keys are the servers' names.
+const ROLE_KEY: &str = "role";
+
 /// Between two tries to reserve or to launch a server.
 const PAUSE: Duration = Duration::from_secs(2);
 
 #[derive(Default)]
 pub(crate) struct Database {
     name: String,
+    role: String,
     image: String,
     version: String,
     servers: Vec<Server>,
@@ -29,6 +33,8 @@ pub(crate) struct Database {
     /// How often each server without an agent was moved.
     moves: BTreeMap<String, u32>,
     has_state: bool,
+    /// Why it has stopped without using the stored state.
+    pub(crate) error: Option<anyhow::Error>,
     /// Whether the servers' health is known, so that one may be stopped.
     is_reconciled: bool,
     has_timer: bool,
@@ -36,9 +42,15 @@ pub(crate) struct Database {
 }
 
 impl Database {
-    pub(crate) fn new(name: &str, image: &str, version: &str) -> Result<Self> {
-        anyhow::ensure!(name.parse::<TaskId>().is_ok() && !name.contains(' '), "{name:?} is not a valid name");
-        Ok(Self { name: name.to_owned(), image: image.to_owned(), version: version.to_owned(), ..Self::default() })
+    pub(crate) fn new(name: &str, role: &str, image: &str, version: &str) -> Result<Self> {
+        ensure!(name.parse::<TaskId>().is_ok() && !name.contains(' '), "{name:?} is not a valid name");
+        Ok(Self {
+            name: name.to_owned(),
+            role: role.to_owned(),
+            image: image.to_owned(),
+            version: version.to_owned(),
+            ..Self::default()
+        })
     }
 
     /// Accepts that the data on this agent is lost.
@@ -47,7 +59,12 @@ impl Database {
     }
 
     fn load(&mut self, state: &State) -> Result<()> {
-        for (_, line) in state.with_prefix("") {
+        if let Some(stored) = state.get(ROLE_KEY) {
+            // A server that it stopped could not return to its reservation.
+            let stored = str::from_utf8(stored)?;
+            ensure!(stored == self.role, "the volumes of {} are in the role {stored}; use that role", self.name);
+        }
+        for (_, line) in state.with_prefix("").filter(|(key, _)| *key != ROLE_KEY) {
             let server = Server::read(str::from_utf8(line)?)?;
             if self.given_up.as_ref() == Some(&server.agent) {
                 self.moves.insert(server.name, server.moves + 1);
@@ -75,7 +92,7 @@ impl Database {
         };
         let reserved = server.reservation(offer)?.makes();
         if offer.resources.contains(&reserved) {
-            context.launch(offer, [server.task(&self.image, &reserved)?]);
+            context.launch(offer, [server.task(offer, &self.image, &reserved)?]);
             server.launches += 1;
             server.is_launched = true;
             server.version.clone_from(&self.version);
@@ -131,7 +148,10 @@ impl Scheduler for Database {
         let query = |server: &Server| Some(Query { task: server.task_id()?, agent: Some(server.agent.clone()) });
         self.is_reconciled &= resumed;
         if let Some(state) = context.state().filter(|_| !self.has_state) {
-            self.load(state).expect("the stored servers are valid");
+            self.error = self.load(state).err();
+        }
+        if self.error.is_some() {
+            return context.stop();
         }
         context.reconcile(self.servers.iter().filter_map(query));
     }
@@ -141,6 +161,9 @@ impl Scheduler for Database {
     }
 
     fn offers(&mut self, context: &mut Context<'_>, offers: Vec<Offer>) {
+        if !self.has_state {
+            return;
+        }
         offers.iter().try_for_each(|offer| self.use_offer(context, offer)).expect("the name and the image are valid");
     }
 
@@ -177,8 +200,9 @@ impl Scheduler for Database {
 
     /// The launches and reservations of the batch only leave when the master has stored the servers.
     fn after_events(&mut self, context: &mut Context<'_>) {
-        let Some(state) = context.state() else { return };
+        let Some(state) = context.state().filter(|_| self.has_state) else { return };
         for server in &self.servers {
+            state.put(ROLE_KEY, &self.role);
             state.put(&server.name, server.line());
         }
         if self.is_reconciled {

@@ -10,7 +10,6 @@ use std::time::Duration;
 const VOLUME_MIB: u64 = 100;
 
 pub(crate) struct Server {
-    /// Also the id of its reservation and of its volume.
     pub(crate) name: String,
     pub(crate) agent: AgentId,
     pub(crate) port: u16,
@@ -86,13 +85,14 @@ impl Server {
         }
     }
 
-    /// A restored backup lacks the later launches, whose task may still run.
+    /// A restored backup lacks the later launches, whose task may still run. Its version is unknown, so it is outdated.
     pub(crate) fn adopt(&mut self, task: &TaskId) {
         let number = task.as_str().strip_prefix(&self.name).and_then(|rest| rest.split('.').nth(1));
         let Some(launch) = number.and_then(|number| number.parse().ok()) else { return };
         if launch > self.launches && self.id_of_launch(launch) == task.as_str() {
             self.launches = launch;
             self.is_launched = true;
+            self.version.clear();
         }
     }
 
@@ -102,17 +102,22 @@ impl Server {
         demand
     }
 
+    /// The id of its reservation and of its volume. Other users, and earlier frameworks, may have servers of its name.
+    fn volume(&self, offer: &Offer) -> String {
+        format!("{}-{}", self.name, offer.framework)
+    }
+
     pub(crate) fn reservation(&self, offer: &Offer) -> Result<ReservationInfo> {
         Ok(ReservationInfo {
-            id: self.name.parse()?,
+            id: self.volume(offer).parse()?,
             role: offer.role.clone(),
             resources: format!("cpus:0.25;mem:128;ports:[{0}-{0}]", self.port).parse()?,
-            volumes: [(self.name.parse()?, Scalar::from_units(VOLUME_MIB))].into(),
+            volumes: [(self.volume(offer).parse()?, Scalar::from_units(VOLUME_MIB))].into(),
         })
     }
 
     /// The task for its next launch.
-    pub(crate) fn task(&self, image: &str, reserved: &Resources) -> Result<TaskInfo> {
+    pub(crate) fn task(&self, offer: &Offer, image: &str, reserved: &Resources) -> Result<TaskInfo> {
         let port = self.port.to_string();
         let options = "--dir /data --appendonly yes --appendfsync always --protected-mode no".split(' ');
         let task = task(self.id_of_launch(self.launches + 1)).name(&self.name).docker(image);
@@ -120,6 +125,6 @@ impl Server {
         let task = task.healthy_over_tcp(self.port, Duration::from_secs(2));
         let ports = vec![DiscoveryPort { number: self.port, name: String::new(), protocol: "tcp".to_owned() }];
         let task = task.discovery(Discovery { name: self.name.clone(), ports, labels: Labels::new() });
-        Ok(task.resources(reserved).persistent_volume(self.name.parse()?, "/data").build()?)
+        Ok(task.resources(reserved).persistent_volume(self.volume(offer).parse()?, "/data").build()?)
     }
 }

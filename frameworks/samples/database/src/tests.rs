@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, time::Duration};
 const AGENT: &str = "cpus:1;mem:1024;disk:1000;ports:[31000-31009]";
 
 fn database(version: &str) -> Database {
-    Database::new("db", "redis", version).unwrap()
+    Database::new("db", "shop", "redis", version).unwrap()
 }
 
 fn new_world() -> World<Database> {
@@ -122,4 +122,15 @@ fn a_launch_that_a_restored_state_lacks_is_adopted() {
     }
     server.adopt(&"db-0.3".parse().unwrap());
     assert_eq!(server.task_id().unwrap().as_str(), "db-0.3");
+    assert_ne!(server.version, "1");
+}
+
+#[test]
+fn a_scheduler_with_another_role_stops_no_server() {
+    let mut world = started();
+    world.kill_scheduler();
+    world.start(framework("db", "other"), Database::new("db", "other", "redis", "2").unwrap());
+    assert_eq!(running_after(&mut world, 60), ["db-0.1", "db-1.1", "db-2.1"]);
+    let error = world.scheduler().error.as_ref().unwrap();
+    assert_eq!(error.to_string(), "the volumes of db are in the role shop; use that role");
 }
