@@ -81,6 +81,7 @@ pub(crate) struct Cluster {
     filters: BTreeMap<(AgentId, Role), (Monotonic, Resources)>,
     unacknowledged: BTreeMap<(TaskId, u64), TaskStatus>,
     pub(crate) suppressed: bool,
+    pub(crate) revivals: u32,
     pub(crate) demands: Option<Vec<Demand>>,
     /// How the master gets on with all demands. None: it collects no room.
     pub(crate) progress: Option<DemandProgress>,
@@ -368,6 +369,7 @@ impl Cluster {
     }
 
     pub(crate) fn revive(&mut self) {
+        self.revivals += 1;
         self.suppressed = false;
         self.filters.clear();
     }

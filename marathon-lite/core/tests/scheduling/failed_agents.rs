@@ -127,3 +127,23 @@ fn an_instance_that_serves_there_brings_the_agent_back() {
     world.pass(3);
     assert_eq!(hosts(&world), "a a b b");
 }
+
+#[test]
+fn a_replacement_asks_for_its_declined_offer_when_the_list_of_agents_arrives() {
+    let mut world = World::new(&[("a", SIZE)]);
+    world.create(json!({"id": "/web", "cmd": "run", "cpus": 1, "mem": 32, "backoffSeconds": 0, "portDefinitions": []}));
+    world.pass(2);
+    world.cluster.hides_free_resources = true;
+    fail_on(&mut world, "a");
+    world.cluster.offer(world.now.monotonic);
+    world.settle();
+    assert_eq!(hosts(&world), "");
+    let revivals = world.cluster.revivals;
+    let scenario = Box::new(world.cluster.vacancies());
+    world.input(Input::FreeResources { asked: Default::default(), scenario });
+    world.settle();
+    assert_eq!(world.cluster.revivals, revivals + 1);
+    world.cluster.offer(world.now.monotonic);
+    world.settle();
+    assert_eq!(hosts(&world), "a");
+}

@@ -28,6 +28,11 @@ impl LaunchQueue {
         std::mem::take(&mut self.agent_list.is_wanted)
     }
 
+    /// Whether an app has declined an offer because a better agent may have room.
+    pub(crate) fn awaits_offer(&self, now: Timestamp) -> bool {
+        self.states.values().any(|state| state.awaits_offer && state.may_await_offer(now))
+    }
+
     pub(crate) fn set_agent_list(&mut self, agents: &Agents, now: Timestamp) {
         let latest = (!self.items.is_empty()).then(|| (now, agents.clone()));
         self.agent_list = AgentList { latest, is_wanted: false };

@@ -323,8 +323,7 @@ impl LaunchQueue {
         let settling =
             self.states.values().filter_map(|state| state.accepts_worse_at(self.settings.preference_timeout));
         // A declined agent is the best one again as soon as the awaited one has got an instance.
-        let awaits_offer = self.states.values().any(|state| state.awaits_offer && state.may_await_offer(now));
-        self.next_wake().into_iter().chain(settling).chain(awaits_offer.then_some(now))
+        self.next_wake().into_iter().chain(settling).chain(self.awaits_offer(now).then_some(now))
     }
 
     fn insert(&mut self, spec: &RunSpec, count: u32, since: Timestamp, now: Timestamp) {

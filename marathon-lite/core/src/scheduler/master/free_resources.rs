@@ -68,6 +68,10 @@ impl Marathon {
         self.on_agents(asked, &scenario);
         let now = self.wall();
         self.queue.set_agent_list(&scenario.agents, now);
+        // The list may show no better agent. The declined offer would only return with the master's next tick.
+        if self.subscribed && self.queue.awaits_offer(now) {
+            self.outbox.push(Body::Revive);
+        }
         let answered = self.free_query.waiting.iter().filter(|id| self.queue.awaits_answer(id, asked));
         let specs: Vec<RunSpec> = answered.filter_map(|id| Some(self.queue.items().get(id)?.spec.clone())).collect();
         let misses_agent = self.queue.misses_agent(|agent| scenario.agents.contains_key(agent));
