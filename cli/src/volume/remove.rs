@@ -68,9 +68,10 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
 
 /// The volume is removed, so the command does not fail for want of this hint.
 async fn say_what_stays(operator: &mut Operator, volume: &v1::VolumeRecord) {
-    let (agent, id) = (&volume.agent_id, &volume.reservation_id);
+    let agent = &volume.agent_id;
+    let id = &volume.reservation_id;
     let all = reservations(&operator.agents().await.unwrap_or_default());
-    let Some(rest) = all.iter().find(|one| one.agent_id == *agent && one.info.id == *id) else { return };
+    let Some(rest) = all.iter().find(|listed| listed.agent_id == *agent && listed.info.id == *id) else { return };
     let danger = if rest.info.volumes.is_empty() { "" } else { " and destroy its volumes" };
     let hint = format!(
         "reservation {id} still holds {}; to release it{danger}, run `proffer agent unreserve {agent} {id}`",

@@ -88,7 +88,8 @@ mod tests {
             separate_mounts().unwrap();
             let merged = mount_overlay(place.path());
             check_what_is_given(&merged);
-            let (outside, inside) = (merged.join("outside/file"), merged.join("volume/other"));
+            let outside = merged.join("outside/file");
+            let inside = merged.join("volume/other");
             mount(Some(&outside), &inside, None::<&str>, MsFlags::MS_BIND, None::<&str>).unwrap();
             chown_contents(&merged.join("volume"), None, Owner { uid: 4, gid: 4 }).unwrap();
             assert_eq!(merged.join("volume/inner/file").metadata().unwrap().uid(), 4);

@@ -186,7 +186,8 @@ fn unfinished(world: &World, index: SchedulerIndex, queue: &WorkQueue) -> Option
     if !queue.is_reconciled() {
         return Some(format!("{index} is not reconciled"));
     }
-    let (waiting, tasks) = (queue.number(WAITING_KEY), tasks(queue.state()));
+    let waiting = queue.number(WAITING_KEY);
+    let tasks = tasks(queue.state());
     if waiting > 0 || !tasks.is_empty() {
         return Some(format!("{index} has {waiting} waiting items and the tasks {tasks:?}"));
     }
