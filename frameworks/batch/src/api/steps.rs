@@ -28,6 +28,6 @@ pub(crate) async fn record(
 
 /// Whether a job has this key in the store. Only those that started before the framework joined know that one.
 fn has_stored_key(view: &View, number: JobId, key: &str) -> bool {
-    let element = view.resolve(number).and_then(|(job, index)| job.elements.get(&index.unwrap_or(0)));
+    let element = view.resolve_element(number).and_then(|(job, index)| job.elements.get(&index));
     !key.is_empty() && element.is_some_and(|element| element.key == key)
 }

@@ -154,8 +154,7 @@ async fn wait_job(client: &BatchClient, id: &str) -> Result<(), Failure> {
             None if parts.is_empty() => return Err(plain_failure(format!("scontrol: Problem running job {id}"))),
             None => return Err(ended()),
         };
-        let has_own_number = part.indices().is_none() || part.number() != part.row.job.0;
-        if has_own_number && (first.is_some() || parts.len() == 1) {
+        if part.has_own_number() && (first.is_some() || parts.len() == 1) {
             let progress = client.wait(JobId(part.number()), "running").await?;
             return if matches!(progress, Progress::Running { .. }) { Ok(()) } else { Err(ended()) };
         }

@@ -127,6 +127,16 @@ impl Entry {
         if let Part::Element { number, .. } = self.row.part { number } else { self.row.job.0 }
     }
 
+    /// Whether its number leads to it, and not only to the array that it is a part of.
+    pub(crate) fn has_own_number(&self) -> bool {
+        match self.row.part {
+            Part::Whole => true,
+            // Release 0.5 only shows it by the number.
+            Part::Element { number, .. } => self.request.numbers_elements || number != self.row.job.0,
+            Part::Rest(_) => false,
+        }
+    }
+
     /// A label, or an empty text.
     pub(crate) fn label(&self, name: &str) -> &str {
         self.request.labels.get(name).map_or("", String::as_str)
@@ -339,7 +349,7 @@ impl Entry {
                 self.id()
             ))
         };
-        if self.index().is_some() && self.number() == self.row.job.0 {
+        if !self.has_own_number() {
             return Err(unsupervised());
         }
         // A job counts as running while its tasks are still being launched.

@@ -6,7 +6,7 @@ pub(crate) mod earlier;
 pub(crate) mod element;
 pub(crate) mod growth;
 pub(crate) mod ids;
-mod numbers;
+pub(crate) mod numbers;
 pub(crate) mod usage;
 
 use crate::{
@@ -17,6 +17,7 @@ use crate::{
     tasks::successors::ChainLength,
 };
 use imbl::{OrdMap, OrdSet};
+use numbers::Numbering;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use utoipa::ToSchema;
@@ -32,6 +33,7 @@ pub struct Job {
     /// When, in milliseconds since 1970.
     pub submitted_ms: u64,
     pub spec: Arc<Spec>,
+    pub(crate) numbering: Numbering,
     /// Whether it was cancelled: all elements that were never begun are over by that.
     pub cancelled: Option<Cancelled>,
     /// The id of the last identified user who cancelled it or some of its elements.
@@ -172,6 +174,7 @@ impl Job {
             lost_permission: None,
             submitted_ms,
             spec: Arc::new(spec),
+            numbering: Numbering::LastAsJob,
             cancelled: None,
             cancelled_by: None,
             next_ms: None,

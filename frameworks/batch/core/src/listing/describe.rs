@@ -84,6 +84,7 @@ pub(super) fn request(job: &Job, least: LeastMemory) -> Request {
         requeue: spec.requeue,
         at_once: spec.array.as_ref().and_then(|array| array.at_once).map(u32::from),
         cancelled_by: job.cancelled_by,
+        numbers_elements: job.numbered_array().is_some(),
     }
 }
 

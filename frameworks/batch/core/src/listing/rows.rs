@@ -82,6 +82,9 @@ pub struct Request {
     /// The id of the user who cancelled the job or some of its elements, if that is known.
     #[serde(skip_serializing_if = "is_default")]
     pub cancelled_by: Option<u32>,
+    /// Whether it is an array of `sbatch`, whose elements have numbers of their own.
+    #[serde(skip_serializing_if = "is_default")]
+    pub numbers_elements: bool,
 }
 
 /// The part of a job that a row stands for.

@@ -89,8 +89,8 @@ impl Batch {
                 format!("the limits are {STEPS_MAX} steps and {STEP_TEXT_MAX} characters per name or host list"),
             ));
         }
-        let (job, index) = self.view.resolve(number).ok_or(Refused::NotFound(number))?;
-        let id = ElementId { job: job.id, index: index.unwrap_or(0) };
+        let (job, index) = self.view.resolve_element(number).ok_or(Refused::NotFound(number))?;
+        let id = ElementId { job: job.id, index };
         let has_key = |element: &Element| !key.is_empty() && (self.config.derive_key)(&element.key) == key;
         let element = self.element(id).filter(|element| element.is_active() && has_key(element));
         let element = element.ok_or_else(|| Refused::Forbidden(format!("job {number} does not run with this key")))?;

@@ -26,7 +26,7 @@ pub struct Submitted {
 pub enum Progress {
     /// It does not run yet, or it is a whole array that has not ended.
     Waiting,
-    /// All its tasks run.
+    /// All its tasks run. For the number of an array of `sbatch`, these are the tasks of the element with that number.
     Running {
         /// The variables that let a process start steps in it. Empty without Slurm's conventions.
         #[schema(value_type = std::collections::BTreeMap<String, String>)]
@@ -63,10 +63,14 @@ impl View {
 
 impl Job {
     fn progress(&self, index: Option<u32>, variables: impl FnOnce(u32, &Element) -> Variables) -> Progress {
-        let index = index.or(self.spec.array.is_none().then_some(0));
+        let is_whole_array = index.is_none() && self.spec.array.is_some();
+        // An array's number also leads to the running element that has it, but only the whole array ends it.
+        let index = index.or_else(|| self.index_with_job_number());
         let element = index.and_then(|index| self.elements.get(&index));
         match index.zip(element) {
-            Some((_, element)) if element.outcome().is_some() => self.over(element.outcome(), element.end.iter()),
+            Some((_, element)) if element.outcome().is_some() && !is_whole_array => {
+                self.over(element.outcome(), element.end.iter())
+            }
             Some((index, element)) if element.is_active() && element.running_ms.is_some() => {
                 let variables = self.spec.slurm.as_ref().map(|_| variables(index, element));
                 Progress::Running { variables: variables.unwrap_or_default() }

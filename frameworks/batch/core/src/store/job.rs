@@ -3,6 +3,7 @@
 use super::{Key, json};
 use crate::{
     Batch, Cancelled, ElementId, Job, JobId, Spec,
+    job::numbers::Numbering,
     listing::ranges,
     spec::{Array, InvalidArray, PLACEHOLDER},
 };
@@ -25,6 +26,9 @@ pub(super) struct StoredJob<'a> {
     /// It stands beside the description, where release 0.4 ignores it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     login: Option<crate::spec::Login>,
+    /// Only an array of `sbatch` has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    numbering: Option<Numbering>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     cancelled: Option<Cancelled>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -57,6 +61,7 @@ impl<'a> StoredJob<'a> {
             spec,
             shared,
             login: job.spec.login,
+            numbering: job.numbered_array().map(|_| job.numbering),
             cancelled: job.cancelled.clone(),
             cancelled_by: job.cancelled_by,
             next_ms: job.next_ms,
@@ -76,6 +81,9 @@ impl<'a> StoredJob<'a> {
     /// The job without its elements. Call [`Job::count_cancelled`] once it has them.
     pub(super) fn into_job(self, id: JobId, spec: Spec) -> Result<Job, InvalidArray> {
         let mut job = Job::new(id, self.user.into_owned(), self.submitted_ms, Spec { login: self.login, ..spec });
+        if job.numbered_array().is_some() {
+            job.numbering = self.numbering.unwrap_or_default();
+        }
         (job.cancelled, job.cancelled_by) = (self.cancelled, self.cancelled_by);
         (job.submitter, job.submission) = (self.submitter.map(Into::into), self.submission);
         (job.next_ms, job.last_run) = (self.next_ms, self.last_run);

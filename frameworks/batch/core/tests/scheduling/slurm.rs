@@ -1,7 +1,7 @@
 //! Jobs that follow Slurm's conventions.
 
 use crate::world::World;
-use batch_core::{Caller, Command, JobId, listing::Selection};
+use batch_core::{Caller, Command, JobId, Progress, listing::Selection};
 use proto_types::TaskState;
 use serde_json::{Value, json};
 
@@ -93,6 +93,43 @@ fn each_element_has_a_number_that_commands_and_dependencies_accept() {
     assert_eq!(world.running(), ["1_10.2.0", "1_20.1.0", "1_30.1.0"]);
     world.ask(Command::Cancel { job: JobId(3), elements: None }).unwrap();
     assert_eq!(world.running(), ["1_10.2.0", "1_30.1.0", "5.1.0"]);
+}
+
+#[test]
+fn the_last_element_has_the_number_of_its_array() {
+    let mut world = World::new(&[("a", AGENT)]);
+    let job = sbatch(&mut world, json!({"array": "10-30:10"}), json!({}));
+    assert_eq!(world.tasks["1_30.1.0"].info.command.environment["SLURM_JOB_ID"], "1");
+    world.crash();
+    world.settle();
+    let view = world.view();
+    let indices = [1, 2, 3, 4].map(|number| view.resolve_element(JobId(number)).map(|(_, index)| index));
+    assert_eq!(indices, [Some(30), Some(10), Some(20), None]);
+
+    let progress = |world: &World| world.view().progress(&Caller::Unknown, job, None).unwrap();
+    let Progress::Running { variables } = progress(&world) else { panic!("the last element runs") };
+    assert_eq!(variables["SLURM_ARRAY_TASK_ID"], "30");
+    world.end("1_30.1.0", TaskState::Finished, None);
+    world.settle();
+    assert_eq!(progress(&world), Progress::Waiting, "`sbatch --wait` waits for all elements");
+    world.ask(Command::Cancel { job, elements: None }).unwrap();
+    assert_eq!(world.running(), [""; 0]);
+}
+
+#[test]
+fn an_array_that_was_stored_without_a_numbering_keeps_its_numbers() {
+    let mut world = World::new(&[("a", AGENT)]);
+    let job = sbatch(&mut world, json!({"array": "10-30:10", "held": true}), json!({}));
+    for stored in world.store.values_mut() {
+        let text = String::from_utf8(stored.clone()).unwrap();
+        *stored = text.replace(r#","numbering":"last_as_job""#, "").into_bytes();
+    }
+    world.crash();
+    // The release stores the job again.
+    world.ask(Command::Release(job)).unwrap();
+    world.crash();
+    assert_eq!([10, 20, 30].map(|index| world.job(job).number(index)), [2, 3, 4]);
+    assert_eq!(world.view().resolve(JobId(4)).map(|(_, index)| index), Some(Some(30)));
 }
 
 #[test]

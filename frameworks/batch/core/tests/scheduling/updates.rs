@@ -80,10 +80,10 @@ fn single_elements_can_be_suspended() {
     let mut world = cluster();
     let job = submit(&mut world, json!({"array": "0-2", "slurm": {}}));
     update(&mut world, job, json!({"suspended": true, "elements": "0"})).unwrap();
-    let number = JobId(world.job(job).number(2));
+    let number = JobId(world.job(job).number(1));
     update(&mut world, number, json!({"suspended": true})).unwrap();
     let states: Vec<&str> = world.job(job).elements.values().map(|element| element.state()).collect();
-    assert_eq!(states, ["SUSPENDED", "RUNNING", "SUSPENDED"]);
+    assert_eq!(states, ["SUSPENDED", "SUSPENDED", "RUNNING"]);
 }
 
 #[test]
