@@ -26,7 +26,8 @@ pub use cluster::{problem, registry, release, server, subject};
 pub use offers::{constraints, demand, offer, verdict};
 pub use protocol::{capabilities, executor_messages, files, link, reconcile, scheduling, stored_state, weight};
 pub use tasks::{
-    container, control, health, ipc, limits, metering, output, reported_output, status, successors, task, unix_id,
+    container, control, health, ipc, limits, metering, output, reported_output, status, successors, task, termination,
+    unix_id,
 };
 
 pub use agent::AgentInfo;

@@ -65,6 +65,11 @@ pub enum Input {
         task: TaskId,
         usage: Usage,
     },
+    /// A task of a job has left a report for its framework. Its end follows.
+    TerminationReported {
+        task: TaskId,
+        report: Vec<u8>,
+    },
     /// The kernel killed processes of a task for lack of memory, and the task still runs.
     OomKilled {
         task: TaskId,

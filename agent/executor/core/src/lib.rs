@@ -143,6 +143,7 @@ impl Executor {
             Input::StartFailed { task, message } => self.on_start_failed(&task, message),
             Input::MachineFailed { task, kind, message } => self.on_machine_failed(&task, kind, message),
             Input::Measured { task, usage } => self.on_measured(&task, usage),
+            Input::TerminationReported { task, report } => self.on_termination_reported(&task, report),
             Input::OomKilled { task, count, is_machine_full } => self.on_oom_killed(&task, count, is_machine_full),
             Input::Exited { task, exit } => self.on_exited(&task, exit),
             Input::Probed { task, result } => self.on_probed(&task, result),

@@ -32,6 +32,8 @@ pub(crate) struct Task {
     pub(crate) number: u64,
     /// For its terminal update, if it requested that.
     pub(crate) usage: Option<Usage>,
+    /// The data of its terminal update.
+    pub(crate) termination_report: Vec<u8>,
 }
 
 #[derive(Debug)]
@@ -103,6 +105,7 @@ impl Task {
             updates: VecDeque::new(),
             number: 0,
             usage: None,
+            termination_report: Vec::new(),
         }
     }
 

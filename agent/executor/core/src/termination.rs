@@ -85,6 +85,12 @@ impl Executor {
         }
     }
 
+    pub(crate) fn on_termination_reported(&mut self, id: &TaskId, report: Vec<u8>) {
+        if let Some(task) = self.tasks.get_mut(id) {
+            task.termination_report = report;
+        }
+    }
+
     pub(crate) fn on_exited(&mut self, id: &TaskId, exit: Exit) {
         let Some(task) = self.tasks.get(id).filter(|task| !task.has_exited()) else { return };
         if task.kill.is_some() {
@@ -188,6 +194,7 @@ impl Executor {
         if let Some(usage) = task.usage {
             status.set_usage(usage);
         }
+        status.data = std::mem::take(&mut task.termination_report);
         let (group, well) = (task.group, status.state == TaskState::Finished);
         self.remember_ended(id.clone());
         self.report(id, status);

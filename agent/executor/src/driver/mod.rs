@@ -6,6 +6,7 @@ mod link;
 mod oom_watch;
 mod reported_output;
 mod runtimes;
+mod termination_report;
 
 use crate::{
     event::Event,
@@ -88,7 +89,7 @@ impl Driver {
                     if batch.iter().any(|event| matches!(event, Event::Superseded)) {
                         return;
                     }
-                    batch.drain(..).filter_map(|event| self.input(event)).collect()
+                    self.inputs(batch.drain(..))
                 }
                 () = tokio::time::sleep(sleep) => Vec::new(),
             };
@@ -107,6 +108,16 @@ impl Driver {
                 return;
             }
         }
+    }
+
+    fn inputs(&mut self, events: impl Iterator<Item = Event>) -> Vec<Input> {
+        let mut inputs = Vec::new();
+        for event in events {
+            let Some(input) = self.input(event) else { continue };
+            inputs.extend(termination_report::before(&self.core, &input));
+            inputs.push(input);
+        }
+        inputs
     }
 
     fn input(&mut self, event: Event) -> Option<Input> {

@@ -88,3 +88,4 @@ pub use status::statistics::Statistics;
 pub use store::archive::{EndedJobs, PackedJob};
 pub use store::restore::{Evidence, Restore, RestoreCheck, SeenTask};
 pub use tasks::redirection::Redirection;
+pub use tasks::result::CLOCK_TOLERANCE_MS;

@@ -17,4 +17,5 @@ pub mod status;
 pub mod successors;
 pub mod task;
 pub(crate) mod task_format;
+pub mod termination;
 pub mod unix_id;

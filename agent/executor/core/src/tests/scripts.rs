@@ -49,6 +49,20 @@ fn a_task_of_a_job_runs_between_its_scripts() {
 }
 
 #[test]
+fn the_last_update_has_the_time_and_the_report_of_the_exit_however_long_the_epilog_takes() {
+    let mut world = in_prolog();
+    script_ends(&mut world, Ok(()));
+    world.started(&id("t"));
+    let exited = world.now.wall;
+    world.give(Input::TerminationReported { task: id("t"), report: b"report".to_vec() });
+    world.exited("t", Exit::Code(0));
+    world.now.wall.0 += 100_000;
+    script_ends(&mut world, Ok(()));
+    assert_eq!(world.last("t").timestamp, exited);
+    assert_eq!(world.last("t").data, b"report");
+}
+
+#[test]
 fn a_failed_prolog_drops_the_task() {
     let mut world = in_prolog();
     assert_eq!(script_ends(&mut world, Err(ScriptError::Failed("no disk".to_owned()))), ["epilog"]);

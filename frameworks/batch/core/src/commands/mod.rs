@@ -176,8 +176,8 @@ impl Batch {
         let is_meant = |id: &ElementId| elements.as_ref().is_none_or(|elements| elements.has(id.index));
         for id in self.active_elements(job).filter(is_meant).collect::<Vec<_>>() {
             let Some(element) = self.element(id).cloned() else { continue };
-            let phase = Phase::Active { ending: Some(Ending::Cancelled) };
-            self.control(id, crate::Element { phase, ..element }, |control| control.skips_grace = true);
+            let element = element.asked_to_end(Ending::Cancelled, self.now.wall.0);
+            self.control(id, element, |control| control.skips_grace = true);
             self.kill(id);
         }
         self.cancel(caller, job, elements)
@@ -252,10 +252,9 @@ impl Batch {
     /// Has the tasks of an element ended, which then is what this says.
     pub(crate) fn end_attempt(&mut self, id: ElementId, ending: Ending) {
         let Some(element) = self.element(id).cloned() else { return };
-        let phase = Phase::Active { ending: Some(ending) };
         // A script that requeues itself on SIGTERM must not undo its cancellation.
-        if element.phase != phase && element.phase != (Phase::Active { ending: Some(Ending::Cancelled) }) {
-            self.put_element(id, crate::Element { phase, ..element });
+        if element.ending() != Some(ending) && element.ending() != Some(Ending::Cancelled) {
+            self.put_element(id, element.asked_to_end(ending, self.now.wall.0));
             self.kill(id);
         }
     }

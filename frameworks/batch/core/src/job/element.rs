@@ -22,6 +22,9 @@ pub struct Element {
     /// When all its tasks ran, in milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub running_ms: Option<u64>,
+    /// When somebody first asked for the last attempt's end, in milliseconds since 1970.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ending_ms: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<End>,
     /// How the attempt before this one failed; none: it did not.
@@ -217,6 +220,7 @@ impl Element {
             ranks: Vec::new(),
             begun_ms: now_ms,
             running_ms: None,
+            ending_ms: None,
             end: None,
             previous_failure: None,
             unstarted: 0,
@@ -240,6 +244,16 @@ impl Element {
             unstarted: self.unstarted + attempt.saturating_sub(self.attempt + 1),
             ..Self::new(now_ms)
         }
+    }
+
+    /// The same, after somebody has asked for the end of its attempt at this time.
+    pub(crate) fn asked_to_end(self, ending: Ending, now_ms: u64) -> Self {
+        Self { phase: Phase::Active { ending: Some(ending) }, ending_ms: self.ending_ms.or(Some(now_ms)), ..self }
+    }
+
+    /// Why its running attempt is being ended. None: nobody has asked for that.
+    pub(crate) const fn ending(&self) -> Option<Ending> {
+        if let Phase::Active { ending } = self.phase { ending } else { None }
     }
 
     /// `PENDING`, `STARTING`, `RUNNING`, `SUSPENDED`, `COMPLETING` or its outcome.

@@ -2,7 +2,7 @@
 
 use super::{Amounts, Details, Request, Run};
 use crate::{
-    Element, Job, Outcome, Phase, Rank, Spec,
+    Element, Job, Outcome, Rank, Spec,
     dependencies::DependencyState,
     slurm::{Memory, StepRecord, hostlist},
 };
@@ -110,7 +110,7 @@ pub(super) fn run(job: &Job, element: &Element, with_steps: bool, now_ms: u64) -
     let exited = end.filter(|end| end.signal.is_none());
     Run {
         hosts,
-        ending: if let Phase::Active { ending } = element.phase { ending } else { None },
+        ending: element.ending(),
         exit_code: exited.map_or(0, |end| end.exit_code.unwrap_or((end.outcome == Outcome::Failed).into())),
         signal: end.and_then(|end| end.signal).unwrap_or(0),
         step_status: element.steps.iter().map(StepRecord::wait_status).max().unwrap_or(0),

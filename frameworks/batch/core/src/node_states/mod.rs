@@ -14,7 +14,10 @@ use crate::{
     Batch, RankId, View,
     listing::{Node, NodeReason, NodeState},
     store::{self, Key},
-    tasks::attempts::{RankState, TaskEnd},
+    tasks::{
+        attempts::RankState,
+        task_end::{TaskEnd, Verdict},
+    },
 };
 use proto_types::{AgentId, Offer};
 use serde::{Deserialize, Serialize};
@@ -134,11 +137,11 @@ impl Batch {
         let Some(attempt) = self.attempts.get_mut(&id.element) else { return };
         let is_unreachable = matches!(attempt.ranks[id.rank as usize], RankState::Unreachable(_));
         if attempt.killed.is_none() {
-            attempt.cause.get_or_insert_with(|| TaskEnd::lost(why.clone()));
+            attempt.ends.add_notice(TaskEnd::concluded(Verdict::Lost, why.clone(), self.now.wall.0));
             self.kill(id.element);
         }
         if is_unreachable {
-            self.end_rank(id, TaskEnd::lost(why));
+            self.conclude_end(id, Verdict::Lost, why);
         }
     }
 }

@@ -8,7 +8,7 @@ use super::{
     preemption_plan::{Plan, Request, Room},
 };
 use crate::{
-    Batch, Element, ElementId, Ending, Job, JobId, Phase, Preempted, Spec,
+    Batch, Element, ElementId, Ending, Job, JobId, Preempted, Spec,
     policy::{NORMAL_QOS, Policy, PreemptMode, Preemption},
     tasks::control::KILL_GRACE_SECONDS,
 };
@@ -195,7 +195,7 @@ impl Batch {
             ending,
         };
         let (suspended_ms, successors) = (element.suspended_ms(self.now.wall.0), self.successors_near(job, element));
-        let element = Element { phase: Phase::Active { ending: Some(ending) }, ..element.clone() };
+        let element = element.clone().asked_to_end(ending, self.now.wall.0);
         for successor in successors {
             self.end_attempt(successor, Ending::Requeued);
         }

@@ -6,11 +6,7 @@ use super::{
     preemption::KeptAgents,
     queue::Level,
 };
-use crate::{
-    Batch, ElementId, Phase, Spec, View,
-    policy::Preemption,
-    tasks::attempts::{RankState, Verdict},
-};
+use crate::{Batch, ElementId, Phase, Spec, View, policy::Preemption, tasks::attempts::RankState};
 use proto_types::{AgentId, AgentInfo, resources::Quantities};
 use std::{
     cmp::Reverse,
@@ -98,7 +94,7 @@ impl Plan {
                 continue;
             }
             // The room of a reclaimed attempt goes to another role.
-            if attempt.cause.as_ref().is_some_and(|cause| cause.verdict == Verdict::Reclaimed) {
+            if attempt.ends.is_reclaimed() {
                 continue;
             }
             let spec = element.spec_for_attempt(&job.spec);

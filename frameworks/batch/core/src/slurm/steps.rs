@@ -1,5 +1,6 @@
 //! The records of a job's steps. Its first supervisor reports them, and `sacct` and `squeue` show them.
 
+use super::ScriptFailure;
 use crate::{Answer, Batch, Element, ElementId, JobId, Refused, ResourceUsage, commands::invalid};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -11,9 +12,6 @@ pub const STEPS_MAX: usize = 100;
 const KEPT_MAX: usize = 40_000;
 
 pub const STEP_TEXT_MAX: usize = 100;
-
-/// The most characters that are kept of the reason for a failed start.
-const FAILURE_TEXT_MAX: usize = 1000;
 
 /// One call of `srun`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -98,8 +96,7 @@ impl Batch {
         merge(&mut element.steps, steps);
         self.show_element(id, element);
         if let Some((failure, attempt)) = failure.zip(self.attempts.get_mut(&id)) {
-            attempt.start_failure = Some(failure.chars().take(FAILURE_TEXT_MAX).collect());
-            attempt.is_script_unstarted = unstarted;
+            attempt.sent_failure = Some(ScriptFailure::new(&failure, unstarted));
         }
         Ok(Answer::Done(1))
     }

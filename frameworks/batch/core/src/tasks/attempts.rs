@@ -1,9 +1,10 @@
 //! The state of an attempt's tasks. It is not stored, because the master reports it again.
 
-use crate::Outcome;
+use super::{result::Ends, task_end::TaskEnd};
+use crate::slurm::ScriptFailure;
 use proto_types::{
     TaskId, TaskState, TaskStatus,
-    status::{Reason, Source},
+    status::Source,
     time::{Monotonic, Wall},
 };
 
@@ -13,10 +14,7 @@ pub(crate) struct Attempt {
     pub(crate) ranks: Vec<RankState>,
     /// The terminal updates of tasks: acknowledged when what follows from them is stored.
     pub(crate) terminal_updates: Vec<TaskStatus>,
-    /// Why it ends, if not well.
-    pub(crate) cause: Option<TaskEnd>,
-    /// Whether the first task did all the work and is done: what becomes of the others, which served it, says nothing.
-    pub(crate) is_done: bool,
+    pub(crate) ends: Ends,
     /// When its tasks were asked to end last.
     pub(crate) killed: Option<Monotonic>,
     /// When its executors were last told what has changed since its launch. None: nothing has.
@@ -35,10 +33,8 @@ pub(crate) struct Attempt {
     pub(crate) chain: Option<TaskId>,
     /// Whether a successor gets its resources.
     pub(crate) is_followed: bool,
-    /// Why its supervisor could not start or complete the script.
-    pub(crate) start_failure: Option<String>,
-    /// Whether that failure came before the script's start.
-    pub(crate) is_script_unstarted: bool,
+    /// The failure that its supervisor has sent in a request. Agents of release 0.5 have no other way.
+    pub(crate) sent_failure: Option<ScriptFailure>,
     /// Whether an earlier leader has launched it.
     pub(crate) is_taken_over: bool,
     /// The shortest time before the next attempt.
@@ -58,40 +54,13 @@ pub(crate) enum RankState {
     Over,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct TaskEnd {
-    pub(crate) verdict: Verdict,
-    pub(crate) exit_code: Option<i32>,
-    pub(crate) signal: Option<i32>,
-    pub(crate) message: String,
-}
-
-/// What the end of a task means for its job.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Verdict {
-    Succeeded,
-    /// It certainly never ran: it is simply begun again.
-    NeverRan,
-    /// Its machine was lost while it ran.
-    Lost,
-    /// This framework or somebody else has killed it.
-    Killed,
-    /// The master has stopped it for another role's guarantee.
-    Reclaimed,
-    /// It is over with this; a failure may be tried again.
-    Ended(Outcome),
-    /// It can never run as it is described.
-    Impossible,
-}
-
 impl Attempt {
     /// An attempt with so many tasks.
     pub(crate) fn new(ranks: usize, cost: f64) -> Self {
         Self {
             ranks: vec![RankState::Launched; ranks],
             terminal_updates: Vec::new(),
-            cause: None,
-            is_done: false,
+            ends: Ends::new(ranks),
             killed: None,
             controlled: None,
             drop_asked: None,
@@ -101,49 +70,22 @@ impl Attempt {
             ends_chain: None,
             chain: None,
             is_followed: false,
-            start_failure: None,
-            is_script_unstarted: false,
+            sent_failure: None,
             is_taken_over: false,
             least_pause: std::time::Duration::ZERO,
             store_at: None,
         }
     }
 
-    /// A task is over. The first that did not end well says why the attempt ends; but that it never ran says least.
-    pub(crate) fn end(&mut self, rank: usize, last: TaskEnd) {
+    pub(crate) fn end(&mut self, rank: usize, end: TaskEnd) {
         self.ranks[rank] = RankState::Over;
-        // A script may exit in any way when one of its machines dies, and that is reported long before the loss.
-        if last.verdict == Verdict::Lost && self.has_scripts_result() {
-            (self.cause, self.is_done) = (None, false);
-        }
-        let says_more = self.cause.as_ref().is_none_or(|cause| cause.verdict == Verdict::NeverRan);
-        if last.verdict != Verdict::Succeeded && says_more && !self.is_done {
-            self.cause = Some(last);
-        }
+        self.ends.add(rank, end);
     }
 
-    /// A machine that could not start its task is lost to the job, whatever the script has made of that.
-    pub(crate) fn note_machine_faults(&mut self) {
-        let dropped = self.terminal_updates.iter().find(|status| status.machine_fault().is_some());
-        if let Some(status) = dropped.filter(|_| self.has_scripts_result()) {
-            self.cause = Some(TaskEnd::lost(status.message.clone()));
-        }
-    }
-
-    fn has_scripts_result(&self) -> bool {
-        self.cause.as_ref().is_none_or(|cause| cause.verdict == Verdict::Ended(Outcome::Failed))
-    }
-
-    /// A kill for lack of memory on any agent decides the outcome, also if the script went on or failed because of it.
-    pub(crate) fn note_oom_kills(&mut self) {
-        let killed =
-            self.terminal_updates.iter().find(|status| status.reason == Some(Reason::ContainerLimitationMemory));
-        if let Some(status) = killed.filter(|_| self.has_scripts_result()) {
-            let (exit_code, signal) =
-                self.cause.as_ref().map_or((Some(0), None), |cause| (cause.exit_code, cause.signal));
-            let (verdict, message) = (Verdict::Ended(Outcome::OutOfMemory), status.message.clone());
-            self.cause = Some(TaskEnd { verdict, exit_code, signal, message });
-        }
+    /// Why its supervisor could not start or complete the script.
+    pub(crate) fn script_failure(&self) -> Option<&ScriptFailure> {
+        let reported = self.ends.first_task().and_then(|end| end.report.failure.as_ref());
+        reported.or(self.sent_failure.as_ref())
     }
 
     /// How long an attempt with one task ran, in milliseconds. Its updates may have arrived together, so this uses the
@@ -167,48 +109,4 @@ impl Attempt {
     pub(crate) fn runs(&self) -> bool {
         self.ranks.iter().all(|rank| *rank == RankState::Running)
     }
-}
-
-impl TaskEnd {
-    /// What the last report on a task means.
-    pub(crate) fn of(status: &TaskStatus) -> Self {
-        let verdict = match (status.state, status.reason) {
-            (_, Some(Reason::ContainerPreempted)) => Verdict::Reclaimed,
-            // A script may exit with 0 although a part of it was killed.
-            (TaskState::Finished, Some(Reason::ContainerLimitationMemory)) => Verdict::Ended(Outcome::OutOfMemory),
-            (TaskState::Finished, _) => Verdict::Succeeded,
-            // What the master and the task's agent know nothing of was stored, and never launched.
-            (TaskState::Dropped, _) | (TaskState::Unknown | TaskState::Gone, Some(Reason::Reconciliation)) => {
-                Verdict::NeverRan
-            }
-            (TaskState::Error, _) => Verdict::Impossible,
-            (TaskState::Killed, reason) if reason != Some(Reason::AgentDisconnected) => Verdict::Killed,
-            (TaskState::Unknown | TaskState::Gone | TaskState::GoneByOperator, _) => Verdict::Lost,
-            (_, Some(reason)) if is_loss(reason) => Verdict::Lost,
-            (_, Some(Reason::MaxCompletionTimeReached)) => Verdict::Ended(Outcome::Timeout),
-            (_, Some(Reason::ContainerLimitationMemory)) => Verdict::Ended(Outcome::OutOfMemory),
-            _ => Verdict::Ended(Outcome::Failed),
-        };
-        let message = status.message.clone();
-        Self { verdict, exit_code: status.exit_code, signal: status.signal, message }
-    }
-
-    /// The end of a task for which no more updates will come.
-    pub(crate) fn lost(message: String) -> Self {
-        Self { verdict: Verdict::Lost, exit_code: None, signal: None, message }
-    }
-}
-
-/// Whether a task ended by what became of its agent.
-const fn is_loss(reason: Reason) -> bool {
-    matches!(
-        reason,
-        Reason::AgentDraining
-            | Reason::AgentRemoved
-            | Reason::AgentRemovedByOperator
-            | Reason::AgentRestarted
-            | Reason::AgentUnknown
-            | Reason::AgentDisconnected
-            | Reason::ExecutorTerminated
-    )
 }

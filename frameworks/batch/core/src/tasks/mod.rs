@@ -4,13 +4,16 @@ pub(crate) mod attempts;
 mod command_line;
 pub(crate) mod control;
 mod environment;
+mod finish;
 mod hostnames;
 pub(crate) mod launch;
 pub(crate) mod redirection;
+pub(crate) mod result;
 mod size;
 mod status_updates;
 pub(crate) mod successors;
 mod supervised;
+pub(crate) mod task_end;
 mod times;
 
 pub(crate) use command_line::explain_exit;

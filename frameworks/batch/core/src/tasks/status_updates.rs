@@ -1,13 +1,11 @@
 //! Handles the status updates of tasks: reconciles, kills, retries and ends elements.
 
 use super::{
-    attempts::{Attempt, RankState, TaskEnd, Verdict},
+    attempts::{Attempt, RankState},
     control::REPEAT_EVERY,
-    times::is_from_agent,
+    task_end::{TaskEnd, Verdict},
 };
-use crate::{
-    Batch, Body, Element, ElementId, End, Ending, Grown, Job, Outcome, Phase, RankId, scheduler::fair_share, store::Key,
-};
+use crate::{Batch, Body, Element, ElementId, RankId, scheduler::fair_share, store::Key};
 use proto_types::{
     AgentId, FrameworkId, KillPolicy, Rejection, RejectionKind, TaskId, TaskState, TaskStatus, reconcile::Query,
     status::Reason,
@@ -75,19 +73,18 @@ impl Batch {
             }
             return self.acknowledge_late(status);
         };
-        if status.reason == Some(Reason::ContainerPreempted)
-            && let Some(attempt) = self.attempts.get_mut(&id.element)
-        {
-            // Its other tasks may fail or succeed because of this one's signal, and may report that first.
-            attempt.cause.take_if(|cause| cause.verdict == Verdict::Ended(Outcome::Failed));
-            attempt.cause.get_or_insert_with(|| TaskEnd::of(&status));
-        }
         if is_over {
-            let last = TaskEnd::of(&status);
+            let end = self.end_in(id, &status);
             if let Some(attempt) = self.attempts.get_mut(&id.element) {
                 attempt.terminal_updates.push(status);
             }
-            return self.end_rank(id, last);
+            return self.end_rank(id, end);
+        }
+        if status.reason == Some(Reason::ContainerPreempted) {
+            let notice = self.end_in(id, &status);
+            if let Some(attempt) = self.attempts.get_mut(&id.element) {
+                attempt.ends.add_notice(notice);
+            }
         }
         let state = match status.state {
             TaskState::Running | TaskState::Killing => RankState::Running,
@@ -108,13 +105,18 @@ impl Batch {
     /// not stored, so the acknowledgement waits for the end of the attempt.
     fn acknowledge_late(&mut self, status: TaskStatus) {
         let is_last = |id: &RankId| self.element(id.element).is_some_and(|element| element.attempt == id.attempt);
-        let id =
-            RankId::of(&status.task).filter(is_last).filter(|_| status.state.is_terminal() && status.sequence != 0);
-        let Some(attempt) = id.and_then(|id| self.attempts.get_mut(&id.element)) else {
+        let id = RankId::of(&status.task).filter(is_last).filter(|_| status.state.is_terminal());
+        let Some(id) = id else { return self.acknowledge(status) };
+        let end = self.end_in(id, &status);
+        let attempt = self.attempts.get_mut(&id.element);
+        let Some(attempt) = attempt.filter(|attempt| (id.rank as usize) < attempt.ranks.len()) else {
             return self.acknowledge(status);
         };
-        attempt.terminal_updates.retain(|known| known.task != status.task || known.sequence != 0);
-        attempt.terminal_updates.push(status);
+        attempt.end(id.rank as usize, end);
+        if status.sequence != 0 {
+            attempt.terminal_updates.retain(|known| known.task != status.task);
+            attempt.terminal_updates.push(status);
+        }
     }
 
     /// Whether this is a task of the present attempt at an element, and not over.
@@ -180,24 +182,24 @@ impl Batch {
         }
         let field = if rejection.field.is_empty() { String::new() } else { format!("{}: ", rejection.field) };
         let message = format!("{field}{}", rejection.message);
-        self.end_rank(id, TaskEnd { verdict, exit_code: None, signal: None, message });
+        self.conclude_end(id, verdict, message);
     }
 
     /// A task is over. If it did not end well, or was the one that the others served, they end too.
-    pub(crate) fn end_rank(&mut self, id: RankId, last: TaskEnd) {
+    pub(crate) fn end_rank(&mut self, id: RankId, end: TaskEnd) {
         let has_launcher = self.job(id.element.job).is_some_and(|job| job.spec.has_launcher());
         let Some(attempt) = self.attempts.get_mut(&id.element) else { return };
-        attempt.is_done |=
-            has_launcher && id.rank == 0 && last.verdict == Verdict::Succeeded && attempt.cause.is_none();
-        attempt.end(id.rank as usize, last);
-        let ends = attempt.is_done || attempt.cause.is_some();
+        attempt.end(id.rank as usize, end);
         if attempt.is_over() {
-            attempt.note_machine_faults();
-            attempt.note_oom_kills();
             self.finish_attempt(id.element);
-        } else if ends && attempt.killed.is_none() {
+        } else if attempt.killed.is_none() && attempt.ends.ends_attempt(has_launcher) {
             self.kill(id.element);
         }
+    }
+
+    /// Ends a task for which no update will come.
+    pub(crate) fn conclude_end(&mut self, id: RankId, verdict: Verdict, message: String) {
+        self.end_rank(id, TaskEnd::concluded(verdict, message, self.now.wall.0));
     }
 
     /// Asks the tasks of an element to end that are not over.
@@ -241,110 +243,12 @@ impl Batch {
         for id in lost {
             let host = self.element(id.element).and_then(|one| one.ranks.get(id.rank as usize)).map(|rank| &rank.host);
             let message = format!("agent {} did not answer for too long", host.map_or("", |host| host));
-            self.end_rank(id, TaskEnd::lost(message));
+            self.conclude_end(id, Verdict::Lost, message);
         }
-    }
-
-    /// All tasks of an attempt are over: the element is, or it is tried again.
-    fn finish_attempt(&mut self, id: ElementId) {
-        if self.element(id).is_some_and(Element::waits_on_agent) {
-            self.on_successor_start(id);
-        }
-        let (Some(attempt), Some(mut element)) = (self.attempts.remove(&id), self.element(id).cloned()) else { return };
-        let (now, end_ms) = (self.now.wall.0, self.end_of(&element, &attempt));
-        let chain_started = self.leave_chain(id.job, &attempt);
-        self.update_chain_length(id, &mut element, &attempt, chain_started, end_ms);
-        let may_lack_steps = attempt.is_taken_over || element.may_lack_steps(end_ms, now);
-        if may_lack_steps && attempt.terminal_updates.iter().any(is_from_agent) {
-            self.want_step_file(id, end_ms);
-        }
-        let Some(job) = self.job(id.job).cloned() else { return };
-        self.end_share(&job.for_element(Some(&element)), &attempt, end_ms.saturating_sub(element.begun_ms));
-        let is_unasked = element.phase == Phase::Active { ending: None } || element.preemption().is_some();
-        let verdict = attempt.cause.as_ref().map_or(Verdict::Succeeded, |cause| cause.verdict);
-        let failure = attempt
-            .start_failure
-            .as_deref()
-            .filter(|_| attempt.is_script_unstarted && verdict == Verdict::Ended(Outcome::Failed));
-        let tries_elsewhere = failure.is_some_and(|why| self.note_start_failure(&job.spec, &element, why));
-        let verdict = if tries_elsewhere { Verdict::NeverRan } else { verdict };
-        let is_unstarted = verdict == Verdict::NeverRan || (element.is_successor && attempt.was_killed_unstarted());
-        // Attempts that count as unstarted are not limited.
-        let is_unstarted = is_unstarted && element.running_ms.is_none() && !tries_elsewhere;
-        element.unstarted += u32::from(is_unstarted);
-        let (outcome, wait, grown) = self.next_step(&job, &mut element, verdict);
-        let cause =
-            attempt.cause.unwrap_or(TaskEnd { verdict, exit_code: Some(0), signal: None, message: String::new() });
-        let (exit_code, signal, message) = (cause.exit_code, cause.signal, cause.message);
-        let hint = exit_code.and_then(|code| crate::tasks::explain_exit(&job.spec, code));
-        let message = attempt.start_failure.or_else(|| Some(format!("{message}; {}", hint?))).unwrap_or(message);
-        let by = element.preemption().filter(|_| outcome == Outcome::Preempted).map(|preempted| preempted.by);
-        let message = by.map_or(message, |by| format!("preempted by job {by}"));
-        self.view.statistics.note_end(outcome);
-        element.end = Some(End { outcome, at_ms: end_ms, exit_code, signal, message });
-        element.consumed = crate::ResourceUsage::of(attempt.terminal_updates.iter());
-        if !attempt.is_followed {
-            self.free(id, &element.spec_for_attempt(&job.spec), &element);
-        }
-        element.grown = grown.or(element.grown);
-        if is_unstarted && element.is_successor {
-            element.ranks.clear();
-        }
-        self.count_end(id);
-        // While it is shared, changing the job would copy it.
-        drop(job);
-        match wait {
-            Some(wait) => {
-                if is_unasked && !is_unstarted {
-                    self.record_retry(id, &element, wait);
-                }
-                let wait = u64::try_from(wait.max(attempt.least_pause).as_millis()).unwrap_or(u64::MAX);
-                self.retry_at(id, element, now.saturating_add(wait));
-            }
-            None => self.put_element(id, Element { phase: Phase::Over, ..element }),
-        }
-        attempt.terminal_updates.into_iter().for_each(|status| self.acknowledge(status));
-    }
-
-    /// The outcome of an attempt that is over, the time until the next one if there is one, and its larger request.
-    fn next_step(
-        &self,
-        job: &Job,
-        element: &mut Element,
-        verdict: Verdict,
-    ) -> (Outcome, Option<Duration>, Option<Grown>) {
-        let ending = match element.phase {
-            Phase::Active { ending } => ending,
-            Phase::Waiting { .. } | Phase::Over => None,
-        };
-        // A task only succeeds before its signal arrives. With several, the signal to another may have ended it.
-        let was_done = verdict == Verdict::Succeeded && element.ranks.len() == 1;
-        let stopped = if element.preemption().is_some() { Outcome::Preempted } else { Outcome::Cancelled };
-        let (outcome, wait) = match (ending.filter(|_| stopped == Outcome::Cancelled || !was_done), verdict) {
-            (Some(Ending::Cancelled), _) => (stopped, None),
-            (Some(Ending::Requeued), _) => (stopped, Some(Duration::ZERO)),
-            (_, Verdict::Succeeded) => (Outcome::Completed, None),
-            (_, Verdict::NeverRan) => (Outcome::NodeFail, Some(Duration::ZERO)),
-            (_, Verdict::Lost | Verdict::Killed) => (Outcome::NodeFail, job.spec.requeue.then_some(Duration::ZERO)),
-            (_, Verdict::Reclaimed) => {
-                (Outcome::Preempted, (job.spec.requeue && !job.is_interactive()).then_some(Duration::ZERO))
-            }
-            (_, Verdict::Impossible) => (Outcome::Failed, None),
-            (_, Verdict::Ended(outcome)) => {
-                let grown = self.grow(job, element, outcome);
-                if outcome == Outcome::Timeout && grown.is_none() {
-                    return (outcome, None, None);
-                }
-                element.failures += 1;
-                let again = grown.is_some() || element.failures <= job.spec.retries;
-                return (outcome, again.then(|| job.spec.retry_delay(element.failures)), grown);
-            }
-        };
-        (outcome, wait, None)
     }
 
     /// What reconciliation answers has no number, and nobody waits for its acknowledgement.
-    fn acknowledge(&mut self, status: TaskStatus) {
+    pub(super) fn acknowledge(&mut self, status: TaskStatus) {
         if status.sequence != 0 {
             self.outbox.push(Body::Acknowledge(status));
         }

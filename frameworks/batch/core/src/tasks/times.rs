@@ -1,11 +1,11 @@
 //! Takes an attempt's times from its agents, because their updates may arrive long after the events.
 
-use super::attempts::Attempt;
+use super::task_end::{TaskEnd, is_from_agent};
 use crate::{
     Batch, Element, ElementId, RankId,
     store::{self, Key},
 };
-use proto_types::{TaskState, TaskStatus};
+use proto_types::TaskStatus;
 use std::time::Duration;
 
 /// A start is stored after this time, so that short elements cost no further write.
@@ -52,18 +52,13 @@ impl Batch {
         self.within(element, status.timestamp.0.saturating_add_signed(offset_ms))
     }
 
-    /// When an attempt's last task ended. A task without a last update has been given up now.
-    pub(super) fn end_of(&self, element: &Element, attempt: &Attempt) -> u64 {
-        let last = attempt.terminal_updates.iter().map(|status| self.time_of(element, status)).max();
-        last.filter(|_| attempt.terminal_updates.len() >= attempt.ranks.len()).unwrap_or(self.now.wall.0)
+    /// The end of a task that an update reports.
+    pub(crate) fn end_in(&self, id: RankId, status: &TaskStatus) -> TaskEnd {
+        let at_ms = self.element(id.element).map_or(self.now.wall.0, |element| self.time_of(element, status));
+        TaskEnd::of(status, at_ms)
     }
 
     fn within(&self, element: &Element, time_ms: u64) -> u64 {
         time_ms.max(element.begun_ms).min(self.now.wall.0)
     }
-}
-
-/// Whether the task's agent has seen this state, although a master may repeat it.
-pub(super) const fn is_from_agent(status: &TaskStatus) -> bool {
-    matches!(status.state, TaskState::Running | TaskState::Finished | TaskState::Failed | TaskState::Killed)
 }

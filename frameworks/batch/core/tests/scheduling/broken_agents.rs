@@ -2,7 +2,10 @@
 
 use crate::world::World;
 use batch_core::{Command, JobId, slurm::StepReport};
-use proto_types::{AgentCondition, ConditionKind, TaskState, status::Reason};
+use proto_types::{
+    AgentCondition, ConditionKind, TaskId, TaskState, TaskStatus,
+    status::{Reason, Source},
+};
 use std::sync::Arc;
 
 const SIZE: &str = "cpus:4;mem:4000;ports:[1000-1009]";
@@ -86,6 +89,8 @@ fn a_script_that_cannot_start_tries_another_agent_and_the_first_returns_after_a_
     let first = running_on(&world);
     fail(&mut world, job, true);
     assert!(running_on(&world).len() == 1 && running_on(&world) != first);
+    let retry = world.events.iter().find(|event| event.is_failure).unwrap();
+    assert!(retry.summary.contains("ended as FAILED"), "a wrong directory is no failure of a node: {retry:?}");
     world.pass(5);
     assert_eq!(world.view().start_problems(world.now.wall).len(), 1);
     world.pass(55);
@@ -103,6 +108,21 @@ fn a_wrong_directory_fails_after_three_agents_and_takes_none_out_of_service() {
         world.pass(5);
         assert_eq!((world.outcome(job), world.view().start_problems(world.now.wall)), ("FAILED", Vec::new()));
     }
+}
+
+#[test]
+fn the_last_update_says_why_a_script_could_not_start() {
+    let mut world = with_keys(&AGENTS);
+    let job = world.submit("ann", SCRIPT);
+    for attempt in 1..=2 {
+        let task = TaskId::new(format!("1.{attempt}.0")).unwrap();
+        let mut status = TaskStatus::new(task, TaskState::Failed, Source::Executor, world.now.wall);
+        status.data = br#"{"failure": {"message": "no /home/ann", "is_unstarted": true}}"#.to_vec();
+        world.deliver(status);
+        world.pass(1);
+    }
+    let end = world.job(job).elements[&0].end.clone().unwrap();
+    assert_eq!((end.outcome.name(), end.message.as_str()), ("FAILED", "no /home/ann"));
 }
 
 #[test]

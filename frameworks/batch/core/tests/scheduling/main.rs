@@ -26,6 +26,7 @@ mod preemption;
 mod problems;
 mod reservations;
 mod restores;
+mod results;
 mod secrets;
 mod sharing;
 mod sizes;

@@ -90,6 +90,8 @@ pub(crate) struct World {
     /// What was sent to executors.
     pub(crate) controls: Vec<batch_core::TaskControl>,
     pub(crate) loses_controls: bool,
+    /// Whether only the test ends tasks.
+    pub(crate) ignores_kills: bool,
     /// The grace period of each kill, in seconds.
     pub(crate) graces: Vec<Option<u64>>,
     pub(crate) demands: Vec<Demand>,
@@ -132,6 +134,7 @@ impl World {
             mail: Vec::new(),
             controls: Vec::new(),
             loses_controls: false,
+            ignores_kills: false,
             graces: Vec::new(),
             demands: Vec::new(),
             unreplaced: Vec::new(),
@@ -239,6 +242,7 @@ impl World {
             }
             // Tasks with so much time are ended by the tests.
             Body::Kill(_, policy) if policy.drain.or(policy.grace).is_some_and(|time| time.as_secs() >= 60) => {}
+            Body::Kill(..) if self.ignores_kills => {}
             Body::Control(..) if self.loses_controls => {}
             Body::Control(_, control) if control.drops_successors => {
                 let mut waiting = self.waiting();
@@ -467,6 +471,14 @@ impl World {
         self.tasks.get_mut(id).unwrap().state = state;
         self.updates.insert(id.clone(), status.clone());
         self.told.push_back(Input::Scheduler(SchedulerEvent::Update(status)));
+    }
+
+    /// The framework gets this update, and so does each of its leaders until one acknowledges it.
+    pub(crate) fn deliver(&mut self, status: TaskStatus) {
+        self.tasks.get_mut(&status.task).unwrap().state = status.state;
+        self.updates.insert(status.task.clone(), status.clone());
+        self.told.push_back(Input::Scheduler(SchedulerEvent::Update(status)));
+        self.settle();
     }
 
     /// Offers what is free; false: nothing is to be offered.

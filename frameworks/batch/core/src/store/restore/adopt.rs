@@ -3,7 +3,7 @@
 use super::SeenTask;
 use crate::{
     Batch, Element, ElementId, Job, Phase, Rank, RankId,
-    tasks::attempts::{Attempt, TaskEnd, Verdict},
+    tasks::{attempts::Attempt, task_end::Verdict},
 };
 use proto_types::TaskStatus;
 use std::{collections::BTreeMap, sync::Arc};
@@ -83,7 +83,7 @@ impl Batch {
         for task in self.tasks_of(id) {
             if let Some(rank) = RankId::of(&task).filter(|rank| self.is_current(*rank)) {
                 let message = "a later attempt started after the backup".to_owned();
-                self.end_rank(rank, TaskEnd { verdict: Verdict::NeverRan, exit_code: None, signal: None, message });
+                self.conclude_end(rank, Verdict::NeverRan, message);
             }
         }
     }

@@ -8,7 +8,7 @@ mod adopt;
 mod report;
 
 use super::Key;
-use crate::{Answer, Batch, Body, ElementId, JobId, RankId, store, tasks::attempts::TaskEnd};
+use crate::{Answer, Batch, Body, ElementId, JobId, RankId, store, tasks::task_end::Verdict};
 use proto_types::{TaskId, TaskState, TaskStatus, status::Reason, time::Wall};
 use serde::{Deserialize, Serialize};
 use std::{
@@ -304,13 +304,11 @@ impl Batch {
         let Some(id) = RankId::of(&status.task).filter(|id| self.is_current(*id)) else { return };
         let record = &self.view.restore.record;
         if id.element.job.0 > record.last_skipped || id.attempt > record.attempts_skipped {
-            return self.end_rank(id, TaskEnd::of(status));
+            return self.end_rank(id, self.end_in(id, status));
         }
         self.report_repeated(id.element);
-        self.end_rank(
-            id,
-            TaskEnd::lost("it ended after the backup that was restored, and its result is unknown".into()),
-        );
+        let message = "it ended after the backup that was restored, and its result is unknown".to_owned();
+        self.conclude_end(id, Verdict::Lost, message);
     }
 
     /// Kills a missing task that was not taken over, and notes it for the operator.
