@@ -1,4 +1,4 @@
-//! Runs the command of a job that names its output files, and copies the output there.
+//! Runs the command of a job that names its output files or has tasks on other agents, and copies the output.
 
 use crate::{
     Error,
@@ -9,12 +9,13 @@ use crate::{
         spawn::Program,
     },
     process::{child, inherited, oom},
+    release,
     supervisor::{exit_with_status, open_output},
     symlinks,
 };
 use batch_core::{
     Redirection,
-    slurm::{SCRIPT, SCRIPT_JOB, Variables},
+    slurm::{SCRIPT, SCRIPT_JOB, TerminationReport, Variables},
 };
 use nix::unistd::{Pid, dup2_stderr, dup2_stdout};
 use proffer_os::{relay::Relay, signals::UsualSignals};
@@ -76,7 +77,23 @@ async fn run(command: &[String], running: Option<(Pid, Relay)>) -> io::Result<(E
     // The command's children may still use the grace period.
     let limit = if status.success() { Duration::ZERO } else { SIGNAL_SPREAD };
     let is_ending = is_terminated || timeout(limit, ending.recv()).await.is_ok();
-    Ok((status, relay.finish(is_ending).await))
+    let copied = relay.finish(is_ending).await;
+    if !is_ending {
+        tokio::select! {
+            () = release_other_agents() => {}
+            _ = ending.recv() => {}
+        }
+    }
+    Ok((status, copied))
+}
+
+/// Ends the tasks that have served the command on other agents, if there are any.
+async fn release_other_agents() {
+    let variables = inherited::variables();
+    let has_released = release::other_agents(&variables).await;
+    if let Some(sandbox) = variables.get("PROFFER_SANDBOX") {
+        release::write_report(Path::new(sandbox), &TerminationReport { has_released, ..TerminationReport::default() });
+    }
 }
 
 fn start(command: &[String]) -> io::Result<(Pid, Relay)> {

@@ -18,6 +18,7 @@ mod job_output;
 pub mod mpi;
 pub mod process;
 pub mod protocol;
+mod release;
 mod remote_shell;
 mod script_download;
 mod shell_words;

@@ -155,7 +155,7 @@ pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> (Command, Option<JobS
     if line.is_empty() || spec.runs_image_command() {
         return (program(&spec.command), None);
     }
-    run_last(line, spec, is_gang, [output, error])
+    run_last(line, attempt, is_gang, [output, error])
 }
 
 /// An output file as a word of the shell.
@@ -173,13 +173,16 @@ fn link_output(spec: &Spec, name: &str) -> String {
 /// Ends a line with the job's own command.
 fn run_last(
     mut line: String,
-    spec: &Spec,
+    attempt: &Attempt<'_>,
     is_gang: bool,
     [output, error]: [Option<String>; 2],
 ) -> (Command, Option<JobStart>) {
+    let spec = &attempt.job.spec;
     let script = spec.script.as_ref().map(|_| SCRIPT.to_owned());
     let words: Vec<String> = script.into_iter().chain(spec.command.iter().map(|word| quoted(word))).collect();
-    if output.is_none() && error.is_none() {
+    // The program behind the pipes also tells the other agents when the command has ended.
+    let has_servers = attempt.has_launcher() && attempt.placements.len() > 1;
+    if output.is_none() && error.is_none() && !has_servers {
         let _ = write!(line, "exec {}", words.join(" "));
         return (shell(line), None);
     }

@@ -16,6 +16,8 @@ pub(crate) enum Operation {
     Hold,
     /// Keep an allocation alive without its holder, until it is cancelled or its time is up.
     Keep,
+    /// End the job on this agent, because its script has ended. The answer is false if something else is ending it.
+    Release,
     Signal(i32, SignalScope),
     Measure,
     /// Add the request's environment to that of the task with this step and rank: see `mpi::open_mpi`.

@@ -30,8 +30,9 @@ use crate::{
         connection::{self, Link},
         messages::SignalScope,
     },
+    release,
 };
-use batch_core::slurm::{SUPERVISOR_CONFIG, SupervisorConfig, Variables, Warning};
+use batch_core::slurm::{SUPERVISOR_CONFIG, ScriptFailure, SupervisorConfig, TerminationReport, Variables, Warning};
 use environment::NodeEnvironment;
 use forked::Started;
 use nix::{
@@ -93,7 +94,7 @@ struct State {
     is_held: bool,
     /// Whether the allocation outlives its holder.
     is_kept: bool,
-    /// The exit code with which the holder has released the allocation.
+    /// The exit code with which the holder or the first agent has released the allocation.
     released: Option<i32>,
 }
 
@@ -126,24 +127,15 @@ pub async fn supervise() -> Result<i32, Error> {
         never = supervisor.warn(config.warning, limit) => match never {},
         never = Box::pin(supervisor.report_changes()) => match never {},
     };
-    if let Err(error) = &status {
-        Box::pin(supervisor.report_failure(error)).await;
-    }
-    let status = status?;
-    supervisor.connections.close();
-    if !supervisor.connections.is_empty() && supervisor.is_ending().await {
-        // Steps may use the grace period to write a checkpoint. The agent kills what is left after it.
-        supervisor.connections.wait().await;
-    }
-    supervisor.report_last_steps().await;
-    Ok(exit_with_status(status))
+    Box::pin(supervisor.end(config.node, status.as_ref().err())).await;
+    Ok(exit_with_status(status?))
 }
 
-/// Runs shell lines for a job without Slurm's conventions until SIGTERM, and then ends them.
+/// Runs shell lines for a job without Slurm's conventions until its script ends or SIGTERM arrives, and then ends them.
 pub async fn serve() -> Result<(), Error> {
     let supervisor = Supervisor::start(NodeEnvironment::bare(inherited::variables()))?;
     tokio::spawn(server::listen_on_port(Arc::clone(&supervisor), false));
-    supervisor.ending.cancelled().await;
+    supervisor.ending.run_until_cancelled(supervisor.until(|state| state.released)).await;
     supervisor.connections.close();
     // Agents of earlier releases only reach other sessions where they have cgroups.
     let signal_all = |signal| supervisor.state().tasks.keys().for_each(|group| process::signal(-group, signal));
@@ -232,6 +224,23 @@ impl Supervisor {
             () = self.ending.cancelled() => ExitStatus::from_raw(libc::SIGTERM),
             () = abandoned => ExitStatus::from_raw(1 << 8),
         }
+    }
+
+    /// Ends the job on all its agents, and reports what the framework needs for its result.
+    async fn end(&self, node: u32, error: Option<&Error>) {
+        let is_unstarted = !self.state().has_script_started;
+        let failure = error.map(|error| ScriptFailure::new(&proffer_client::exit::chain(error), is_unstarted));
+        let has_released = node == 0
+            && !self.ending.is_cancelled()
+            && self.ending.run_until_cancelled(release::other_agents(&self.node_env.own)).await == Some(true);
+        self.connections.close();
+        if !self.connections.is_empty() && self.is_ending().await {
+            // Steps may use the grace period to write a checkpoint. The agent kills what is left after it.
+            self.connections.wait().await;
+        }
+        let has_unreported_steps = !self.report_end(failure.as_ref()).await;
+        let report = TerminationReport { has_released, has_unreported_steps, failure };
+        release::write_report(self.node_env.sandbox(), &report);
     }
 
     /// Sends the signal that announces the time limit. It is sent again before a new limit.

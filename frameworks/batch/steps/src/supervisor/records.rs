@@ -7,7 +7,7 @@ use crate::protocol::{
 };
 use batch_core::{
     listing::ranges,
-    slurm::{STEP_FILE, STEP_TEXT_MAX, STEPS_MAX, StepRecord, StepReport, StepResult},
+    slurm::{STEP_FILE, STEP_TEXT_MAX, STEPS_MAX, ScriptFailure, StepRecord, StepReport, StepResult},
 };
 use proffer_client::{
     api_address::ApiAddress,
@@ -33,11 +33,11 @@ const PAUSE: Duration = Duration::from_millis(200);
 /// The time before a report that was not answered is sent again.
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
-/// The longest wait for one request, and for the job's last report.
+/// The longest wait for one request.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How often a supervisor tries to report a failed start.
-const FAILURE_ATTEMPTS: u32 = 10;
+/// The longest wait for the job's last reports. It is short, because it counts towards the job's time limit and bill.
+const END_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The steps that run or are unreported, and the latest ones.
 #[derive(Debug, Default)]
@@ -116,9 +116,19 @@ impl Supervisor {
         }
     }
 
-    /// Reports the changes before the job ends. If that fails, the framework reads them from the sandbox.
-    pub(super) async fn report_last_steps(&self) {
-        drop(timeout(TIMEOUT, Box::pin(self.report_steps())).await);
+    /// Reports the changes before the job ends. Returns whether the framework has all steps.
+    pub(super) async fn report_end(&self, failure: Option<&ScriptFailure>) -> bool {
+        let reports = async {
+            // Frameworks and executors of release 0.5 know no termination report.
+            if let Some(ScriptFailure { message, is_unstarted }) = failure.cloned() {
+                let key = self.key.clone();
+                let report = StepReport { key, steps: Vec::new(), failure: Some(message), unstarted: is_unstarted };
+                Box::pin(send(&self.node_env, &report)).await;
+            }
+            self.report_steps().await
+        };
+        drop(timeout(END_TIMEOUT, Box::pin(reports)).await);
+        self.state().records.unreported.is_empty()
     }
 
     /// Reports the changes so far. Returns whether the framework has answered.
@@ -133,18 +143,6 @@ impl Supervisor {
             self.state().records.confirm(&report.steps);
         }
         true
-    }
-
-    /// Tells the framework why the script could not be started, because the user may have no output to read it in.
-    pub(super) async fn report_failure(&self, error: &crate::Error) {
-        let (failure, unstarted) = (Some(proffer_client::exit::chain(error)), !self.state().has_script_started);
-        let report = StepReport { key: self.key.clone(), steps: Vec::new(), failure, unstarted };
-        for _ in 0..FAILURE_ATTEMPTS {
-            if self.ending.is_cancelled() || Box::pin(send(&self.node_env, &report)).await.is_some() {
-                return;
-            }
-            sleep(PAUSE).await;
-        }
     }
 }
 

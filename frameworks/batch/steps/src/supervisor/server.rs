@@ -136,6 +136,13 @@ async fn answer(supervisor: &Supervisor, mut link: Link) -> io::Result<()> {
             }
         }
         Operation::Keep => supervisor.state().is_kept = true,
+        Operation::Release => {
+            let is_undisturbed = !supervisor.ending.is_cancelled();
+            wire::write_json(&mut link, Kind::Answer, &is_undisturbed).await?;
+            if is_undisturbed {
+                supervisor.change(|state| state.released = Some(0));
+            }
+        }
         Operation::Signal(signal, scope) => supervisor.signal(signal, scope),
         Operation::Measure => {
             let usage = usage::measure(&supervisor.state());
