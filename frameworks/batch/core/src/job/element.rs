@@ -46,6 +46,9 @@ pub struct Element {
     /// The steps of the last attempt.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub steps: Vec<StepRecord>,
+    /// Whether the last attempt has ended, and its sandbox has yet to be read for further steps.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_steps: bool,
     /// What it requests after it has run out of memory or time.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grown: Option<Grown>,
@@ -228,6 +231,7 @@ impl Element {
             consumed: None,
             is_successor: false,
             steps: Vec::new(),
+            awaits_steps: false,
             grown: None,
             control: None,
             earlier: None,

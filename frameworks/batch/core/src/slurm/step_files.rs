@@ -62,14 +62,15 @@ impl Batch {
         self.view.step_files.remove(&key);
         // The job's owner can write to the file.
         steps.retain(|step| !step.is_too_long());
-        if steps.is_empty() {
-            return;
+        if !steps.is_empty() {
+            self.add_steps_to_record(key, &steps);
         }
-        self.add_steps_to_record(key, &steps);
         let id = ElementId { job: key.job, index: key.index.unwrap_or(0) };
         let is_shown = |one: &&Element| one.attempt == key.attempt && !matches!(one.phase, Phase::Waiting { .. });
         let Some(mut element) = self.element(id).filter(is_shown).cloned() else { return };
         merge(&mut element.steps, steps);
+        // A file that was requested while the attempt ran may lack its last steps.
+        element.awaits_steps &= key.end_ms == 0;
         if !element.is_active() {
             self.outbox.put(&Key::Element(id), store::element(&element));
         }

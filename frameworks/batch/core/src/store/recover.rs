@@ -145,6 +145,11 @@ impl Batch {
             }
             Phase::Over => {}
         }
+        let awaited_end = element.end.as_ref().filter(|_| element.awaits_steps && element.phase == Phase::Over);
+        let awaited_ms = awaited_end.map(|end| end.at_ms);
         self.show_element(id, element);
+        if let Some(end_ms) = awaited_ms {
+            self.want_step_file(id, end_ms);
+        }
     }
 }

@@ -59,10 +59,11 @@ impl Batch {
         let end_ms = result.end.at_ms;
         let chain_started = self.leave_chain(id.job, &attempt);
         self.update_chain_length(id, &mut element, &attempt, chain_started, end_ms);
-        if attempt.may_lack_steps(&element, end_ms, self.now.wall.0) {
+        let Some(job) = self.job(id.job).cloned() else { return };
+        element.awaits_steps = job.spec.slurm.is_some() && attempt.may_lack_steps(&element, end_ms, self.now.wall.0);
+        if element.awaits_steps {
             self.want_step_file(id, end_ms);
         }
-        let Some(job) = self.job(id.job).cloned() else { return };
         self.end_share(&job.for_element(Some(&element)), &attempt, end_ms.saturating_sub(element.begun_ms));
         let is_unasked = element.ending().is_none() || element.preemption().is_some();
         // Attempts that count as unstarted are not limited.

@@ -1,8 +1,8 @@
 //! Jobs that follow Slurm's conventions.
 
 use crate::world::World;
-use batch_core::{Caller, Command, JobId, Progress, listing::Selection};
-use proto_types::TaskState;
+use batch_core::{Caller, Command, Input, JobId, Progress, listing::Selection, slurm::StepRecord};
+use proto_types::{TaskId, TaskState, TaskStatus, status::Source};
 use serde_json::{Value, json};
 
 const AGENT: &str = "cpus:4;mem:4000;gpus:2;ports:[1-9]";
@@ -130,6 +130,23 @@ fn an_array_that_was_stored_without_a_numbering_keeps_its_numbers() {
     world.crash();
     assert_eq!([10, 20, 30].map(|index| world.job(job).number(index)), [2, 3, 4]);
     assert_eq!(world.view().resolve(JobId(4)).map(|(_, index)| index), Some(Some(30)));
+}
+
+#[test]
+fn the_next_leader_reads_the_steps_that_an_ended_job_could_not_report() {
+    let mut world = World::new(&[("a", AGENT)]);
+    let job = sbatch(&mut world, json!({}), json!({}));
+    let mut status =
+        TaskStatus::new(TaskId::new("1.1.0").unwrap(), TaskState::Finished, Source::Executor, world.now.wall);
+    status.data = br#"{"has_unreported_steps": true}"#.to_vec();
+    world.deliver(status);
+    world.crash();
+    let key = world.view().step_files().next().expect("the file is still wanted").key;
+    world.input(Input::StepFile(key, vec![StepRecord::default()]));
+    world.settle();
+    world.crash();
+    assert_eq!(world.view().step_files().count(), 0);
+    assert_eq!(world.job(job).elements[&0].steps.len(), 1);
 }
 
 #[test]
