@@ -222,6 +222,7 @@ impl Settings {
                 | FaultKind::Clock
                 | FaultKind::Ensemble
                 | FaultKind::Restore
+                | FaultKind::Outage
         );
         let mean = self.fault_mean;
         if per_agent && self.agents > 10 {

@@ -79,6 +79,8 @@ pub struct World {
     pub(crate) processes: u64,
     pub(crate) executor_connections: u64,
     pub(crate) dead_executors: BTreeMap<ProcessId, (Life, FrameworkId, ExecutorId, String)>,
+    /// The step in the sandbox of each script.
+    pub(crate) step_files: BTreeMap<proto_types::TaskId, batch_core::slurm::StepRecord>,
     pub(crate) ends_sent: BTreeSet<TaskKey>,
     /// Those who follow in ZooKeeper who leads.
     pub(crate) followers: BTreeMap<Host, Follower>,
@@ -120,6 +122,7 @@ impl World {
             processes: 0,
             executor_connections: 0,
             dead_executors: BTreeMap::new(),
+            step_files: BTreeMap::new(),
             ends_sent: BTreeSet::new(),
             followers: BTreeMap::new(),
             campaigns: 0,
@@ -221,6 +224,7 @@ impl World {
             }
             Event::VolumeWiped(..) => {}
             Event::TaskEnds(index, key, number) => self.on_task_ends(index, &key, number),
+            Event::Job(index, key, event) => self.on_job_event(index, &key, event),
             Event::SchedulerTicks(index, life) => self.on_scheduler_ticks(index, life),
             Event::SchedulerActs(index, life) => self.on_scheduler_acts(index, life),
             Event::SchedulerStarts(index, life) => self.on_scheduler_starts(index, life),

@@ -134,6 +134,10 @@ invariants! {
     JobNumbersNeverRepeat = "job_numbers_never_repeat",
     /// Every element of a job runs exactly once, unless it is lost, retried, requeued or cancelled.
     EveryElementRunsOnce = "every_element_runs_once",
+    /// A script that has succeeded in time is COMPLETED and billed until its end, unless it had lost a machine.
+    AJobKeepsItsTrueResult = "a_job_keeps_its_true_result",
+    /// A job starts no element while it is held, or before the job that it follows with `afterok` has succeeded.
+    NoJobStartsTooEarly = "no_job_starts_too_early",
     /// After a restore, no job starts until an operator releases the queue.
     TheQueueWaitsAfterARestore = "the_queue_waits_after_a_restore",
     /// The batch framework takes no failover for a restore.
@@ -178,6 +182,8 @@ invariants! {
     HaproxyServesTheHealthyInstances = "haproxy_serves_the_healthy_instances_once_healed",
     /// Once healed, every job ends.
     EveryJobEnds = "every_job_ends_once_healed",
+    /// Once healed, every completed script has its steps.
+    EveryStepIsRecorded = "every_step_is_recorded_once_healed",
     /// Once healed, somebody leads.
     SomebodyLeads = "somebody_leads_once_healed",
     /// Once healed, every agent that lives is connected.

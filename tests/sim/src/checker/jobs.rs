@@ -4,6 +4,7 @@ use super::{Checker, invariants::Invariant};
 use crate::{agents::executors::PLAN_VARIABLE, durable::users::policy::is_preemptible, world::World};
 use batch_core::{
     Answer, Body, Command, ElementId, Input, JobId, Outcome, RankId, RequestId, RestoreCheck, Spec, View,
+    spec::Condition,
 };
 use proto_types::{SchedulerEvent, TaskId, TaskState, status::Reason};
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,6 +19,9 @@ pub struct JobHistory {
     queue: Queue,
     unanswered: BTreeMap<RequestId, Spec>,
     cancelled: BTreeSet<JobId>,
+    unanswered_holds: BTreeMap<RequestId, JobId>,
+    /// The jobs whose hold was acknowledged, and whose release nobody has asked for since.
+    held: BTreeSet<JobId>,
     requeues: BTreeMap<JobId, u32>,
     attempts: BTreeMap<ElementId, BTreeMap<u32, Attempt>>,
 }
@@ -41,6 +45,7 @@ struct Attempt {
     /// A scheduler has acknowledged that these have finished. Later reports on them are no reason for another run.
     acknowledged: BTreeSet<u32>,
     has_failed: bool,
+    has_timed_out: bool,
     is_lost: bool,
 }
 
@@ -69,9 +74,38 @@ impl JobHistory {
     }
 
     fn has_finished(&self, element: ElementId) -> bool {
-        let mut attempts = self.attempts.get(&element).into_iter().flat_map(BTreeMap::values);
-        attempts.any(|attempt| !attempt.launched.is_empty() && attempt.finished == attempt.launched)
+        let has_script = self.submitted.get(&element.job).is_some_and(|spec| spec.script.is_some());
+        let is_finished = |attempt: &Attempt| match has_script {
+            true => attempt.finished.contains(&0),
+            false => !attempt.launched.is_empty() && attempt.finished == attempt.launched,
+        };
+        self.attempts.get(&element).into_iter().flat_map(BTreeMap::values).any(is_finished)
     }
+
+    /// Why a job may not start an element now, if it may not.
+    fn too_early(&self, job: JobId) -> Option<String> {
+        if self.held.contains(&job) {
+            return Some("while it is held".to_owned());
+        }
+        let awaited = afterok(self.submitted.get(&job)?)?;
+        let mut elements = (0..elements(self.submitted.get(&awaited)?)).map(|index| ElementId { job: awaited, index });
+        let unfinished = elements.find(|element| !self.has_finished(*element))?;
+        Some(format!("before {awaited}_{} has succeeded", unfinished.index))
+    }
+
+    fn has_timed_out(&self, element: ElementId) -> bool {
+        self.attempts.get(&element).into_iter().flat_map(BTreeMap::values).any(|attempt| attempt.has_timed_out)
+    }
+}
+
+fn elements(spec: &Spec) -> u32 {
+    spec.array.as_ref().map_or(1, |array| array.count())
+}
+
+/// The job that must have succeeded before this one starts.
+fn afterok(spec: &Spec) -> Option<JobId> {
+    let dependency = spec.dependency.jobs.iter().find(|dependency| dependency.condition == Condition::AfterOk)?;
+    Some(dependency.job)
 }
 
 impl Checker {
@@ -80,6 +114,11 @@ impl Checker {
         match command {
             Command::Submit { spec, .. } => drop(self.jobs.unanswered.insert(request, Spec::clone(spec))),
             Command::Cancel { job, .. } => drop(self.jobs.cancelled.insert(*job)),
+            Command::Hold(job) => drop(self.jobs.unanswered_holds.insert(request, *job)),
+            Command::Release(job) => {
+                self.jobs.held.remove(job);
+                self.jobs.unanswered_holds.retain(|_, held| held != job);
+            }
             Command::ReleaseQueue if self.jobs.queue == Queue::NeverRestored => {
                 let detail = "the queue is held, and there was no restore".to_owned();
                 self.violate(Invariant::OnlyARestoreHoldsTheQueue, detail);
@@ -93,6 +132,8 @@ impl Checker {
     /// The store was replaced by a backup. If results may be lost with it, every element may run once more.
     pub fn batch_restored(&mut self, may_lose_results: bool) {
         self.jobs.queue = Queue::Restored;
+        self.jobs.held.clear();
+        self.jobs.unanswered_holds.clear();
         self.policy.restored();
         for attempt in self.jobs.attempts.values_mut().flat_map(BTreeMap::values_mut) {
             attempt.is_lost |= may_lose_results;
@@ -137,6 +178,7 @@ impl Checker {
             (TaskState::Staging | TaskState::Starting | TaskState::Running | TaskState::Killing, _) => {}
             (TaskState::Finished, _) => drop(attempt.finished.insert(id.rank)),
             (TaskState::Failed, Some(Reason::CommandExecutorFailed)) => attempt.has_failed = true,
+            (TaskState::Failed, Some(Reason::MaxCompletionTimeReached)) => attempt.has_timed_out = true,
             _ => attempt.is_lost |= !attempt.acknowledged.contains(&id.rank),
         }
     }
@@ -162,6 +204,7 @@ impl Checker {
                 }
                 self.jobs.submitted.insert(*id, spec);
             }
+            Body::Reply(request, Ok(_)) => self.jobs.held.extend(self.jobs.unanswered_holds.remove(request)),
             _ => {}
         }
     }
@@ -174,6 +217,9 @@ impl Checker {
         if self.jobs.queue == Queue::Held {
             let detail = format!("{task} is launched before the queue is released");
             self.violate(Invariant::TheQueueWaitsAfterARestore, detail);
+        }
+        if let Some(why) = self.jobs.too_early(id.element.job) {
+            self.violate(Invariant::NoJobStartsTooEarly, format!("{task} is launched {why}"));
         }
         if let Some(why) = self.jobs.judge_launch(id) {
             self.violate(Invariant::EveryElementRunsOnce, format!("{task} is launched {why}"));
@@ -193,15 +239,21 @@ pub(super) fn every_job_ends(world: &World) -> Option<String> {
     Some(format!("job {}, {}: {:?}", job.id, job.spec.name, job.tally))
 }
 
-/// Unless a job was cancelled or its program fails, each of its elements has run to its end and is shown so.
+/// Each element has run to its end and is shown so, unless it was cancelled, fails, ran too long or lost its dependency.
 pub(super) fn every_element_has_run(world: &World) -> Option<String> {
     let (history, (_, view)) = (&world.checker.jobs, world.batch()?);
     let succeeds = |spec: &Spec| spec.environment.get(PLAN_VARIABLE).is_some_and(|plan| plan.ends_with(" 0"));
-    let mut jobs = history.submitted.iter().filter(|(id, spec)| succeeds(spec) && !history.cancelled.contains(id));
+    let has_succeeded = |id: JobId| view.jobs.get(&id).is_some_and(|job| job.outcome() == Some(Outcome::Completed));
+    let must_run = |id: &JobId, spec: &Spec| !history.cancelled.contains(id) && afterok(spec).is_none_or(has_succeeded);
+    let mut jobs = history.submitted.iter().filter(|(id, spec)| succeeds(spec) && must_run(id, spec));
     jobs.find_map(|(id, spec)| {
-        (0..spec.array.as_ref().map_or(1, |array| array.count())).find_map(|index| {
+        (0..elements(spec)).find_map(|index| {
             let element = view.jobs.get(id)?.elements.get(&index);
             let is_completed = element.is_some_and(|element| element.outcome() == Some(Outcome::Completed));
+            let is_timeout = element.is_some_and(|element| element.outcome() == Some(Outcome::Timeout));
+            if is_timeout && history.has_timed_out(ElementId { job: *id, index }) {
+                return None;
+            }
             let has_finished = history.has_finished(ElementId { job: *id, index });
             (!is_completed || !has_finished).then(|| format!("{id}_{index} is {element:?}; finished: {has_finished}"))
         })

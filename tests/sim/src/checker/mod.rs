@@ -7,6 +7,7 @@ mod evidence;
 mod fence;
 mod fencing;
 pub mod invariants;
+pub mod job_results;
 mod jobs;
 mod journals;
 mod log;
@@ -34,6 +35,7 @@ use evidence::Evidence;
 use fence::Fence;
 use fencing::Fencing;
 use invariants::{Invariant, Violation};
+use job_results::JobResults;
 use jobs::JobHistory;
 use journals::Journal;
 use log::LogHistory;
@@ -71,6 +73,7 @@ pub struct Checker {
     pub apps: AppHistory,
     /// What the batch framework was asked for.
     pub jobs: JobHistory,
+    pub job_results: JobResults,
     pub sharing: SharingHistory,
     pub fencing: Fencing,
     /// What the schedulers of named frameworks have written.
@@ -125,6 +128,7 @@ impl Checker {
             log: LogHistory::default(),
             apps: AppHistory::default(),
             jobs: JobHistory::default(),
+            job_results: JobResults::default(),
             sharing: SharingHistory::default(),
             fencing: Fencing::default(),
             states: StateHistory::default(),

@@ -3,7 +3,7 @@
 use super::{
     apps,
     invariants::{Invariant, Violation},
-    jobs, releases, stored_state, traffic,
+    job_results, jobs, releases, stored_state, traffic,
 };
 use crate::{
     agents::AgentHost,
@@ -19,7 +19,7 @@ const UNDER_WAY: Duration = Duration::from_secs(15);
 
 type Check = fn(&World) -> Option<String>;
 
-const CHECKS: [(Invariant, Check); 18] = [
+const CHECKS: [(Invariant, Check); 19] = [
     (Invariant::SomebodyLeads, somebody_leads),
     (Invariant::EveryLivingAgentIsConnected, every_living_agent_is_connected),
     (Invariant::EveryLivingSchedulerIsSubscribed, every_living_scheduler_is_subscribed),
@@ -37,6 +37,7 @@ const CHECKS: [(Invariant, Check); 18] = [
     (Invariant::NoAcknowledgedJobIsLost, jobs::no_acknowledged_job_is_lost),
     (Invariant::EveryJobEnds, jobs::every_job_ends),
     (Invariant::EveryElementRunsOnce, jobs::every_element_has_run),
+    (Invariant::EveryStepIsRecorded, job_results::every_step_is_recorded),
     (Invariant::EveryNamedFrameworkDoesItsWork, stored_state::every_named_framework_does_its_work),
 ];
 

@@ -2,16 +2,17 @@
 
 use super::term::{Action, Core, View};
 use crate::{
+    agents::executors::jobs::STEP_KEY,
     kernel::hosts::SchedulerIndex,
     schedulers::{Objects, behaviour::Behaviour},
     world::World,
 };
-use batch_core::{Answer, Batch, Body, Command, Config, Input, RequestId};
+use batch_core::{Answer, Batch, Body, Command, Config, Input, RequestId, slurm::StepFile};
 use durable_core::{Effect, Machine};
 use framework_core::UserCall;
 use master_core::effect::AgentState;
 use proto_types::{Filters, SchedulerEvent};
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 /// Shorter than the longest cuts, so that some tasks are given up and come back.
 const LOST_AFTER: Duration = Duration::from_secs(20);
@@ -28,7 +29,7 @@ impl World {
     }
 
     pub(super) fn recover_batch(&mut self, objects: &Objects) -> anyhow::Result<Core> {
-        let config = Config { lost_after: LOST_AFTER, ..Config::default() };
+        let config = Config { lost_after: LOST_AFTER, key: Arc::new(|| STEP_KEY.to_owned()), ..Config::default() };
         let core = Batch::recover(config, objects, self.kernel.now.now(0))?;
         self.checker.batch_recovered(&core.view());
         Ok(Core::Batch(Box::new(core)))
@@ -56,6 +57,16 @@ impl World {
         }
     }
 
+    /// Reads the files with steps that a core has asked for.
+    pub(super) fn send_step_files(&mut self, index: SchedulerIndex) {
+        let Some(View::Batch(view)) = self.scheduler(index).term.as_ref().map(|term| &term.shown) else { return };
+        let wanted: Vec<StepFile> = view.step_files().cloned().collect();
+        for file in wanted {
+            let steps = self.step_files.get(&file.task).into_iter().cloned().collect();
+            self.give_batch(index, Input::StepFile(file.key, steps));
+        }
+    }
+
     /// Sends a client's request to the leader.
     pub(crate) fn ask_batch(&mut self, request: RequestId, command: Command) {
         let Some((index, _)) = self.batch() else { return };
@@ -65,10 +76,17 @@ impl World {
 
     /// The scheduler's core reacts to an input, if it is the batch framework's.
     pub(super) fn give_batch(&mut self, index: SchedulerIndex, input: Input) {
-        let (now, input) = (self.kernel.now.now(0), self.tamper_batch_input(input));
-        let Some(Core::Batch(core)) = self.term_mut(index).map(|term| &mut term.core) else { return };
+        let scheduler = index.0 as usize;
+        if let Some(Core::Batch(core)) = self.schedulers[scheduler].term.as_ref().map(|term| &term.core) {
+            self.checker.note_script_success(index, &input, || core.view());
+        }
+        let input = self.tamper_batch_input(input);
+        let Some(Core::Batch(core)) = self.schedulers[scheduler].term.as_mut().map(|term| &mut term.core) else {
+            return;
+        };
         let mut effects = Vec::new();
-        core.handle(now, input, &mut effects);
+        core.handle(self.kernel.now.now(0), input, &mut effects);
+        self.checker.check_job_results(index, || core.view());
         let admitted = effects.iter().find_map(|effect| match effect {
             Effect::Do { action: Body::Reply(_, Ok(Answer::Submitted(job))), .. } => Some((*job, core.view())),
             _ => None,

@@ -109,6 +109,7 @@ impl World {
                 self.run_probes(index);
                 self.send_evidence(index);
                 self.send_agents(index);
+                self.send_step_files(index);
             }
         }
         self.settle_term(index);

@@ -44,7 +44,9 @@ impl Switch {
                 (batch, Some(FaultKind::Failover))
             }
             Self::RestoreUnnoticed | Self::RestoreEvidenceLost => (batch, Some(FaultKind::Restore)),
-            Self::FinishedTakenForLost | Self::JobEndIgnored => (batch, None),
+            Self::FinishedTakenForLost | Self::JobEndIgnored | Self::HoldIgnored => (batch, None),
+            Self::EndTimedByArrival | Self::StepFileIgnored => (batch, Some(FaultKind::Outage)),
+            Self::ReleaseAlwaysReported => (batch, Some(FaultKind::Reboot)),
             Self::JobLimitsForgotten | Self::LicencesMiscounted | Self::WideJobsOverlooked => {
                 let length = Duration::from_secs(if self == Self::WideJobsOverlooked { 900 } else { 60 });
                 let mut settings = Settings::small(seed, vec![batch], length, BTreeSet::new());
@@ -148,6 +150,11 @@ impl World {
         {
             evidence.tasks.clear();
         }
+        if let batch_core::Input::StepFile(_, steps) = &mut input
+            && self.sabotages(Switch::StepFileIgnored)
+        {
+            steps.clear();
+        }
         if let batch_core::Input::Scheduler(SchedulerEvent::Update(status)) = &mut input
             && status.state == TaskState::Finished
         {
@@ -155,12 +162,21 @@ impl World {
                 status.state = TaskState::Running;
             } else if self.sabotages(Switch::FinishedTakenForLost) && self.kernel.rngs.sabotage.once_in(5) {
                 status.state = TaskState::Gone;
+            } else if self.sabotages(Switch::EndTimedByArrival) {
+                status.timestamp = self.kernel.now.now(0).wall;
+            } else if self.sabotages(Switch::ReleaseAlwaysReported) {
+                status.data = br#"{"has_released": true}"#.to_vec();
             }
         }
         input
     }
 
     fn tamper_batch_command(&self, command: &mut batch_core::Command) {
+        if let batch_core::Command::Hold(job) = *command
+            && self.sabotages(Switch::HoldIgnored)
+        {
+            *command = batch_core::Command::Release(job);
+        }
         match (self.settings.sabotage, command) {
             (Some(Switch::JobLimitsForgotten), batch_core::Command::ApplyPolicy(change)) => {
                 let parents = change.policy.accounts.values_mut().filter(|account| account.users.is_empty());

@@ -76,6 +76,8 @@ kinds! {
     Launch = "launch",
     /// The schedulers of named frameworks crash, lose power, stall, are cut off and are updated.
     Standby = "standby",
+    /// All masters and the batch framework are away for longer than the time limits of jobs.
+    Outage = "outage",
 }
 
 impl FaultKind {

@@ -1,6 +1,7 @@
 //! What breaks, and when.
 
 mod kinds;
+mod outage;
 
 pub use kinds::{FaultKind, UnknownFault, parse_kinds, print_kinds};
 
@@ -72,6 +73,8 @@ pub enum Fault {
     FailedLaunches(AgentIndex),
     /// The schedulers of a named framework are disturbed.
     Standby(FrameworkIndex),
+    /// All masters and the batch framework die, and this agent is the last to find them again.
+    Outage(FrameworkIndex, AgentIndex),
 }
 
 impl World {
@@ -141,6 +144,7 @@ impl World {
             FaultKind::Address => Fault::NewAddress(agent),
             FaultKind::Launch => Fault::FailedLaunches(agent),
             FaultKind::Restore => Fault::Restore(self.framework_with(&Behaviour::Jobs)?),
+            FaultKind::Outage => Fault::Outage(self.framework_with(&Behaviour::Jobs)?, agent),
             FaultKind::Balancer => self.balancer.as_ref().map(|_| Fault::Balancer)?,
             FaultKind::Drain => {
                 Fault::Drain(AgentIndex(agent.0.checked_rem((self.agents.len() as u32).checked_sub(2)?)?))
@@ -279,6 +283,7 @@ impl World {
                 self.kernel.after(length, Event::FaultOver(fault));
             }
             Fault::Standby(framework) => self.disturb_named(framework),
+            Fault::Outage(framework, agent) => self.begin_outage(framework, agent),
             Fault::Balancer => self.disturb_balancer(),
             Fault::SlowDisk => {
                 self.slow_disk = true;
@@ -428,6 +433,7 @@ impl Fault {
             Self::Restore(_) => FaultKind::Restore,
             Self::FailedLaunches(_) => FaultKind::Launch,
             Self::Standby(_) => FaultKind::Standby,
+            Self::Outage(..) => FaultKind::Outage,
         }
     }
 }

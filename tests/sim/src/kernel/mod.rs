@@ -87,6 +87,7 @@ pub enum Event {
     VolumeWiped(AgentIndex, Life, VolumeId),
     /// A task's process ends by itself.
     TaskEnds(AgentIndex, TaskKey, u64),
+    Job(AgentIndex, TaskKey, crate::agents::executors::jobs::JobEvent),
     /// A deadline of a scheduler's session.
     SchedulerTicks(SchedulerIndex, Life),
     /// A scheduler has thought about what it wants.

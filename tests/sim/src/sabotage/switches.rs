@@ -126,6 +126,14 @@ switches! {
     FinishedTakenForLost = "finished-taken-for-lost" found by EveryElementRunsOnce,
     /// The batch framework never learns that a task has finished.
     JobEndIgnored = "job-end-ignored" found by EveryJobEnds,
+    /// The batch framework takes the arrival of a task's last update for the time of its end.
+    EndTimedByArrival = "end-timed-by-arrival" found by AJobKeepsItsTrueResult,
+    /// Every script claims that the job's other agents have outlived it.
+    ReleaseAlwaysReported = "release-always-reported" found by AJobKeepsItsTrueResult,
+    /// The batch framework takes a hold for a release.
+    HoldIgnored = "hold-ignored" found by NoJobStartsTooEarly,
+    /// The batch framework finds no steps in sandboxes.
+    StepFileIgnored = "step-file-ignored" found by EveryStepIsRecorded,
     /// The batch framework is not told that its store was restored.
     RestoreUnnoticed = "restore-unnoticed"
         found by TheQueueWaitsAfterARestore | JobNumbersNeverRepeat | TaskIdsNeverRepeat | EveryElementRunsOnce,

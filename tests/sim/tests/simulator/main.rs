@@ -2,6 +2,7 @@
 
 mod broken_agents;
 mod determinism;
+mod job_results;
 mod named;
 mod sabotage;
 mod scripts;

@@ -1,6 +1,7 @@
 //! Executors and tasks, simulated: processes on a machine that outlive the agent process. What they do is written down
 //! as it happens, independently of what anybody reports.
 
+pub mod jobs;
 mod tasks;
 
 use crate::{
@@ -74,6 +75,8 @@ struct Held {
     policy: KillPolicy,
     /// When it was or will be asked to end, if it is being killed.
     asked: Option<Time>,
+    /// Whether its process has ended, and its last update waits for the epilog.
+    is_in_epilog: bool,
     over: bool,
 }
 
@@ -85,6 +88,9 @@ struct Run {
     code: i32,
     /// How it ended.
     over: Option<End>,
+    /// Whether it is being killed because of its time limit.
+    is_too_long: bool,
+    supervisor: Option<jobs::Supervisor>,
 }
 
 /// How a task's process ended.
@@ -93,6 +99,7 @@ pub enum End {
     /// By itself, with this exit code.
     Exited(i32),
     Killed,
+    TimedOut,
     /// With its machine or its executor.
     Lost,
 }
@@ -102,7 +109,11 @@ pub const PLAN_VARIABLE: &str = "SIMULATED_COMMAND";
 
 /// What a simulated task does, from its command: `run MILLISECONDS EXITCODE`; anything else runs until it is killed.
 fn plan_of(task: &TaskInfo) -> Option<(Duration, i32)> {
-    let mut words = task.command.environment.get(PLAN_VARIABLE).unwrap_or(&task.command.value).split(' ');
+    let variables = &task.command.environment;
+    // A supervisor gets the variables of its job as values of the form NAME=VALUE.
+    let exported = || variables.values().find_map(|value| value.strip_prefix(PLAN_VARIABLE)?.strip_prefix('='));
+    let plan = variables.get(PLAN_VARIABLE).map(String::as_str).or_else(exported);
+    let mut words = plan.unwrap_or(&task.command.value).split(' ');
     if words.next() != Some("run") {
         return None;
     }
@@ -119,6 +130,18 @@ impl Machine {
     /// Executors that live, by id of their process.
     pub fn executors(&self) -> impl Iterator<Item = (ProcessId, &FrameworkId, &ExecutorId)> {
         self.processes.iter().map(|(id, process)| (*id, &process.framework, &process.executor))
+    }
+
+    /// The executor that has a task whose last update it has not made yet.
+    fn holder_of(&self, key: &TaskKey) -> Option<ProcessId> {
+        let holds = |process: &Process| {
+            process.framework == key.framework && process.tasks.get(&key.task).is_some_and(|held| !held.over)
+        };
+        self.processes.iter().find(|(_, process)| holds(process)).map(|(id, _)| *id)
+    }
+
+    fn is_being_killed(&self, key: &TaskKey) -> bool {
+        self.holder_of(key).is_some_and(|id| self.processes[&id].tasks[&key.task].asked.is_some())
     }
 
     fn find(&self, framework: &FrameworkId, executor: &ExecutorId, token: &str) -> Option<ProcessId> {

@@ -1,6 +1,10 @@
 //! Tasks as processes: how they start, end and are reported.
 
-use super::{End, ExecutorEvent, Held, Process, ProcessId, Run, plan_of};
+use super::{
+    End, ExecutorEvent, Held, ProcessId, Run,
+    jobs::{JobEvent, Supervisor},
+    plan_of,
+};
 use crate::{
     checker::invariants::Invariant,
     kernel::{Event, hosts::AgentIndex},
@@ -14,13 +18,15 @@ use proto_types::{
 
 impl World {
     pub(super) fn launch_task(&mut self, index: AgentIndex, id: ProcessId, launch: TaskLaunch, group: Option<u64>) {
+        let now_ms = self.kernel.now.now(0).wall.0;
         let machine = self.machine(index);
         let Some(process) = machine.processes.get_mut(&id) else { return };
         let key = TaskKey { framework: process.framework.clone(), task: launch.task.id.clone() };
         if process.tasks.contains_key(&key.task) || process.ending {
             return;
         }
-        let held = Held { number: 0, group, policy: launch.task.kill_policy, asked: None, over: false };
+        let held =
+            Held { number: 0, group, policy: launch.task.kill_policy, asked: None, is_in_epilog: false, over: false };
         process.tasks.insert(key.task.clone(), held);
         if launch.adopt {
             match machine.runs.get(&key).map(|run| run.over) {
@@ -43,13 +49,22 @@ impl World {
         let number = machine.started;
         let plan = plan_of(&launch.task);
         let code = plan.map_or(0, |(_, code)| code);
-        machine.runs.insert(key.clone(), Run { number, code, over: None });
+        let supervisor = Supervisor::of(&launch.task, now_ms);
+        let is_supervised = supervisor.is_some();
+        machine.runs.insert(key.clone(), Run { number, code, over: None, is_too_long: false, supervisor });
         self.checker.task_started(index, &key, &self.agents[index.0 as usize].info);
         self.kernel.note(format_args!("{index} runs {key}"));
         self.report(index, id, &key.task, TaskState::Starting, None);
         self.report(index, id, &key.task, TaskState::Running, None);
-        if let Some((length, _)) = plan {
-            self.kernel.after(length, Event::TaskEnds(index, key, number));
+        if let Some(limit) = launch.task.max_completion_time.filter(|_| launch.task.job_id().is_some()) {
+            self.kernel.after(limit, Event::Job(index, key.clone(), JobEvent::TimeLimit));
+        }
+        match plan {
+            Some((length, _)) if is_supervised => {
+                self.kernel.after(length, Event::Job(index, key, JobEvent::ScriptExits));
+            }
+            Some((length, _)) => self.kernel.after(length, Event::TaskEnds(index, key, number)),
+            None => {}
         }
     }
 
@@ -63,11 +78,9 @@ impl World {
     pub(crate) fn on_task_ends(&mut self, index: AgentIndex, key: &TaskKey, number: u64) {
         let machine = self.machine(index);
         let Some(run) = machine.runs.get(key).filter(|run| run.number == number && run.over.is_none()) else { return };
-        let end = End::Exited(run.code);
-        let holds = |process: &Process| {
-            process.framework == key.framework && process.tasks.get(&key.task).is_some_and(|held| !held.over)
-        };
-        let holder = machine.processes.iter().find(|(_, process)| holds(process)).map(|(id, _)| *id);
+        let code = run.code;
+        let holder = machine.holder_of(key);
+        let end = self.end_of_exit(index, key, code);
         self.end_run(index, key, end);
         if let Some(id) = holder {
             self.report_end(index, id, &key.task, end);
@@ -78,8 +91,12 @@ impl World {
         let Some(run) = self.machine(index).runs.get_mut(key) else { return };
         if run.over.is_none() {
             run.over = Some(end);
+            let is_supervised = run.supervisor.is_some();
             self.kernel.note(format_args!("{index} ends {key}: {end:?}"));
             self.checker.task_ended(index, key, end);
+            if is_supervised {
+                self.break_step(key);
+            }
         }
     }
 
@@ -110,7 +127,10 @@ impl World {
         let asked = self.kernel.now + drain;
         let Some(process) = self.machine(index).processes.get_mut(&id) else { return };
         let later = |held: &Held| held.asked.is_none_or(|before| asked < before);
-        let Some(held) = process.tasks.get_mut(task).filter(|held| !held.over && later(held)) else { return };
+        let Some(held) = process.tasks.get_mut(task).filter(|held| !held.over && !held.is_in_epilog && later(held))
+        else {
+            return;
+        };
         if held.asked.replace(asked).is_none() {
             self.report(index, id, task, TaskState::Killing, None);
         }
@@ -119,12 +139,14 @@ impl World {
 
     pub(super) fn executor_killed(&mut self, index: AgentIndex, id: ProcessId, task: &TaskId) {
         let Some(process) = self.machine(index).processes.get(&id) else { return };
-        if process.tasks.get(task).is_none_or(|held| held.over) {
+        if process.tasks.get(task).is_none_or(|held| held.over || held.is_in_epilog) {
             return;
         }
         let key = TaskKey { framework: process.framework.clone(), task: task.clone() };
-        self.end_run(index, &key, End::Killed);
-        self.report_end(index, id, task, End::Killed);
+        let is_too_long = self.machine(index).runs.get(&key).is_some_and(|run| run.is_too_long);
+        let end = if is_too_long { End::TimedOut } else { End::Killed };
+        self.end_run(index, &key, end);
+        self.report_end(index, id, task, end);
     }
 
     pub(super) fn report_end(&mut self, index: AgentIndex, id: ProcessId, task: &TaskId, end: End) {
@@ -134,6 +156,7 @@ impl World {
                 (TaskState::Failed, Some((Reason::CommandExecutorFailed, "it exited otherwise than with 0")))
             }
             End::Killed => (TaskState::Killed, None),
+            End::TimedOut => (TaskState::Failed, Some((Reason::MaxCompletionTimeReached, "it ran too long"))),
             End::Lost => (TaskState::Failed, Some((Reason::ExecutorTerminated, "it died with its executor"))),
         };
         self.report(index, id, task, state, reason);
@@ -164,16 +187,31 @@ impl World {
         reason: Option<(Reason, &str)>,
     ) {
         let wall = self.kernel.now.now(0).wall;
-        let Some(process) = self.machine(index).processes.get_mut(&id) else { return };
-        let Some(held) = process.tasks.get_mut(task) else { return };
-        held.number += 1;
-        held.over |= state.is_terminal();
         let mut status = TaskStatus::new(task.clone(), state, Source::Executor, wall);
         if let Some((reason, message)) = reason {
             status = status.because(reason, message);
             let fault = AgentCondition::of_launch(ConditionKind::CannotLaunch, "", message);
             status.set_machine_fault((reason == Reason::ContainerLaunchFailed).then_some(&fault));
         }
+        let machine = self.machine(index);
+        let Some(process) = machine.processes.get_mut(&id) else { return };
+        let key = TaskKey { framework: process.framework.clone(), task: task.clone() };
+        let supervisor = machine.runs.get(&key).and_then(|run| run.supervisor.as_ref());
+        match supervisor.filter(|_| state.is_terminal()).zip(process.tasks.get_mut(task)) {
+            Some((supervisor, held)) => {
+                held.is_in_epilog = true;
+                status.data = serde_json::to_vec(&supervisor.report).unwrap_or_default();
+                self.run_epilog(index, id, key, status);
+            }
+            None => self.send_update(index, id, status),
+        }
+    }
+
+    pub(super) fn send_update(&mut self, index: AgentIndex, id: ProcessId, status: TaskStatus) {
+        let Some(process) = self.machine(index).processes.get_mut(&id) else { return };
+        let Some(held) = process.tasks.get_mut(&status.task) else { return };
+        held.number += 1;
+        held.over |= status.state.is_terminal();
         let numbered = NumberedStatus { number: held.number, status };
         process.unacknowledged.push(numbered.clone());
         if let Some(connection) = process.connection {

@@ -1,4 +1,4 @@
-//! A user who submits, cancels and requeues jobs, applies the policy, and releases the queue after a restore.
+//! A user who submits, holds, cancels and requeues jobs, applies the policy, and releases the queue after a restore.
 
 use super::policy::{self, WIDE_CPUS};
 use crate::{
@@ -19,12 +19,17 @@ impl World {
         let lacks_policy = self.settings.job_policy && view.policy.is_empty();
         // A second wide job would take a place of the small ones, which must keep coming.
         let may_be_wide = view.unended().all(|job| job.spec.cpus < WIDE_CPUS);
+        let held = view.unended().find(|job| job.spec.held).map(|job| job.id);
         let request = self.next_request();
         let rng = &mut self.kernel.rngs.users;
-        let command = match (rng.pick(&unended).copied(), rng.below(8)) {
+        let command = match (rng.pick(&unended).copied(), rng.below(10)) {
             _ if is_held => {
                 self.kernel.note(format_args!("request {request}: release the queue"));
                 Command::ReleaseQueue
+            }
+            _ if let Some(job) = held.filter(|_| self.faults_over || rng.once_in(3)) => {
+                self.kernel.note(format_args!("request {request}: release job {job}"));
+                Command::Release(job)
             }
             _ if self.faults_over => return,
             _ if lacks_policy => {
@@ -43,6 +48,11 @@ impl World {
                 self.kernel.note(format_args!("request {request}: requeue job {job}"));
                 Command::Requeue { job, elements: None }
             }
+            // A hold would look like starvation under a policy.
+            (Some(job), 2) if !self.settings.job_policy => {
+                self.kernel.note(format_args!("request {request}: hold job {job}"));
+                Command::Hold(job)
+            }
             _ if unended.len() >= UNENDED_MAX => return,
             (other, _) => {
                 let (user, spec) = if self.settings.job_policy {
@@ -59,8 +69,34 @@ impl World {
     }
 }
 
-/// An array, a gang or a single task. Some fail, and some wait for the job `other`.
+/// Some jobs fail, and some wait for the job `other`.
 fn random_job(request: u64, other: Option<JobId>, rng: &mut SeededRng) -> Spec {
+    let spec = if rng.once_in(3) { random_script(request, rng) } else { random_command(request, rng) };
+    let condition = if rng.once_in(2) { "afterok" } else { "afterany" };
+    let dependency = other.filter(|_| rng.once_in(4)).and_then(|job| format!("{condition}:{job}").parse().ok());
+    Spec { dependency: dependency.unwrap_or_default(), retries: rng.below(2) as u32, retry_delay_seconds: 2, ..spec }
+}
+
+/// A job of `sbatch` with a step on each of its agents. An outage outlasts its time limit.
+fn random_script(request: u64, rng: &mut SeededRng) -> Spec {
+    let nodes = if rng.once_in(4) { 1 } else { 2 };
+    let plan = format!("run {} {}", 1 + rng.below(22_000), u8::from(rng.once_in(8)));
+    Spec {
+        name: format!("script-{request}"),
+        script: Some("#!/bin/sh".into()),
+        slurm: Some(Default::default()),
+        environment: [(PLAN_VARIABLE.to_owned(), plan)].into(),
+        cpus: 1.0,
+        mem: 64.0,
+        tasks: Some(nodes),
+        nodes: Some(nodes),
+        time_limit_seconds: Some(20),
+        ..Spec::default()
+    }
+}
+
+/// An array, a gang or a single task.
+fn random_command(request: u64, rng: &mut SeededRng) -> Spec {
     // Arrays of very short tasks get successors.
     let (kind, elements, tasks, longest_ms) = match rng.below(6) {
         0 => ("short", 10 + rng.below(30), 1, 50),
@@ -69,7 +105,6 @@ fn random_job(request: u64, other: Option<JobId>, rng: &mut SeededRng) -> Spec {
         _ => ("single", 1, 1, 60_000),
     };
     let plan = format!("run {} {}", 1 + rng.below(longest_ms), u8::from(rng.once_in(8)));
-    let after = other.filter(|_| rng.once_in(5));
     Spec {
         name: format!("{kind}-{request}"),
         command: vec!["work".to_owned()],
@@ -78,10 +113,7 @@ fn random_job(request: u64, other: Option<JobId>, rng: &mut SeededRng) -> Spec {
         mem: 64.0,
         tasks: Some(tasks),
         array: (elements > 1).then(|| format!("0-{}", elements - 1)).and_then(|text| text.parse().ok()),
-        dependency: after.and_then(|job| format!("afterany:{job}").parse().ok()).unwrap_or_default(),
         time_limit_seconds: rng.once_in(2).then_some(120),
-        retries: rng.below(2) as u32,
-        retry_delay_seconds: 2,
         ..Spec::default()
     }
 }
