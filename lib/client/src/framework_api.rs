@@ -38,6 +38,8 @@ pub struct Servers {
     /// The clients of the Unix sockets that were found, by `host:port`. None: only TCP is used.
     sockets: Option<Arc<Mutex<HashMap<String, Client>>>>,
     retries: bool,
+    /// The least time for which requests are retried, if anything shows that there is such a server.
+    retry_min: Duration,
     on_wait: Option<fn(&str)>,
 }
 
@@ -93,13 +95,26 @@ impl Servers {
     /// These instances. Requests wait for a restart or a failover.
     #[must_use]
     pub fn of(instances: Instances) -> Self {
-        Self { sender: Sender::new(builder), instances, sockets: None, retries: true, on_wait: None }
+        Self {
+            sender: Sender::new(builder),
+            instances,
+            sockets: None,
+            retries: true,
+            retry_min: Duration::ZERO,
+            on_wait: None,
+        }
     }
 
     /// Sets a callback that gets the reason when a request has to wait noticeably.
     #[must_use]
     pub fn on_wait(self, notify: fn(&str)) -> Self {
         Self { on_wait: Some(notify), ..self }
+    }
+
+    /// Waits as long for a known cluster that does not answer at all as for a failover.
+    #[must_use]
+    pub fn waiting_for_restart(self) -> Self {
+        Self { retry_min: FAILOVER_TIME, ..self }
     }
 
     /// Shows this credential, not that of the process.
@@ -204,6 +219,7 @@ impl Servers {
                 Ok(answer) => answer.json()["message"].as_str().unwrap_or("it is unavailable").to_owned(),
                 Err(unanswered) => unanswered.to_string(),
             };
+            let retry_for = if retry_for.is_zero() { retry_for } else { retry_for.max(self.retry_min) };
             if !self.retries || !retry.pause(retry_for, &why).await {
                 return match outcome {
                     Err(Unanswered::Unreachable { .. }) if is_repeated && method != Method::GET => {

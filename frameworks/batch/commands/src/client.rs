@@ -4,7 +4,7 @@ use batch_core::{CallerIdentity, JobId, Progress, Submitted, Update, listing::No
 use clap::Args;
 use proffer_client::{
     api_address::ApiAddress,
-    credentials::{AuthMethods, logins},
+    credentials::{AuthMethods, login_node, logins},
     discovery::{Instances, Wanted},
     framework_api::{Answer, Servers, Unanswered},
 };
@@ -69,6 +69,12 @@ pub enum Refusal {
     /// The connection broke in the middle.
     #[error("the connection to the batch framework broke ({0}); check whether the request took effect")]
     Broken(String),
+    /// The framework cannot use the database of its accounting.
+    #[error("{0}")]
+    NoDatabase(String),
+    /// The request had no valid credential while this login node could not issue one.
+    #[error("the service `proffer login-node` of this machine does not answer, so the cluster cannot identify you")]
+    NoLoginService,
     #[error("{message}")]
     Refused {
         /// The status of the answer.
@@ -93,7 +99,10 @@ impl Refusal {
 
     /// Whether it may be otherwise in a moment.
     pub const fn is_passing(&self) -> bool {
-        matches!(self, Self::Unreachable { .. } | Self::Broken(_) | Self::Refused { status: 429 | 502..=504, .. })
+        match self {
+            Self::Unreachable { .. } | Self::Broken(_) | Self::NoDatabase(_) | Self::NoLoginService => true,
+            Self::Refused { status, .. } => matches!(status, 429 | 502..=504),
+        }
     }
 }
 
@@ -158,12 +167,18 @@ async fn caller_identity(servers: &Servers) -> Result<CallerIdentity, Refusal> {
 
 fn read<T: DeserializeOwned>(answer: &Answer) -> Result<T, Refusal> {
     let status = answer.status.as_u16();
+    if status == 401 && login_node::is_down() {
+        return Err(Refusal::NoLoginService);
+    }
     if !answer.status.is_success() {
         // A missing job is named; marathon-lite and other servers only say that they know no such address.
         let said = answer.json()["message"].as_str().filter(|said| *said != "URI not found").map(str::to_owned);
         let message = said.unwrap_or_else(|| {
             format!("the server at this address is not a batch framework (status {status}); name another with --batch")
         });
+        if answer.json()["unavailable"] == "database" {
+            return Err(Refusal::NoDatabase(message));
+        }
         return Err(Refusal::Refused { status, message });
     }
     let unknown = |error| Refusal::Refused {
@@ -171,6 +186,14 @@ fn read<T: DeserializeOwned>(answer: &Answer) -> Result<T, Refusal> {
         message: format!("unexpected answer from the batch framework: {error}"),
     };
     serde_json::from_slice(&answer.body).map_err(unknown)
+}
+
+/// After an attempt without an answer, an outage leaves it unknown whether the job exists.
+fn read_submitted(answer: &Answer) -> Result<Submitted, Refusal> {
+    match read(answer) {
+        Err(refusal) if refusal.is_passing() && answer.is_repeated => Err(Refusal::Broken(refusal.to_string())),
+        submitted => submitted,
+    }
 }
 
 impl BatchClient {
@@ -199,6 +222,11 @@ impl BatchClient {
         let has_credential = given.iter().any(|address| address.url().password().is_some())
             || AuthMethods::for_host("localhost").is_ok_and(|ways| !ways.credentials.is_empty());
         Self { local: remote.clone().with_local_sockets(), remote, has_credential, caller_identity: Arc::default() }
+    }
+
+    /// Waits as long for a cluster that does not answer at all as for a failover.
+    pub(crate) fn waiting_for_restart(self) -> Self {
+        Self { local: self.local.waiting_for_restart(), remote: self.remote.waiting_for_restart(), ..self }
     }
 
     /// Whom the framework takes this client for. Without a credential, that is not asked.
@@ -257,7 +285,7 @@ impl BatchClient {
         let is_earlier_release =
             answer.status == 400 && String::from_utf8_lossy(&answer.body).contains("field `request_id`");
         match (is_earlier_release, answer.is_repeated) {
-            (false, _) => read(&answer),
+            (false, _) => read_submitted(&answer),
             (true, false) => read(&send(servers, &Method::POST, &["jobs"], &query[..1], Some(spec)).await?),
             (true, true) => Err(Refusal::Broken("an instance of an earlier release has taken over".to_owned())),
         }
@@ -308,5 +336,23 @@ impl BatchClient {
 
     pub async fn get<T: DeserializeOwned>(&self, path: &[&str], query: &[(&str, String)]) -> Result<T, Refusal> {
         self.ask(Method::GET, path, query, None).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use reqwest::{StatusCode, header::HeaderMap};
+
+    #[test]
+    fn a_submission_that_may_have_arrived_is_not_reported_as_refused() {
+        let refusal = |is_repeated| {
+            let body = r#"{"message": "no leader"}"#.into();
+            let answer =
+                Answer { status: StatusCode::SERVICE_UNAVAILABLE, headers: HeaderMap::new(), body, is_repeated };
+            read_submitted(&answer).err()
+        };
+        assert_eq!(refusal(false), Some(Refusal::Refused { status: 503, message: "no leader".to_owned() }));
+        assert_eq!(refusal(true), Some(Refusal::Broken("no leader".to_owned())));
     }
 }

@@ -1,6 +1,9 @@
 //! How Slurm's commands fail.
 
-use crate::Refusal;
+use crate::{
+    Refusal,
+    outage::{Call, Outage, Report},
+};
 use std::io::{self, Write};
 
 /// Why a command ends early.
@@ -9,6 +12,9 @@ pub enum Failure {
     /// An option is wrong. `sbatch`, `srun` and `salloc` exit with 255 for this.
     #[error("{0}")]
     Usage(String),
+    /// A part of the cluster is away.
+    #[error(transparent)]
+    Outage(Outage),
     /// Anything else, with exit code 1.
     #[error("{0}")]
     Other(String),
@@ -28,15 +34,30 @@ impl Failure {
         if matches!(self, Self::Exit(0)) { Self::Exit(141) } else { self }
     }
 
+    /// Names the call of Slurm's command, whose words are printed if this is an outage.
+    pub(crate) fn during(self, call: Call) -> Self {
+        match self {
+            Self::Outage(outage) => Self::Outage(outage.during(call)),
+            other => other,
+        }
+    }
+
+    /// An outage, or else the framework's refusal after Slurm's words for it.
+    pub(crate) fn of_refusal(words: &str, refusal: &Refusal) -> Self {
+        Outage::of(refusal).map_or_else(|| Self::Other(format!("{words}: {refusal}")), Self::Outage)
+    }
+
     /// Prints the message as Slurm's command of this name does, and returns the exit code.
     pub(crate) fn report(self, command: &str) -> i32 {
-        if let Self::Exit(code) = self {
-            return code;
-        }
+        let Report { text, exit_code } = match self {
+            Self::Exit(code) => return code,
+            Self::Outage(outage) => outage.report(command),
+            Self::Usage(why) => Report { text: format!("{command}: error: {why}\n"), exit_code: 255 },
+            Self::Other(why) => Report { text: format!("{command}: error: {why}\n"), exit_code: 1 },
+        };
         // A refusal may quote the texts of other users.
-        let message = format!("{command}: error: {self}\n");
-        let _ = io::stderr().write_all(proffer_client::printable::lines(&message).as_bytes());
-        if matches!(self, Self::Usage(_)) { 255 } else { 1 }
+        let _ = io::stderr().write_all(proffer_client::printable::lines(&text).as_bytes());
+        exit_code
     }
 }
 
@@ -49,7 +70,7 @@ impl From<io::Error> for Failure {
 
 impl From<Refusal> for Failure {
     fn from(refusal: Refusal) -> Self {
-        Self::Other(refusal.to_string())
+        Outage::of(&refusal).map_or_else(|| Self::Other(refusal.to_string()), Self::Outage)
     }
 }
 

@@ -4,6 +4,7 @@
 //! - `submission` turns them into a job.
 //! - `launch` has `sbatch`, `srun`, `salloc` and `sbcast`.
 //! - `report` has the commands that list jobs and agents, and `control` has `scancel`, `scontrol` and `sacctmgr`.
+//! - `outage` has Slurm's words and exit codes for a cluster that is away.
 //! - `policy` reads Slurm's settings into the policy, and `import` converts a whole `slurm.conf`.
 
 mod client;
@@ -12,6 +13,7 @@ mod failure;
 mod import;
 mod launch;
 mod options;
+mod outage;
 mod pending_reasons;
 mod policy;
 mod report;

@@ -35,8 +35,7 @@ impl From<Unread> for Failure {
     fn from(unread: Unread) -> Self {
         match unread {
             Unread::TooMany(why) => Self::new(StatusCode::BAD_REQUEST, why),
-            // Clients would repeat a request with status 503 for a long time.
-            Unread::Database(why) => Self::new(StatusCode::INTERNAL_SERVER_ERROR, why),
+            Unread::Database(why) => Self::no_database(why),
         }
     }
 }

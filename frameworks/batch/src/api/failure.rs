@@ -18,11 +18,13 @@ pub(crate) struct Failure {
     field: Option<String>,
     /// Whether the request has not reached a leader, so that the client may send it again.
     is_unsent: bool,
+    /// The part that the framework could not use.
+    unavailable: Option<&'static str>,
 }
 
 impl Failure {
     pub(crate) fn new(status: StatusCode, message: impl Into<String>) -> Self {
-        Self { status, message: message.into(), field: None, is_unsent: false }
+        Self { status, message: message.into(), field: None, is_unsent: false, unavailable: None }
     }
 
     pub(crate) fn message(&self) -> &str {
@@ -34,7 +36,12 @@ impl Failure {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, message)
     }
 
-    /// The same for a request that has changed nothing, so that clients send it again.
+    /// The accounting's database is away. Clients would repeat a request with status 503 for a long time.
+    pub(crate) fn no_database(message: impl Into<String>) -> Self {
+        Self { unavailable: Some("database"), ..Self::new(StatusCode::INTERNAL_SERVER_ERROR, message) }
+    }
+
+    /// It may be otherwise in a moment, and the request has changed nothing, so clients send it again.
     pub(crate) fn not_ready(message: impl Into<String>) -> Self {
         Self { is_unsent: true, ..Self::unavailable(message) }
     }
@@ -72,6 +79,9 @@ impl IntoResponse for Failure {
         let mut body = json!({ "message": self.message });
         if let Some(field) = self.field {
             body["field"] = field.into();
+        }
+        if let Some(part) = self.unavailable {
+            body["unavailable"] = part.into();
         }
         let refusal = (self.status == StatusCode::FORBIDDEN).then_some(Extension(Forbidden(self.message)));
         let retry = self.is_unsent.then_some([(header::RETRY_AFTER, "1")]);

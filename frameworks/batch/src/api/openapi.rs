@@ -19,6 +19,7 @@ pub fn openapi() -> Description {
     let error = json!({ "type": "object", "required": ["message"], "properties": {
         "message": { "type": "string", "description": "What is wrong, for people." },
         "field": { "type": "string", "description": "The field of the request that is wrong, if it is known." },
+        "unavailable": { "type": "string", "description": "`database` if the accounting's database cannot be used." },
     }});
     let mut description = Description::new("Batch API", "The REST API of `proffer batch`.", error);
     let api = &mut description;

@@ -89,6 +89,12 @@ pub(super) fn recorded_masters() -> Option<String> {
     Some(super::read(masters_file(&socket())).ok()?.trim().to_owned())
 }
 
+/// Whether this machine is a login node whose service does not accept connections.
+#[must_use]
+pub fn is_down() -> bool {
+    recorded_masters().is_some() && UnixStream::connect(socket()).is_err()
+}
+
 fn socket() -> PathBuf {
     variable(SOCKET_VARIABLE).as_deref().unwrap_or(SOCKET).into()
 }

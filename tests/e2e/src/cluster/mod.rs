@@ -200,6 +200,11 @@ impl Cluster {
     pub async fn restart_master_with(&mut self, signal: nix::sys::signal::Signal) -> Result<()> {
         self.master.signal(signal)?;
         self.master.ended().await?;
+        self.start_master_again()
+    }
+
+    /// Starts the master where it was, after it has ended.
+    pub fn start_master_again(&mut self) -> Result<()> {
         self.master = start_master(&self.binary, &self.directory, &self.address, &self.plan)?;
         Ok(())
     }

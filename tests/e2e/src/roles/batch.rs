@@ -15,6 +15,8 @@ pub struct Batch {
     /// The directory with Slurm's commands.
     pub links: PathBuf,
     pub process: Process,
+    arguments: Vec<String>,
+    environment: Vec<(String, String)>,
 }
 
 impl Batch {
@@ -52,6 +54,14 @@ impl Batch {
             Process::start_with("batch", cluster.home(), cluster.binary(), &arguments, environment)?.watched();
         let api = Api::new(&address);
         until("the batch framework answers", async || api.get("/v1/jobs").await.ok()).await?;
-        Ok(Self { api, links, process })
+        Ok(Self { api, links, process, arguments, environment: environment.to_vec() })
+    }
+
+    /// Starts it where it was, after it has ended. It does not wait for an answer.
+    pub fn start_again(&mut self, cluster: &Cluster) -> Result<()> {
+        self.process =
+            Process::start_with("batch", cluster.home(), cluster.binary(), &self.arguments, &self.environment)?
+                .watched();
+        Ok(())
     }
 }

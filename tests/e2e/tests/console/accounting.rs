@@ -170,6 +170,12 @@ async fn postgres_has_every_element_once_after_a_kill_and_an_outage() -> Result<
 
     site.prints("sacct -nX -j 2 -o state | grep -c COMPLETED", "40").await.context("jobs continue")?;
     assert!(site.shell("sacct -na 2>&1").await?.contains("warning: older jobs are missing: cannot use PostgreSQL"));
+    for line in ["sacct -n -j 2,999 -o jobid", "sacct --name other", "seff 999", "sreport cluster utilization"] {
+        let failure = site.shell(&format!("! {line} 2>&1 >/dev/null")).await.context(line)?;
+        let (words, cause) = failure.split_once('\n').context(line)?;
+        assert!(words.contains("error: slurm_persist_conn_open_without_init"), "{line}: {failure}");
+        assert!(cause.contains("PostgreSQL"), "{line}: {failure}");
+    }
     let problem = "The records of ended jobs cannot be stored";
     site.cluster.eventually("status", |output| output.contains(problem)).await?;
     postgres.start_again().await?;

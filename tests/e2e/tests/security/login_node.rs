@@ -52,6 +52,9 @@ async fn unix_users_and_their_jobs_need_no_login() -> Result<()> {
     says(&start(site, "twice")?, "another process listens there").await?;
     killed.signal(Signal::SIGKILL)?;
     killed.ended().await?;
+    let outage = run_as(site, "daemon", &format!("PROFFER_MASTER={} squeue 2>&1 || true", site.masters)).await?;
+    assert!(outage.starts_with("slurm_load_jobs error: Unable to contact slurm controller"), "{outage}");
+    assert!(outage.contains("`proffer login-node` of this machine does not answer"), "{outage}");
     let node = start(site, "node")?;
     says(&node, "Unix users are logged in").await?;
 

@@ -3,6 +3,7 @@
 use super::scontrol::keyword;
 use crate::{
     BatchClient, Failure,
+    outage::Call,
     report::{
         arguments::{self, Id},
         entry::{self, Entry, INVALID_JOB},
@@ -37,16 +38,29 @@ pub(super) enum Change {
     Suspend(bool),
 }
 
+impl Change {
+    fn call(&self, id: &Id) -> Call {
+        match self {
+            Self::Hold | Self::UserHold | Self::Release => Call::Hold(id.text.clone()),
+            _ => Call::ChangeJob(id.text.clone()),
+        }
+    }
+}
+
 /// Changes each listed job. Reports failures, and returns the exit code.
 pub(super) async fn apply(client: &BatchClient, words: &[String], change: &Change) -> Result<i32, Failure> {
     let mut code = 0;
     for id in listed(client, words).await? {
-        let parts = entry::find(client, &id.target).await?;
+        let call = change.call(&id);
+        let parts = entry::find(client, &id.target).await.map_err(|failure| failure.during(call.clone()))?;
         let done = match refusal_reason(&id, &parts, change) {
             Some(why) => Err(Failure::Other(why.to_owned())),
             None => send(client, &id, &parts, change).await,
         };
         if let Err(why) = done {
+            if matches!(why, Failure::Outage(_)) {
+                return Err(why.during(call));
+            }
             // Slurm ends its short phrases with the job. A sentence with a remedy cannot end that way.
             match printable::lines(&why.to_string()) {
                 why if why.contains("; ") => eprintln!("Job {}: {why}", id.text),

@@ -1,7 +1,7 @@
 //! `scontrol update NodeName=…`.
 
 use super::scontrol::keyword;
-use crate::{BatchClient, Failure, report::nodes};
+use crate::{BatchClient, Failure, outage::Call, report::nodes};
 use batch_core::{NodeUpdate, WantedState, slurm::hostlist};
 use reqwest::Method;
 use serde_json::Value;
@@ -47,7 +47,8 @@ pub(super) async fn update(client: &BatchClient, words: &[String]) -> Result<i32
     let update = read(words)?;
     proffer_client::purpose::state("update node");
     let body = serde_json::to_value(&update).map_err(|error| Failure::Other(error.to_string()))?;
-    let _: Value = client.ask_below("nodes", Method::POST, &["update"], &[], Some(&body)).await?;
+    let answer = client.ask_below::<Value>("nodes", Method::POST, &["update"], &[], Some(&body)).await;
+    answer.map_err(|refusal| Failure::from(refusal).during(Call::Update))?;
     if update.state == Some(WantedState::Resume) {
         warn_if_still_out(client, &update.nodes).await;
     }

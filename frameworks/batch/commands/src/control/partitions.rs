@@ -3,6 +3,7 @@
 use crate::{
     BatchClient, Failure,
     failure::print,
+    outage::Call,
     policy::{
         partition, reservation,
         setting::{Setting, lookup},
@@ -72,6 +73,19 @@ impl Request {
         if let Some(setting) = self.settings.first().filter(|_| verb == Verb::Delete) {
             return Err(setting.invalid("delete takes only a name").into());
         }
+        self.send(client, verb).await.map_err(|failure| failure.during(self.call(verb)))
+    }
+
+    fn call(&self, verb: Verb) -> Call {
+        match (verb, self.kind) {
+            (Verb::Create, PARTITION) => Call::CreatePartition,
+            (Verb::Create, RESERVATION) => Call::CreateReservation,
+            (Verb::Delete, kind) => Call::Delete(format!("delete_{} {kind}={}", self.noun(), self.name)),
+            _ => Call::Update,
+        }
+    }
+
+    async fn send(&self, client: &BatchClient, verb: Verb) -> Result<i32, Failure> {
         if verb == Verb::Delete && self.kind != LICENSE {
             entry::require_unused(client, &self.noun(), &self.name).await?;
         }

@@ -3,6 +3,7 @@
 use crate::{
     BatchClient, Failure, Refusal,
     options::values::SignalNumber,
+    outage::Call,
     report::{
         arguments::{self, Id, Step, plain_failure},
         entry::{self, Entry, INVALID_JOB},
@@ -205,8 +206,9 @@ pub(crate) async fn scancel(arguments: &[String]) -> Result<i32, Failure> {
     }
     let (cancelled, signalled): (Vec<Id>, Vec<Id>) =
         ids.into_iter().partition(|id| signal == KILL && id.step.is_none());
-    if !cancelled.is_empty() {
-        options.cancel(&client, &cancelled).await?;
+    if let Some(first) = cancelled.first() {
+        let call = Call::Cancel(first.text.clone());
+        options.cancel(&client, &cancelled).await.map_err(|failure| failure.during(call))?;
     }
     let mut code = 0;
     for id in &signalled {

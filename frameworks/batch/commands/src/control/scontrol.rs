@@ -10,6 +10,7 @@ use super::{
 use crate::{
     BatchClient, Failure, SLURM_VERSION,
     failure::print,
+    outage::Call,
     report::{
         arguments::{self, plain_failure},
         entry::{self, INVALID_JOB},
@@ -116,7 +117,9 @@ pub(crate) async fn scontrol(arguments: &[String]) -> Result<i32, Failure> {
         Some("create") => change_policy(&client, words, Verb::Create).await,
         Some("delete") => change_policy(&client, words, Verb::Delete).await,
         Some("wait_job") => wait_job(&client, &words[0]).await.map(|()| 0),
-        Some("write") => write_script(&client, words).await.map(|()| 0),
+        Some("write") => {
+            write_script(&client, words).await.map(|()| 0).map_err(|failure| failure.during(Call::LoadScript))
+        }
         _ => Err(plain_failure(format!("invalid keyword: {name}; Proffer supports {}", COMMANDS.join(", ")))),
     }
 }

@@ -4,6 +4,7 @@ use super::{policy_records, records, scontrol::keyword};
 use crate::{
     BatchClient, Failure, SLURM_VERSION,
     failure::print,
+    outage::Call,
     policy::partition::state_name,
     report::{
         arguments::{self, plain_failure, variable},
@@ -63,15 +64,16 @@ pub(super) async fn show(client: &BatchClient, entity: &str, words: &[String], f
     let (entity, name) = entity
         .split_once('=')
         .map_or((entity, words.first().map(String::as_str)), |(entity, name)| (entity, Some(name)));
+    let during = |call| move |failure: Failure| failure.during(call);
     match keyword(entity, &ENTITIES).or_else(|| keyword(entity.to_ascii_lowercase().strip_suffix("name")?, &ENTITIES)) {
         Some("jobs" | "jobid") => jobs(client, name, form).await,
-        Some("nodes") => agents(client, name, form).await,
-        Some("partitions") => partition(client, name, form).await,
-        Some("licenses") => licenses(client, name, form).await,
+        Some("nodes") => agents(client, name, form).await.map_err(during(Call::LoadNodes)),
+        Some("partitions") => partition(client, name, form).await.map_err(during(Call::LoadPartitions)),
+        Some("licenses") => licenses(client, name, form).await.map_err(during(Call::LoadLicenses)),
         Some(entity) if form.json => Err(Failure::Other(format!("--json is not supported for `show {entity}`"))),
-        Some("steps") => steps(client, name, form).await,
-        Some("reservations") => reservations(client, name, form).await,
-        Some("configuration") => configuration(client).await,
+        Some("steps") => steps(client, name, form).await.map_err(during(Call::LoadSteps)),
+        Some("reservations") => reservations(client, name, form).await.map_err(during(Call::LoadReservations)),
+        Some("configuration") => configuration(client).await.map_err(during(Call::LoadConfiguration)),
         Some(entity) => hosts(entity, name),
         None => Err(plain_failure(format!(
             "invalid entity:{entity} for keyword:show; Proffer supports {}",
@@ -235,7 +237,7 @@ async fn configuration(client: &BatchClient) -> Result<(), Failure> {
 pub(super) async fn ping(client: &BatchClient) -> Result<i32, Failure> {
     let reached = probe_leader(client).await;
     print(&status_line(if reached.is_ok() { "UP" } else { "DOWN" }))?;
-    reached.map(|()| 0)
+    reached.map(|()| 0).map_err(|failure| failure.during(Call::Ping))
 }
 
 fn status_line(state: &str) -> String {

@@ -17,6 +17,8 @@ const NOTICE_AFTER: Duration = Duration::from_secs(1);
 /// How long a command that is ending tries to cancel its job.
 const CANCEL_TIMEOUT: Duration = Duration::from_secs(5);
 
+const NOT_ALLOCATED: &str = "Unable to allocate resources";
+
 /// A running job that this process holds.
 pub(super) struct InteractiveJob {
     pub(super) id: JobId,
@@ -39,15 +41,15 @@ pub(super) async fn allocate(tool: Tool, mut options: JobOptions, words: &[Strin
     };
     let job = Submission::new(tool, options, words.to_vec(), None, &inherited::variables())?;
     let (client, mut interrupted) = (BatchClient::from_environment()?, pin!(interruption()?));
-    let failed = |why: String| Failure::Other(format!("Unable to allocate resources: {why}"));
+    let failed = |why: &str| Failure::Other(format!("{NOT_ALLOCATED}: {why}"));
     let mut submitted = Box::pin(job.submit(&client, None, command));
     let id = tokio::select! {
-        id = &mut submitted => id.map_err(|refusal| failed(refusal.to_string()))?,
+        id = &mut submitted => id.map_err(|refusal| Failure::of_refusal(NOT_ALLOCATED, &refusal))?,
         () = &mut interrupted => {
             if let Ok(Ok(id)) = timeout(NOTICE_AFTER, submitted).await {
                 cancel(&client, id).await;
             }
-            return Err(failed("interrupted".to_owned()));
+            return Err(failed("interrupted"));
         }
     };
     let say = |text: &str| {
@@ -58,7 +60,7 @@ pub(super) async fn allocate(tool: Tool, mut options: JobOptions, words: &[Strin
     let speaker = (!job.options.has(OptionName::Quiet)).then_some(command);
     let taken = with_reasons(&client, id, speaker, take(&client, id, say));
     let held = tokio::select! {
-        held = timeout(limit, taken) => held.unwrap_or_else(|_| Err(failed("Requested nodes are busy".to_owned()))),
+        held = timeout(limit, taken) => held.unwrap_or_else(|_| Err(failed("Requested nodes are busy"))),
         () = interrupted => Err(Failure::Other(format!("Job allocation {id} has been revoked"))),
     };
     if held.is_err() {

@@ -22,7 +22,7 @@ pub(crate) async fn sbatch(arguments: &[String]) -> Result<i32, Failure> {
         return job.test_as("sbatch").await;
     }
     let client = BatchClient::from_environment()?;
-    let failed = |refusal| Failure::Other(format!("Batch job submission failed: {refusal}"));
+    let failed = |refusal| Failure::of_refusal("Batch job submission failed", &refusal);
     let id = job.submit(&client, None, "sbatch").await.map_err(failed)?;
     let printed = match (job.options.has(OptionName::Parsable), job.options.has(OptionName::Quiet)) {
         (true, _) => print(&format!("{id}\n")),

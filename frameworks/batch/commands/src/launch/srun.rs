@@ -5,9 +5,11 @@ use super::{
     multi_prog, step_request,
 };
 use crate::{
-    BatchClient, Failure, JobOptions, OptionName, Submission,
+    BatchClient, Failure, JobOptions, OptionName, Refusal, Submission,
     failure::print,
     options::{Tool, values::OpenMode},
+    outage::Call,
+    report::entry::INVALID_JOB,
     submission::{self, GpuRequest, Order},
 };
 use batch_core::{
@@ -62,8 +64,7 @@ pub(crate) async fn srun(arguments: &[String]) -> Result<i32, Failure> {
         return Ok(code.max(1));
     };
     if Some(id) != current || !variables.contains_key(STEP_KEY) {
-        let Progress::Running { variables: of_job } = BatchClient::from_environment()?.progress(id, "now").await?
-        else {
+        let Progress::Running { variables: of_job } = confirm_allocation(id).await? else {
             return Err(Failure::Other(format!(
                 "Unable to create step for job {id}: it is not running. For an array, give the SLURM_JOB_ID of one element"
             )));
@@ -74,6 +75,15 @@ pub(crate) async fn srun(arguments: &[String]) -> Result<i32, Failure> {
         submission::enter_job(&mut variables, of_job);
     }
     run(step, &options, variables, false).await
+}
+
+async fn confirm_allocation(id: JobId) -> Result<Progress, Failure> {
+    BatchClient::from_environment()?.progress(id, "now").await.map_err(|refusal| match refusal {
+        Refusal::Refused { status: 404, .. } => {
+            Failure::Other(format!("Unable to confirm allocation for job {id}: {INVALID_JOB}"))
+        }
+        refusal => Failure::from(refusal).during(Call::ConfirmAllocation(id.to_string())),
+    })
 }
 
 /// Completes a step with all that depends on its job, and runs it. `is_own_job` says that the options made the job.

@@ -9,7 +9,7 @@ use super::{
     },
     sacct::fetch,
 };
-use crate::{BatchClient, Failure, failure::print};
+use crate::{Failure, failure::print};
 use batch_core::{
     listing::{Selection, State, Target},
     slurm::CLUSTER,
@@ -27,7 +27,7 @@ struct Options {
 pub(crate) async fn seff(arguments: &[String]) -> Result<i32, Failure> {
     let options: Options = arguments::parse("seff", arguments)?;
     let selection = Selection { jobs: vec![options.job], ..Selection::default() };
-    let listing = fetch::listing("seff", &BatchClient::from_environment()?, &selection, false).await?;
+    let listing = fetch::listing("seff", &selection, false).await?;
     let Some(job) = entry::entries(listing, Units::Exact).pop() else {
         eprintln!("Job not found.");
         return Ok(2);

@@ -131,7 +131,7 @@ pub(crate) async fn sprio(arguments: &[String]) -> Result<i32, Failure> {
     };
     let lines: Vec<Line> = rows.into_iter().enumerate().filter(is_selected).map(line).collect();
     if lines.is_empty() && !ids.is_empty() {
-        return Err(arguments::plain_failure("Unable to find jobs matching user/id(s) specified"));
+        return print("Unable to find jobs matching user/id(s) specified\n").map(|()| 0);
     }
     print(&layout.render(layout::sorted(&lines, &options.sort, COLUMNS, sort_number), !options.noheader)).map(|()| 0)
 }

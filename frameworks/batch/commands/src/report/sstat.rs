@@ -8,7 +8,7 @@ use super::{
         table::{self, Field, MEASURES, Style},
     },
 };
-use crate::{BatchClient, Failure, failure::print};
+use crate::{BatchClient, Failure, failure::print, outage::Call};
 use batch_core::slurm::hostlist;
 use batch_steps::protocol::messages::Usage;
 use clap::Parser;
@@ -112,8 +112,14 @@ pub(crate) async fn sstat(arguments: &[String]) -> Result<i32, Failure> {
     let (client, mut lines) = (BatchClient::from_environment()?, Vec::new());
     for id in ids {
         let before = lines.len();
-        for job in entry::find(&client, &id.target).await? {
-            let Some(allocation) = job.allocation(&client).await? else { continue };
+        let failed = |failure: Failure| failure.during(Call::MeasureSteps(id.text.clone()));
+        let jobs = entry::find(&client, &id.target).await.map_err(failed)?;
+        if jobs.is_empty() {
+            eprintln!("sstat: error: couldn't get steps for job {}", id.text);
+            continue;
+        }
+        for job in jobs {
+            let Some(allocation) = job.allocation(&client).await.map_err(failed)? else { continue };
             let mut steps: BTreeMap<Step, Vec<_>> = BTreeMap::new();
             for task in allocation.usage().await? {
                 steps.entry(Step::of(&task.1)).or_default().push(task);

@@ -20,6 +20,7 @@ pub(crate) use settings::{directory, time_limit};
 use crate::{
     BatchClient, Failure, JobOptions, OptionName, Refusal,
     options::{Tool, directives},
+    outage::Call,
     report::{arguments::plain_failure, format::notation::moment},
 };
 use batch_core::{
@@ -153,7 +154,10 @@ impl Submission {
     pub(crate) async fn test_as(&self, command: &str) -> Result<i32, Failure> {
         match self.test(&BatchClient::from_environment()?, None, command).await {
             Ok(can_start) => Ok((!can_start).into()),
-            Err(refusal) => Err(plain_failure(format!("allocation failure: {refusal}"))),
+            Err(refusal) => Err(match Failure::from(refusal) {
+                outage @ Failure::Outage(_) => outage.during(Call::Test),
+                failure => plain_failure(format!("allocation failure: {failure}")),
+            }),
         }
     }
 

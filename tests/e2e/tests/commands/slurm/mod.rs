@@ -3,20 +3,21 @@
 mod administration;
 mod first_state;
 mod nodes;
+mod outages;
 mod own_disks;
 mod policy;
 mod reports;
 mod running;
 mod scripts;
 
-use assert_cmd::{Command, assert::Assert};
+use assert_cmd::assert::Assert;
 use e2e::{
     cluster::{Cluster, Plan, Security},
     ports::Ports,
     roles::batch::Batch,
 };
 use harness::hosts;
-use std::{path::Path, time::Duration};
+use std::{path::Path, process::Command, time::Duration};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
@@ -78,6 +79,10 @@ impl Site {
 
     /// Runs a line of bash, with Slurm's commands and `proffer` in its `PATH`.
     fn run(&self, line: &str) -> Assert {
+        assert_cmd::Command::from_std(self.shell(line)).timeout(PATIENCE).assert()
+    }
+
+    fn shell(&self, line: &str) -> Command {
         let programs = self.cluster.binary().parent().unwrap_or(Path::new("."));
         // The test's own directories may be closed to the user of the jobs.
         let others = if self.cluster.auth.tokens().is_some() {
@@ -93,12 +98,8 @@ impl Site {
             .env("XDG_CONFIG_HOME", self.directory.path().join(".config"))
             .env("PROFFER_BATCH", &self.batch.api.address)
             .env("PROFFER_MASTER", &self.cluster.address);
+        command.env("LC_ALL", "C.UTF-8").current_dir(&self.directory).args(["-c", &hosts::adapt(line)]);
         command
-            .env("LC_ALL", "C.UTF-8")
-            .current_dir(&self.directory)
-            .args(["-c", &hosts::adapt(line)])
-            .timeout(PATIENCE)
-            .assert()
     }
 
     /// The standard output of a line that must succeed. Like the line, it calls the agents `machine-1` and so on.

@@ -131,6 +131,16 @@ fn steps_are_listed_while_they_run_and_after_their_job() {
 }
 
 #[harness::test]
+fn unknown_jobs_are_reported_in_slurms_words() {
+    check(
+        "srun --jobid 999 true 2>&1 || sstat -n -j 999 2>&1 && sprio -j 999",
+        "srun: error: Unable to confirm allocation for job 999: Invalid job id specified
+        sstat: error: couldn't get steps for job 999
+        Unable to find jobs matching user/id(s) specified",
+    );
+}
+
+#[harness::test]
 fn signals_reach_the_script_or_one_step() {
     check(
         r#"sbatch -Q -n2 --wrap 'trap "echo caught >seen" USR1; srun sleep 300 & while :; do sleep 0.1; done'

@@ -20,11 +20,17 @@ fn check_on(site: &Site, name: &str) {
     site.run(&format!("bash '{}'", file(&format!("cases/{name}.sh")).display())).stdout(hosts::adapt(&wanted));
 }
 
+/// An `export` command that puts the tools from PyPI into `PATH`, and the directory `tools/` into `TOOLS`.
+pub(super) fn tools_prelude() -> String {
+    let python = e2e::external::python::interpreter(&file("tools/requirements.txt")).unwrap();
+    let programs = python.parent().unwrap().display();
+    format!("export PATH='{programs}':$PATH HOME=$PWD TOOLS='{}'", file("tools").display())
+}
+
 /// The output of a line that finds the tools from PyPI in `PATH`, and the files of `tools/` in its directory.
 fn with_tools(line: &str) -> String {
-    let python = e2e::external::python::interpreter(&file("tools/requirements.txt")).unwrap();
-    let (programs, tools) = (python.parent().unwrap().display(), file("tools"));
-    Site::start().output(&format!("export PATH='{programs}':$PATH HOME=$PWD && cp '{}'/* . && {line}", tools.display()))
+    let prelude = tools_prelude();
+    Site::start().output(&format!("{prelude} && cp \"$TOOLS\"/* . && {line}"))
 }
 
 #[harness::test]

@@ -13,7 +13,7 @@ use super::{
     steps::Named,
     users,
 };
-use crate::{BatchClient, Failure, failure::print, options::begin::Begin};
+use crate::{Failure, failure::print, options::begin::Begin};
 use batch_core::listing::{Period, Selection};
 use clap::Parser;
 use fields::{DETAILED, FIELDS, Record, UNRECORDED};
@@ -159,7 +159,7 @@ pub(crate) async fn sacct(arguments: &[String]) -> Result<i32, Failure> {
     let ids = arguments::ids(&options.jobs)?;
     let selection =
         options.selection(&ids, options.json || table.fields.iter().any(|(name, ..)| DETAILED.contains(name)))?;
-    let listing = fetch::listing("sacct", &BatchClient::from_environment()?, &selection, options.duplicates).await?;
+    let listing = fetch::listing("sacct", &selection, options.duplicates).await?;
     let jobs = entry::entries(listing, options.style.units());
     let named = Named::by(&ids);
     let records = jobs.into_iter().map(|job: Entry| {

@@ -12,7 +12,7 @@ use super::{
     },
     steps, users,
 };
-use crate::{BatchClient, Failure, failure::print};
+use crate::{BatchClient, Failure, failure::print, outage::Call};
 use batch_core::{
     listing::{Listing, Period, Selection, State, Target},
     slurm::CLUSTER,
@@ -154,13 +154,14 @@ pub(crate) async fn squeue(arguments: &[String]) -> Result<i32, Failure> {
     if let Some(list) = &options.steps {
         let formats = (options.format.as_deref(), options.named_format.as_deref());
         let ids = arguments::ids(std::slice::from_ref(list))?;
-        return print(&steps::running(options.selection(false)?, &ids, formats, !options.noheader).await?).map(|()| 0);
+        let listed = steps::running(options.selection(false)?, &ids, formats, !options.noheader).await;
+        return print(&listed.map_err(|failure| failure.during(Call::LoadSteps))?).map(|()| 0);
     }
     let (client, layout) = (BatchClient::from_environment()?, options.layout());
     layout.invalid.iter().for_each(|name| eprintln!("squeue: error: Invalid job format specification: {name}"));
     let selection = options.selection(options.json || layout.columns().any(|(_, name, ..)| DETAILED.contains(name)))?;
     if !selection.hosts.is_empty() {
-        let nodes = super::nodes::fetch(&client).await?;
+        let nodes = super::nodes::fetch(&client).await.map_err(|failure| failure.during(Call::LoadNodes))?;
         let is_unknown = |name: &&String| !nodes.iter().any(|node| super::nodes::is_named(node, name));
         if let Some(name) = selection.hosts.iter().find(is_unknown) {
             return Err(Failure::Other(format!("Invalid node name {name}")));
