@@ -131,6 +131,21 @@ fn steps_are_listed_while_they_run_and_after_their_job() {
 }
 
 #[harness::test]
+fn sacct_truncates_jobs_and_steps_to_the_period() {
+    check(
+        r#"sbatch -Q -W --wrap 'srun true; sleep 2; srun sleep 4'
+        await 3 eval 'sacct -nP -j 1 -o JobID | grep -c "[.]"'
+        start=$(date +%s -d "$(sacct -nP -j 1.1 -o Start | tail -n 1)")
+        from=$(date +%FT%T -d @$((start + 1)))
+        to=$(date +%FT%T -d @$((start + 3)))
+        sacct -nP -T -S $from -E $to -o JobID,State,Start,End,Elapsed,CPUTimeRAW | sed "s/$from/FROM/; s/$to/TO/""#,
+        "1|COMPLETED|FROM|TO|00:00:02|2
+        1.batch|COMPLETED|FROM|TO|00:00:02|2
+        1.1|COMPLETED|FROM|TO|00:00:02|2",
+    );
+}
+
+#[harness::test]
 fn unknown_jobs_are_reported_in_slurms_words() {
     check(
         "srun --jobid 999 true 2>&1 || sstat -n -j 999 2>&1 && sprio -j 999",

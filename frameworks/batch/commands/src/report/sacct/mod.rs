@@ -2,6 +2,7 @@
 
 pub(super) mod fetch;
 pub(crate) mod fields;
+mod window;
 
 use super::{
     arguments::{self, Id, variable},
@@ -19,6 +20,7 @@ use clap::Parser;
 use fields::{DETAILED, FIELDS, Record, UNRECORDED};
 use nix::unistd::Uid;
 use std::collections::BTreeSet;
+use window::Window;
 
 const DEFAULT_FORMAT: &str = "JobID,JobName,Partition,Account,AllocCPUS,State,ExitCode";
 const BRIEF: &str = "JobID,State,ExitCode";
@@ -54,6 +56,9 @@ struct Options {
     /// End of the period. Default: now. With --state: the start time
     #[arg(short = 'E', long)]
     endtime: Option<String>,
+    /// Cut the start and end of each job and step to the period, so that only the time in it counts
+    #[arg(short = 'T', long)]
+    truncate: bool,
     /// Only jobs that were submitted to these partitions
     #[arg(short = 'r', long)]
     partition: Vec<String>,
@@ -132,6 +137,21 @@ impl Options {
             steps: !self.allocations,
         })
     }
+
+    /// The line of a job, and those of its steps in the period.
+    fn records(&self, mut job: Entry, named: &Named, window: Window) -> (Record, Vec<Record>) {
+        let mut steps = if self.allocations { Vec::new() } else { named.steps_of(&job) };
+        steps.retain(|step| window.contains(&step.entry.row));
+        if self.truncate {
+            window.truncate(&mut job.row);
+            for step in &mut steps {
+                let row = &mut step.entry.row;
+                window.truncate(row);
+                row.submitted_ms = row.start_ms.unwrap_or(row.submitted_ms);
+            }
+        }
+        (Record { job, step: None, tasks: 1 }, steps.into_iter().map(Record::of_step).collect())
+    }
 }
 
 /// Reads a moment, or none for `now`, which the framework's clock decides. Unlike in `--begin`, a time without a date is
@@ -160,12 +180,10 @@ pub(crate) async fn sacct(arguments: &[String]) -> Result<i32, Failure> {
     let selection =
         options.selection(&ids, options.json || table.fields.iter().any(|(name, ..)| DETAILED.contains(name)))?;
     let listing = fetch::listing("sacct", &selection, options.duplicates).await?;
+    let window = Window::of(selection.period, listing.now_ms);
     let jobs = entry::entries(listing, options.style.units());
     let named = Named::by(&ids);
-    let records = jobs.into_iter().map(|job: Entry| {
-        let steps = if options.allocations { Vec::new() } else { named.steps_of(&job) };
-        (Record { job, step: None, tasks: 1 }, steps.into_iter().map(Record::of_step).collect::<Vec<_>>())
-    });
+    let records = jobs.into_iter().map(|job| options.records(job, &named, window));
     if options.json {
         return json::print("jobs", records.map(|(job, steps)| json::record(&job, &steps))).map(|()| 0);
     }
