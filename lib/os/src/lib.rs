@@ -1,5 +1,7 @@
 //! Linux functions for programs that start other programs: signals, limits, memory figures, output pipes and supervision.
 
+pub mod descendants;
+pub mod descriptors;
 pub mod memory;
 pub mod program;
 pub mod relay;

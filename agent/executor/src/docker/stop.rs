@@ -9,13 +9,13 @@ use super::{
     state,
 };
 use crate::host::{
-    descendants::parent_of,
     processes::{Process, is_one_of},
     users,
 };
 use bollard::{exec::StartExecOptions, models::ExecConfig};
 use executor_core::StopOrder;
 use nix::sys::signal::Signal;
+use proffer_os::descendants::parent_of;
 use tokio::task::spawn_blocking;
 
 /// Init processes of images that only pass signals on.

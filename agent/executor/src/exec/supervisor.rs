@@ -9,7 +9,6 @@ use super::{
 };
 use crate::{
     host::{
-        descendants, descriptors,
         procfs::{Parents, kill_all_with},
         umask,
     },
@@ -26,6 +25,7 @@ use nix::{
     },
     unistd::{ForkResult, Pid, fork, setsid},
 };
+use proffer_os::{descendants, descriptors};
 use proffer_proto::v1::{ExecCommand, exec_start::Action};
 use std::{
     ffi::OsStr,

@@ -4,8 +4,8 @@
 //! has ended, the subreaper kills the rest and exits as the command did. It does the same when it gets a SIGTERM, or when
 //! this process dies.
 
-use crate::host::{descendants, descriptors};
 use nix::{errno::Errno, libc};
+use proffer_os::{descendants, descriptors};
 use std::{io, ptr};
 
 /// Runs the command under a subreaper, whose process id becomes the child's. Later settings apply only to the command,

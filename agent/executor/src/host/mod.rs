@@ -1,8 +1,6 @@
 //! The machine that runs the tasks: its users, processes, limits, GPUs and files.
 
 pub mod account_files;
-pub(crate) mod descendants;
-pub(crate) mod descriptors;
 pub mod file_mounts;
 pub mod gpus;
 pub mod oom_score;

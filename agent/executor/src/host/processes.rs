@@ -1,13 +1,11 @@
 //! Signals the processes of a task, and finds its main programs.
 
-use super::{
-    descendants::parent_of,
-    procfs::{Parents, Stat},
-};
+use super::procfs::{Parents, Stat};
 use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
 };
+use proffer_os::descendants::parent_of;
 use std::fs;
 
 /// Shells pass no signal on to the commands for which they wait.

@@ -1,6 +1,5 @@
 //! Reads processes and the boot id from `/proc`, and kills processes by an environment variable.
 
-use super::descendants::parent_of;
 use nix::{
     fcntl::OFlag,
     sys::{
@@ -10,6 +9,7 @@ use nix::{
     time::{ClockId, clock_gettime},
     unistd::Pid,
 };
+use proffer_os::descendants::parent_of;
 use std::{
     cell::OnceCell,
     collections::{BTreeMap, BTreeSet},

@@ -6,7 +6,7 @@
 use super::spawn::{self, Prepared, Stage};
 use crate::{
     environment,
-    host::{descriptors, procfs::process_name_for, umask},
+    host::{procfs::process_name_for, umask},
     layout::Layout,
 };
 use nix::{
@@ -16,6 +16,7 @@ use nix::{
     sys::prctl,
     unistd::{Pid, chdir, getpid, getppid, pipe2, write},
 };
+use proffer_os::descriptors;
 use proffer_proto::storage::v1::ProcessSpec;
 use proto_types::JobStart;
 use std::{

@@ -10,7 +10,6 @@ use super::{
     output::{self, OomExemption},
     spawn::{self, Parent},
 };
-use crate::host::descriptors;
 use nix::{
     libc,
     poll::{PollFd, PollFlags, PollTimeout, poll},
@@ -22,6 +21,7 @@ use nix::{
     },
     unistd::{ForkResult, Pid, fork},
 };
+use proffer_os::descriptors;
 use proffer_os::relay::Relay;
 use proffer_proto::storage::v1::{
     LauncherRecord, ProcessExited, ProcessFailed, ProcessSpec, ProcessStarted, launcher_record::Record,

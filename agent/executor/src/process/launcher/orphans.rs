@@ -8,15 +8,13 @@ use super::{
 };
 use crate::{
     cgroup::Hierarchy,
-    host::{
-        descendants::parent_of,
-        procfs::{Parents, Stat},
-    },
+    host::procfs::{Parents, Stat},
 };
 use nix::{
     sys::signal::{Signal, kill, killpg},
     unistd::{Pid, getpgid},
 };
+use proffer_os::descendants::parent_of;
 use std::{
     collections::BTreeMap,
     fs,

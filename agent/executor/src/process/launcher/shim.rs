@@ -10,7 +10,7 @@ use super::{
     output,
     spawn::{self, Parent},
 };
-use crate::host::{descendants, procfs::Parents};
+use crate::host::procfs::Parents;
 use nix::{
     errno::Errno,
     sys::{
@@ -19,6 +19,7 @@ use nix::{
     },
     unistd::{ForkResult, Pid, fork, getpid, getppid},
 };
+use proffer_os::descendants;
 use proffer_proto::storage::v1::{LauncherRecord, ProcessSpec, ProcessStarted, launcher_record::Record};
 use std::{
     io,

@@ -12,7 +12,7 @@ use std::{io::Write, ptr};
 const ENTRIES_BYTES: usize = 4096;
 
 /// Kills the children of the calling process, which adopts orphans, and waits for them until none is left.
-pub(crate) fn end_all() {
+pub fn end_all() {
     while are_left() {
         end_present();
     }
@@ -42,7 +42,8 @@ fn wait_for_one() {
 }
 
 /// Whether the calling process has children, ended ones that nobody waited for included.
-pub(crate) fn are_left() -> bool {
+#[must_use]
+pub fn are_left() -> bool {
     // SAFETY: the pointer is to a place of the right type that lives through the call.
     #[expect(unsafe_code, reason = "the safe form does not know all signals by which a child may have ended")]
     unsafe {
@@ -87,7 +88,9 @@ fn number(text: &[u8]) -> Option<i32> {
     std::str::from_utf8(text).ok()?.parse().ok()
 }
 
-pub(crate) fn parent_of(pid: i32) -> Option<i32> {
+/// The parent of a process. None if the process does not exist.
+#[must_use]
+pub fn parent_of(pid: i32) -> Option<i32> {
     let mut path = [0_u8; 32];
     // The rest stays zero, which ends the path.
     write!(&mut path[..31], "/proc/{pid}/stat").ok()?;

@@ -12,7 +12,7 @@ const DESCRIPTORS_MAX: RawFd = 4096;
 /// # Safety
 /// Nothing in the process may use or drop these descriptors afterwards.
 #[expect(unsafe_code, reason = "the descriptors are closed without their owners")]
-pub(crate) unsafe fn close_from(first: RawFd) {
+pub unsafe fn close_from(first: RawFd) {
     // SAFETY: plain system calls on descriptors that the caller has given up.
     unsafe {
         if libc::syscall(libc::SYS_close_range, first, libc::c_uint::MAX, 0) < 0 {
