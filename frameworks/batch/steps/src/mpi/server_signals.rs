@@ -56,7 +56,7 @@ mod tests {
         for line in [daemon.to_owned(), format!("A=1 ; export A ; {daemon}"), format!("( test -r x || A=1; {daemon} )")]
         {
             let task = Task::new(["/bin/sh", "-c", &keep_blocked(&line)].map(str::to_owned).into());
-            let output = command(&task, &variables, 0, None).output().await.unwrap();
+            let output = command(&task, &variables).output().await.unwrap();
             assert_eq!(String::from_utf8_lossy(&output.stdout), "SigBlk:\t0000000000004a03\n", "{line}");
         }
     }

@@ -10,6 +10,7 @@ mod script;
 mod server;
 mod slots;
 mod streams;
+mod subreaper;
 mod task;
 pub(crate) mod time_limit;
 mod usage;

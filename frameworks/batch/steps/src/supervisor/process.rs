@@ -15,15 +15,33 @@ use std::{
 };
 use tokio::process::Command;
 
-/// A command for a task in a session of its own. `job_cpus` is the number of the job's cpus on this agent, and `kept` a
-/// descriptor that the program inherits.
-pub(crate) fn command(task: &Task, variables: &Variables, job_cpus: usize, kept: Option<RawFd>) -> Command {
+/// A command for a child of this process in a session of its own.
+pub(crate) fn command(task: &Task, variables: &Variables) -> Command {
+    let mut command = program(task, variables);
+    add_session(&mut command, task, variables, 0, None);
+    command
+}
+
+/// A command with the task's program, arguments, environment and directory.
+pub(super) fn program(task: &Task, variables: &Variables) -> Command {
     let (name, arguments) = task.command.split_first().map_or(("", &[][..]), |(name, rest)| (name.as_str(), rest));
     let directory = Path::new(task.directory.as_deref().unwrap_or("."));
     let found = symlinks::find_program(name, variables.get("PATH").map_or("", String::as_str), directory);
     let mut command =
         Command::new(found.map_or_else(|| name.into(), |path| path.components().collect::<std::path::PathBuf>()));
     command.args(arguments).env_clear().envs(variables).current_dir(directory);
+    command
+}
+
+/// Gives the task a session of its own, with its limits, cores and signals. `job_cpus` is the number of the job's cpus on
+/// this agent, and `kept` a descriptor that the program inherits.
+pub(super) fn add_session(
+    command: &mut Command,
+    task: &Task,
+    variables: &Variables,
+    job_cpus: usize,
+    kept: Option<RawFd>,
+) {
     let (inherited, cores, has_terminal) =
         (task.inherited.clone(), cores(&task.cpus, job_cpus), task.terminal.is_some());
     let (score, blocked) = (crate::process::oom::ChildScore::new(), server_signals::blocked(variables));
@@ -45,7 +63,6 @@ pub(crate) fn command(task: &Task, variables: &Variables, job_cpus: usize, kept:
             Ok(blocked.map_or(Ok(()), |signals| signals.thread_block())?)
         });
     }
-    command
 }
 
 /// The cores at these positions. None unless the job has cores of its own: otherwise all jobs would meet on the first ones.

@@ -155,7 +155,7 @@ async fn start(supervisor: &Supervisor, script: &Script, output: File, errors: &
     let command = write(&supervisor.node_env, script, &text)?;
     let input = Path::new(script.input.as_deref().unwrap_or("/dev/null"));
     let task = Task { command, inherited: script.inherited.clone(), ..Task::default() };
-    let mut command = process::command(&task, &supervisor.node_env.of_script().await?, 0, None);
+    let mut command = process::command(&task, &supervisor.node_env.of_script().await?);
     command.stdin(File::open(input).map_err(|error| about(input, &error))?).stdout(output).stderr(errors.try_clone()?);
     let spawned = command.as_std_mut().spawn().map(|child| Pid::from_raw(child.id().cast_signed()));
     // The script exists, so a failure concerns its interpreter.

@@ -3,6 +3,7 @@
 use super::{
     Supervisor,
     process::{self, about, open_output},
+    subreaper::{Prepared, Subreaper},
 };
 use crate::{
     protocol::{
@@ -30,15 +31,14 @@ use std::{
 use tokio::{
     io::{AsyncRead, AsyncWrite},
     net::unix::pipe,
-    process::{Child, Command},
+    process::Command,
 };
 
 pub(super) type Reader = Box<dyn AsyncRead + Send + Unpin>;
 pub(super) type Writer = Box<dyn AsyncWrite + Send + Unpin>;
 
-/// A running task with the supervisor's ends of its streams.
+/// The supervisor's ends of a running task's streams.
 pub(super) struct Started {
-    pub(super) child: Child,
     pub(super) outputs: Vec<(Kind, Reader)>,
     pub(super) input: Option<Writer>,
     pub(super) pmi: Option<Writer>,
@@ -49,13 +49,19 @@ pub(super) struct Started {
 
 impl Started {
     /// Starts a task. An error with a code of the system concerns the program itself.
-    pub(super) fn start(supervisor: &Supervisor, task: &Task, mut variables: Variables) -> io::Result<Self> {
+    pub(super) fn start(
+        supervisor: &Supervisor,
+        task: &Task,
+        mut variables: Variables,
+    ) -> io::Result<(Subreaper, Self)> {
         let directory = Path::new(task.directory.as_deref().unwrap_or("."));
         let sockets = (task.mpi != Mpi::None).then(UnixStream::pair).transpose()?;
         let kept = sockets.as_ref().map(|(_, theirs)| theirs.as_raw_fd());
         variables.extend(kept.map(|descriptor| ("PMI_FD".to_owned(), descriptor.to_string())));
         let job_cpus = supervisor.node_env.variable("SLURM_CPUS_ON_NODE").parse().unwrap_or(0);
-        let command = process::command(task, &variables, job_cpus, kept);
+        let mut command = process::program(task, &variables);
+        let subreaper = Prepared::insert(&mut command)?;
+        process::add_session(&mut command, task, &variables, job_cpus, kept);
         let mut started = match task.terminal {
             Some(size) => Self::in_terminal(command, size)?,
             None => Self::with_streams(command, supervisor, task, directory)?,
@@ -66,7 +72,7 @@ impl Started {
             started.outputs.push((Kind::Pmi, Box::new(reader)));
             started.pmi = Some(Box::new(writer));
         }
-        Ok(started)
+        Ok((subreaper.connect()?, started))
     }
 
     fn with_streams(mut command: Command, supervisor: &Supervisor, task: &Task, directory: &Path) -> io::Result<Self> {
@@ -80,11 +86,12 @@ impl Started {
         let relay = Relay::insert(output.iter_mut().chain(&mut errors))?;
         let relay = relay.is_open().then(|| relay.spawn()).transpose()?;
         command.stdin(stdio(&task.input, input)).stdout(stdio(&task.output, output)).stderr(stdio(&task.error, errors));
+        // Tokio reaps the child after it is dropped.
         let mut child = command.spawn()?;
         let output = child.stdout.take().map(|pipe| (Kind::Output, Box::new(pipe) as Reader));
         let errors = child.stderr.take().map(|pipe| (Kind::Error, Box::new(pipe) as Reader));
         let input = child.stdin.take().map(|pipe| Box::new(pipe) as Writer);
-        Ok(Self { child, outputs: output.into_iter().chain(errors).collect(), input, pmi: None, terminal: None, relay })
+        Ok(Self { outputs: output.into_iter().chain(errors).collect(), input, pmi: None, terminal: None, relay })
     }
 
     fn in_terminal(mut command: Command, size: (u16, u16)) -> io::Result<Self> {
@@ -96,9 +103,8 @@ impl Started {
         fcntl(&ours, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;
         let reader: Reader = Box::new(pipe::Receiver::from_owned_fd_unchecked(ours.try_clone()?)?);
         let writer: Writer = Box::new(pipe::Sender::from_owned_fd_unchecked(ours.try_clone()?)?);
-        let child = command.stdin(theirs.try_clone()?).stdout(theirs.try_clone()?).stderr(theirs).spawn()?;
+        command.stdin(theirs.try_clone()?).stdout(theirs.try_clone()?).stderr(theirs).spawn()?;
         Ok(Self {
-            child,
             outputs: vec![(Kind::Output, reader)],
             input: Some(writer),
             pmi: None,

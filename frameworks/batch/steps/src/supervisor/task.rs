@@ -3,7 +3,7 @@
 use super::{
     Supervisor, process,
     streams::{Reader, Started, Writer},
-    usage,
+    subreaper::{Exit, Subreaper},
 };
 use crate::{
     process::oom,
@@ -14,12 +14,13 @@ use crate::{
     },
     step::terminal,
 };
-use batch_core::{ResourceUsage, slurm::Variables};
+use batch_core::slurm::Variables;
 use nix::{libc, sys::signal::killpg, unistd::Pid};
 use proffer_os::memory::OomKills;
 use std::{
     io,
     os::{fd::OwnedFd, unix::process::ExitStatusExt},
+    pin::pin,
     process::ExitStatus,
     time::Duration,
 };
@@ -81,13 +82,13 @@ async fn relay_streams(
     supervisor: &Supervisor,
     link: Link,
     task: &Task,
-    started: Started,
+    (mut subreaper, started): (Subreaper, Started),
     placeholder: Option<Link>,
     job: &str,
     kills_before: OomKills,
 ) -> io::Result<()> {
-    let Started { mut child, outputs, input, pmi, terminal, relay } = started;
-    let group = child.id().map(u32::cast_signed).ok_or_else(|| io::Error::other("the process exited immediately"))?;
+    let Started { outputs, input, pmi, terminal, relay } = started;
+    let group = subreaper.task();
     supervisor.state().tasks.insert(group, task.place);
     let (from, mut to) = tokio::io::split(link);
     let ((frames, mut said), (inputs, unread)) = (mpsc::channel(4), mpsc::channel(1));
@@ -98,8 +99,7 @@ async fn relay_streams(
     let mut feeder = JoinSet::new();
     feeder.extend(input.map(|writer| feed(writer, unread, frames.clone())));
     let finish = async {
-        let consumed = wait(supervisor, group, placeholder).await;
-        let mut status = child.wait().await?;
+        let Exit { mut status, consumed } = wait(supervisor, &mut subreaper, placeholder).await;
         // The number of an empty group can be given to another process.
         if task.place.is_none() || killpg(Pid::from_raw(group), None).is_err() {
             supervisor.state().tasks.remove(&group);
@@ -151,6 +151,10 @@ async fn relay_streams(
     if supervisor.state().tasks.remove(&group).is_some() {
         process::signal(-group, libc::SIGKILL);
     }
+    // The daemons of `mpirun` may outlive the command that has started them.
+    if task.place.is_some() {
+        subreaper.kill_all().await;
+    }
     ended
 }
 
@@ -165,11 +169,13 @@ fn claim_oom_kills(supervisor: &Supervisor, step: u32, before: OomKills, status:
     now.since(OomKills { count: before.count.max(claimed), ..before })
 }
 
-/// Waits for the task's exit, and returns its usage. If its placeholder goes first, Open MPI has aborted the step.
-async fn wait(supervisor: &Supervisor, group: i32, placeholder: Option<Link>) -> Option<ResourceUsage> {
+/// Waits for the task's exit. If its placeholder goes first, Open MPI has aborted the step.
+async fn wait(supervisor: &Supervisor, subreaper: &mut Subreaper, placeholder: Option<Link>) -> Exit {
+    let group = subreaper.task();
+    let mut exit = pin!(subreaper.wait());
     if let Some(mut placeholder) = placeholder {
         tokio::select! {
-            consumed = usage::at_exit(group) => return consumed,
+            exit = &mut exit => return exit,
             () = connection::closed(&mut placeholder) => {
                 if !supervisor.is_ending().await {
                     process::signal(-group, libc::SIGTERM);
@@ -177,7 +183,7 @@ async fn wait(supervisor: &Supervisor, group: i32, placeholder: Option<Link>) ->
             }
         }
     }
-    usage::at_exit(group).await
+    exit.await
 }
 
 /// Handles the client's frames until it closes the connection.

@@ -2,10 +2,7 @@
 
 use super::State;
 use crate::protocol::messages::Usage;
-use batch_core::ResourceUsage;
-use nix::libc;
 use std::{collections::BTreeMap, fs};
-use tokio::signal::unix::{SignalKind, signal};
 
 /// The unit of cpu times in `/proc` on all of Linux's usual architectures.
 const TICK_MS: u64 = 10;
@@ -47,29 +44,4 @@ fn parent_and_ticks(pid: i32) -> Option<(i32, u64)> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     let fields: Vec<&str> = stat.rsplit_once(')')?.1.split_whitespace().collect();
     Some((fields.get(1)?.parse().ok()?, fields.get(11..15)?.iter().filter_map(|ticks| ticks.parse::<u64>().ok()).sum()))
-}
-
-/// Waits until a child has exited, and returns its usage. The child is not reaped, because Tokio does that.
-pub(super) async fn at_exit(child: i32) -> Option<ResourceUsage> {
-    let mut exits = signal(SignalKind::child()).ok()?;
-    loop {
-        // SAFETY: both structures are plain numbers, and the kernel writes at most one of each. Only the raw call has the
-        // last argument.
-        let (result, pid, usage) = unsafe {
-            let (mut info, mut usage) = std::mem::zeroed::<(libc::siginfo_t, libc::rusage)>();
-            let flags = libc::WEXITED | libc::WNOHANG | libc::WNOWAIT;
-            let result = libc::syscall(libc::SYS_waitid, libc::P_PID, child, &raw mut info, flags, &raw mut usage);
-            (result, info.si_pid(), usage)
-        };
-        if result != 0 || pid != 0 {
-            let millis = |time: libc::timeval| (time.tv_sec * 1000 + time.tv_usec / 1000) as u64;
-            let (user_ms, system_ms) = (millis(usage.ru_utime), millis(usage.ru_stime));
-            return (result == 0).then_some(ResourceUsage {
-                user_ms,
-                system_ms,
-                peak_bytes: usage.ru_maxrss as u64 * 1024,
-            });
-        }
-        exits.recv().await?;
-    }
 }

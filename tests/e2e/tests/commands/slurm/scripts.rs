@@ -85,6 +85,11 @@ fn steps_have_their_own_tasks_streams_and_exit_codes() {
 }
 
 #[harness::test]
+fn no_process_outlives_its_step() {
+    check("daemons");
+}
+
+#[harness::test]
 fn output_is_complete_if_a_job_opens_its_streams_again() {
     check("reopened");
 }
