@@ -5,6 +5,7 @@ use crate::host::users::Account;
 use access::NOBODY;
 use nix::unistd::Gid;
 use proto_types::Login;
+use std::{io::ErrorKind, path::Path};
 
 /// Applies the login to the account. Returns the umask, or None if the account is not a person's.
 ///
@@ -23,16 +24,25 @@ pub(super) async fn apply(
         }
         account.group = Gid::from_raw(gid);
     }
-    if needs_home && tokio::fs::metadata(&home).await.is_ok_and(|found| found.is_dir()) {
+    if needs_home && may_exist(&home).await {
         account.variables.insert("HOME".to_owned(), home.display().to_string());
     }
     Ok(Some(login.umask))
 }
 
+/// Whether a home may exist for its user. With NFS's `root_squash`, the agent may not look where the user may.
+async fn may_exist(home: &Path) -> bool {
+    match tokio::fs::metadata(home).await {
+        Ok(found) => found.is_dir(),
+        Err(error) => !matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use nix::unistd::Uid;
+    use nix::unistd::{Uid, setfsuid};
+    use std::{fs, os::unix::fs::PermissionsExt};
 
     async fn applied(uid: u32, gid: u32, home: Option<&str>) -> Result<(u32, Option<String>, Option<u32>), Error> {
         let groups = [100, 200].map(Gid::from_raw).to_vec();
@@ -47,6 +57,17 @@ mod tests {
         assert_eq!(applied(1000, 200, Some("/")).await.unwrap(), (200, Some("/".to_owned()), Some(0o027)));
         assert_eq!(applied(1000, 200, Some("/nonexistent")).await.unwrap(), (200, None, Some(0o027)));
         assert_eq!(applied(1000, 200, None).await.unwrap(), (100, None, None));
+    }
+
+    #[test]
+    fn an_account_gets_a_home_that_the_agent_may_not_see() {
+        let homes = tempfile::tempdir().unwrap();
+        let home = format!("{}/ann", homes.path().display());
+        fs::set_permissions(&homes, fs::Permissions::from_mode(0o600)).unwrap();
+        // The threads that look at files are no longer root, as on a file server with `root_squash`.
+        let squash = || _ = setfsuid(Uid::from_raw(65534));
+        let runtime = tokio::runtime::Builder::new_current_thread().on_thread_start(squash).build().unwrap();
+        assert_eq!(runtime.block_on(applied(1000, 200, Some(&home))).unwrap().1, Some(home));
     }
 
     #[tokio::test]
