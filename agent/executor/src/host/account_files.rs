@@ -17,6 +17,9 @@ use std::{
 /// The file beside the copies that says whose they are.
 const ID: &str = "id";
 
+/// The home that the copies give to the id.
+pub(crate) const HOME: &str = "/tmp";
+
 /// The copies in a user's [directory](super::private_tmp::directory).
 #[derive(Debug)]
 pub struct AccountFiles(PathBuf);
@@ -56,7 +59,7 @@ impl AccountFiles {
         // The agent and the executor both notice a change.
         file.lock()?;
         let Some(id) = UnixId::parse(&io::read_to_string(&file)?) else { return Ok(()) };
-        unix_ids::entries(&id, "/tmp")
+        unix_ids::entries(&id, HOME)
             .into_iter()
             .try_for_each(|(name, line)| update_copy(&Path::new("/etc").join(name), &self.0.join(name), &line))
     }

@@ -7,7 +7,13 @@ use nix::{
     unistd::{Gid, Uid, User, getgrouplist, setgid, setgroups, setuid},
 };
 use proto_types::unix_id::{OWNER, UnixId};
-use std::{collections::BTreeMap, ffi::CString, io, path::PathBuf, sync::LazyLock};
+use std::{
+    collections::BTreeMap,
+    ffi::CString,
+    io,
+    path::{Path, PathBuf},
+    sync::LazyLock,
+};
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -173,13 +179,21 @@ fn variables_of(user: &User) -> BTreeMap<String, String> {
     all.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
+/// The account of this process, if it has one.
+static OWN: LazyLock<Option<User>> = LazyLock::new(|| User::from_uid(Uid::effective()).ok().flatten());
+
+/// The home in this user's account, whether it exists or not. None stands for the user of this process.
+pub(crate) fn home(user: Option<&Account>) -> Option<&Path> {
+    match user {
+        Some(user) => user.home.as_deref(),
+        None => OWN.as_ref().map(|own| own.dir.as_path()),
+    }
+}
+
 /// The variables that a login of this user sets. None stands for the user of this process.
 #[must_use]
 pub fn variables(user: Option<&Account>) -> BTreeMap<String, String> {
-    static OWN: LazyLock<BTreeMap<String, String>> = LazyLock::new(|| {
-        User::from_uid(Uid::effective()).ok().flatten().as_ref().map(variables_of).unwrap_or_default()
-    });
-    user.map_or_else(|| OWN.clone(), |user| user.variables.clone())
+    user.map_or_else(|| OWN.as_ref().map(variables_of).unwrap_or_default(), |user| user.variables.clone())
 }
 
 /// The same, if it is another than that of this process.

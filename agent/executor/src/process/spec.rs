@@ -4,7 +4,7 @@ use super::{Error, ipc::NamespacePaths, launcher::Lacks, login, mounts};
 use crate::{
     environment::{ExecutorContext, environment, with_machine},
     host::{
-        gpus, oom_score, recent_users,
+        account_files, gpus, oom_score, recent_users,
         rlimits::{self, Limit},
         unix_ids,
         users::{self, Account},
@@ -63,6 +63,10 @@ pub(crate) async fn spec(
     for (name, value) in users::variables(user.as_ref()) {
         variables.entry(name).or_insert(value);
     }
+    if !needs_home {
+        let home = listed_home(user.as_ref(), &namespaces).unwrap_or(sandbox);
+        variables.insert("PROFFER_USER_HOME".to_owned(), home.display().to_string());
+    }
     let variables = with_machine(variables, sandbox);
     // A fork writes this name into files that all jobs share, so a task must not choose it.
     let job_start = task.options.job_start.filter(|_| variables.get("PROFFER_HOSTNAME") == Some(&context.hostname));
@@ -98,6 +102,12 @@ pub(crate) async fn spec(
     }
     mounts::wrap(&mut spec, launch, namespaces.ipc)?;
     Ok(spec)
+}
+
+/// The home that a task would find in its user's account. A job needs it in a fork, which must not look up users.
+fn listed_home<'a>(user: Option<&'a Account>, namespaces: &TaskNamespaces) -> Option<&'a Path> {
+    // An owner's id only has an account inside its namespace.
+    users::home(user).or_else(|| namespaces.of_user.as_ref().map(|_| Path::new(account_files::HOME)))
 }
 
 fn set_umask_by_shell(spec: &mut ProcessSpec) {

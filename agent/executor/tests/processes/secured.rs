@@ -6,7 +6,7 @@ use crate::{
 };
 use harness::require;
 use proto_types::{
-    TaskInfo, TaskState,
+    JobStart, TaskInfo, TaskState,
     task::{Directory, DirectorySource, Rlimit, Uri},
 };
 use std::{
@@ -18,6 +18,7 @@ tests! {
     sandboxes_and_volumes_are_closed_to_other_users,
     users_who_share_a_directory_can_both_write_there,
     each_owner_has_a_name_and_own_temporary_files,
+    a_job_is_told_the_home_in_its_users_account,
     an_id_works_beside_a_launcher_of_an_earlier_release,
     limits_are_not_raised_for_another_user,
     a_process_with_mounts_gains_no_privileges,
@@ -71,6 +72,20 @@ async fn each_owner_has_a_name_and_own_temporary_files() {
         task.command.user = Some(user.to_owned());
         assert_eq!(world.outcome(task).await.state, TaskState::Finished);
         assert_eq!(world.file(name, "stdout"), format!("{}\n", &user[..8]).repeat(seen));
+    }
+    world.end().await;
+}
+
+async fn a_job_is_told_the_home_in_its_users_account() {
+    require!(Root, Mounts);
+    let mut world = secured().await;
+    for (name, user) in [("id", "user-ann=70000"), ("account", "daemon"), ("own", "root")] {
+        let mut task = shell(name, r#"test "$PROFFER_USER_HOME" = "$(getent passwd "$USER" | cut -d : -f 6)""#);
+        task.command.user = Some(user.to_owned());
+        task.options.job_start = Some(JobStart::Supervisor);
+        // With another binary, the shell runs the line.
+        task.command.environment.insert("PROFFER_PROGRAM".to_owned(), "/bin/true".to_owned());
+        assert_eq!(world.outcome(task).await.state, TaskState::Finished, "{user}");
     }
     world.end().await;
 }

@@ -45,6 +45,9 @@ const DEFAULTS: [&str; 7] = ["LANG", "LOGNAME", "PATH", "PROFFER_BATCH", "SHELL"
 /// Variables of the job's user that apply unless the submitter has them.
 const OF_USER: [&str; 4] = ["HOME", "SHELL", "LOGNAME", "USER"];
 
+/// The home of the job's user. An agent that sets it has also set the other variables of [`OF_USER`] that apply.
+const USER_HOME: &str = "PROFFER_USER_HOME";
+
 /// Time that the user's login shell has to print its variables.
 const LOGIN_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
 
@@ -94,6 +97,7 @@ impl NodeEnvironment {
         }
         let mut defaults: Vec<(&str, String)> = DEFAULTS.iter().filter_map(copied).collect();
         defaults.push(("SLURM_NODEID", node.to_string()));
+        defaults.extend(node_env.own.get(USER_HOME).map(|home| ("HOME", home.clone())));
         Self { overrides: owned(overrides), defaults: owned(defaults), ..node_env }
     }
 
@@ -152,7 +156,8 @@ impl NodeEnvironment {
         let (exported, own): (Vec<_>, Vec<_>) = self.own.iter().partition(|(name, _)| name.starts_with(EXPORTED));
         let exported = exported.into_iter().filter_map(|(_, pair)| pair.split_once('='));
         let describes_job = |name: &str| {
-            let is_internal = [SUPERVISOR_CONFIG, SCRIPT, SCRIPT_JOB].contains(&name) || DEFAULTS.contains(&name);
+            let is_internal =
+                [SUPERVISOR_CONFIG, SCRIPT, SCRIPT_JOB, USER_HOME].contains(&name) || DEFAULTS.contains(&name);
             (name.starts_with("SLURM_") || name.starts_with("PROFFER_")) && !is_internal
         };
         let own = own
@@ -182,9 +187,10 @@ impl NodeEnvironment {
         Some(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
     }
 
-    /// Whether [`Self::localised`] has to look up the job's user for these variables.
+    /// Whether [`Self::localised`] has to look up the job's user for these variables, as on agents before version 0.6.
     pub(super) fn lacks_user(&self, variables: &Variables) -> bool {
-        OF_USER.iter().any(|name| !variables.contains_key(*name) && !self.defaults.contains_key(*name))
+        let is_missing = |name: &&str| !variables.contains_key(*name) && !self.defaults.contains_key(*name);
+        !self.own.contains_key(USER_HOME) && OF_USER.iter().any(is_missing)
     }
 
     /// An environment from elsewhere in the job, corrected for this agent.

@@ -11,6 +11,8 @@ run() { sbatch -Q -W --mem=99 -w ${NODE}1 "$@"; }
 run -o forked.txt facts.sh; run -o full.txt -i facts.sh facts.sh; diff forked.txt full.txt && echo "same script"
 where='case $(command -v srun) in "$PROFFER_SANDBOX"/*) echo own links;; *) echo shared links;; esac'
 run -o where.txt --wrap "$where"; run -o where.txt --open-mode=append -i facts.sh --wrap "$where"; cat where.txt
+(unset HOME SHELL USER; run -o where.txt --wrap "$where"'; [ "$HOME" = "$(getent passwd $USER | cut -d : -f 6)" ] && echo home')
+cat where.txt
 submit() { proffer job submit --wait --mem 99 "$@" >/dev/null 2>&1; }
 submit -D "$PWD" -o "$PWD/forked.txt" -- ./facts.sh; submit -D "$PWD/../${PWD##*/}" -o "$PWD/full.txt" -- ./facts.sh
 diff <(grep -v 'GPU\|_DEVICE' forked.txt) <(grep -v 'GPU\|_DEVICE' full.txt) && [ -s full.txt ] && echo "same command"
