@@ -8,12 +8,18 @@ use nix::{
     ifaddrs::{InterfaceAddress, getifaddrs},
     net::if_::InterfaceFlags,
 };
-use std::{collections::BTreeSet, fs, path::Path};
+use std::{cmp::Reverse, collections::BTreeSet, fs, path::Path};
 
 /// The devices of UCX, which MPICH uses.
 const UCX_DEVICES: &str = "UCX_NET_DEVICES";
 
-/// Repeats the value that an agent has chosen, so that the next agent can tell it from the user's own.
+/// The interface of each of libfabric's providers for IP networks. Intel MPI and MPICH with `ch4:ofi` use them.
+const LIBFABRIC_INTERFACES: [&str; 3] = ["FI_SOCKETS_IFACE", "FI_TCP_IFACE", "FI_UDP_IFACE"];
+
+/// Repeats the `NAME=VALUE` pairs that an agent has chosen, so that the next agent can tell them from the user's own.
+const CHOSEN_INTERFACES: &str = "PROFFER_LIBFABRIC_INTERFACES";
+
+/// The same for the value of [`UCX_DEVICES`].
 const CHOSEN_DEVICES: &str = "PROFFER_UCX_NET_DEVICES";
 
 /// Open MPI has a setting that ends in `include`, and one that ends in `exclude`. It rejects both together.
@@ -61,6 +67,30 @@ impl Interfaces {
         }
     }
 
+    /// Names this agent's interface for libfabric, unless the user or the machine has that setting.
+    ///
+    /// Libfabric takes no list. It would choose the fastest of all interfaces, so it gets the fastest external one.
+    fn choose_for_libfabric(&self, variables: &mut Variables, speed: impl Fn(&str) -> u32) {
+        let earlier = variables.remove(CHOSEN_INTERFACES).unwrap_or_default();
+        for (name, value) in earlier.split(' ').filter_map(|pair| pair.split_once('=')) {
+            if variables.get(name).is_some_and(|present| present == value) {
+                variables.remove(name);
+            }
+        }
+        if self.internal.is_empty() {
+            return;
+        }
+        let Some(fastest) = self.external.iter().min_by_key(|name| Reverse(speed(name))) else { return };
+        let mut chosen = Vec::new();
+        for name in LIBFABRIC_INTERFACES {
+            if !variables.contains_key(name) && !sets(Path::new("/etc/libfabric.conf"), name) {
+                variables.insert(name.to_owned(), fastest.clone());
+                chosen.push(format!("{name}={fastest}"));
+            }
+        }
+        variables.insert(CHOSEN_INTERFACES.to_owned(), chosen.join(" "));
+    }
+
     /// Excludes the internal interfaces for a daemon of Open MPI and its ranks, if [`for_daemon`] has asked for that.
     ///
     /// The ranks that `mpirun` starts itself keep all interfaces, but find no peer on the internal ones.
@@ -79,6 +109,7 @@ pub(crate) fn localise(variables: &mut Variables) {
     let is_alone = variables.get("SLURM_JOB_NUM_NODES").is_none_or(|count| count == "1");
     let interfaces = if is_alone { Interfaces::default() } else { Interfaces::read() };
     interfaces.choose_for_ucx(variables);
+    interfaces.choose_for_libfabric(variables, speed);
     interfaces.exclude_for_open_mpi(variables);
 }
 
@@ -107,6 +138,14 @@ fn is_internal(name: &str) -> bool {
     let is_docker_network = |id: &str| id.len() == 12 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
     ["docker", "podman", "veth", "virbr", "lxcbr", "lxdbr"].iter().any(|prefix| name.starts_with(prefix))
         || name.strip_prefix("br-").is_some_and(is_docker_network)
+}
+
+/// The speed of an interface in Mbit/s, or 0 if its driver does not know it.
+fn speed(name: &str) -> u32 {
+    fs::read_to_string(format!("/sys/class/net/{name}/speed"))
+        .ok()
+        .and_then(|text| text.trim().parse().ok())
+        .unwrap_or(0)
 }
 
 fn leads_out(InterfaceAddress { interface_name, flags, address, .. }: &InterfaceAddress) -> bool {
@@ -162,6 +201,21 @@ mod tests {
 
         Interfaces { has_rdma: true, ..machine("ib0 docker0") }.choose_for_ucx(&mut variables);
         assert_eq!(variables, Variables::new());
+    }
+
+    #[test]
+    fn libfabric_gets_the_fastest_external_interface_unless_the_user_has_named_one() {
+        let speed = |name: &str| if name.starts_with("eth") { 1000 } else { 10_000 };
+        let mut variables = Variables::new();
+        machine("eth0 ib0 docker0").choose_for_libfabric(&mut variables, speed);
+        assert_eq!(variables["FI_TCP_IFACE"], "ib0");
+
+        variables.insert("FI_SOCKETS_IFACE".to_owned(), "own".to_owned());
+        machine("eth1 eth2 docker0").choose_for_libfabric(&mut variables, speed);
+        assert_eq!(variables["FI_TCP_IFACE"], "eth1");
+
+        machine("eth0").choose_for_libfabric(&mut variables, speed);
+        assert_eq!(variables, Variables::from([("FI_SOCKETS_IFACE".to_owned(), "own".to_owned())]));
     }
 
     #[test]
