@@ -123,7 +123,10 @@ async fn answer(supervisor: &Supervisor, mut link: Link) -> io::Result<()> {
     };
     wire::write(&mut link, Kind::Answer, &[]).await?;
     match operation {
-        Operation::Run(task) => task::run(supervisor, link, &task, supervisor.node_env.localised(environment)?).await?,
+        Operation::Run(mut task) => {
+            let _relay = hydra_relay::start_for_task(&mut task).await?;
+            task::run(supervisor, link, &task, supervisor.node_env.localised(environment)?).await?;
+        }
         Operation::Reserve(request) => reserve(supervisor, link, &request).await?,
         Operation::Hold => {
             supervisor.state().is_held = true;
