@@ -4,7 +4,7 @@ use crate::{
     Allocation, Error,
     mpi::{
         hydra::{self, Proxies},
-        hydra_relay, interfaces, open_mpi, server_signals,
+        hydra_relay, intel, interfaces, open_mpi, server_signals,
     },
     process::{gpus, inherited},
     protocol::{
@@ -122,7 +122,8 @@ async fn run(
             .await
             .map_err(|source| Error::Here { what: "cannot run /bin/sh", source });
     }
-    let environment = environment.into_iter().chain(hydra_relay::for_proxy(&line)).collect();
+    let for_intel = intel::for_proxy(&line, inherited::variables());
+    let environment = environment.into_iter().chain(hydra_relay::for_proxy(&line)).chain(for_intel).collect();
     let request = Request { key: job.key.clone(), line, environment, operation: None };
     let link = connection::open(&job.hosts[position], position, &request).await.map_err(job.broken(position))?;
     relay(link).await.map_err(job.broken(position))

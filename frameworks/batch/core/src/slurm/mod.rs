@@ -27,3 +27,12 @@ pub const OPEN_MPI_DAEMONS: [(&str, &str); 6] = [
     ("PRTE_MCA_plm_ssh_num_concurrent", "100000"),
     ("PRTE_MCA_prte_leave_session_attached", "1"),
 ];
+
+/// Makes Intel's `mpirun` start each proxy itself through the job's remote shell, and each rank through its agent's wrapper.
+///
+/// The wrapper's path differs between agents, and those before version 0.6 have none. Then `env` starts the rank itself.
+pub const INTEL_PROXIES: [(&str, &str); 3] = [
+    ("I_MPI_GTOOL", "/usr/bin/env -S${PROFFER_RANK_WRAPPER} --:all"),
+    ("I_MPI_HYDRA_BOOTSTRAP_AUTOFORK", "0"),
+    ("I_MPI_HYDRA_BRANCH_COUNT", "0"),
+];

@@ -2,7 +2,7 @@
 
 use super::{Attempt, program, redirection::Redirection};
 use crate::Spec;
-use crate::slurm::{OPEN_MPI_DAEMONS, Placeholders};
+use crate::slurm::{INTEL_PROXIES, OPEN_MPI_DAEMONS, Placeholders};
 use proto_types::{JobStart, task::Command};
 use std::fmt::Write;
 
@@ -115,6 +115,9 @@ pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> (Command, Option<JobS
         if attempt.placements.iter().any(|placement| placement.node > 0) {
             line.push_str(if spec.gpus > 0.0 { MPICH_WITH_GPUS } else { "gpu_variables=\n" });
             line.push_str(WRAP_MPICH);
+            for (name, value) in INTEL_PROXIES {
+                let _ = writeln!(line, "[ \"${{{name}+set}}\" ] || export {name}={}", quoted(value));
+            }
         }
     }
     if spec.script.is_some() {

@@ -5,7 +5,7 @@ use crate::{
     Host,
     symlinks::{JOB_DIRECTORY, REMOTE_SHELL},
 };
-use batch_core::slurm::{OPEN_MPI_DAEMONS, Variables};
+use batch_core::slurm::{INTEL_PROXIES, OPEN_MPI_DAEMONS, Variables};
 use nix::{
     ifaddrs::{InterfaceAddress, getifaddrs},
     net::if_::InterfaceFlags,
@@ -63,6 +63,7 @@ impl Launchers {
         fixed.extend(OPEN_MPI_DAEMONS);
         if hosts.len() > 1 {
             fixed.extend(SEVERAL_AGENTS);
+            fixed.extend(INTEL_PROXIES);
             fixed.extend(
                 hosts.iter().all(|host| is_this_machine(&host.name)).then_some(ONE_MACHINE).into_iter().flatten(),
             );

@@ -3,6 +3,7 @@
 pub(crate) mod host_files;
 pub(crate) mod hydra;
 pub(crate) mod hydra_relay;
+pub(crate) mod intel;
 pub(crate) mod interfaces;
 mod launchers;
 pub(crate) mod open_mpi;

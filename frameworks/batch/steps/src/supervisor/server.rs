@@ -2,7 +2,7 @@
 
 use super::{Supervisor, task, usage};
 use crate::{
-    mpi::{hydra_relay, interfaces},
+    mpi::{hydra_relay, intel, interfaces},
     protocol::{
         connection::{self, Link, Plain},
         messages::{Operation, StepRequest, Stream, Task},
@@ -10,6 +10,7 @@ use crate::{
         wire::{self, Kind, Request},
     },
 };
+use batch_core::slurm::Variables;
 use std::{
     io,
     net::{IpAddr, Ipv4Addr},
@@ -116,6 +117,7 @@ async fn answer(supervisor: &Supervisor, mut link: Link) -> io::Result<()> {
     let Some(operation) = operation else {
         let mut variables = supervisor.node_env.own.clone().into_iter().chain(environment).collect();
         interfaces::localise(&mut variables);
+        intel::add_requested_wrapper(&mut variables, supervisor.node_env.sandbox())?;
         let _relay = hydra_relay::start(&mut line, &mut variables).await?;
         let task =
             Task { command: vec!["/bin/sh".to_owned(), "-c".to_owned(), line], input: Stream::Null, ..Task::default() };
@@ -125,7 +127,7 @@ async fn answer(supervisor: &Supervisor, mut link: Link) -> io::Result<()> {
     match operation {
         Operation::Run(mut task) => {
             let _relay = hydra_relay::start_for_task(&mut task).await?;
-            task::run(supervisor, link, &task, supervisor.node_env.localised(environment)?).await?;
+            task::run(supervisor, link, &task, variables_of(supervisor, &task, environment)?).await?;
         }
         Operation::Reserve(request) => reserve(supervisor, link, &request).await?,
         Operation::Hold => {
@@ -156,6 +158,17 @@ async fn answer(supervisor: &Supervisor, mut link: Link) -> io::Result<()> {
         }
     }
     Ok(())
+}
+
+/// The environment of a task on this agent. `sent` is that of its client.
+fn variables_of(supervisor: &Supervisor, task: &Task, sent: Variables) -> io::Result<Variables> {
+    let node_env = &supervisor.node_env;
+    if !task.command.last().is_some_and(|line| intel::starts_proxy(line)) {
+        return node_env.localised(sent);
+    }
+    let mut variables = node_env.localised(sent.clone())?;
+    intel::add_wrapper(&mut variables, &sent, node_env.sandbox())?;
+    Ok(variables)
 }
 
 /// Waits for free slots, and keeps them until the client sends the result or closes the connection.

@@ -2,6 +2,7 @@
 
 mod administration;
 mod first_state;
+mod intel_mpi;
 mod nodes;
 mod outages;
 mod own_disks;
