@@ -9,6 +9,7 @@ mod records;
 mod script;
 mod server;
 mod slots;
+mod spawn_hint;
 mod streams;
 mod subreaper;
 mod task;
@@ -118,7 +119,7 @@ pub async fn supervise() -> Result<i32, Error> {
     let limit = TimeLimit { started, launch_seconds: config.time_limit_seconds };
     let work = async {
         match (&config.script, running) {
-            (Some(_), Some(running)) => script::take_over(&supervisor, limit, running).await,
+            (Some(script), Some(running)) => script::take_over(&supervisor, script, limit, running).await,
             (Some(script), None) => script::run(&supervisor, script, limit).await,
             (None, _) => Ok(supervisor.wait_for_end(config.node == 0).await),
         }

@@ -8,6 +8,7 @@ use super::{
     own_output,
     process::{self, about, open_output},
     records::now_ms,
+    spawn_hint,
     time_limit::{TimeLimit, is_preempted},
 };
 use crate::{Error, forked::handover::Handover, process::child, protocol::messages::Task, script_download};
@@ -51,12 +52,13 @@ pub(super) async fn run(supervisor: &Supervisor, script: &Script, limit: TimeLim
             Err(Error::Here { what: "cannot start the script", source })
         }
     };
-    finish(supervisor, relay, status).await
+    finish(supervisor, script, relay, status).await
 }
 
 /// The same for a script that the fork has started.
 pub(super) async fn take_over(
     supervisor: &Supervisor,
+    script: &Script,
     limit: TimeLimit,
     Handover { child, relay, errors, state }: Handover<Started>,
 ) -> Result<ExitStatus, Error> {
@@ -64,7 +66,7 @@ pub(super) async fn take_over(
     let _mirror = Mirror::start(Files::adopt(state.mirrored), supervisor.node_env.sandbox());
     let relay = relay.spawn().map_err(Error::here("cannot copy the job's output"))?;
     let status = wait(supervisor, child, limit, errors).await;
-    finish(supervisor, relay, status).await
+    finish(supervisor, script, relay, status).await
 }
 
 /// Gives this process the script's directory and umask.
@@ -82,6 +84,7 @@ pub(super) fn enter(script: &Script) -> Result<(), Error> {
 /// Copies the rest of the output.
 async fn finish(
     supervisor: &Supervisor,
+    script: &Script,
     relay: Background,
     status: Result<ExitStatus, Error>,
 ) -> Result<ExitStatus, Error> {
@@ -89,6 +92,9 @@ async fn finish(
     let copied = relay.finish(supervisor.ending.is_cancelled()).await;
     if status.as_ref().is_ok_and(ExitStatus::success) {
         copied.map_err(Error::here("cannot write the job's output"))?;
+    } else {
+        // The job's result does not depend on the hint.
+        let _ = spawn_hint::add(script);
     }
     status
 }

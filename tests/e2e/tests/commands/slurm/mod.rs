@@ -10,6 +10,7 @@ mod policy;
 mod reports;
 mod running;
 mod scripts;
+mod spawn;
 
 use assert_cmd::assert::Assert;
 use e2e::{
