@@ -211,7 +211,7 @@ async fn configuration(client: &BatchClient) -> Result<(), Failure> {
         (false, false) => "limits,qos",
         (false, true) => "none",
     };
-    let settings: [(&str, &str); 16] = [
+    let settings: [(&str, &str); 17] = [
         ("AccountingStorageEnforce", enforced),
         ("AccountingStorageType", "accounting_storage/slurmdbd"),
         ("ClusterName", CLUSTER),
@@ -223,6 +223,7 @@ async fn configuration(client: &BatchClient) -> Result<(), Failure> {
         ("MaxArraySize", &ELEMENTS_MAX.to_string()),
         ("MaxMemPerNode", "UNLIMITED"),
         ("MinJobAge", &format!("{RECENT_SECONDS} sec")),
+        ("MpiDefault", policy.mpi_default.name()),
         ("PreemptMode", if preempts { "REQUEUE" } else { "OFF" }),
         ("SchedulerType", "sched/backfill"),
         ("SelectType", "select/cons_tres"),

@@ -10,7 +10,7 @@ use crate::{
     },
 };
 use batch_core::{
-    policy::{ENTRIES_MAX, HOSTS_MAX, KILL_WAIT_SECONDS, Partition, PartitionState, Policy, Time},
+    policy::{ENTRIES_MAX, HOSTS_MAX, KILL_WAIT_SECONDS, MpiDefault, Partition, PartitionState, Policy, Time},
     slurm::hostlist,
 };
 use lines::Line;
@@ -20,14 +20,13 @@ use std::{collections::BTreeMap, path::Path};
 const DEFAULT: &str = "DEFAULT";
 
 /// The beginnings of settings that have their counterpart elsewhere.
-const ELSEWHERE: [(&str, &str); 10] = [
+const ELSEWHERE: [(&str, &str); 9] = [
     ("AccountingStorage", "the history's database keeps the records, and sacctmgr adds accounts"),
     ("DownNodes", "use scontrol update NodeName"),
     ("Epilog", "agents run epilogs from their own configuration"),
     ("JobFileAppend", "set SBATCH_OPEN_MODE=append on the login nodes if it was 1"),
     ("JobRequeue", "set SBATCH_NO_REQUEUE=1 on the login nodes if it was 0"),
     ("MailProg", "the batch framework has an option for the mail command"),
-    ("MpiDefault", "srun recognises most MPI programs; set SLURM_MPI_TYPE on the login nodes for the others"),
     ("Priority", "jobs are ordered by partition, QOS, own priority, fair share and age"),
     ("Prolog", "agents run prologs from their own configuration"),
     ("SelectType", "jobs always reserve CPUs and memory"),
@@ -108,6 +107,7 @@ impl Conversion {
             }
             "accountingstorageenforce" => self.read_enforcement(line, setting)?,
             "killwait" => self.read_kill_wait(line, setting.number()?),
+            "mpidefault" => self.read_mpi_default(line, setting),
             "defmempercpu" | "preemptmode" => inherit(&mut self.defaults, std::slice::from_ref(setting)),
             "preempttype" if setting.has_value("preempt/partition_prio") => self.preempts_by_partition = true,
             "preempttype" if setting.has_value("preempt/none") => {}
@@ -143,6 +143,16 @@ impl Conversion {
         if seconds > KILL_WAIT_SECONDS {
             let why = format!("it becomes the maximum; jobs need --kill-grace for more than {KILL_WAIT_SECONDS} s");
             self.leave_out(line, "KillWait as a default", &why);
+        }
+    }
+
+    fn read_mpi_default(&mut self, line: &Line, setting: &Setting) {
+        // A version may follow, as in `pmix_v4`.
+        match setting.value.to_ascii_lowercase().split('_').next() {
+            Some("pmix") => self.import.policy.mpi_default = MpiDefault::Pmix,
+            // Slurm's default is `none`, and PMI does no harm to programs that ignore it.
+            Some("pmi2" | "none") => self.import.policy.mpi_default = MpiDefault::Pmi2,
+            _ => self.leave_out(line, &setting.to_string(), "the policy's mpi_default is pmi2 or pmix"),
         }
     }
 
@@ -355,6 +365,14 @@ mod tests {
         let policy = |text| json!(convert(&[("a.conf", text)]).unwrap().policy);
         assert_eq!(policy("AccountingStorageEnforce=limits,qos"), json!({"require_account": true}));
         assert_eq!(policy("AccountingStorageEnforce=none\nKillWait=10"), json!({"max_kill_grace": "00:00:10"}));
+    }
+
+    #[test]
+    fn the_default_for_mpi_is_kept() {
+        let imported = |name: &str| convert(&[("a.conf", &format!("MpiDefault={name}"))]).unwrap();
+        assert_eq!(json!(imported("pmix_v4").policy), json!({"mpi_default": "pmix"}));
+        assert!(imported("none").policy.is_empty() && imported("none").left_out.is_empty());
+        assert!(imported("cray_shasta").left_out[0].ends_with("mpi_default is pmi2 or pmix"));
     }
 
     #[test]

@@ -68,6 +68,20 @@ pub struct Policy {
     /// The longest time between SIGTERM and SIGKILL that a job can ask for. Default: 30 seconds.
     #[serde(skip_serializing_if = "is_default")]
     pub max_kill_grace: Option<Time>,
+    /// What `srun` offers to programs whose MPI library it does not recognise, as with Slurm's `MpiDefault`. Default: `pmi2`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub mpi_default: MpiDefault,
+}
+
+/// The protocol by which the tasks of a step find each other, unless `--mpi` names one.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum MpiDefault {
+    /// PMI-1 and PMI-2, for MPICH's family.
+    #[default]
+    Pmi2,
+    /// PMIx as well, if Open MPI is in the step's `PATH`.
+    Pmix,
 }
 
 /// A set of agents with rules for the jobs on them. Without `agents` and `constraints`, it has the agents whose
@@ -329,6 +343,25 @@ impl Policy {
     #[must_use]
     pub fn may_use(&self, reservation: &Reservation, user: &str, account: Option<&str>) -> bool {
         reservation.users.iter().any(|name| name == user) || self.lists_account(&reservation.accounts, account)
+    }
+}
+
+impl MpiDefault {
+    /// The variable that tells `srun` the setting.
+    pub const VARIABLE: &str = "PROFFER_MPI_DEFAULT";
+
+    /// Its name in the policy and in Slurm.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Pmi2 => "pmi2",
+            Self::Pmix => "pmix",
+        }
+    }
+
+    /// The variable for a job, with its value.
+    pub(crate) fn variable(self) -> (String, String) {
+        (Self::VARIABLE.to_owned(), self.name().to_owned())
     }
 }
 

@@ -56,6 +56,7 @@ impl View {
             let options = job.spec.environment.iter().filter(|(name, _)| is_shown && name.starts_with("SLURM_"));
             let options = options.map(|(name, value)| (name.clone(), value.clone()));
             let key = derive_key.filter(|_| caller.may_start_steps(self, job)).map(|derive| derive(&element.key));
+            let options = options.chain([self.policy.mpi_default.variable()]);
             options.chain(job.variables(index, element)).chain(key.map(|key| (STEP_KEY.to_owned(), key))).collect()
         }))
     }

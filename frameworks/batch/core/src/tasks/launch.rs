@@ -96,6 +96,7 @@ impl Batch {
             key: &key,
             grace_seconds,
             lost_after: self.config.lost_after,
+            mpi_default: self.view.policy.mpi_default,
         };
         let mut last = None;
         for (mut task, index) in attempt.tasks().zip(at) {

@@ -21,6 +21,7 @@ pub(crate) use size::check_size;
 
 use crate::{
     ANONYMOUS, Element, ElementId, Job, Rank, RankId,
+    policy::MpiDefault,
     slurm::{SCRIPT, SCRIPT_JOB, Variables},
 };
 use proto_types::{
@@ -78,6 +79,8 @@ pub(crate) struct Attempt<'a> {
     pub(crate) grace_seconds: Option<u64>,
     /// The time after which the framework gives up a task on an unreachable agent.
     pub(crate) lost_after: Duration,
+    /// The policy's protocol for steps.
+    pub(crate) mpi_default: MpiDefault,
 }
 
 impl Attempt<'_> {

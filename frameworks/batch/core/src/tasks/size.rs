@@ -1,6 +1,6 @@
 //! Rejects jobs whose tasks are too large to be launched.
 
-use super::{Attempt, Placement};
+use super::{Attempt, MpiDefault, Placement};
 use crate::{Element, ElementId, Job, JobId, Spec, spec::InvalidSpec};
 use proto_types::{
     task::ARGUMENT_BYTES_MAX,
@@ -32,6 +32,7 @@ pub(crate) fn check_size(user: &str, spec: &Spec) -> Result<(), InvalidSpec> {
         key: "",
         grace_seconds: None,
         lost_after: std::time::Duration::ZERO,
+        mpi_default: MpiDefault::default(),
     }
     .task(0, &placement);
     let check = |field, what: &str, bytes: usize, limit: usize| {

@@ -21,6 +21,7 @@ pub(super) fn command(attempt: &Attempt<'_>, slurm: &Slurm, node: u32) -> Comman
         config.capacities = element.ranks.iter().map(Rank::capacity).collect();
         config.script = spec.script.as_ref().map(|_| script(attempt, slurm));
         environment = attempt.job.variables(attempt.id.index, element);
+        environment.extend([attempt.mpi_default.variable()]);
         let exported = spec.environment.iter().enumerate();
         environment.extend(exported.map(|(at, (name, value))| (format!("{EXPORTED}{at}"), format!("{name}={value}"))));
         environment.extend(attempt.script_variables());

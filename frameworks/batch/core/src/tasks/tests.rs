@@ -24,6 +24,7 @@ fn tasks(spec: &str, placements: &[(u32, &str, u32)]) -> Vec<Arc<TaskInfo>> {
         key: "k",
         grace_seconds: job.spec.kill_grace_seconds,
         lost_after: std::time::Duration::from_secs(300),
+        mpi_default: MpiDefault::default(),
     }
     .tasks()
     .collect()

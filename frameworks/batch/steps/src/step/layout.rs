@@ -1,6 +1,6 @@
 //! Turns a step and its slots into the description of each task.
 
-use super::{GpuBinding, Step};
+use super::{GpuBinding, MpiSupport, Step};
 use crate::{
     Allocation,
     protocol::messages::{Grant, Mpi, Share, Stream, Task},
@@ -16,6 +16,7 @@ use std::{
 pub(super) struct Layout<'a> {
     pub(super) step: &'a Step,
     pub(super) job: &'a Arc<Allocation>,
+    pub(super) mpi: &'a MpiSupport,
     grant: &'a Grant,
     /// For each rank: its agent among those of the step, and its number on that agent.
     pub(super) places: Vec<(u32, u32)>,
@@ -41,11 +42,15 @@ impl<'a> Layout<'a> {
         job: &'a Arc<Allocation>,
         grant: &'a Grant,
         places: Vec<(u32, u32)>,
-        mpi: Mpi,
+        mpi: &'a MpiSupport,
     ) -> Self {
-        let template =
-            Task { directory: Some(step.directory.clone()), append: step.append, mpi, ..Task::new(Vec::new()) };
-        let mut layout = Self { step, job, grant, places, template, variables: Vec::new() };
+        let template = Task {
+            directory: Some(step.directory.clone()),
+            append: step.append,
+            mpi: mpi.protocol(),
+            ..Task::new(Vec::new())
+        };
+        let mut layout = Self { step, job, mpi, grant, places, template, variables: Vec::new() };
         let mut ranks = vec![Vec::new(); grant.shares.len()];
         layout.places.iter().enumerate().for_each(|(rank, (node, _))| ranks[*node as usize].push(rank.to_string()));
         let shared = layout.shared_variables();
@@ -62,7 +67,7 @@ impl<'a> Layout<'a> {
 
     /// Whether the failure of one task ends the others. Open MPI's `mpirun` always does that.
     pub(super) fn ends_on_failure(&self) -> bool {
-        self.step.kill_on_bad_exit || self.template.mpi == Mpi::Pmix
+        self.step.kill_on_bad_exit || matches!(self.mpi, MpiSupport::OpenMpi(_))
     }
 
     /// The step's name, `JOB.STEP`.

@@ -5,6 +5,7 @@ mod events;
 mod gpu_binding;
 mod input;
 mod layout;
+mod mpi_support;
 mod output;
 mod running;
 pub(crate) mod terminal;
@@ -15,7 +16,7 @@ pub use gpu_binding::GpuBinding;
 
 use crate::{
     Allocation, Error,
-    mpi::{open_mpi, search::Search},
+    mpi::open_mpi,
     protocol::{
         messages::{Grant, Mpi, Operation, StepRequest},
         wire::{self, Kind},
@@ -23,12 +24,9 @@ use crate::{
 };
 use batch_core::slurm::Variables;
 use layout::Layout;
+use mpi_support::MpiSupport;
 use running::Running;
-use std::{
-    path::{Path, PathBuf},
-    sync::Arc,
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 #[derive(Debug, Clone, Default)]
 pub struct Step {
@@ -65,7 +63,7 @@ pub struct Step {
     pub hide_gpus: bool,
     /// Which GPUs each task sees. Default: its own if `request` has GPUs per task, and otherwise all.
     pub gpu_binding: Option<GpuBinding>,
-    /// How the tasks find each other. Default: by the libraries of the program.
+    /// How the tasks find each other. Default: by the libraries of the program, or else the cluster's default.
     pub mpi: Option<Mpi>,
 }
 
@@ -75,7 +73,7 @@ impl Step {
     /// # Errors
     /// The step can never fit into the job, a file cannot be opened, or the job's first agent cannot be reached.
     pub async fn run(&self, job: Allocation) -> Result<i32, Error> {
-        let (mpi, launcher) = self.choose_mpi()?;
+        let mpi = MpiSupport::choose(self)?;
         let request = open_mpi::with_daemons_placed(self, &job)?;
         let mut reservation = job.request(0, Operation::Reserve(request), Variables::new()).await?;
         let grant: Result<Grant, String> = wire::read_json(&mut reservation).await.map_err(job.broken(0))?;
@@ -83,40 +81,17 @@ impl Step {
             |why| Error::Usage(format!("Unable to create step for job {}: {why}", self.variable("SLURM_JOB_ID")));
         let (grant, job) = (grant.map_err(refused)?, Arc::new(job));
         let too_old = || Error::Usage("--distribution=arbitrary needs an upgrade of the job's first agent".to_owned());
-        let layout = Layout::new(self, &job, &grant, self.distribution.places(&grant.shares).ok_or_else(too_old)?, mpi);
+        let layout =
+            Layout::new(self, &job, &grant, self.distribution.places(&grant.shares).ok_or_else(too_old)?, &mpi);
         // Each task needs a connection. The layout has already noted the limit that the tasks inherit.
         proffer_os::rlimits::raise_open_files();
         let running = Running::start(&layout)?;
         let nodes: Vec<usize> = (0..layout.size()).map(|rank| layout.node(rank)).collect();
-        let server = launcher.as_ref().map(|path| open_mpi::serve(&job, path, &grant, &nodes, self.variables.clone()));
+        let server = mpi.launcher().map(|path| open_mpi::serve(&job, path, &grant, &nodes, self.variables.clone()));
         let result = running.finish(server).await?;
         // A job that has ended needs no record.
         let _ = wire::write_json(&mut reservation, Kind::End, &result).await;
         Ok(result.exit_code)
-    }
-
-    /// The protocol, and the `mpirun` that serves PMIx.
-    fn choose_mpi(&self) -> Result<(Mpi, Option<PathBuf>), Error> {
-        if self.mpi == Some(Mpi::None) {
-            return Ok((Mpi::None, None));
-        }
-        let command = self.commands.first().unwrap_or(&self.command);
-        let search = Search { command, variables: &self.variables, directory: Path::new(&self.directory) };
-        let library = search.library(self.request.tasks > 1 && self.mpi != Some(Mpi::Pmi));
-        let launcher = (library.is_some() || self.mpi == Some(Mpi::Pmix)).then(|| search.launcher(library.as_deref()));
-        match (launcher.flatten(), library) {
-            (Some(launcher), _) => Ok((Mpi::Pmix, Some(launcher))),
-            // The children of a single task, such as a shell or a workflow engine, are no ranks.
-            (None, None) if self.mpi.is_none() && (self.terminal || self.request.tasks == 1) => Ok((Mpi::None, None)),
-            (None, None) if self.mpi == Some(Mpi::Pmix) && self.request.tasks > 1 => {
-                Err(Error::Usage("--mpi=pmix needs Open MPI's mpirun in PATH; for MPICH, use --mpi=pmi2".to_owned()))
-            }
-            (None, None) => Ok((Mpi::Pmi, None)),
-            (None, Some(library)) => Err(Error::Usage(format!(
-                "the program uses {}, but Open MPI's mpirun is not in PATH",
-                library.display()
-            ))),
-        }
     }
 
     fn variable(&self, name: &str) -> &str {

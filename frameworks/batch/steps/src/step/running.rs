@@ -4,6 +4,7 @@ use super::{
     events::{self, Connection, Event},
     input::Input,
     layout::{Layout, Route},
+    mpi_support::PMIX_HINT,
     output::{Files, Output},
     terminal::{self, Raw},
     writer::Writer,
@@ -74,6 +75,8 @@ pub(super) struct Running<'a> {
     /// The usage of the tasks that have ended.
     consumed: Option<ResourceUsage>,
     out_of_memory: bool,
+    /// Whether Open MPI has missed PMIx in a task.
+    lacks_pmix: bool,
     fatal_signals: BTreeSet<i32>,
 }
 
@@ -133,6 +136,7 @@ impl<'a> Running<'a> {
             cause: None,
             consumed: None,
             out_of_memory: false,
+            lacks_pmix: false,
             fatal_signals: BTreeSet::new(),
         })
     }
@@ -190,7 +194,10 @@ impl<'a> Running<'a> {
         match event {
             Event::Frame(rank, (kind, bytes)) => match (kind, self.tasks.get_mut(&rank)) {
                 (Kind::Output, Some(task)) => task.output.write(&bytes, &mut self.writer),
-                (Kind::Error, Some(task)) => task.errors.write(&bytes, &mut self.writer),
+                (Kind::Error, Some(task)) => {
+                    task.errors.write(&bytes, &mut self.writer);
+                    self.lacks_pmix |= self.layout.mpi.lacks_pmix(&bytes);
+                }
                 (Kind::Input, _) => self.feed(rank),
                 (Kind::Pmi, _) => self.on_pmi(rank, &bytes),
                 (Kind::Answer, _) if bytes == crate::protocol::wire::OOM_KILLED => {
@@ -257,6 +264,9 @@ impl<'a> Running<'a> {
         self.worst = self.worst.max(code);
         if code != 0 {
             self.writer.print_error(&format!("{}: task {rank}: {}", self.layout.host(rank), describe(status)));
+        }
+        if self.lacks_pmix && self.tasks.is_empty() {
+            self.writer.print_error(PMIX_HINT);
         }
         if code != 0 && (self.layout.ends_on_failure() || self.pmi.is_active(rank)) {
             self.abort(Abort { why: format!("task {rank} has failed"), code: Some(code) });

@@ -117,6 +117,12 @@ fn an_allreduce_works_with_srun_and_mpirun_of_both_families() {
 }
 
 #[harness::test]
+fn a_program_that_needs_pmix_gets_a_hint_or_the_default_of_the_policy() {
+    harness::require!(Program("mpicc.mpich"), Program("mpicc.openmpi"));
+    check("mpi_default");
+}
+
+#[harness::test]
 fn gpus_cores_and_exclusive_agents_belong_to_one_job() {
     check("devices");
 }
