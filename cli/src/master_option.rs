@@ -1,6 +1,5 @@
 //! Which cluster a client command talks to.
 
-use crate::security::login::LOGIN;
 use clap::Args;
 use proffer_client::discovery::{RESTART_TIME, Retry};
 use proffer_framework::{
@@ -20,8 +19,8 @@ pub(crate) struct MasterOption {
         value_name = "HOST:PORT",
         env = "PROFFER_MASTER",
         hide_env_values = true,
-        default_value = LOGIN.master.as_str(),
-        hide_default_value = LOGIN.master.is_empty(),
+        default_value = "",
+        hide_default_value = true,
         value_parser = masters
     )]
     pub(crate) masters: Masters,
@@ -40,7 +39,7 @@ impl std::ops::Deref for Masters {
 }
 
 fn masters(text: &str) -> Result<Masters, proffer_framework::Error> {
-    MasterAddress::list(if text.trim().is_empty() { &LOGIN.master } else { text }).map(Masters)
+    MasterAddress::configured(Some(text)).map(Masters)
 }
 
 impl MasterOption {
@@ -56,7 +55,7 @@ impl MasterOption {
         while let Err(missing) = operator.discovery().connect().await {
             let retry_limit = if missing.is_rejection { Duration::ZERO } else { missing.retry_for.max(RESTART_TIME) };
             if !retry.pause(retry_limit, &missing.to_string()).await {
-                return Err(OperatorError::Unreachable { master: missing.addresses(), message: missing.why() });
+                return Err(OperatorError::Unreachable { master: missing.addresses(), message: missing.explain() });
             }
         }
         Ok(())

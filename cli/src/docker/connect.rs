@@ -1,11 +1,6 @@
 //! `proffer docker connect`.
 
-use crate::{
-    interrupts::Interrupts,
-    output,
-    security::{login::LOGIN, token::join_commands::quoted},
-    usage,
-};
+use crate::{interrupts::Interrupts, output, security::token::join_commands::quoted, usage};
 use anyhow::{Context, Result, anyhow, bail};
 use clap::Args;
 use docker_connect::Socket;
@@ -60,9 +55,8 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
 
 impl Options {
     fn instances(&self) -> Result<Instances> {
-        let named = self.master.as_deref().filter(|list| !list.is_empty());
-        let masters = match MasterAddress::list(named.unwrap_or(&LOGIN.master)) {
-            Ok(_) if named.is_none() && LOGIN.master.is_empty() && !self.front.is_empty() => None,
+        let masters = match MasterAddress::configured(self.master.as_deref()) {
+            Ok(masters) if masters.is_empty() && !self.front.is_empty() => None,
             Ok(masters) => Some(Operator::of(masters).discovery().clone()),
             Err(error) => return Err(usage(format!("--master: {error}"))),
         };

@@ -1,7 +1,6 @@
 //! Speaks HTTP to marathon-lite.
 
 use super::refusal::Refusal;
-use crate::security::login::LOGIN;
 use clap::Args;
 use proffer_client::{
     api_address::ApiAddress,
@@ -74,7 +73,7 @@ impl MarathonOption {
     }
 
     fn masters(&self) -> Result<Vec<MasterAddress>, proffer_framework::Error> {
-        MasterAddress::list(self.master.as_deref().filter(|list| !list.is_empty()).unwrap_or(&LOGIN.master))
+        MasterAddress::configured(self.master.as_deref())
     }
 
     /// A client of whichever of them answers.

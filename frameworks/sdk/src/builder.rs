@@ -368,10 +368,7 @@ impl Builder {
             masters.extend(MasterAddress::list(list)?);
         }
         if masters.is_empty() {
-            masters = MasterAddress::list(&std::env::var("PROFFER_MASTER").unwrap_or_default())?;
-        }
-        if masters.is_empty() {
-            masters = MasterAddress::list(&proffer_client::credentials::logins::addresses().master)?;
+            return MasterAddress::configured(None);
         }
         Ok(masters)
     }

@@ -2,7 +2,7 @@
 
 use crate::Error;
 pub(crate) use proffer_client::discovery::describe;
-use proffer_client::discovery::{DEFAULT_MASTER, Discovery, Store};
+use proffer_client::discovery::{DEFAULT_MASTER, Discovery, Source, Store, source};
 use std::{fmt, str::FromStr};
 use tonic::transport::Channel;
 
@@ -14,13 +14,23 @@ const ELECTED: &str = "zk://";
 
 /// The address of a master, `host:port`. With the feature `zookeeper`, it can also be the masters' ZooKeeper address,
 /// `zk://[user:password@]host:port[,host:port ...]/path`.
-#[derive(Clone, PartialEq, Eq)]
-pub struct MasterAddress(String);
+#[derive(Clone, Eq)]
+pub struct MasterAddress {
+    text: String,
+    /// Where it comes from. None: the program has given it.
+    source: Option<Source>,
+}
+
+impl PartialEq for MasterAddress {
+    fn eq(&self, other: &Self) -> bool {
+        self.text == other.text
+    }
+}
 
 impl Default for MasterAddress {
     /// Where a master listens if nobody says otherwise.
     fn default() -> Self {
-        Self(DEFAULT_MASTER.to_owned())
+        Self::given(DEFAULT_MASTER.to_owned())
     }
 }
 
@@ -30,7 +40,7 @@ impl FromStr for MasterAddress {
     fn from_str(text: &str) -> Result<Self, Error> {
         let wrong = |message: &str| Error::Address { address: text.to_owned(), message: message.to_owned() };
         if text.starts_with(ELECTED) {
-            return elected(text).map(Self).map_err(|message| Error::Election { message });
+            return elected(text).map(Self::given).map_err(|message| Error::Election { message });
         }
         // As browsers and Marathon's clients write it.
         let text = text
@@ -46,11 +56,22 @@ impl FromStr for MasterAddress {
             Ok(_) => {}
         }
         proffer_client::channel::endpoint(text).map_err(|error| wrong(&proffer_client::exit::chain(&error)))?;
-        Ok(Self(text.to_owned()))
+        Ok(Self::given(text.to_owned()))
     }
 }
 
 impl MasterAddress {
+    const fn given(text: String) -> Self {
+        Self { text, source: None }
+    }
+
+    /// The masters that a command uses, if `option` is its `--master`. Empty: nothing names a cluster.
+    #[doc(hidden)]
+    pub fn configured(option: Option<&str>) -> Result<Vec<Self>, Error> {
+        let (list, source) = source::masters(option);
+        Ok(Self::list(&list)?.into_iter().map(|address| Self { source: Some(source), ..address }).collect())
+    }
+
     /// Parses addresses separated by commas, or one ZooKeeper address.
     ///
     /// # Errors
@@ -65,22 +86,22 @@ impl MasterAddress {
     /// Whether this is a ZooKeeper address.
     #[must_use]
     pub fn is_elected(&self) -> bool {
-        self.0.starts_with(ELECTED)
+        self.text.starts_with(ELECTED)
     }
 
     /// The full address as text. A ZooKeeper address may contain a password.
     #[must_use]
     pub fn as_str(&self) -> &str {
-        &self.0
+        &self.text
     }
 }
 
 impl fmt::Display for MasterAddress {
     /// For people: without a password.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match (self.is_elected(), self.0.rsplit_once('@')) {
+        match (self.is_elected(), self.text.rsplit_once('@')) {
             (true, Some((_, servers))) => f.pad(&format!("{ELECTED}***@{servers}")),
-            _ => f.pad(&self.0),
+            _ => f.pad(&self.text),
         }
     }
 }
@@ -117,11 +138,12 @@ pub fn channel(master: &MasterAddress) -> Channel {
 
 /// Finds the leader through these masters, or through their election. An empty list means the default address.
 pub(crate) fn discovery(masters: &[MasterAddress]) -> Discovery {
-    match masters.iter().find_map(|address| Some((address, crate::election::of(address)?))) {
+    let Some(first) = masters.first() else { return Discovery::by_default(Store::of_process()) };
+    let discovery = match masters.iter().find_map(|address| Some((address, crate::election::of(address)?))) {
         Some((address, election)) => Discovery::elected(address.to_string(), election, Store::of_process()),
-        None if masters.is_empty() => Discovery::by_default(Store::of_process()),
         None => Discovery::new(masters.iter().map(ToString::to_string).collect(), Store::of_process()),
-    }
+    };
+    discovery.with_source(first.source)
 }
 
 #[cfg(test)]

@@ -80,9 +80,7 @@ pub enum Unanswered {
 
 impl From<NotFound> for Unanswered {
     fn from(missing: NotFound) -> Self {
-        let advice =
-            if missing.is_default { "; no cluster is configured, and `proffer up` starts one here" } else { "" };
-        Self::Unreachable { addresses: missing.addresses(), why: missing.why() + advice }
+        Self::Unreachable { addresses: missing.addresses(), why: missing.explain() }
     }
 }
 

@@ -4,7 +4,7 @@ use batch_core::{CallerIdentity, JobId, Progress, Submitted, Update, listing::No
 use clap::Args;
 use proffer_client::{
     api_address::ApiAddress,
-    credentials::{AuthMethods, login_node, logins},
+    credentials::{AuthMethods, login_node},
     discovery::{Instances, Wanted},
     framework_api::{Answer, Servers, Unanswered},
 };
@@ -116,8 +116,7 @@ impl BatchOption {
     /// The masters of the framework's cluster.
     pub fn masters(&self) -> Result<Vec<MasterAddress>, Refusal> {
         let wrong = |error| Refusal::Refused { status: 400, message: format!("--master or PROFFER_MASTER: {error}") };
-        let named = self.master.clone().filter(|list| !list.trim().is_empty());
-        MasterAddress::list(&named.unwrap_or_else(|| logins::addresses().master)).map_err(wrong)
+        MasterAddress::configured(self.master.as_deref()).map_err(wrong)
     }
 
     fn servers(&self) -> Result<Servers, Refusal> {

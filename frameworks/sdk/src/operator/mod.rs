@@ -354,7 +354,7 @@ impl Operator {
     /// The error, and how long it is worth trying again.
     fn unreachable(&self, missing: &NotFound) -> (OperatorError, Duration) {
         let waits = self.on_wait.is_some() || missing.retry_for > RESTART_TIME;
-        let error = OperatorError::Unreachable { master: missing.addresses(), message: missing.why() };
+        let error = OperatorError::Unreachable { master: missing.addresses(), message: missing.explain() };
         (error, if waits { missing.retry_for } else { Duration::ZERO })
     }
 

@@ -74,7 +74,7 @@ impl Claim {
 }
 
 /// The login of this process's Unix user. None: this is no login node, or it has never accepted the user.
-pub(super) fn ask() -> Option<Login> {
+pub(crate) fn ask() -> Option<Login> {
     ask_at(&socket())
 }
 
@@ -85,7 +85,7 @@ pub fn masters_file(socket: &Path) -> PathBuf {
 }
 
 /// The masters of this machine's cluster, separated by commas. None: this is no login node.
-pub(super) fn recorded_masters() -> Option<String> {
+pub(crate) fn recorded_masters() -> Option<String> {
     Some(super::read(masters_file(&socket())).ok()?.trim().to_owned())
 }
 

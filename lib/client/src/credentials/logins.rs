@@ -81,11 +81,7 @@ pub fn all() -> Vec<Login> {
 /// The addresses of the latest login that has some, or else those of the login node, even if its service is down.
 #[must_use]
 pub fn addresses() -> Addresses {
-    let of_login = with_login_node().map(|login| login.addresses).find(|addresses| !addresses.master.is_empty());
-    of_login.unwrap_or_else(|| Addresses {
-        master: login_node::recorded_masters().unwrap_or_default(),
-        ..Addresses::default()
-    })
+    crate::discovery::source::stored().0
 }
 
 /// Whether a login is to a cluster with a master at this `host:port`.

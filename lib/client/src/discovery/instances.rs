@@ -1,7 +1,7 @@
 //! Finds an instance of marathon-lite, the batch framework or the Docker front.
 
 use super::{
-    Description, Discovery, FAILOVER_TIME, NotFound, OtherPerson, RESTART_TIME, Unreachable, distinct,
+    Description, Discovery, FAILOVER_TIME, NotFound, OtherPerson, RESTART_TIME, Source, Unreachable, distinct,
     known::{Framework, KnownCluster},
     lock,
     race::{Race, STAGGER_DELAY},
@@ -40,6 +40,8 @@ pub struct Wanted {
     /// Whether the user has named other masters than those of the login. Then `of_login` may belong to another
     /// cluster, and only counts once the masters have named theirs.
     pub needs_cluster: bool,
+    /// Where `given` comes from, if a command has any.
+    pub source: Option<Source>,
 }
 
 impl Wanted {
@@ -60,7 +62,8 @@ impl Wanted {
         let of_login = list.split(',').filter_map(|address| address.parse().ok()).collect();
         let is_of_login = |master: &str| login.master.split(',').any(|known| known == master.trim());
         let needs_cluster = masters.is_some_and(|list| !list.is_empty() && !list.split(',').any(is_of_login));
-        Self { of_login, needs_cluster, ..self }
+        let source = (!self.given.is_empty()).then_some(Source::Instances(self.role));
+        Self { of_login, needs_cluster, source, ..self }
     }
 }
 
@@ -258,10 +261,10 @@ impl Instances {
                 Err(masters) if is_meant => masters.retry_for,
                 _ => Duration::ZERO,
             };
+            missing.source = self.wanted.source.or(masters.source);
             match leader {
                 Err(masters) if is_meant => {
                     missing.failures.extend(masters.failures);
-                    missing.is_default = masters.is_default;
                 }
                 Ok(leader) if is_meant && listing.instances.is_empty() => {
                     missing.failures.push((leader.address, listing.explain()));
@@ -368,7 +371,7 @@ impl Instances {
         description: Option<&Description>,
         listing: &Listing,
     ) -> Result<(), Unsuitable> {
-        if self.masters.as_ref().is_none_or(|masters| masters.is_default) {
+        if self.masters.as_ref().is_none_or(Discovery::is_default) {
             return OtherPerson::at(&address.authority()).map_or(Ok(()), |owner| Err(Unsuitable::OtherPerson(owner)));
         }
         match description {

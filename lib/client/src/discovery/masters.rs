@@ -1,7 +1,7 @@
 //! Finds the leading master, and notices when another one takes over.
 
 use super::{
-    Leader, NotFound, Store, distinct,
+    Leader, NotFound, Source, Store, distinct,
     known::{Framework, KnownCluster},
     lock,
     probe::discover,
@@ -44,8 +44,8 @@ pub struct Discovery {
     pub(super) store: Store,
     /// Whether masters of other clusters are refused even at the given addresses.
     pub(super) is_strict: bool,
-    /// Whether nothing names a cluster, so that `given` is only the default address.
-    pub(super) is_default: bool,
+    /// Where `given` comes from. None: a program or a server has its own settings.
+    pub(super) source: Option<Source>,
     state: Arc<Mutex<State>>,
 }
 
@@ -76,7 +76,7 @@ impl Discovery {
             credential: None,
             store,
             is_strict: false,
-            is_default: false,
+            source: None,
             state: Arc::default(),
         }
     }
@@ -84,7 +84,18 @@ impl Discovery {
     /// Starts from the default address, for a client that knows no cluster.
     #[must_use]
     pub fn by_default(store: Store) -> Self {
-        Self { is_default: true, ..Self::new(vec![DEFAULT_MASTER.to_owned()], store) }
+        Self::new(vec![DEFAULT_MASTER.to_owned()], store).with_source(Some(Source::Default))
+    }
+
+    /// Records where its addresses come from, for errors.
+    #[must_use]
+    pub fn with_source(self, source: Option<Source>) -> Self {
+        Self { source, ..self }
+    }
+
+    /// Whether nothing names a cluster, so that `given` is only the default address.
+    pub(super) fn is_default(&self) -> bool {
+        self.source == Some(Source::Default)
     }
 
     /// Starts from an election. Its name is shown and stored, so it must not contain a password.

@@ -19,6 +19,7 @@ mod probe;
 mod race;
 mod retry;
 mod search;
+pub mod source;
 mod store;
 
 #[cfg(feature = "full")]
@@ -28,6 +29,7 @@ pub use instances::{Instances, Wanted};
 pub use masters::{DEFAULT_MASTER, Discovery, Election};
 pub use probe::{Leader, describe};
 pub use retry::{FAILOVER_TIME, NotFound, RESTART_TIME, Retry};
+pub use source::Source;
 pub use store::{Store, VARIABLE};
 
 use std::sync::{Mutex, MutexGuard, PoisonError};

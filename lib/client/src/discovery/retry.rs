@@ -24,14 +24,23 @@ pub struct NotFound {
     /// How long it is worth trying again. Zero: nothing shows that there is such a server.
     pub retry_for: Duration,
     pub is_rejection: bool,
-    /// Whether nothing names a cluster, and no master was found at the default address.
-    pub is_default: bool,
+    /// Where the addresses come from. None: a program or a server has its own settings.
+    pub source: Option<super::Source>,
 }
 
 impl NotFound {
     #[must_use]
     pub fn addresses(&self) -> String {
         self.failures.iter().map(|(address, _)| address.as_str()).collect::<Vec<_>>().join(", ")
+    }
+
+    /// The reason, and where the addresses come from.
+    #[must_use]
+    pub fn explain(&self) -> String {
+        match self.source {
+            Some(source) => format!("{}; {source}", self.why()),
+            None => self.why(),
+        }
     }
 
     /// The reason, or that of each address if they differ.

@@ -97,7 +97,7 @@ impl<'a> Search<'a> {
     }
 
     async fn ask(&self, address: String) -> Reply {
-        if self.discovery.is_default
+        if self.discovery.is_default()
             && let Some(owner) = OtherPerson::at(&address)
         {
             return Reply::Failed(owner.to_string());
@@ -148,6 +148,6 @@ impl<'a> Search<'a> {
             () if self.known.is_some() => RESTART_TIME,
             () => Duration::ZERO,
         };
-        Err(NotFound { failures, retry_for, is_rejection, is_default: self.discovery.is_default })
+        Err(NotFound { failures, retry_for, is_rejection, source: self.discovery.source })
     }
 }

@@ -23,6 +23,7 @@ async fn assert_only_the_site_is_tried(user: &Shell) -> Result<()> {
     for line in [SUBMIT, "squeue", "proffer app list", "proffer agents", PYTHON] {
         let errors = fails(user, line, MASTER).await?;
         ensure!(!errors.contains("proffer up"), "`{line}` advises a trial cluster: {errors}");
+        ensure!(errors.contains("login node names this cluster"), "`{line}` does not name its source: {errors}");
     }
     Ok(())
 }
@@ -77,5 +78,8 @@ async fn the_units_of_a_single_machine_serve_all_its_users() -> Result<()> {
     for line in ["proffer agents", "proffer app list", "proffer job list"] {
         eventually(async || bob.run(line).await).await?;
     }
+    root.run("systemctl enable proffer-master && systemctl stop proffer-master proffer-batch").await?;
+    let errors = fails(&bob, "proffer job list", "check proffer-master.service").await?;
+    ensure!(!errors.contains("proffer up"), "{errors}");
     Ok(())
 }

@@ -60,9 +60,8 @@ class Cluster:
     ) -> None:
         check_grpc_is_usable()
         credentials = Credentials(token)
-        configured = _find_masters(master, credentials)
-        self._is_default = configured is None
-        self._given, self._known = configured or ([_DEFAULT_MASTER], store.find([_DEFAULT_MASTER]))
+        given, self._source = _find_source(master, credentials)
+        self._given, self._known = _masters(given, self._source or "the default")
         self.verifier = Verifier(credentials, ca, self._given or self.masters)
         self._last_leader: str | None = None
         self._shared: Connection | None = None
@@ -219,7 +218,7 @@ class Cluster:
     def _connect(self, timeout: float | None, cancelled: threading.Event) -> Connection:
         begun, patience = time.monotonic(), timeout or 0.0
         while True:
-            search = Search(self.verifier, self._given, self._known, self._last_leader, self._is_default)
+            search = Search(self.verifier, self._given, self._known, self._last_leader, self._source)
             if leader := search.run():
                 address = self._last_leader = leader.connection.address
                 self.verifier.keep(leader.connection.target.token)
@@ -261,10 +260,10 @@ def _term(connection: Connection | AsyncConnection) -> tuple[str, int | str]:
     return connection.cluster_id, connection.epoch or connection.address
 
 
-def _find_masters(
+def _find_source(
     master: str | Sequence[str] | None, credentials: Credentials
-) -> tuple[list[str], store.KnownCluster | None] | None:
-    """The given addresses, and the cluster that is stored for them. None: nothing names a cluster."""
+) -> tuple[str | Sequence[str], str | None]:
+    """The masters of the first place that names any, and that place. None: nothing names a cluster."""
     sources = [
         (master, "the argument master"),
         (os.environ.get("PROFFER_MASTER"), "PROFFER_MASTER"),
@@ -274,9 +273,14 @@ def _find_masters(
     if not any(given for given, _ in sources):
         sources += [(login.master, "the login node") for login in credentials.of_login_node()]
         sources.append((recorded_masters(), "the login node"))
-    given, origin = next(((given, origin) for given, origin in sources if given), (None, ""))
-    if given is None:
-        return None
+    for given, origin in sources:
+        if given:
+            return given, origin
+    return _DEFAULT_MASTER, None
+
+
+def _masters(given: str | Sequence[str], origin: str) -> tuple[list[str], store.KnownCluster | None]:
+    """The given addresses, and the cluster that is stored for them."""
     if isinstance(given, str) and given.startswith("zk://"):
         # The command stores the masters under this name, which has no password.
         known = store.find([re.sub("^zk://.*@", "zk://***@", given)])

@@ -73,9 +73,10 @@ class Search:
         given: list[str],
         known: KnownCluster | None,
         last_leader: str | None,
-        is_default: bool,
+        source: str | None,
     ) -> None:
-        self._is_default = is_default
+        # The place that names the cluster. None: nothing does, so `given` is the default address.
+        self._source = source
         self._verifier = verifier
         self._given = given
         self._known = known
@@ -114,7 +115,8 @@ class Search:
         if is_rejected and all(address in self._given for address in self._standbys()):
             return UntrustedServer(why), 0
         retry_for = FAILOVER_TIME if self._standbys() else RESTART_TIME if self._known else 0
-        return NoLeader(f"cannot reach a leading master: {why}", "UNAVAILABLE"), retry_for
+        source = f"{self._source} names this cluster" if self._source else "no cluster is configured"
+        return NoLeader(f"cannot reach a leading master: {why}; {source}", "UNAVAILABLE"), retry_for
 
     def _ask_all(self) -> Leader | None:
         # A standby may elect a new leader while the connection to the old one hangs.
@@ -156,7 +158,7 @@ class Search:
 
     def _check_owner(self, address: str) -> None:
         """A program that names no cluster does not mean that of a colleague."""
-        if self._is_default and (uid := other_person(address)) is not None:
+        if self._source is None and (uid := other_person(address)) is not None:
             advice = "to use that cluster, name its master in PROFFER_MASTER"
             raise ProfferError(f"it belongs to another Unix user (id {uid}); {advice}")
 
