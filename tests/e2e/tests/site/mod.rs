@@ -3,6 +3,7 @@
 mod broken_agents;
 mod control_machines;
 mod databases;
+mod job_results;
 mod machines;
 mod schedulers_as_apps;
 mod stateful;
