@@ -5,3 +5,4 @@ pub(crate) mod docker;
 pub(crate) mod latency;
 pub(crate) mod process;
 mod queue;
+pub(crate) mod site_arrays;

@@ -50,7 +50,11 @@ impl Site {
     /// Moves the test into a new network without machines.
     pub async fn start() -> Result<Self> {
         image()?;
-        let binary = proffer(Profile::Dev)?;
+        Self::of_binary(&proffer(Profile::Dev)?).await
+    }
+
+    /// The same with this binary.
+    pub async fn of_binary(binary: &Path) -> Result<Self> {
         Network::enter()?;
         let site = Self(Rc::new(Directory(harness::directory("site")?.keep())));
         site.run("site", &["start", &binary.to_string_lossy(), &std::process::id().to_string()]).await?;
@@ -65,8 +69,13 @@ impl Site {
     /// The same with another number of agents.
     pub async fn with_agents(control_machines: usize, agents: usize) -> Result<Self> {
         let site = Self::start().await?;
-        site.run("setup.sh", &[&control_machines.to_string(), &agents.to_string()]).await?;
+        site.set_up(control_machines, agents).await?;
         Ok(site)
+    }
+
+    /// Sets up a cluster with default settings on an empty site.
+    pub async fn set_up(&self, control_machines: usize, agents: usize) -> Result<()> {
+        self.run("setup.sh", &[&control_machines.to_string(), &agents.to_string()]).await
     }
 
     /// Runs `tests/site/site` with these words, such as `reboot node1`.
