@@ -2,13 +2,15 @@
 
 import os
 import re
+import select
+import signal
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 HERE = Path(__file__).parent
@@ -30,11 +32,33 @@ Fields = dict[str, list[str]]
 
 
 @dataclass
+class Daemon:
+    """A server that can be stopped and started again."""
+
+    servers: ExitStack
+    log: Path
+    command: Sequence[str | Path]
+    pid: int = 0
+    stop_signal: signal.Signals = signal.SIGTERM
+
+    def start(self) -> None:
+        """Starts it until the end of the comparison."""
+        self.pid = self.servers.enter_context(server(self.log, *self.command, stop_signal=self.stop_signal)).pid
+
+    def stop(self) -> None:
+        """Ends it, and waits for that. It may be the child of another process."""
+        with os.fdopen(os.pidfd_open(self.pid)) as process:
+            os.kill(self.pid, self.stop_signal)
+            select.select([process], [], [])
+
+
+@dataclass
 class Cluster:
     """The working directory and the environment for the commands of one cluster."""
 
     directory: Path
     variables: dict[str, str]
+    daemons: dict[str, Daemon] = field(default_factory=dict)
 
     def run(self, line: str, timeout: int = 150) -> subprocess.CompletedProcess[str]:
         """Runs a line of bash."""
@@ -68,16 +92,18 @@ class Cluster:
 
 
 @contextmanager
-def server(log: Path, *command: str | Path) -> Iterator[None]:
+def server(
+    log: Path, *command: str | Path, stop_signal: signal.Signals = signal.SIGTERM
+) -> Iterator[subprocess.Popen[bytes]]:
     """Runs a server, and prints the end of its log if the comparison breaks off."""
     with log.open("w") as file, subprocess.Popen(command, stdout=file, stderr=file) as process:
         try:
-            yield
+            yield process
         except BaseException:
             print(f"{log.name}:", *log.read_text().splitlines()[-5:], sep="\n    ")
             raise
         finally:
-            process.terminate()
+            process.send_signal(stop_signal)
 
 
 @contextmanager
@@ -109,13 +135,14 @@ def start_slurm(servers: ExitStack, home: Path, starter: str) -> Cluster:
     return cluster
 
 
-def start_proffer(servers: ExitStack, home: Path, proffer: str, has_gpus: bool) -> Cluster:
+def start_proffer(servers: ExitStack, home: Path, proffer: str, has_gpus: bool, *batch_flags: str) -> Cluster:
     """Starts a master, the agents and the batch framework."""
     cluster = new_cluster(home, PATH=f"{home}/bin:/usr/bin:/bin")
     subprocess.run([proffer, "slurm", "link", home / "bin"], check=True, capture_output=True)
 
     def start(role: str, name: str, *flags: str) -> None:
-        servers.enter_context(server(home / f"{name}.log", proffer, role, "--dir", home / name, *flags))
+        cluster.daemons[name] = Daemon(servers, home / f"{name}.log", [proffer, role, "--dir", home / name, *flags])
+        cluster.daemons[name].start()
 
     start("master", "master")
     for number, (node, features) in enumerate(FEATURES.items(), 1):
@@ -127,7 +154,7 @@ def start_proffer(servers: ExitStack, home: Path, proffer: str, has_gpus: bool) 
         start(
             "agent", node, f"--hostname={node}", "--listen=127.0.0.1:0", "--stop-tasks", resources, *attributes, *gpus
         )
-    start("batch", "batch")
+    start("batch", "batch", *batch_flags)
     cluster.run("await 'n[1-3] idle' sinfo -h -o '%N %t'")
     return cluster
 
@@ -153,13 +180,13 @@ class Manual:
         """Returns the cells of all rows."""
         return [row[2:].split(" | ") for row in text.splitlines() if row.startswith("| ")]
 
-    def has(self, line: str, field: str) -> bool:
+    def has(self, line: str, name: str) -> bool:
         """Returns whether this field may differ in the output of this line."""
         if line.partition("# differs: ")[2] in self.topics:
             return True
         words = set(line.split())
         return any(
-            field in fields and any(words.issuperset(command.split()) for command in commands)
+            name in fields and any(words.issuperset(command.split()) for command in commands)
             for commands, fields in self.fields
         )
 

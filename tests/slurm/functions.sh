@@ -1,4 +1,4 @@
-# Functions for the lines of commands.txt.
+# Functions for the lines of commands.txt and failures.txt.
 
 # await TEXT COMMAND…: waits until the command prints the text.
 await() {
@@ -18,6 +18,18 @@ columns() {
     local name format=
     for name in $1; do format+="$name:<$name>,"; done
     "${@:2}" --Format "${format%,}" | sed -E 's/([^<]*)<([^>]*)>/\2=\1\n/g'
+}
+
+# period FROM TO OPTION…: runs sacct for a period. These times and the printed ones are seconds since step 2.0 started.
+period() {
+    local zero line
+    zero=$(date +%s -d "$(sacct -nP -j 2.0 -o Start | tail -n 1)")
+    sacct -nP -S "$(date +%FT%T -d @$((zero + $1)))" -E "$(date +%FT%T -d @$((zero + $2)))" "${@:3}" | while read -r line; do
+        while [[ $line =~ [0-9-]{10}T[0-9:]{8} ]]; do
+            line=${line//$BASH_REMATCH/$(($(date +%s -d "$BASH_REMATCH") - zero))}
+        done
+        echo "$line"
+    done
 }
 
 # Selects Slurm's variables from the output of env.

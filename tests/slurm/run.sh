@@ -1,14 +1,15 @@
 #!/usr/bin/env bash
-# Runs commands.txt and policy/scenarios on Proffer and on a real Slurm, and prints the differences. Fails if
-# docs/jobs/from-slurm.md lacks one. Then it tests pilots on that Slurm.
+# Runs commands.txt, policy/scenarios and failures.txt on Proffer and on a real Slurm, and prints the differences. Fails
+# if docs/jobs/from-slurm.md lacks one. Then it tests pilots on that Slurm.
 #
 #   tests/slurm/run.sh PATH-TO-PROFFER [STARTER]
 #
 # STARTER is a program that works like start-slurm.sh, which is the default. It is only used for commands.txt.
-# SCENARIOS="licences priorities" runs only these scenarios. This needs root and Debian 12, whose Slurm is version 22.05.
+# SCENARIOS="licences priorities" runs only these scenarios, and SCENARIOS=failures only failures.txt.
+# This needs root and Debian 12, whose Slurm is version 22.05.
 # RELEASE=forky takes Slurm from that Debian release. Its output and one scenario differ, so only the pilots
 # must pass then.
-# Nothing is installed: the packages of Slurm and MariaDB are unpacked, and only this test sees them.
+# Nothing is installed: the packages of Slurm and the databases are unpacked, and only this test sees them.
 set -euo pipefail
 here=$(dirname "$(realpath "$0")")
 proffer=$(realpath "${1:?usage: tests/slurm/run.sh PATH-TO-PROFFER [STARTER]}")
@@ -21,7 +22,8 @@ chmod 755 "$packages"
 cd "$packages"
 mkdir -p root/usr/sbin
 apt-cache show slurmctld >/dev/null 2>&1 || apt-get update -qq
-apt-get install --simulate --no-install-recommends slurmctld slurmd slurm-client slurmdbd mariadb-server python3 iproute2 |
+apt-get install --simulate --no-install-recommends slurmctld slurmd slurm-client slurmdbd mariadb-server postgresql \
+    python3 iproute2 |
     awk '$1 == "Inst" { print $2 }' | xargs --no-run-if-empty apt-get download -qq -o APT::Sandbox::User=root
 [ -z "${RELEASE:-}" ] || rm slurm*.deb
 find . -maxdepth 1 -name '*.deb' -exec dpkg --extract {} root \;
@@ -47,9 +49,19 @@ isolated() {
         exit' bash "$@"
 }
 
-read -ra scenarios <<<"${SCENARIOS:-}"
 status=0
-[ ${#scenarios[@]} != 0 ] || isolated "$here/compare.py" "$proffer" "$starter" || [ -n "${RELEASE:-}" ] || status=$?
-isolated "$here/scenarios.py" "$proffer" "${scenarios[@]}" || [ -n "${RELEASE:-}" ] || status=$?
-[ ${#scenarios[@]} != 0 ] || isolated "$here/pilots.py" "$proffer" || status=$?
+compare() {
+    isolated "$here/$1" "$proffer" "${@:2}" || [ -n "${RELEASE:-}" ] || status=1
+}
+
+if [ -z "${SCENARIOS:-}" ]; then
+    compare compare.py "$starter"
+    compare scenarios.py
+    compare failures.py
+    isolated "$here/pilots.py" "$proffer" || status=$?
+else
+    read -ra scenarios <<<"${SCENARIOS/failures/}"
+    [ ${#scenarios[@]} = 0 ] || compare scenarios.py "${scenarios[@]}"
+    [[ $SCENARIOS != *failures* ]] || compare failures.py
+fi
 exit $status
