@@ -164,6 +164,10 @@ impl<'a> Layout<'a> {
                 [("PMI_RANK", rank.to_string()), ("PMI_SIZE", self.size().to_string()), ("PMI_JOBID", self.name())];
             variables.extend(pmi.map(|(name, value)| (name.to_owned(), value)));
         }
+        if matches!(self.mpi, MpiSupport::PmixByDefault(_)) {
+            // MPICH 5 aborts if it finds the variables of both protocols and has to choose.
+            variables.entry("MPIR_CVAR_PMI_VERSION".to_owned()).or_insert_with(|| "1".to_owned());
+        }
         variables
     }
 

@@ -27,6 +27,8 @@ echo 'mpi_default = "pmix"' | proffer job policy apply - >/dev/null
 scontrol show config | grep MpiDefault | xargs
 job 'srun ./wrapper openmpi'
 job 'srun ./wrapper mpich'
+# MPICH 5 needs this variable to choose between PMI and PMIx.
+job 'srun printenv MPIR_CVAR_PMI_VERSION'
 job 'srun ./wrapper openmpi crash || echo failed'
 srun -Q -n 2 -N 1 --mem=2G ./wrapper openmpi | sort | xargs
 
