@@ -149,8 +149,8 @@ async fn change_policy(client: &BatchClient, words: &[String], verb: Verb) -> Re
 async fn wait_job(client: &BatchClient, id: &str) -> Result<(), Failure> {
     let target: Target = id.parse().map_err(|_| plain_failure(format!("Invalid job_id {id}")))?;
     let ended = || plain_failure(format!("scontrol: Job {id} no longer running"));
+    let mut parts = entry::find(client, &target).await?;
     loop {
-        let parts = entry::find(client, &target).await?;
         let first = parts.iter().find(|part| part.row.state == State::Running);
         let part = match first.or_else(|| parts.iter().find(|part| part.row.state == State::Pending)) {
             Some(part) => part,
@@ -158,13 +158,22 @@ async fn wait_job(client: &BatchClient, id: &str) -> Result<(), Failure> {
             None => return Err(ended()),
         };
         if part.has_own_number() && (first.is_some() || parts.len() == 1) {
-            let progress = client.wait(JobId(part.number()), "running").await?;
-            return if matches!(progress, Progress::Running { .. }) { Ok(()) } else { Err(ended()) };
-        }
-        if first.is_some() {
+            // The number of an array's last element also stands for the array, so only the list shows that element's end.
+            match client.progress(JobId(part.number()), "running").await {
+                Ok(Progress::Running { .. }) => return Ok(()),
+                Ok(Progress::Over { .. }) => return Err(ended()),
+                Err(refusal) if !refusal.is_passing() => return Err(refusal.into()),
+                Ok(Progress::Waiting) | Err(_) => {}
+            }
+        } else if first.is_some() {
             return Ok(());
         }
         tokio::time::sleep(POLL).await;
+        match entry::find(client, &target).await {
+            Ok(listed) => parts = listed,
+            Err(Failure::Outage(_)) => {}
+            Err(failure) => return Err(failure),
+        }
     }
 }
 
