@@ -166,7 +166,7 @@ async fn caller_identity(servers: &Servers) -> Result<CallerIdentity, Refusal> {
 
 fn read<T: DeserializeOwned>(answer: &Answer) -> Result<T, Refusal> {
     let status = answer.status.as_u16();
-    if status == 401 && login_node::is_down() {
+    if status == 401 && login_node::is_needed_and_down() {
         return Err(Refusal::NoLoginService);
     }
     if !answer.status.is_success() {

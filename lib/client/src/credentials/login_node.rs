@@ -89,10 +89,12 @@ pub(crate) fn recorded_masters() -> Option<String> {
     Some(super::read(masters_file(&socket())).ok()?.trim().to_owned())
 }
 
-/// Whether this machine is a login node whose service does not accept connections.
+/// Whether this process can only get a credential from the login node's service, and that accepts no connections.
 #[must_use]
-pub fn is_down() -> bool {
-    recorded_masters().is_some() && UnixStream::connect(socket()).is_err()
+pub fn is_needed_and_down() -> bool {
+    let has_token = !matches!(super::AuthMethods::given(), Ok(None)) || super::of_task().is_some();
+    let is_needed = recorded_masters().is_some() && !has_token && super::logins::all().is_empty();
+    is_needed && UnixStream::connect(socket()).is_err()
 }
 
 fn socket() -> PathBuf {
