@@ -81,7 +81,7 @@ pub fn all() -> Vec<Login> {
 /// The addresses of the latest login that has some, or else those of the login node, even if its service is down.
 #[must_use]
 pub fn addresses() -> Addresses {
-    crate::discovery::source::stored().0
+    crate::discovery::source::stored()
 }
 
 /// Whether a login is to a cluster with a master at this `host:port`.

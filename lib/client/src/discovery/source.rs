@@ -25,35 +25,42 @@ pub enum Source {
     Default,
 }
 
-/// The places that may name a cluster, without those that a command line can override.
-const STORED: [(Source, fn() -> Option<Addresses>); 3] = [
-    (Source::Login, || logins::all().into_iter().map(|login| login.addresses).find(has_masters)),
-    (Source::LoginNode, || login_node::ask().map(|login| login.addresses).filter(has_masters)),
+/// Reads the addresses in one place. Its argument is the value of `--master`.
+type Lookup = fn(Option<&str>) -> Option<Addresses>;
+
+/// The places that may name a cluster. The first that names any masters decides, also if they do not answer.
+const PLACES: [(Source, Lookup); 5] = [
+    (Source::Named, |option| option.map(only_masters)),
+    (Source::Named, |_| variable("PROFFER_MASTER").as_deref().map(only_masters)),
+    (Source::Login, |_| logins::all().into_iter().map(|login| login.addresses).find(has_masters)),
+    (Source::LoginNode, |_| login_node::ask().map(|login| login.addresses)),
     // The login node's service may be down.
-    (Source::LoginNode, || Some(Addresses { master: login_node::recorded_masters()?, ..Addresses::default() })),
+    (Source::LoginNode, |_| login_node::recorded_masters().as_deref().map(only_masters)),
 ];
 
-fn has_masters(addresses: &Addresses) -> bool {
-    !addresses.master.is_empty()
+fn only_masters(list: &str) -> Addresses {
+    Addresses { master: list.to_owned(), ..Addresses::default() }
 }
 
-/// The masters of the first place that names any, separated by commas. `option` is the value of `--master`. A client
-/// never turns to a later place, also if these masters do not answer.
+fn has_masters(addresses: &Addresses) -> bool {
+    !addresses.master.trim().is_empty()
+}
+
+/// The masters that a command uses, separated by commas. `option` is the value of `--master`.
 #[must_use]
 pub fn masters(option: Option<&str>) -> (String, Source) {
-    let is_list = |text: &String| !text.trim().is_empty();
-    let named = option.map(str::to_owned).filter(is_list).or_else(|| variable("PROFFER_MASTER").filter(is_list));
-    if let Some(named) = named {
-        return (named, Source::Named);
-    }
-    let (addresses, source) = stored();
+    let (addresses, source) = first(PLACES, option);
     (addresses.master, source)
 }
 
-/// The addresses of the first stored place that names masters.
-pub(crate) fn stored() -> (Addresses, Source) {
-    for (source, look) in STORED {
-        if let Some(addresses) = look().filter(has_masters) {
+/// The addresses that count unless the user names masters.
+pub(crate) fn stored() -> Addresses {
+    first(PLACES.into_iter().filter(|(source, _)| *source != Source::Named), None).0
+}
+
+fn first(places: impl IntoIterator<Item = (Source, Lookup)>, option: Option<&str>) -> (Addresses, Source) {
+    for (source, lookup) in places {
+        if let Some(addresses) = lookup(option).filter(has_masters) {
             return (addresses, source);
         }
     }
