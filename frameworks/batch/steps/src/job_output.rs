@@ -90,9 +90,9 @@ async fn run(command: &[String], running: Option<(Pid, Relay)>) -> io::Result<(E
 /// Ends the tasks that have served the command on other agents, if there are any.
 async fn release_other_agents() {
     let variables = inherited::variables();
-    let has_released = release::other_agents(&variables).await;
+    let release = release::other_agents(&variables).await;
     if let Some(sandbox) = variables.get("PROFFER_SANDBOX") {
-        release::write_report(Path::new(sandbox), &TerminationReport { has_released, ..TerminationReport::default() });
+        release::write_report(Path::new(sandbox), &TerminationReport { release, ..TerminationReport::default() });
     }
 }
 

@@ -9,34 +9,44 @@ use crate::{
 };
 use batch_core::{
     CLOCK_TOLERANCE_MS,
-    slurm::{TerminationReport, Variables},
+    slurm::{Release, TerminationReport, Variables},
 };
 use proto_types::termination;
-use std::{fs, future::pending, path::Path, sync::Arc, time::Duration};
+use std::{fs, path::Path, sync::Arc, time::Duration};
 use tokio::{task::JoinSet, time::timeout};
 
-/// The time that the other agents have to confirm. It exceeds the clocks' tolerance, so that the framework sees a task
-/// which somebody had stopped end before the script's task.
+/// The time that the other agents have to answer. It exceeds the clocks' tolerance, so that a task which had already
+/// been killed has clearly ended before the script's task.
 const TIMEOUT: Duration = Duration::from_millis(CLOCK_TOLERANCE_MS + 1000);
 
-/// Tells the job's other agents that its script has ended. Returns whether there are any, and all have confirmed.
-pub(crate) async fn other_agents(variables: &Variables) -> bool {
-    let Ok(allocation) = Allocation::of(variables).map(Arc::new) else { return false };
-    let mut confirmations = JoinSet::new();
+/// Tells the job's other agents that its script has ended.
+pub(crate) async fn other_agents(variables: &Variables) -> Release {
+    let Some(allocation) = Allocation::of(variables).ok().filter(|allocation| allocation.hosts.len() > 1) else {
+        return Release::Unanswered;
+    };
+    let allocation = Arc::new(allocation);
+    let mut answers = JoinSet::new();
     for node in 1..allocation.hosts.len() {
-        confirmations.spawn(confirmation(Arc::clone(&allocation), node));
+        answers.spawn(ask(Arc::clone(&allocation), node));
     }
-    !confirmations.is_empty() && timeout(TIMEOUT, confirmations.join_all()).await.is_ok()
+    let mut release = Release::Confirmed;
+    while let Some(answer) = answers.join_next().await {
+        match answer.unwrap_or_default() {
+            Release::Refused => return Release::Refused,
+            Release::Unanswered => release = Release::Unanswered,
+            Release::Confirmed => {}
+        }
+    }
+    release
 }
 
-/// Returns only if the agent at this position confirms.
-async fn confirmation(allocation: Arc<Allocation>, node: usize) {
-    if let Ok(mut link) = allocation.request(node, Operation::Release, Variables::new()).await
-        && let Ok(true) = wire::read_json(&mut link).await
-    {
-        return;
-    }
-    pending().await
+/// Asks the agent at this position. One of release 0.5 closes the connection.
+async fn ask(allocation: Arc<Allocation>, node: usize) -> Release {
+    let answer = async {
+        let mut link = allocation.request(node, Operation::Release, Variables::new()).await.ok()?;
+        wire::read_json(&mut link).await.ok()
+    };
+    timeout(TIMEOUT, answer).await.ok().flatten().unwrap_or_default()
 }
 
 /// Leaves a report for the task's last update, unless it says nothing.

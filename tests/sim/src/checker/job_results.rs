@@ -3,7 +3,7 @@
 use super::{Checker, invariants::Invariant};
 use crate::{kernel::hosts::SchedulerIndex, world::World};
 use batch_core::{CLOCK_TOLERANCE_MS, Element, Ending, Input, Job, Outcome, RankId, View};
-use proto_types::{SchedulerEvent, TaskId, TaskState};
+use proto_types::{SchedulerEvent, TaskId, TaskState, TaskStatus, status::Reason};
 use std::collections::BTreeMap;
 
 /// The state of a job's other agents when its script exited.
@@ -24,6 +24,8 @@ pub struct JobResults {
     scripts: BTreeMap<TaskId, ScriptEnd>,
     /// The scripts that a leader knows to have exited with 0, and whose attempts it has not ended yet.
     successes: BTreeMap<(SchedulerIndex, RankId), Success>,
+    /// When each attempt may have been disturbed on an agent without its script. 0: nobody knows when.
+    disturbed_ms: BTreeMap<RankId, u64>,
     /// How many results of scripts were compared.
     pub compared: u64,
 }
@@ -38,17 +40,16 @@ struct Success {
 
 impl Success {
     /// What is wrong with the element that follows the attempt.
-    fn judge(&self, job: &Job, after: &Element) -> Option<String> {
+    fn judge(&self, job: &Job, after: &Element, disturbed_ms: Option<u64>) -> Option<String> {
         let end = after.end.as_ref().filter(|_| after.attempt == self.before.attempt);
         let is_completed = end.is_some_and(|end| end.outcome == Outcome::Completed);
         let is_right = match self.end {
             ScriptEnd::AfterBrokenStep => !is_completed,
             _ if self.was_stopped_in_time() => true,
             ScriptEnd::Confirmed => is_completed && end.is_some_and(|end| end.at_ms == self.at_ms),
-            // The loss of another machine may have come first, but its time limit has not.
-            ScriptEnd::Unconfirmed if self.is_clearly_in_time(job) => {
-                end.is_none_or(|end| end.outcome != Outcome::Timeout && end.at_ms == self.at_ms)
-            }
+            // Without a confirmation, the loss of another machine may have come first.
+            ScriptEnd::Unconfirmed if disturbed_ms.is_some_and(|disturbed_ms| disturbed_ms < self.at_ms) => true,
+            ScriptEnd::Unconfirmed if self.is_clearly_in_time(job) => is_completed,
             ScriptEnd::Unconfirmed | ScriptEnd::Uncertain => true,
         };
         (!is_right).then(|| format!("exited with 0 at {} ({:?}), and is {after:?}", self.at_ms, self.end))
@@ -63,6 +64,22 @@ impl Success {
     fn is_clearly_in_time(&self, job: &Job) -> bool {
         let limit_ms = job.spec.time_limit_seconds.map_or(u64::MAX, |limit| self.before.begun_ms + 1000 * limit);
         self.at_ms + CLOCK_TOLERANCE_MS < limit_ms
+    }
+}
+
+impl JobResults {
+    fn note_disturbance(&mut self, status: &TaskStatus) {
+        let Some(id) = RankId::of(&status.task).filter(|id| id.rank > 0) else { return };
+        let at_ms = match (status.state, status.reason) {
+            (_, Some(Reason::ContainerPreempted)) => 0,
+            (TaskState::Killed, _) => status.timestamp.0,
+            (TaskState::Staging | TaskState::Starting | TaskState::Running | TaskState::Killing, _)
+            | (TaskState::Finished, _)
+            | (_, Some(Reason::MaxCompletionTimeReached)) => return,
+            _ => 0,
+        };
+        let earliest = self.disturbed_ms.entry(RankId { rank: 0, ..id }).or_insert(at_ms);
+        *earliest = at_ms.min(*earliest);
     }
 }
 
@@ -83,6 +100,7 @@ impl Checker {
     /// A leader is about to get an input. `view` returns what it knows now.
     pub fn note_script_success(&mut self, leader: SchedulerIndex, input: &Input, view: impl FnOnce() -> View) {
         let Input::Scheduler(SchedulerEvent::Update(status)) = input else { return };
+        self.job_results.note_disturbance(status);
         let end = self.job_results.scripts.get(&status.task).filter(|_| status.state == TaskState::Finished);
         let Some((end, id)) = end.copied().zip(RankId::of(&status.task)) else { return };
         let view = view();
@@ -109,7 +127,7 @@ impl Checker {
                 continue;
             }
             self.job_results.compared += 1;
-            if let Some(why) = success.judge(job, element) {
+            if let Some(why) = success.judge(job, element, self.job_results.disturbed_ms.get(&id).copied()) {
                 self.violate(Invariant::AJobKeepsItsTrueResult, format!("{} {why}", id.task(false)));
             }
         }

@@ -165,7 +165,7 @@ impl World {
             } else if self.sabotages(Switch::EndTimedByArrival) {
                 status.timestamp = self.kernel.now.now(0).wall;
             } else if self.sabotages(Switch::ReleaseAlwaysReported) {
-                status.data = br#"{"has_released": true}"#.to_vec();
+                status.data = br#"{"release": "confirmed"}"#.to_vec();
             }
         }
         input

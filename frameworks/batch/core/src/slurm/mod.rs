@@ -14,7 +14,7 @@ pub use settings::{CLUSTER, GpuSpread, Inherited, Memory, PARTITION, Slurm, Warn
 pub use step_files::{STEP_FILE, StepFile};
 pub use steps::{STEP_TEXT_MAX, STEPS_MAX, StepRecord, StepReport, StepResult};
 pub use supervisor_config::{Capacity, EXPORTED, SCRIPT, SCRIPT_JOB, SUPERVISOR_CONFIG, Script, SupervisorConfig};
-pub use termination::{ScriptFailure, TerminationReport};
+pub use termination::{Release, ScriptFailure, TerminationReport};
 pub use variables::{SECURED_KEY, STEP_GRACE, STEP_HOSTS, STEP_KEY, SUPERVISED, Variables, is_credential, repeated};
 
 /// Makes `mpirun` of Open MPI 4 and 5 start each daemon itself, and stay connected to all of them. It would wait for ever

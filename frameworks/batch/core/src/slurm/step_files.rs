@@ -69,8 +69,10 @@ impl Batch {
         let is_shown = |one: &&Element| one.attempt == key.attempt && !matches!(one.phase, Phase::Waiting { .. });
         let Some(mut element) = self.element(id).filter(is_shown).cloned() else { return };
         merge(&mut element.steps, steps);
-        // A file that was requested while the attempt ran may lack its last steps.
-        element.awaits_steps &= key.end_ms == 0;
+        // Only a file that was requested after the attempt's end has all its steps.
+        if key.end_ms > 0 {
+            element.awaits_steps = false;
+        }
         if !element.is_active() {
             self.outbox.put(&Key::Element(id), store::element(&element));
         }

@@ -10,11 +10,23 @@ const FAILURE_TEXT_MAX: usize = 1000;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TerminationReport {
-    /// Whether the tasks on all other agents were undisturbed when the script had ended, and were told to end.
-    pub has_released: bool,
+    pub release: Release,
     /// Whether the batch framework has not confirmed the last changes of steps.
     pub has_unreported_steps: bool,
     pub failure: Option<ScriptFailure>,
+}
+
+/// What the job's other agents said when they were told that its script had ended.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Release {
+    /// There are none, or one did not answer.
+    #[default]
+    Unanswered,
+    /// The tasks on all of them were undisturbed.
+    Confirmed,
+    /// Something was already stopping one of their tasks.
+    Refused,
 }
 
 /// Why a supervisor could not start or complete its script.

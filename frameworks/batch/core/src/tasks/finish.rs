@@ -25,8 +25,13 @@ impl Element {
             is_preemption: self.preemption().is_some(),
         });
         let allowed_ms = self.allowed_seconds(spec).map(|seconds| seconds.saturating_mul(1000));
-        let limit_ms = allowed_ms.map(|allowed_ms| self.begun_ms.saturating_add(allowed_ms));
-        Circumstances { has_launcher: spec.has_launcher(), limit_ms, stop }
+        let limit_from = |start_ms: u64| Some(start_ms.saturating_add(allowed_ms?));
+        Circumstances {
+            has_launcher: spec.has_launcher(),
+            earliest_limit_ms: limit_from(self.begun_ms),
+            latest_limit_ms: limit_from(self.running_ms.unwrap_or(self.begun_ms)),
+            stop,
+        }
     }
 
     /// Why the attempt ended, for people.

@@ -7,7 +7,7 @@
 //! 4. A cancellation or a preemption outranks all of that, unless it came later.
 
 use super::task_end::{TaskEnd, Verdict};
-use crate::{End, Ending, Outcome};
+use crate::{End, Ending, Outcome, slurm::Release};
 
 /// The clocks of two machines may differ by this much unnoticed, in milliseconds. Closer times have no certain order.
 pub const CLOCK_TOLERANCE_MS: u64 = 2000;
@@ -38,8 +38,10 @@ pub(crate) struct Ends {
 pub(crate) struct Circumstances {
     /// Whether the first task runs a script, and the others serve it.
     pub(crate) has_launcher: bool,
-    /// No task reaches its time limit before this time.
-    pub(crate) limit_ms: Option<u64>,
+    /// No task reaches its time limit before this time, because the limit counts from each task's start.
+    pub(crate) earliest_limit_ms: Option<u64>,
+    /// All tasks have reached their time limit by this time.
+    pub(crate) latest_limit_ms: Option<u64>,
     pub(crate) stop: Option<Stop>,
 }
 
@@ -94,7 +96,10 @@ impl Ends {
     /// Whether the tasks that still run have become useless.
     pub(crate) fn ends_attempt(&self, has_launcher: bool) -> bool {
         let has_script_ended = has_launcher && self.first_task().is_some();
-        has_script_ended || self.known().any(|end| end.verdict != Verdict::Succeeded)
+        // A task that serves a script may report a kill for memory just before the script's task reports its end.
+        let is_failure =
+            |end: &TaskEnd| if has_launcher { end.verdict != Verdict::Succeeded } else { !end.is_success() };
+        has_script_ended || self.known().any(is_failure)
     }
 
     /// The result, once every task has ended.
@@ -103,7 +108,7 @@ impl Ends {
             return None;
         }
         let own = self.own_end(circumstances.has_launcher);
-        let cause = self.interruption(own, circumstances.limit_ms).or(own)?;
+        let cause = self.interruption(own, circumstances.earliest_limit_ms).or(own)?;
         let oom_kill = self.known().find(|end| end.had_oom_kill).filter(|_| cause.is_own());
         let verdict = match cause.verdict {
             _ if oom_kill.is_some() => Verdict::Ended(Outcome::OutOfMemory),
@@ -111,8 +116,9 @@ impl Ends {
             Verdict::NeverRan if self.known().any(|end| end.verdict != Verdict::NeverRan) => Verdict::Lost,
             verdict => verdict,
         };
-        let at_ms = own.map_or_else(|| self.interrupted_ms(circumstances), |own| own.at_ms);
-        let stop = circumstances.stop.filter(|stop| !self.ended_before(*stop, verdict, at_ms));
+        let at_ms = self.end_ms(circumstances);
+        let decided_ms = own.map_or(at_ms, |own| own.at_ms);
+        let stop = circumstances.stop.filter(|stop| !self.ended_before(*stop, verdict, decided_ms));
         let (exit_code, message) = match verdict {
             Verdict::Succeeded => (Some(0), String::new()),
             _ => (cause.exit_code, oom_kill.unwrap_or(cause).message.clone()),
@@ -129,32 +135,39 @@ impl Ends {
         if has_launcher {
             return self.first_task().filter(|script| script.is_own());
         }
-        if self.known().all(|end| end.verdict == Verdict::Succeeded) {
+        if self.known().all(TaskEnd::is_success) {
             return self.known().max_by_key(|end| end.at_ms);
         }
-        self.known().filter(|end| end.verdict == Verdict::Ended(Outcome::Failed)).min_by_key(|end| end.at_ms)
+        self.known().filter(|end| end.is_own() && !end.is_success()).min_by_key(|end| end.at_ms)
     }
 
     /// The interruption that decides the result, if there is one.
     fn interruption(&self, own: Option<&TaskEnd>, limit_ms: Option<u64>) -> Option<&TaskEnd> {
-        let ends = self.known().filter(|end| own.is_none_or(|own| may_precede(end, own, limit_ms)));
-        let notices = self.notices.iter().filter(|notice| !own.is_some_and(|own| is_before(own.at_ms, notice.at_ms)));
-        let ranked = ends.chain(notices).filter_map(|end| {
+        let ends = self.known().filter(|end| !own.is_some_and(|own| std::ptr::eq(own, *end)));
+        let ends = ends.map(|end| (end, Onset::of(end, limit_ms)));
+        let notices = self.notices.iter().map(|notice| (notice, Onset::Around(notice.at_ms)));
+        let counted = ends.chain(notices).filter(|(_, onset)| own.is_none_or(|own| onset.may_precede(own)));
+        let ranked = counted.filter_map(|(end, _)| {
             let precedence = PRECEDENCE.iter().position(|verdict| *verdict == end.verdict)?;
             Some((precedence, end))
         });
-        ranked.min_by_key(|(precedence, end)| (*precedence, end.at_ms)).map(|(_, end)| end)
+        // Among equals, the earliest decides, and then the lowest rank.
+        ranked.min_by_key(|(precedence, end)| (*precedence, end.time_ms().unwrap_or(u64::MAX))).map(|(_, end)| end)
     }
 
-    /// When an attempt without an own end was over. A loss is noticed late, so the times of the other tasks count first.
-    fn interrupted_ms(&self, circumstances: Circumstances) -> u64 {
-        let has_time = |end: &&TaskEnd| end.is_from_agent && end.verdict != Verdict::Lost;
-        let script = self.first_task().filter(|_| circumstances.has_launcher).filter(has_time);
-        if let Some(last) = script.or_else(|| self.known().filter(has_time).max_by_key(|end| end.at_ms)) {
-            return last.at_ms;
+    /// Until when the attempt is billed: the end of its script, or else of its last task.
+    fn end_ms(&self, circumstances: Circumstances) -> u64 {
+        if let Some(script_ms) = self.first_task().filter(|_| circumstances.has_launcher).and_then(TaskEnd::time_ms) {
+            return script_ms;
+        }
+        // A loss is noticed late. The tasks that were stopped because of it show its time better, but a success does not.
+        let is_complete = self.known().all(|end| end.time_ms().is_some());
+        let was_stopped = self.known().any(|end| end.time_ms().is_some() && end.verdict != Verdict::Succeeded);
+        if is_complete || was_stopped {
+            return self.known().filter_map(TaskEnd::time_ms).max().unwrap_or(0);
         }
         let noticed_ms = self.known().map(|end| end.at_ms).max().unwrap_or(0);
-        noticed_ms.min(circumstances.limit_ms.unwrap_or(u64::MAX))
+        noticed_ms.min(circumstances.latest_limit_ms.unwrap_or(u64::MAX))
     }
 
     /// Whether the attempt had its result before somebody asked for its end.
@@ -164,7 +177,8 @@ impl Ends {
             return false;
         }
         // A task only succeeds before its signal arrives. With several, the signal to another may have ended it.
-        let was_undisturbed = self.tasks.len() == 1 || self.first_task().is_some_and(|end| end.report.has_released);
+        let was_undisturbed =
+            self.tasks.len() == 1 || self.first_task().is_some_and(|end| end.report.release == Release::Confirmed);
         if stop.is_preemption && verdict == Verdict::Succeeded && was_undisturbed {
             return true;
         }
@@ -172,20 +186,39 @@ impl Ends {
     }
 }
 
-/// Whether the end of a task may have come before the attempt's own end, and caused it.
-fn may_precede(other: &TaskEnd, own: &TaskEnd, limit_ms: Option<u64>) -> bool {
-    if own.report.has_released {
-        return false;
+/// What is known about the moment at which an interruption began.
+#[derive(Debug, Clone, Copy)]
+enum Onset {
+    Unknown,
+    /// It began at about this time, and nothing suggests that the own end has caused it.
+    Around(u64),
+    /// The task has died at this time. Its peers notice that within milliseconds.
+    Death(u64),
+    /// The task was killed at this time. The framework itself does that right after the own end.
+    Kill(u64),
+}
+
+impl Onset {
+    fn of(end: &TaskEnd, limit_ms: Option<u64>) -> Self {
+        match end.verdict {
+            // The task got its signal at the limit, and may have ended a grace period later.
+            Verdict::Ended(Outcome::Timeout) => Self::Around(end.at_ms.min(limit_ms.unwrap_or(u64::MAX))),
+            Verdict::Succeeded | Verdict::Ended(_) | Verdict::Drained => Self::Death(end.at_ms),
+            Verdict::Killed => Self::Kill(end.at_ms),
+            Verdict::Lost | Verdict::NeverRan | Verdict::Impossible | Verdict::Reclaimed => Self::Unknown,
+        }
     }
-    match other.verdict {
-        Verdict::Succeeded => false,
-        // Nobody knows when a machine died, or when it began to stop the task.
-        Verdict::Lost | Verdict::NeverRan | Verdict::Impossible | Verdict::Reclaimed => true,
-        // The task got its signal at the limit, and may have ended a grace period later.
-        Verdict::Ended(Outcome::Timeout) => !is_before(own.at_ms, other.at_ms.min(limit_ms.unwrap_or(u64::MAX))),
-        Verdict::Ended(_) | Verdict::Drained => other.at_ms < own.at_ms,
-        // The framework itself kills the other tasks right after the own end.
-        Verdict::Killed => is_before(other.at_ms, own.at_ms),
+
+    /// Whether the interruption may have come before the attempt's own end, and caused it.
+    fn may_precede(self, own: &TaskEnd) -> bool {
+        match (own.report.release, self) {
+            (Release::Confirmed, _) => false,
+            (Release::Refused, _) | (_, Self::Unknown) => true,
+            (_, Self::Around(at_ms)) => !is_before(own.at_ms, at_ms),
+            // A failure may be blamed on a machine in doubt. A success must not run again because of a wrong clock.
+            (_, Self::Death(at_ms)) if !own.is_success() => at_ms < own.at_ms,
+            (_, Self::Death(at_ms) | Self::Kill(at_ms)) => is_before(at_ms, own.at_ms),
+        }
     }
 }
 

@@ -67,6 +67,15 @@ impl TaskEnd {
         }
     }
 
+    /// When it ended. None: only the time at which that was noticed is known.
+    pub(crate) fn time_ms(&self) -> Option<u64> {
+        (self.is_from_agent && self.verdict != Verdict::Lost).then_some(self.at_ms)
+    }
+
+    pub(crate) fn is_success(&self) -> bool {
+        self.verdict == Verdict::Succeeded && !self.had_oom_kill
+    }
+
     /// Whether the task's program ended by itself, and not because something stopped it.
     pub(crate) const fn is_own(&self) -> bool {
         matches!(self.verdict, Verdict::Succeeded | Verdict::Ended(Outcome::Failed))

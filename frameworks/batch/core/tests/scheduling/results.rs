@@ -19,6 +19,8 @@ enum How {
     Exits(i32),
     /// The script exits with this code, and the other agents confirm that they have outlived it.
     Releases(i32),
+    /// The script exits with 0, and another agent says that its task is being stopped.
+    IsRefused,
     ExitsAfterOomKill,
     TimesOut,
     IsKilled,
@@ -64,7 +66,7 @@ impl Outage {
 
     fn status(&self, rank: usize, (how, after_ms): Fate) -> TaskStatus {
         let (state, reason) = match how {
-            How::Exits(0) | How::Releases(0) => (TaskState::Finished, None),
+            How::Exits(0) | How::Releases(0) | How::IsRefused => (TaskState::Finished, None),
             How::Exits(_) | How::Releases(_) => (TaskState::Failed, Some(Reason::CommandExecutorFailed)),
             How::ExitsAfterOomKill => (TaskState::Finished, Some(Reason::ContainerLimitationMemory)),
             How::TimesOut => (TaskState::Failed, Some(Reason::MaxCompletionTimeReached)),
@@ -82,9 +84,11 @@ impl Outage {
         if let How::Exits(code) | How::Releases(code) = how {
             status.exit_code = Some(code);
         }
-        if matches!(how, How::Releases(_)) {
-            status.data = br#"{"has_released": true}"#.to_vec();
-        }
+        status.data = match how {
+            How::Releases(_) => br#"{"release": "confirmed"}"#.to_vec(),
+            How::IsRefused => br#"{"release": "refused"}"#.to_vec(),
+            _ => Vec::new(),
+        };
         status
     }
 
@@ -115,7 +119,7 @@ fn a_time_limit_after_the_end_of_the_script_changes_nothing() {
     assert_eq!(result(true, &[(How::Exits(0), 9000), AT_LIMIT]), (Outcome::Completed, 9000));
     assert_eq!(result(true, &[(How::Exits(3), 9000), AT_LIMIT]), (Outcome::Failed, 9000));
     assert_eq!(result(true, &[(How::Releases(0), 59_900), AT_LIMIT]), (Outcome::Completed, 59_900));
-    assert_eq!(result(false, &[(How::Exits(3), 9000), AT_LIMIT]), (Outcome::Failed, 9000));
+    assert_eq!(result(false, &[(How::Exits(3), 9000), AT_LIMIT]), (Outcome::Failed, LIMIT_MS));
 }
 
 #[test]
@@ -137,7 +141,24 @@ fn only_a_kill_before_the_end_of_the_script_counts() {
     assert_eq!(result(true, &[(How::Exits(0), 9000), (How::IsKilled, 5000)]).0, Outcome::NodeFail);
     // This agent's clock is a little behind.
     assert_eq!(result(true, &[(How::Exits(0), 9000), (How::IsKilled, 8900)]).0, Outcome::Completed);
+    assert_eq!(result(true, &[(How::Exits(0), 9000), (How::IsDrained, 8900)]).0, Outcome::Completed);
     assert_eq!(result(false, &[(How::Exits(3), 9000), (How::IsDrained, 8990)]).0, Outcome::NodeFail);
+    // This task has used a long grace period.
+    assert_eq!(result(true, &[(How::IsRefused, 9000), (How::IsKilled, 38_000)]).0, Outcome::NodeFail);
+}
+
+#[test]
+fn tasks_that_all_run_the_program_are_billed_until_the_last_has_ended() {
+    assert_eq!(result(false, &[(How::Exits(3), 10), (How::IsKilled, 30_000)]), (Outcome::Failed, 30_000));
+    assert_eq!(result(false, &[(How::Exits(0), 10), (How::Reboots, 50_000)]), (Outcome::NodeFail, 50_000));
+}
+
+#[test]
+fn a_kill_for_memory_stops_the_other_tasks_that_run_the_program() {
+    let mut outage = Outage::new(2, false);
+    outage.world.ignores_kills = false;
+    outage.report(1, (How::ExitsAfterOomKill, 9000));
+    assert_eq!(outage.end().outcome, Outcome::OutOfMemory);
 }
 
 #[test]
@@ -185,7 +206,7 @@ struct Delivery {
 }
 
 fn fate() -> impl Strategy<Value = Fate> {
-    let own = [How::Exits(0), How::Exits(0), How::Exits(3), How::Exits(4), How::Releases(0), How::ExitsAfterOomKill];
+    let own = [How::Exits(0), How::IsRefused, How::Exits(3), How::Exits(4), How::Releases(0), How::ExitsAfterOomKill];
     let imposed = [How::TimesOut, How::IsKilled, How::IsDrained, How::IsReclaimed, How::Reboots, How::Vanishes];
     // Few different times, so that some are equal and some are close.
     let times = vec![9000, 9010, 12_000, 59_990, LIMIT_MS, 65_000];
@@ -228,8 +249,6 @@ proptest! {
                 disturbed.world.crash();
             }
         }
-        // A task without a time of its own is blamed by the time of its report.
-        let [orderly, disturbed] = [orderly, disturbed].map(|outage| End { message: String::new(), ..outage.end() });
-        prop_assert_eq!(disturbed, orderly);
+        prop_assert_eq!(disturbed.end(), orderly.end());
     }
 }

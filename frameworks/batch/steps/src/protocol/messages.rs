@@ -16,7 +16,7 @@ pub(crate) enum Operation {
     Hold,
     /// Keep an allocation alive without its holder, until it is cancelled or its time is up.
     Keep,
-    /// End the job on this agent, because its script has ended. The answer is false if something else is ending it.
+    /// End the job on this agent, because its script has ended. The answer is a `Release`.
     Release,
     Signal(i32, SignalScope),
     Measure,

@@ -34,7 +34,9 @@ use crate::{
     },
     release,
 };
-use batch_core::slurm::{SUPERVISOR_CONFIG, ScriptFailure, SupervisorConfig, TerminationReport, Variables, Warning};
+use batch_core::slurm::{
+    Release, SUPERVISOR_CONFIG, ScriptFailure, SupervisorConfig, TerminationReport, Variables, Warning,
+};
 use environment::NodeEnvironment;
 use forked::Started;
 use nix::{
@@ -129,7 +131,7 @@ pub async fn supervise() -> Result<i32, Error> {
         never = supervisor.warn(config.warning, limit) => match never {},
         never = Box::pin(supervisor.report_changes()) => match never {},
     };
-    Box::pin(supervisor.end(config.node, status.as_ref().err())).await;
+    Box::pin(supervisor.end(config.node, status.as_ref().err(), limit)).await;
     Ok(exit_with_status(status?))
 }
 
@@ -229,19 +231,20 @@ impl Supervisor {
     }
 
     /// Ends the job on all its agents, and reports what the framework needs for its result.
-    async fn end(&self, node: u32, error: Option<&Error>) {
+    async fn end(&self, node: u32, error: Option<&Error>, limit: TimeLimit) {
         let is_unstarted = !self.state().has_script_started;
         let failure = error.map(|error| ScriptFailure::new(&proffer_client::exit::chain(error), is_unstarted));
-        let has_released = node == 0
-            && !self.ending.is_cancelled()
-            && self.ending.run_until_cancelled(release::other_agents(&self.node_env.own)).await == Some(true);
+        let release = match node {
+            0 => self.ending.run_until_cancelled(release::other_agents(&self.node_env.own)).await.unwrap_or_default(),
+            _ => Release::Unanswered,
+        };
         self.connections.close();
         if !self.connections.is_empty() && self.is_ending().await {
             // Steps may use the grace period to write a checkpoint. The agent kills what is left after it.
             self.connections.wait().await;
         }
-        let has_unreported_steps = !self.report_end(failure.as_ref()).await;
-        let report = TerminationReport { has_released, has_unreported_steps, failure };
+        let has_unreported_steps = !self.report_end(failure.as_ref(), limit).await;
+        let report = TerminationReport { release, has_unreported_steps, failure };
         release::write_report(self.node_env.sandbox(), &report);
     }
 

@@ -1,6 +1,6 @@
 //! Records the job's steps in the sandbox, and reports them to the batch framework. No step waits for that.
 
-use super::{Supervisor, environment::NodeEnvironment};
+use super::{Supervisor, environment::NodeEnvironment, time_limit::TimeLimit};
 use crate::protocol::{
     connection,
     messages::{Grant, StepRequest},
@@ -36,7 +36,7 @@ const RETRY_PAUSE: Duration = Duration::from_secs(5);
 /// The longest wait for one request.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The longest wait for the job's last reports. It is short, because it counts towards the job's time limit and bill.
+/// The longest wait for the job's last reports. It is short, because the job is billed for it.
 const END_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The steps that run or are unreported, and the latest ones.
@@ -117,7 +117,7 @@ impl Supervisor {
     }
 
     /// Reports the changes before the job ends. Returns whether the framework has all steps.
-    pub(super) async fn report_end(&self, failure: Option<&ScriptFailure>) -> bool {
+    pub(super) async fn report_end(&self, failure: Option<&ScriptFailure>, limit: TimeLimit) -> bool {
         let reports = async {
             // Frameworks and executors of release 0.5 know no termination report.
             if let Some(ScriptFailure { message, is_unstarted }) = failure.cloned() {
@@ -127,7 +127,9 @@ impl Supervisor {
             }
             self.report_steps().await
         };
-        drop(timeout(END_TIMEOUT, Box::pin(reports)).await);
+        // The time limit must not catch a job whose script has ended in time.
+        let patience = END_TIMEOUT.min(limit.left(self.node_env.sandbox()));
+        drop(timeout(patience, Box::pin(reports)).await);
         self.state().records.unreported.is_empty()
     }
 

@@ -1,6 +1,6 @@
 //! Accepts connections, checks the job's key, and carries out the operations.
 
-use super::{Supervisor, task, usage};
+use super::{Supervisor, task, time_limit::is_preempted, usage};
 use crate::{
     mpi::{hydra_relay, intel, interfaces},
     protocol::{
@@ -10,6 +10,7 @@ use crate::{
         wire::{self, Kind, Request},
     },
 };
+use batch_core::slurm::Release;
 use batch_core::slurm::Variables;
 use std::{
     io,
@@ -142,9 +143,11 @@ async fn answer(supervisor: &Supervisor, mut link: Link) -> io::Result<()> {
         }
         Operation::Keep => supervisor.state().is_kept = true,
         Operation::Release => {
-            let is_undisturbed = !supervisor.ending.is_cancelled();
-            wire::write_json(&mut link, Kind::Answer, &is_undisturbed).await?;
-            if is_undisturbed {
+            // A preemption may begin with another signal than SIGTERM.
+            let is_stopping = supervisor.ending.is_cancelled() || is_preempted(supervisor.node_env.sandbox());
+            let answer = if is_stopping { Release::Refused } else { Release::Confirmed };
+            wire::write_json(&mut link, Kind::Answer, &answer).await?;
+            if !is_stopping {
                 supervisor.change(|state| state.released = Some(0));
             }
         }

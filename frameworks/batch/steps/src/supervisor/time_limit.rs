@@ -23,6 +23,12 @@ impl TimeLimit {
         control(sandbox).map_or(self.launch_seconds, |control| control.time_limit_seconds)
     }
 
+    /// How long the job certainly has left.
+    pub(super) fn left(self, sandbox: &Path) -> Duration {
+        let limit = self.seconds(sandbox).map_or(Duration::MAX, Duration::from_secs);
+        limit.saturating_sub(self.started.elapsed() + START_DELAY)
+    }
+
     /// Why the job is being ended, in Slurm's words. Empty if somebody has cancelled it.
     pub(super) fn cause(self, sandbox: &Path) -> &'static str {
         if is_preempted(sandbox) {

@@ -8,7 +8,7 @@ use crate::{
 };
 use batch_core::{
     CLOCK_TOLERANCE_MS, Command, RankId, RequestId,
-    slurm::{SUPERVISOR_CONFIG, StepRecord, StepReport, SupervisorConfig, TerminationReport},
+    slurm::{Release, SUPERVISOR_CONFIG, StepRecord, StepReport, SupervisorConfig, TerminationReport},
 };
 use proto_types::{KillPolicy, TaskInfo, TaskKey, TaskStatus};
 use std::time::Duration;
@@ -116,13 +116,17 @@ impl World {
             Some(_) => ScriptEnd::Confirmed,
         };
         let has_unreported_steps = !self.report_step(key, start_ms);
-        let has_released = nodes > 1 && end == ScriptEnd::Confirmed;
+        let release = match end {
+            ScriptEnd::Confirmed if nodes > 1 => Release::Confirmed,
+            _ if self.is_another_being_killed(key, nodes) => Release::Refused,
+            _ => Release::Unanswered,
+        };
         if let Some(supervisor) = self.supervisor(index, key) {
             supervisor.script_end = Some(end);
-            supervisor.report = TerminationReport { has_released, has_unreported_steps, failure: None };
+            supervisor.report = TerminationReport { release, has_unreported_steps, failure: None };
         }
         self.checker.script_exits(&key.task, end);
-        if end != ScriptEnd::Confirmed {
+        if end != ScriptEnd::Confirmed && release != Release::Refused {
             let Some(number) = self.machine(index).runs.get(key).map(|run| run.number) else { return };
             return self.kernel.after(RELEASE_TIMEOUT, Event::TaskEnds(index, key.clone(), number));
         }
@@ -144,6 +148,11 @@ impl World {
             others.push((index, key));
         }
         Some(others)
+    }
+
+    fn is_another_being_killed(&mut self, first: &TaskKey, nodes: u32) -> bool {
+        let mut others = (1..nodes).filter_map(|rank| with_rank(first, rank));
+        others.any(|key| self.agent_running(&key).is_some_and(|index| self.machine(index).is_being_killed(&key)))
     }
 
     /// Writes a script's step to its sandbox. Returns whether the batch framework has it too.
