@@ -10,6 +10,7 @@ mod machine;
 mod observation;
 mod stored;
 mod trial;
+mod verdicts;
 mod way_back;
 
 pub(crate) use machine::{Cause, Deployed, Start};
