@@ -15,6 +15,7 @@ mod link_route;
 mod machines;
 mod membership;
 mod operator;
+mod operator_arguments;
 mod owners;
 mod scheduler;
 mod secrets;

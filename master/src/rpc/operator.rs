@@ -1,10 +1,12 @@
 //! The gRPC service for operators.
 
-use super::watch::{self, Changes, Kinds};
+use super::{
+    operator_arguments::{agent_id, agent_ids, invalid, page_request, task_name, unlisted},
+    watch::{self, Changes, Kinds},
+};
 use crate::{
     driver::handle::Handle,
     lists,
-    read_model::{ListError, PageRequest},
     security::{
         Visibility,
         authorise::{Action, authorise, caller, forbidden},
@@ -15,15 +17,12 @@ use crate::{
 use access::Permission;
 use master_core::{Audience, OperatorCall, OperatorReply, RoleChange};
 use proffer_proto::{
-    convert::{
-        Invalid, check_request, limits_from_wire, quantities_from_wire, reservation_from_wire, unavailability_from_wire,
-    },
+    convert::{check_request, limits_from_wire, quantities_from_wire, reservation_from_wire, unavailability_from_wire},
     v1::{self, explain_subject_request::Subject, operator_service_server::OperatorService},
 };
 use proffer_server::gate::Caller;
 use proto_types::{
-    AgentId, FrameworkId, KillPolicy, Principal, ReservationId, Role, TaskId, TaskKey, VolumeId,
-    scheduling::Explanation,
+    FrameworkId, KillPolicy, Principal, ReservationId, Role, TaskId, TaskKey, VolumeId, scheduling::Explanation,
 };
 use std::{sync::Arc, time::Duration};
 use tonic::{Request, Response, Status};
@@ -44,43 +43,6 @@ fn operator<T>(request: &Request<T>, object: impl Fn(&T) -> String) -> Result<Pr
     let (caller, principal) = caller(request)?;
     caller.set_audit_object(object(request.get_ref()));
     Ok(principal)
-}
-
-fn page_request(page: Option<v1::Page>) -> Result<PageRequest, Status> {
-    let page = page.unwrap_or_default();
-    PageRequest::new(page.size as usize, &page.token).map_err(unlisted)
-}
-
-#[expect(clippy::needless_pass_by_value, reason = "it is given to map_err")]
-fn unlisted(error: ListError) -> Status {
-    invalid(error.field().unwrap_or("page.token"), &error)
-}
-
-fn invalid(field: &str, message: impl ToString) -> Status {
-    Invalid { field: field.to_owned(), message: message.to_string() }.into()
-}
-
-/// A task as people name it: its id, or its framework, a slash and its id.
-fn task_name(framework: &str, task: &str) -> Result<(Option<FrameworkId>, TaskId), Status> {
-    let (framework, task) = match (framework, task.split_once('/')) {
-        ("", Some((framework, task))) => (framework, task),
-        _ => (framework, task),
-    };
-    let framework = match framework {
-        "" => None,
-        id => Some(FrameworkId::new(id).map_err(|error| invalid("framework_id", error))?),
-    };
-    Ok((framework, TaskId::new(task).map_err(|error| invalid("task", error))?))
-}
-
-fn agent_id(text: &str) -> Result<AgentId, Status> {
-    AgentId::new(text).map_err(|error| invalid("agent_id", error))
-}
-
-fn agent_ids(texts: &[String]) -> Result<Vec<AgentId>, Status> {
-    let ids = texts.iter().enumerate();
-    ids.map(|(index, text)| AgentId::new(text).map_err(|error| invalid(&format!("agent_ids[{index}]"), error)))
-        .collect()
 }
 
 impl OperatorHandler {
