@@ -2,6 +2,7 @@
 
 pub mod capabilities;
 pub mod executor_messages;
+mod explanation;
 pub mod files;
 pub mod link;
 pub mod reconcile;

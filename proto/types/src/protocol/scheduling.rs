@@ -1,5 +1,6 @@
 //! The messages between a master and a scheduler. `proto/v1/scheduler.proto` is their wire form.
 
+pub use super::explanation::{Explanation, ReasonLine};
 use crate::{
     AgentId, ClusterId, Epoch, ExecutorId, Filters, FrameworkId, FrameworkInfo, KillPolicy, Offer, OfferId, RequestId,
     ReservationId, ReservationInfo, Resources, Role, SchedulerId, SessionId, TaskId, TaskStatus, VolumeId,
@@ -14,7 +15,6 @@ use crate::{
     verdict::TaskVerdict,
 };
 use std::{
-    borrow::Cow,
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
@@ -430,26 +430,6 @@ pub fn superseded(current: u64, given: u64) -> String {
         );
     }
     format!("a scheduler with incarnation {current} has taken over; this one has {given}")
-}
-
-/// Reasons, the weightiest first.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Explanation {
-    /// The gist in one line.
-    pub summary: String,
-    /// The reasons.
-    pub reasons: Vec<ReasonLine>,
-}
-
-/// One reason.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ReasonLine {
-    /// For programs.
-    pub code: Cow<'static, str>,
-    /// For people, with numbers.
-    pub message: String,
-    /// How many agents it concerns; 0: it is not about agents.
-    pub agents: u32,
 }
 
 // The name in 0.2.
