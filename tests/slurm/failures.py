@@ -164,16 +164,19 @@ def play(site: Site, state: str, lines: list[str]) -> list[Result]:
 def judge(line: str, slurm: Result, proffer: Result, manual: Manual) -> int:
     """Prints the times and differences of a line, and returns the number of those in which the manual is wrong."""
     print(f"{slurm.seconds:5.1f} {proffer.seconds:7.1f}  $ {line}")
-    is_known = line.partition("# differs: ")[2] in manual.topics
+    names, _, topic = line.partition("# differs in ")[2].partition(": ")
+    documented = names.split(", ") if topic in manual.topics else []
     expected = slurm.facts()
-    found = {name: value for name, value in proffer.facts().items() if value != expected[name]}
-    verdict = "documented" if is_known else "UNDOCUMENTED"
-    for name, value in found.items():
-        print(f"  {verdict:12}  {name}: Slurm {expected[name]!r}, Proffer {value!r}")
-    if not found and "# differs: " in line:
-        print("  OUTDATED      there is no difference")
-        return 1
-    return 0 if is_known else len(found)
+    wrong = 0
+    for name, value in proffer.facts().items():
+        differs = value != expected[name]
+        if differs:
+            verdict = "documented" if name in documented else "UNDOCUMENTED"
+            print(f"  {verdict:12}  {name}: Slurm {expected[name]!r}, Proffer {value!r}")
+        elif name in documented:
+            print(f"  OUTDATED      {name}: there is no difference")
+        wrong += differs != (name in documented)
+    return wrong
 
 
 def read_states() -> dict[str, list[str]]:
