@@ -42,8 +42,18 @@ impl Executor {
             return Some(status);
         }
         let task = self.tasks.get_mut(id)?;
+        // The machine may die during the epilog, so the framework learns the program's own exit first.
+        let has_own_exit = task.kill.is_none() && (status.exit_code.is_some() || status.signal.is_some());
+        let exit = has_own_exit.then(|| TaskStatus {
+            state: TaskState::Running,
+            data: task.termination_report.clone(),
+            ..status.clone()
+        });
         task.phase = Phase::Epilog(Box::new(status));
         self.effects.push(Effect::RunScript(Script::Epilog, Arc::clone(&task.launch)));
+        if let Some(exit) = exit {
+            self.report(id, exit);
+        }
         None
     }
 

@@ -83,6 +83,11 @@ impl JobResults {
     }
 }
 
+/// Whether an update says that a task has exited with 0. Its epilog may still run.
+pub(crate) fn shows_success(status: &TaskStatus) -> bool {
+    status.state == TaskState::Finished || (status.exit_code == Some(0) && status.sequence != 0)
+}
+
 fn element_of(view: &View, id: RankId) -> Option<(&Job, &Element)> {
     let job = view.jobs.get(&id.element.job)?;
     Some((job, job.elements.get(&id.element.index)?))
@@ -101,12 +106,13 @@ impl Checker {
     pub fn note_script_success(&mut self, leader: SchedulerIndex, input: &Input, view: impl FnOnce() -> View) {
         let Input::Scheduler(SchedulerEvent::Update(status)) = input else { return };
         self.job_results.note_disturbance(status);
-        let end = self.job_results.scripts.get(&status.task).filter(|_| status.state == TaskState::Finished);
+        let end = self.job_results.scripts.get(&status.task).filter(|_| shows_success(status));
         let Some((end, id)) = end.copied().zip(RankId::of(&status.task)) else { return };
         let view = view();
         if let Some((_, element)) = element_of(&view, id).filter(|(_, element)| is_running(element, id)) {
             let success = Success { end, at_ms: status.timestamp.0, before: element.clone() };
-            self.job_results.successes.insert((leader, id), success);
+            // A new executor reports the exit again, with a later time.
+            self.job_results.successes.entry((leader, id)).or_insert(success);
         }
     }
 

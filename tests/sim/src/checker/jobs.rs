@@ -1,6 +1,6 @@
 //! The invariants of the batch framework.
 
-use super::{Checker, invariants::Invariant};
+use super::{Checker, invariants::Invariant, job_results::shows_success};
 use crate::{agents::executors::PLAN_VARIABLE, durable::users::policy::is_preemptible, world::World};
 use batch_core::{
     Answer, Body, Command, ElementId, Input, JobId, Outcome, RankId, RequestId, RestoreCheck, Spec, View,
@@ -155,7 +155,8 @@ impl Checker {
     pub fn batch_receives(&mut self, input: &Input) {
         match input {
             Input::Scheduler(SchedulerEvent::Update(status)) => {
-                self.note_report(&status.task, status.state, status.reason)
+                let state = if shows_success(status) { TaskState::Finished } else { status.state };
+                self.note_report(&status.task, state, status.reason);
             }
             Input::Scheduler(SchedulerEvent::Rejected { task, .. }) => self.note_report(task, TaskState::Dropped, None),
             Input::RestoreCheck(RestoreCheck::Evidence(evidence)) => {

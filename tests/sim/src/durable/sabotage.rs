@@ -156,7 +156,7 @@ impl World {
             steps.clear();
         }
         if let batch_core::Input::Scheduler(SchedulerEvent::Update(status)) = &mut input
-            && status.state == TaskState::Finished
+            && crate::checker::job_results::shows_success(status)
         {
             if self.sabotages(Switch::JobEndIgnored) {
                 status.state = TaskState::Running;

@@ -56,6 +56,9 @@ fn the_last_update_has_the_time_and_the_report_of_the_exit_however_long_the_epil
     let exited = world.now.wall;
     world.give(Input::TerminationReported { task: id("t"), report: b"report".to_vec() });
     world.exited("t", Exit::Code(0));
+    let exit = world.last("t");
+    assert_eq!((exit.state, exit.exit_code), (TaskState::Running, Some(0)), "the machine may die during the epilog");
+    assert_eq!(exit.data, b"report");
     world.now.wall.0 += 100_000;
     script_ends(&mut world, Ok(()));
     assert_eq!(world.last("t").timestamp, exited);

@@ -7,6 +7,7 @@ use proto_types::{
     status::Source,
     time::{Monotonic, Wall},
 };
+use std::collections::BTreeMap;
 
 /// The tasks of an element that is being launched or runs.
 #[derive(Debug, Clone, PartialEq)]
@@ -14,6 +15,8 @@ pub(crate) struct Attempt {
     pub(crate) ranks: Vec<RankState>,
     /// The terminal updates of tasks: acknowledged when what follows from them is stored.
     pub(crate) terminal_updates: Vec<TaskStatus>,
+    /// The updates that have announced an epilog, by rank. They are acknowledged with the terminal ones.
+    pub(crate) exit_updates: BTreeMap<u32, TaskStatus>,
     pub(crate) ends: Ends,
     /// When its tasks were asked to end last.
     pub(crate) killed: Option<Monotonic>,
@@ -60,6 +63,7 @@ impl Attempt {
         Self {
             ranks: vec![RankState::Launched; ranks],
             terminal_updates: Vec::new(),
+            exit_updates: BTreeMap::new(),
             ends: Ends::new(ranks),
             killed: None,
             controlled: None,

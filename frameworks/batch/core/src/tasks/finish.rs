@@ -100,7 +100,7 @@ impl Batch {
             }
             None => self.put_element(id, Element { phase: Phase::Over, ..element }),
         }
-        for status in attempt.terminal_updates {
+        for status in attempt.exit_updates.into_values().chain(attempt.terminal_updates) {
             self.acknowledge(status);
         }
     }

@@ -68,10 +68,11 @@ impl Ends {
         Self { tasks: vec![None; tasks], notices: Vec::new() }
     }
 
-    /// Records the end of a task. An agent's report replaces what was concluded while the agent was away.
+    /// Records the end of a task. The first report counts, unless a later one knows more.
     pub(crate) fn add(&mut self, rank: usize, end: TaskEnd) {
         let known = &mut self.tasks[rank];
-        if known.as_ref().is_none_or(|known| end.is_from_agent && !known.is_from_agent) {
+        let certainty = |end: &TaskEnd| (end.time_ms().is_some(), end.is_from_agent);
+        if known.as_ref().is_none_or(|known| certainty(&end) > certainty(known)) {
             *known = Some(end);
         }
     }

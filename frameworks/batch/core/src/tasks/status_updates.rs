@@ -3,7 +3,7 @@
 use super::{
     attempts::{Attempt, RankState},
     control::REPEAT_EVERY,
-    task_end::{TaskEnd, Verdict},
+    task_end::{TaskEnd, Verdict, is_exit_before_epilog},
 };
 use crate::{Batch, Body, Element, ElementId, RankId, scheduler::fair_share, store::Key};
 use proto_types::{
@@ -65,6 +65,9 @@ impl Batch {
     }
 
     pub(crate) fn take_update(&mut self, status: TaskStatus) {
+        if is_exit_before_epilog(&status) {
+            return self.note_exit(status);
+        }
         let is_over = status.state.is_terminal() || status.state == TaskState::Unknown;
         let Some(id) = RankId::of(&status.task).filter(|id| self.is_current(*id)) else {
             if !is_over && status.state != TaskState::Killing {
@@ -101,17 +104,34 @@ impl Batch {
         self.acknowledge(status);
     }
 
+    /// A task's program has exited, and the task keeps its resources for the epilog. That exit is not stored, so the
+    /// acknowledgement waits for the end of the attempt.
+    fn note_exit(&mut self, status: TaskStatus) {
+        let Some(id) = self.in_running_attempt(&status.task) else { return self.acknowledge(status) };
+        let end = self.end_in(id, &status);
+        if self.is_current(id) {
+            self.note(id, RankState::Running, &status);
+        }
+        if let Some(attempt) = self.attempts.get_mut(&id.element) {
+            attempt.ends.add(id.rank as usize, end);
+            attempt.exit_updates.insert(id.rank, status);
+        }
+    }
+
+    /// The rank of a task, if its attempt has not ended.
+    fn in_running_attempt(&self, task: &TaskId) -> Option<RankId> {
+        let id = RankId::of(task)?;
+        let is_last = self.element(id.element)?.attempt == id.attempt;
+        (is_last && (id.rank as usize) < self.attempts.get(&id.element)?.ranks.len()).then_some(id)
+    }
+
     /// Acknowledges an update of a task that already counts as over. While other tasks of its attempt run, that end is
     /// not stored, so the acknowledgement waits for the end of the attempt.
     fn acknowledge_late(&mut self, status: TaskStatus) {
-        let is_last = |id: &RankId| self.element(id.element).is_some_and(|element| element.attempt == id.attempt);
-        let id = RankId::of(&status.task).filter(is_last).filter(|_| status.state.is_terminal());
+        let id = self.in_running_attempt(&status.task).filter(|_| status.state.is_terminal());
         let Some(id) = id else { return self.acknowledge(status) };
         let end = self.end_in(id, &status);
-        let attempt = self.attempts.get_mut(&id.element);
-        let Some(attempt) = attempt.filter(|attempt| (id.rank as usize) < attempt.ranks.len()) else {
-            return self.acknowledge(status);
-        };
+        let Some(attempt) = self.attempts.get_mut(&id.element) else { return };
         attempt.end(id.rank as usize, end);
         if status.sequence != 0 {
             attempt.terminal_updates.retain(|known| known.task != status.task);

@@ -39,7 +39,7 @@ pub(crate) enum Verdict {
 }
 
 impl TaskEnd {
-    /// What the last update of a task means. `at_ms` is the update's time by the framework's clock.
+    /// What the update with a task's end means. `at_ms` is the update's time by the framework's clock.
     pub(crate) fn of(status: &TaskStatus, at_ms: u64) -> Self {
         Self {
             verdict: Verdict::of(status),
@@ -87,6 +87,7 @@ impl Verdict {
         match (status.state, status.reason) {
             (_, Some(Reason::ContainerPreempted)) => Self::Reclaimed,
             (TaskState::Finished, _) => Self::Succeeded,
+            (TaskState::Running, _) if status.exit_code == Some(0) => Self::Succeeded,
             // What the master and the task's agent know nothing of was stored, and never launched.
             (TaskState::Dropped, _) | (TaskState::Unknown | TaskState::Gone, Some(Reason::Reconciliation)) => {
                 Self::NeverRan
@@ -100,6 +101,13 @@ impl Verdict {
             _ => Self::Ended(Outcome::Failed),
         }
     }
+}
+
+/// Whether an update says that the task's program has exited by itself, and that its epilog runs. An answer to a
+/// reconciliation does not count, because it lacks the reason.
+pub(super) fn is_exit_before_epilog(status: &TaskStatus) -> bool {
+    let has_exited = status.exit_code.is_some() || status.signal.is_some();
+    status.state == TaskState::Running && status.sequence != 0 && has_exited
 }
 
 /// Whether the task's agent has seen this state, although a master may repeat it.

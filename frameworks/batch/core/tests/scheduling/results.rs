@@ -185,6 +185,21 @@ fn only_a_cancellation_before_the_end_of_the_script_counts() {
 }
 
 #[test]
+fn a_reboot_during_the_epilog_changes_nothing() {
+    for (code, outcome) in [(0, Outcome::Completed), (3, Outcome::Failed)] {
+        let mut outage = Outage::new(1, true);
+        let exit = outage.status(0, (How::Exits(code), 9000));
+        outage.world.deliver(TaskStatus { state: TaskState::Running, ..exit });
+        outage.world.crash();
+        outage.wait(1);
+        assert_eq!(outage.world.outcome(outage.job), "", "the epilog still has the resources");
+        outage.report(0, (How::Reboots, 50_000));
+        let end = outage.end();
+        assert_eq!((end.outcome, end.exit_code, end.at_ms), (outcome, Some(code), 9000));
+    }
+}
+
+#[test]
 fn the_report_of_an_agent_replaces_the_guess_that_it_is_lost() {
     let mut outage = Outage::new(2, true);
     outage.world.update(&TaskId::new("1.1.0").unwrap(), TaskState::Unreachable, None);

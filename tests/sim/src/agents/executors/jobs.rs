@@ -105,7 +105,8 @@ impl World {
     /// A script exits. Its supervisor releases the other agents, reports the step, and ends.
     fn on_script_exits(&mut self, index: AgentIndex, key: &TaskKey) {
         let Some(supervisor) = self.supervisor(index, key).filter(|first| first.script_end.is_none()) else { return };
-        let (nodes, start_ms) = (supervisor.nodes, supervisor.started_ms);
+        let nodes = supervisor.nodes;
+        let start_ms = supervisor.started_ms;
         let is_step_broken = supervisor.is_step_broken;
         let others = self.undisturbed_others(key, nodes);
         let end = match &others {

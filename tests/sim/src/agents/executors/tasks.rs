@@ -201,6 +201,10 @@ impl World {
             Some((supervisor, held)) => {
                 held.is_in_epilog = true;
                 status.data = serde_json::to_vec(&supervisor.report).unwrap_or_default();
+                if state == TaskState::Finished {
+                    let exit = TaskStatus { state: TaskState::Running, exit_code: Some(0), ..status.clone() };
+                    self.send_update(index, id, exit);
+                }
                 self.run_epilog(index, id, key, status);
             }
             None => self.send_update(index, id, status),
