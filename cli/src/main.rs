@@ -70,13 +70,21 @@ fn main() -> ExitCode {
         // A launcher forks, which only a process of one thread may do.
         return daemons::launcher(role);
     }
-    let ended = runtime(&cli.command)
-        .map_err(anyhow::Error::from)
-        .and_then(|runtime| runtime.block_on(Box::pin(dispatch(cli))));
-    match ended {
+    match run_to_end(cli) {
         Ok(code) => code,
         Err(error) => failure::report(&error, only_prints),
     }
+}
+
+fn run_to_end(cli: Cli) -> anyhow::Result<ExitCode> {
+    let is_task_of_job = matches!(cli.command, Command::JobSupervisor | Command::JobOutput { .. });
+    let runtime = runtime(&cli.command)?;
+    let ended = runtime.block_on(Box::pin(dispatch(cli)));
+    if is_task_of_job {
+        // The end of this process is the end of its job. It must not wait for a name lookup that it has given up.
+        runtime.shutdown_background();
+    }
+    ended
 }
 
 /// Few threads for what only waits, all for what works. An agent has one: its messages pass through several tasks, and

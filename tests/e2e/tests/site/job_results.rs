@@ -49,6 +49,18 @@ async fn assert_only_a_loss_before_the_end_counts(submit: &str) -> Result<()> {
 }
 
 #[harness::test]
+async fn a_job_ends_with_its_script_while_name_lookups_hang() -> Result<()> {
+    let site = Site::with_cluster(1).await?;
+    let ann = site.shell("ann", "login");
+    ann.run(&format!("cat >job.sh <<'END'\n{SCRIPT}\nEND\nsbatch -N 2 job.sh go")).await?;
+    let first = site.shell("root", &eventually(async || ann.run("grep . go.host").await).await?);
+    // A pipe without a writer makes each new lookup wait for ever.
+    first.run("mkfifo /root/hosts && mount --bind /root/hosts /etc/hosts").await?;
+    ann.run("touch go").await?;
+    prints(&ann, "sacct -nPX -o State", "COMPLETED").await
+}
+
+#[harness::test]
 async fn a_job_of_sbatch_only_fails_with_a_machine_that_it_loses_before_its_end() -> Result<()> {
     assert_only_a_loss_before_the_end_counts("sbatch").await
 }
