@@ -302,7 +302,9 @@ impl Instances {
     /// All addresses in order of preference.
     fn candidates(&self, listing: &Listing) -> Vec<ApiAddress> {
         let Wanted { given, of_login, default, .. } = &*self.wanted;
-        let default = default.iter().filter(|_| listing.instances.is_empty() && of_login.is_empty());
+        // A client that knows its masters but not their cluster could not accept any server there.
+        let may_count = listing.cluster.is_some() || self.masters.as_ref().is_none_or(Discovery::is_default);
+        let default = default.iter().filter(|_| may_count && listing.instances.is_empty() && of_login.is_empty());
         let mut all = distinct(given.iter().chain(of_login).chain(&listing.instances).chain(default).cloned());
         let failed = &lock(&self.state).failed;
         all.sort_by_key(|address| failed.iter().position(|other| other == address));
@@ -434,6 +436,7 @@ mod tests {
             let description = Description { cluster: of_server.to_owned(), ..Description::default() };
             instances.check(&address, Some(&description), &listing).is_ok()
         };
+        assert_eq!(instances.candidates(&Listing::default()), [], "the masters have never answered");
         assert!(counts(Some("site"), "site"));
         assert!(!counts(None, "trial"), "the masters are down");
         assert!(!counts(Some("site"), ""), "the server has not reached its own master yet");

@@ -1,7 +1,7 @@
 //! One search for the leading master, among the given and the stored addresses.
 
 use super::{
-    Discovery, FAILOVER_TIME, Leader, NotFound, OtherPerson, RESTART_TIME,
+    Discovery, FAILOVER_TIME, Leader, NotFound, OtherPerson, RESTART_TIME, Source,
     known::KnownCluster,
     probe::{Reply, probe},
     race::Race,
@@ -145,7 +145,7 @@ impl<'a> Search<'a> {
         let retry_for = match () {
             () if is_rejection => Duration::ZERO,
             () if !standbys.is_empty() || self.discovery.election.is_some() => FAILOVER_TIME,
-            () if self.known.is_some() => RESTART_TIME,
+            () if self.known.is_some() || self.discovery.source == Some(Source::LoginNode) => RESTART_TIME,
             () => Duration::ZERO,
         };
         Err(NotFound { failures, retry_for, is_rejection, source: self.discovery.source })
