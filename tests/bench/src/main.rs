@@ -104,7 +104,7 @@ enum Name {
     /// How the cost of the cores' operations grows when there is ten times as much to do.
     Growth,
     /// `arrays` on separate machines as `proffer setup` builds them, against `proffer up`. Needs root and the image of
-    /// `tests/site/image.sh`. It comes last, because it moves this process into a network of its own.
+    /// `tests/site/image.sh`.
     SiteArrays,
 }
 
@@ -198,7 +198,7 @@ async fn measure(name: Name, options: &Options) -> Result<()> {
             launch::arrays::run(&figures("arrays"), peer, runs).await
         }
         Name::UnixIds => launch::arrays::run_with_unix_ids(&figures("unix-ids"), runs).await,
-        Name::SiteArrays => launch::site_arrays::run(&figures("site-arrays"), runs).await,
+        Name::SiteArrays => launch::site_arrays::run(&figures("site-arrays"), runs),
         Name::StartUp => start_up::run(&figures("start-up"), runs),
         Name::LaunchProcess => launch::process::run(&figures("launch-process"), options.zk, runs).await,
         Name::LaunchDocker => launch::docker::run(&figures("launch-docker"), runs).await,

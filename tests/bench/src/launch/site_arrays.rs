@@ -11,6 +11,7 @@ use e2e::{
     site::{Shell, Site},
     wait::eventually,
 };
+use tokio::runtime::Builder;
 
 const ELEMENTS: usize = size(5000);
 
@@ -42,7 +43,13 @@ impl Row {
     }
 }
 
-pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
+/// A site moves its thread into a network of its own, so it gets a new thread.
+pub(crate) fn run(figures: &Figures, runs: usize) -> Result<()> {
+    let on_thread = || Builder::new_current_thread().enable_all().build()?.block_on(measure(figures, runs));
+    std::thread::scope(|scope| scope.spawn(on_thread).join()).unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+async fn measure(figures: &Figures, runs: usize) -> Result<()> {
     let mut rows = prepare().await?;
     for row in &rows {
         // After a first small array, the start of the cluster is over.
