@@ -2,12 +2,14 @@
 
 use sim::{Frameworks, Header, Record, World, faults::parse_kinds};
 
-/// A fenced scheduler's call rarely reaches the leader, so one run may have none.
-const SEEDS: u64 = 6;
+const SEEDS_MIN: u64 = 6;
+
+/// A fenced scheduler's call rarely reaches the leader, so further seeds run until one has.
+const SEEDS_MAX: u64 = 40;
 
 fn assert_sound(masters: u32, faults: &str) {
     let mut counts = [0; 4];
-    for seed in 1..=SEEDS {
+    for seed in 1..=SEEDS_MAX {
         let faults = parse_kinds(faults).expect("the faults exist");
         let frameworks = Frameworks::Named;
         let header = Header { seed, agents: 3, masters, seconds: 600, frameworks, faults, sabotage: None };
@@ -19,6 +21,9 @@ fn assert_sound(masters: u32, faults: &str) {
         counts[1] += checker.fencing.fenced_calls;
         counts[2] += checker.states.acknowledged_writes;
         counts[3] += checker.evidence.started;
+        if seed >= SEEDS_MIN && !counts.contains(&0) {
+            break;
+        }
     }
     assert!(counts.iter().all(|count| *count > 0), "takeovers, fenced calls, writes and tasks: {counts:?}");
 }
