@@ -1,5 +1,6 @@
 //! Which cluster a client command talks to.
 
+use crate::security::login::LOGIN;
 use clap::Args;
 use proffer_client::discovery::{RESTART_TIME, Retry};
 use proffer_framework::{
@@ -19,8 +20,8 @@ pub(crate) struct MasterOption {
         value_name = "HOST:PORT",
         env = "PROFFER_MASTER",
         hide_env_values = true,
-        default_value = "",
-        hide_default_value = true,
+        default_value = LOGIN.master.as_str(),
+        hide_default_value = LOGIN.master.is_empty(),
         value_parser = masters
     )]
     pub(crate) masters: Masters,
@@ -39,7 +40,9 @@ impl std::ops::Deref for Masters {
 }
 
 fn masters(text: &str) -> Result<Masters, proffer_framework::Error> {
-    MasterAddress::configured(Some(text)).map(Masters)
+    // The help shows the login's masters as the default, so they arrive here too. Errors must name the login for them.
+    let is_default = text == LOGIN.master && std::env::var_os("PROFFER_MASTER").is_none();
+    MasterAddress::configured((!is_default).then_some(text)).map(Masters)
 }
 
 impl MasterOption {

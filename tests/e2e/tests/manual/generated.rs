@@ -37,6 +37,7 @@ fn variables_logins_and_the_terminal_do_not_change_the_reference() -> Result<()>
             [("PROFFER_AGENT_DIR", ""), ("PROFFER_LOG", "trace"), ("COLUMNS", "40"), ("CLICOLOR_FORCE", "1")];
         output(isolated(arguments)?.envs(variables).env("HOME", home.path()))
     };
+    assert!(run(&["help", "agents"])?.contains("login.invalid"), "the login changes the defaults of other commands");
     assert!(run(&["generate", "reference"])? == generate(&["reference"])?);
     Ok(())
 }
