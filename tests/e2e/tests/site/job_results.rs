@@ -1,4 +1,4 @@
-//! Jobs end while the control machine is down, and then one of their agents dies for good.
+//! Machines fail or reboot around the end of a job.
 
 use anyhow::{Result, ensure};
 use e2e::{
@@ -68,4 +68,54 @@ async fn a_job_of_sbatch_only_fails_with_a_machine_that_it_loses_before_its_end(
 #[harness::test]
 async fn a_job_of_proffer_only_fails_with_a_machine_that_it_loses_before_its_end() -> Result<()> {
     assert_only_a_loss_before_the_end_counts("proffer job submit").await
+}
+
+#[harness::test]
+async fn a_step_ends_on_all_agents_when_the_first_one_reboots() -> Result<()> {
+    let site = Site::with_cluster(1).await?;
+    let ann = site.shell("ann", "login");
+    // The shell ignores the SIGHUP of salloc, so only the job can tell srun.
+    let step = r#"trap "" HUP; srun sh -c "echo \$SLURM_NODEID \$(hostname) >>hosts; exec sleep 600"; touch ended"#;
+    ann.run(&format!("setsid --fork salloc -N 2 sh -c '{step}' &>salloc.log </dev/null")).await?;
+    prints(&ann, "wc -l <hosts", "2").await?;
+    let first = ann.run("sed -n 's/^0 //p' hosts").await?;
+
+    site.control(&format!("reboot {first}")).await?;
+
+    prints(&ann, "ls ended", "ended").await?;
+    let printed = ann.run("cat salloc.log").await?;
+    ensure!(!printed.contains("lost the connection"), "the job was killed after its grace period: {printed}");
+    ensure!(printed.matches(": Terminated").count() == 2, "{printed}");
+    Ok(())
+}
+
+#[harness::test]
+async fn a_job_keeps_its_result_if_its_machine_loses_power_during_the_epilog() -> Result<()> {
+    assert_the_result_outlasts_the_epilog(&["power-off node1", "boot node1"]).await
+}
+
+#[harness::test]
+async fn a_job_keeps_its_result_if_its_machine_reboots_during_the_epilog() -> Result<()> {
+    assert_the_result_outlasts_the_epilog(&["reboot node1"]).await
+}
+
+async fn assert_the_result_outlasts_the_epilog(faults: &[&str]) -> Result<()> {
+    let site = Site::with_agents(1, 1).await?;
+    let node = site.shell("root", "node1");
+    let epilog = r"#!/bin/sh\nmkdir /root/epilog-began || exit 0\nexec sleep 600\n";
+    node.run(&format!("printf '{epilog}' >/etc/proffer/epilog && chmod +x /etc/proffer/epilog")).await?;
+    node.run(
+        r#"sed -i '1i epilog = "/etc/proffer/epilog"' /etc/proffer/agent.toml && systemctl restart proffer-agent"#,
+    )
+    .await?;
+    let ann = site.shell("ann", "login");
+    ann.run("sbatch --wrap 'echo ran >>runs; exit 7'").await?;
+    prints(&node, "ls -d epilog-began", "epilog-began").await?;
+
+    for fault in faults {
+        site.control(fault).await?;
+    }
+
+    prints(&ann, "sacct -nPX -o State,ExitCode", "FAILED|7:0").await?;
+    prints(&ann, "cat runs", "ran").await
 }

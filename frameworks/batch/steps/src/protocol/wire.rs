@@ -11,7 +11,7 @@ const FRAME_BYTES_MAX: u32 = 4 << 20;
 /// The answer for a task in which the kernel killed a process for lack of memory. Clients of version 0.2 ignore it.
 pub(crate) const OOM_KILLED: &[u8] = b"\"oom_killed\"";
 
-/// The answer to the holder of a job that has ended for another reason than its release.
+/// Tells the holder of a job, and its steps, that it ends for another reason than its release.
 pub(crate) const REVOKED: &[u8] = b"\"revoked\"";
 
 /// What is to be run.

@@ -18,6 +18,7 @@ use crate::{
     Allocation, Error,
     mpi::open_mpi,
     protocol::{
+        connection::Link,
         messages::{Grant, Mpi, Operation, StepRequest},
         wire::{self, Kind},
     },
@@ -26,7 +27,7 @@ use batch_core::slurm::Variables;
 use layout::Layout;
 use mpi_support::MpiSupport;
 use running::Running;
-use std::{sync::Arc, time::Duration};
+use std::{future::pending, sync::Arc, time::Duration};
 
 #[derive(Debug, Clone, Default)]
 pub struct Step {
@@ -88,7 +89,7 @@ impl Step {
         let running = Running::start(&layout)?;
         let nodes: Vec<usize> = (0..layout.size()).map(|rank| layout.node(rank)).collect();
         let server = mpi.launcher().map(|path| open_mpi::serve(&job, path, &grant, &nodes, self.variables.clone()));
-        let result = running.finish(server).await?;
+        let result = running.finish(server, revoked(&mut reservation)).await?;
         // A job that has ended needs no record.
         let _ = wire::write_json(&mut reservation, Kind::End, &result).await;
         Ok(result.exit_code)
@@ -96,5 +97,12 @@ impl Step {
 
     fn variable(&self, name: &str) -> &str {
         self.variables.get(name).map_or("", String::as_str)
+    }
+}
+
+/// Waits until the job's first agent says that the job ends.
+async fn revoked(reservation: &mut Link) {
+    if !matches!(wire::read(reservation).await, Ok((Kind::Answer, bytes)) if bytes == wire::REVOKED) {
+        pending::<()>().await;
     }
 }

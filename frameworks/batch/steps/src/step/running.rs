@@ -145,13 +145,21 @@ impl<'a> Running<'a> {
     pub(super) async fn finish(
         mut self,
         server: Option<impl Future<Output = Result<i32, Error>>>,
+        revoked: impl Future<Output = ()>,
     ) -> Result<StepResult, Error> {
+        let mut revoked = pin!(revoked);
+        let mut is_revoked = false;
         let mut is_served = server.is_some();
         let mut server = pin!(async { if let Some(server) = server { server.await } else { pending().await } });
         while !self.tasks.is_empty() || self.writer.is_busy() {
             let deadline = self.deadline.filter(|_| !self.tasks.is_empty());
             tokio::select! {
                 Some(signal) = self.signals.recv() => self.on_signal(signal),
+                // The tasks keep the job's grace period, after which their agents kill them.
+                () = &mut revoked, if !is_revoked && !self.is_ending => {
+                    is_revoked = true;
+                    self.signal_all(libc::SIGTERM);
+                }
                 Some(event) = self.events.recv(), if self.writer.has_room() => self.handle(event),
                 written = self.writer.progress(), if self.writer.is_busy() => {
                     written.map_err(Error::here("cannot write the tasks' output"))?;

@@ -10,9 +10,9 @@ use crate::{
         wire::{self, Kind, Request},
     },
 };
-use batch_core::slurm::Release;
-use batch_core::slurm::Variables;
+use batch_core::slurm::{Release, StepResult, Variables};
 use std::{
+    future::pending,
     io,
     net::{IpAddr, Ipv4Addr},
     os::{linux::net::SocketAddrExt, unix::net},
@@ -185,7 +185,7 @@ async fn reserve(supervisor: &Supervisor, mut link: Link, request: &StepRequest)
     let written = wire::write_json(&mut link, Kind::Answer, &answer).await;
     let Ok(grant) = answer else { return written };
     supervisor.change(|state| state.records.begin(supervisor.node_env.sandbox(), request, &grant));
-    let result = wire::read_json(&mut link).await.ok();
+    let result = read_result(supervisor, link).await;
     supervisor.change(|state| {
         state.records.end(supervisor.node_env.sandbox(), grant.step, result);
         if !request.overlap {
@@ -193,6 +193,23 @@ async fn reserve(supervisor: &Supervisor, mut link: Link, request: &StepRequest)
         }
     });
     written
+}
+
+/// Waits for the result of a step, and tells its client if the job ends first.
+async fn read_result(supervisor: &Supervisor, link: Link) -> Option<StepResult> {
+    let (mut from, mut to) = tokio::io::split(link);
+    let revoke = async {
+        supervisor.ending.cancelled().await;
+        // The srun of a script is a process of the job, and gets SIGTERM from the agent.
+        if supervisor.state().is_held {
+            let _ = wire::write(&mut to, Kind::Answer, wire::REVOKED).await;
+        }
+        pending().await
+    };
+    tokio::select! {
+        result = wire::read_json(&mut from) => result.ok(),
+        never = revoke => never,
+    }
 }
 
 /// Takes the same time wherever the first difference is.
