@@ -13,8 +13,6 @@ use nix::{
 };
 use std::{
     collections::BTreeSet,
-    fs::File,
-    io::{BufRead, BufReader},
     net::{Ipv4Addr, SocketAddrV4},
     os::fd::AsRawFd,
 };
@@ -54,11 +52,8 @@ pub(crate) fn is_shadowed(address: Ipv4Addr, port: u16) -> bool {
 /// Whether a process listens at exactly this address. Two HAProxies of one user could otherwise share it without an error,
 /// and clients would reach the apps of two clusters in turns.
 pub(crate) fn has_listener(address: Ipv4Addr, port: u16) -> bool {
-    let Ok(table) = File::open("/proc/thread-self/net/tcp") else { return false };
-    let wanted = format!(" {:08X}:{port:04X} ", u32::from_ne_bytes(address.octets()));
-    let rows = BufReader::new(table).lines().map_while(Result::ok).skip(1);
-    // The kernel lists listeners first, with the state 0A.
-    rows.take_while(|row| row.split_whitespace().nth(3) == Some("0A")).any(|row| row.contains(&wanted))
+    let wanted = SocketAddrV4::new(address, port).into();
+    proffer_os::listeners::all().iter().any(|listener| listener.address == wanted)
 }
 
 #[cfg(test)]

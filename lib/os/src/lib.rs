@@ -2,6 +2,7 @@
 
 pub mod descendants;
 pub mod descriptors;
+pub mod listeners;
 pub mod memory;
 pub mod program;
 pub mod relay;
