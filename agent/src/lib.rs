@@ -34,4 +34,4 @@ pub mod work_directory;
 
 pub use http::routes;
 pub use options::{Isolation, Options};
-pub use start::{AgentError, Running, run, start};
+pub use start::{AgentError, Running, check, run, start};

@@ -25,7 +25,7 @@ pub(crate) struct Options {
     #[command(subcommand)]
     action: Option<Action>,
     #[command(flatten)]
-    machine: control::Options,
+    pub(crate) machine: control::Options,
     /// Start for the first time although a check of this machine fails.
     #[arg(long)]
     ignore_checks: bool,
@@ -83,6 +83,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     proffer_server::telemetry::begin(&options.log).map_err(|error| usage(chain(&error)))?;
     let stop = proffer_server::shutdown::on_signal()?;
     let machine = &options.machine;
+    control::check_settings(machine)?;
     let prepared = async {
         if !State::find(&machine.dir)?.is_some_and(|state| state.is_member()) {
             Checks::of_control_machine(machine).await?.report(options.ignore_checks)?;

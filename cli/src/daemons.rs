@@ -33,7 +33,7 @@ pub(crate) struct AgentRole {
     #[command(subcommand)]
     action: Option<agent_actions::Action>,
     #[command(flatten)]
-    options: agent::Options,
+    pub(crate) options: agent::Options,
     #[command(flatten)]
     log: LogOptions,
 }
@@ -51,7 +51,7 @@ pub(crate) struct AgentNetworkRole {
 #[derive(Debug, Args)]
 pub(crate) struct MarathonRole {
     #[command(flatten)]
-    options: marathon_lite::Options,
+    pub(crate) options: marathon_lite::Options,
     #[command(flatten)]
     log: LogOptions,
 }
@@ -72,7 +72,7 @@ pub(crate) struct DockerRole {
     #[command(subcommand)]
     action: Option<DockerAction>,
     #[command(flatten)]
-    options: docker_front::Options,
+    pub(crate) options: docker_front::Options,
     #[command(flatten)]
     log: LogOptions,
 }
@@ -96,7 +96,7 @@ pub(crate) struct StepShell {
 #[derive(Debug, Args)]
 pub(crate) struct HaproxyGenRole {
     #[command(flatten)]
-    options: haproxy_gen::Options,
+    pub(crate) options: haproxy_gen::Options,
     #[command(flatten)]
     log: LogOptions,
 }
@@ -105,7 +105,7 @@ pub(crate) struct HaproxyGenRole {
 #[derive(Debug, Args)]
 pub(crate) struct DnsRole {
     #[command(flatten)]
-    options: haproxy_gen_dns::Options,
+    pub(crate) options: haproxy_gen_dns::Options,
     #[command(flatten)]
     log: LogOptions,
 }

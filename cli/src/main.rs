@@ -22,6 +22,7 @@ mod master_option;
 mod output;
 mod security;
 mod services;
+mod settings_check;
 mod task;
 mod test_world;
 mod up;
@@ -31,6 +32,7 @@ use arguments::{Cli, Command, Lazy};
 use clap::FromArgMatches;
 use inspect::lists::{frameworks, offers, tasks};
 use proffer_client::exit::Usage;
+use settings_check::SettingsCheck;
 use std::{ffi::OsString, process::ExitCode};
 
 fn main() -> ExitCode {
@@ -57,10 +59,12 @@ fn main() -> ExitCode {
         Err(error) => return proffer_client::exit::usage(&error),
     };
     let mut only_prints = false;
+    let mut check = None;
     let cli = match command
         .try_get_matches_from(arguments)
         .inspect(|matches| proffer_client::purpose::state(&security::purpose(matches).unwrap_or_default()))
         .inspect(|matches| only_prints = failure::only_prints(matches))
+        .inspect(|matches| check = SettingsCheck::of(matches))
         .and_then(|mut matches| Cli::from_arg_matches_mut(&mut matches))
     {
         Ok(cli) => cli,
@@ -70,15 +74,18 @@ fn main() -> ExitCode {
         // A launcher forks, which only a process of one thread may do.
         return daemons::launcher(role);
     }
-    match run_to_end(cli) {
+    match run_to_end(cli, check) {
         Ok(code) => code,
         Err(error) => failure::report(&error, only_prints),
     }
 }
 
-fn run_to_end(cli: Cli) -> anyhow::Result<ExitCode> {
+fn run_to_end(cli: Cli, check: Option<SettingsCheck>) -> anyhow::Result<ExitCode> {
     let is_task_of_job = matches!(cli.command, Command::JobSupervisor | Command::JobOutput { .. });
     let runtime = runtime(&cli.command)?;
+    if let Some(check) = check {
+        return runtime.block_on(Box::pin(check.run(cli.command)));
+    }
     let ended = runtime.block_on(Box::pin(dispatch(cli)));
     if is_task_of_job {
         // The end of this process is the end of its job. It must not wait for a name lookup that it has given up.

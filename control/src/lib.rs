@@ -14,6 +14,7 @@ mod options;
 mod removal;
 pub mod reset;
 mod roles;
+mod settings_check;
 mod state;
 mod supervise;
 pub mod zookeeper;
@@ -30,6 +31,7 @@ pub use roles::{
     DRAIN, Role, balancer_defaults, balancer_ports, balancer_ports_on_all_addresses, ports, ports_on_all_addresses,
     words_of_setting,
 };
+pub use settings_check::check_settings;
 pub use state::State;
 pub use supervise::supervise;
 

@@ -52,7 +52,7 @@ impl fmt::Display for Role {
 }
 
 impl Role {
-    const WITH_STATE: [Self; 4] = [Self::Master, Self::Marathon, Self::Batch, Self::Docker];
+    pub(crate) const WITH_STATE: [Self; 4] = [Self::Master, Self::Marathon, Self::Batch, Self::Docker];
 
     /// The roles with a directory of their own.
     pub const WITH_DIRECTORY: [Self; 6] =

@@ -31,17 +31,30 @@ pub struct JoinOptions<'a> {
 }
 
 impl JoinOptions<'_> {
+    /// Checks the settings without a change.
+    pub fn check(&self) -> Result<(), JoinError> {
+        self.masters()?;
+        Ok(self.options.check(Kind::Service)?)
+    }
+
+    fn is_asked(&self) -> bool {
+        self.options.join.is_some() || self.options.ca.is_some()
+    }
+
+    fn masters(&self) -> Result<Option<Masters>, JoinError> {
+        let has_credentials = self.directory.join(membership::DIRECTORY).try_exists();
+        if self.is_asked() || matches!(has_credentials, Ok(true)) {
+            return self.master.unwrap_or(LOCAL_MASTER).parse().map(Some).map_err(JoinError::Master);
+        }
+        // Users of a real Marathon need no master, so a wrong PROFFER_MASTER does not stop them.
+        Ok(self.master.and_then(|master| master.parse().ok()))
+    }
+
     /// Joins if the flags say so. None: it was stopped while it waited for a master.
     pub async fn join(self, stop: &CancellationToken) -> Result<Option<Member>, JoinError> {
-        let has_credentials = self.directory.join(membership::DIRECTORY).try_exists();
-        let is_asked = self.options.join.is_some() || self.options.ca.is_some();
-        let masters = match is_asked || matches!(has_credentials, Ok(true)) {
-            true => Some(self.master.unwrap_or(LOCAL_MASTER).parse::<Masters>().map_err(JoinError::Master)?),
-            // Users of a real Marathon need no master, so a wrong PROFFER_MASTER does not stop them.
-            false => self.master.and_then(|master| master.parse().ok()),
-        };
+        let masters = self.masters()?;
         // A role that keeps nothing may be started in a directory of another user.
-        let is_inaccessible = !is_asked && self.directory.try_exists().is_err();
+        let is_inaccessible = !self.is_asked() && self.directory.try_exists().is_err();
         let setup = Setup {
             kind: Kind::Service,
             options: self.options,

@@ -131,6 +131,23 @@ pub async fn find_program() -> Result<bool, Error> {
     program.version().await.map(|_| true).map_err(|error| Error::Program(error.into()))
 }
 
+/// Checks the settings without a change.
+pub async fn check(options: &Options) -> Result<(), Error> {
+    if options.identity.lacks_name() {
+        return Err(Error::MissingBalancerName);
+    }
+    Program(options.haproxy.clone()).version().await.map_err(|error| Error::Program(error.into()))?;
+    check_stats(options)?;
+    Ok(options.join_options().check().map_err(with_own_flag)?)
+}
+
+fn check_stats(options: &Options) -> Result<(), Error> {
+    match options.stats {
+        Some(stats) if !stats.ip().is_loopback() && !options.insecure && !options.once => Err(Error::Open(stats)),
+        _ => Ok(()),
+    }
+}
+
 /// Has HAProxy serve what runs until it is asked to stop, or only writes or compares its files. `ready` receives where
 /// haproxy-gen listens.
 ///
@@ -146,9 +163,7 @@ pub async fn run(mut options: Options, stop: CancellationToken, ready: impl FnOn
     if options.dry_run {
         return once::compare(options, &program, stop).await;
     }
-    if let Some(stats) = options.stats.filter(|stats| !stats.ip().is_loopback() && !options.insecure && !options.once) {
-        return Err(Error::Open(stats));
-    }
+    check_stats(&options)?;
     let Some(member) = options.join_options().join(&stop).await.map_err(with_own_flag)? else {
         return if options.once { Err(Error::Stopped) } else { Ok(()) };
     };

@@ -103,3 +103,10 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(S
     let service = Service { listeners: vec![listener], guard, router };
     Ok(instance.run(&MarathonLeaderFactory { options, acme_ca, secrets, metrics }, service, ready).await?)
 }
+
+/// Checks the settings that other frameworks do not have, without a change.
+pub fn check(options: &Options) -> Result<(), Error> {
+    secrets::store(options.secrets_dir.as_deref(), options.secrets_env.as_deref()).map_err(Error::Secrets)?;
+    options.acme.check(options.settings.own().acme_server.as_ref())?;
+    Ok(())
+}

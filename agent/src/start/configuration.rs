@@ -11,14 +11,19 @@ use crate::{
 };
 use agent_core::Config;
 use agent_executor::{isolation::Isolation, scripts};
-use proto_types::{AgentInfo, ResourceName, resources::parse_attributes};
+use proto_types::{AgentInfo, ResourceName, Resources, resources::parse_attributes};
 use std::{net::SocketAddr, ops::RangeInclusive, time::Duration};
 use tracing::{info, warn};
 
 /// The bounds of the interval between measurements of usage.
 const USAGE_INTERVALS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(180);
 
-pub(super) fn check(options: &Options) -> Result<(), AgentError> {
+/// Checks the settings without a change.
+pub fn check(options: &Options) -> Result<(), AgentError> {
+    options.membership.check(access::Kind::Agent)?;
+    options.resources.as_deref().unwrap_or_default().parse::<Resources>().map_err(AgentError::Resources)?;
+    parse_attributes(&options.attributes).map_err(AgentError::Attributes)?;
+    options.cores.as_deref().map(cores::named).transpose().map_err(AgentError::Cores)?;
     if !(0.0..1.0).contains(&options.gc_disk_headroom) {
         let problem = format!("must be at least 0 and below 1, not {}", options.gc_disk_headroom);
         return Err(AgentError::Option { option: "--gc-disk-headroom", problem });

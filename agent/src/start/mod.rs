@@ -3,6 +3,7 @@
 mod configuration;
 mod error;
 
+pub use configuration::check;
 pub use error::AgentError;
 
 use crate::{
@@ -40,7 +41,7 @@ use agent_executor::{
     isolation::Isolation,
     scripts::Scripts,
 };
-use configuration::{check, claim_cores, config};
+use configuration::{claim_cores, config};
 use futures::future::BoxFuture;
 use membership::Member;
 use proffer_server::{origin_check::OriginCheck, shutdown::CancellationToken};

@@ -11,7 +11,7 @@ use crate::{
     generate::{self, completions},
     inspect::{history, lists, status, top, why},
     job::{self, slurm},
-    security, services,
+    security, services, settings_check,
     task::{cp, exec, files, kill, logs, map, run},
     up, volume,
 };
@@ -224,10 +224,12 @@ pub(crate) const ROLES: [(&str, &str); 9] = [
 
 /// The whole command line. Every option of a role can be set by a variable too.
 pub(crate) fn command() -> clap::Command {
-    let command = help::add_to(Cli::command());
-    ROLES
-        .into_iter()
-        .fold(command, |command, (role, prefix)| proffer_server::configuration::with_variables(command, role, prefix))
+    let mut command = help::add_to(Cli::command());
+    for (role, prefix) in ROLES {
+        command = command.mut_subcommand(role, settings_check::add_flag);
+        command = proffer_server::configuration::with_variables(command, role, prefix);
+    }
+    command
 }
 
 /// As much of [`command`] as it takes to read these arguments, and to explain what is wrong with them.

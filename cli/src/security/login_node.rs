@@ -97,6 +97,10 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
+pub(crate) fn check(options: &Options) -> Result<()> {
+    Signer::new(options).map(drop)
+}
+
 fn read_token(path: &Path) -> Result<Token> {
     let file = fs::File::open(path)?;
     if file.metadata()?.permissions().mode() & 0o007 != 0 {

@@ -48,9 +48,7 @@ impl<T> Instance<T> {
         options: &Options<D>,
         stop: CancellationToken,
     ) -> Result<Option<(Self, Listener)>, Error> {
-        if options.has_masters_path() {
-            return Err(Error::MastersPath);
-        }
+        options.check()?;
         let id_file = IdFile::of_framework(&options.dir);
         let store: Box<dyn Store<ObjectChange>> = match options.zk.clone() {
             None => Box::new(Embedded::objects(options.dir.clone()).with_id_file(id_file.clone())),

@@ -85,9 +85,17 @@ impl<D: Defaults> Options<D> {
     }
 
     /// Whether `--zk` and `--master` name the same place.
-    pub(crate) fn has_masters_path(&self) -> bool {
+    fn has_masters_path(&self) -> bool {
         let (Some(own), Ok(masters)) = (&self.zk, self.master.parse::<Address>()) else { return false };
         own.path() == masters.path() && own.servers().iter().any(|server| masters.servers().contains(server))
+    }
+
+    /// Checks the settings without a change.
+    pub fn check(&self) -> Result<(), crate::Error> {
+        if self.has_masters_path() {
+            return Err(crate::Error::MastersPath);
+        }
+        Ok(self.membership.check(access::Kind::Service)?)
     }
 }
 

@@ -131,3 +131,10 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(B
     member.audit_log().flush().await;
     ended
 }
+
+/// Checks the settings without a change.
+pub fn check(options: &Options) -> Result<(), Error> {
+    options.names().map_err(Error::Names)?;
+    MasterAddress::list(&options.master).map_err(Error::Master)?;
+    Ok(options.join_options().check()?)
+}

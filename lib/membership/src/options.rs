@@ -48,6 +48,11 @@ pub struct Options {
 }
 
 impl Options {
+    /// Checks the operator's certificate for a role of this kind.
+    pub fn check(&self, kind: access::Kind) -> Result<(), crate::Error> {
+        crate::certificate::operator::OperatorCertificate::read(self, kind).map(drop)
+    }
+
     pub(crate) fn audit_keep(&self) -> Duration {
         self.audit_keep.unwrap_or(AUDIT_KEEP)
     }

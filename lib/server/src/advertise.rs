@@ -87,6 +87,12 @@ pub async fn address(bound: SocketAddr, named: Option<&str>, electors: &[String]
     Ok(bound.to_string())
 }
 
+/// Checks the form of a value of `--advertise`.
+pub fn check(named: Option<&str>, listen: SocketAddr) -> Result<(), Error> {
+    // Port 0 stands for one that the server has yet to get.
+    named.map_or(Ok(()), |named| read(named, listen.port().max(1)).map(drop))
+}
+
 /// Reads an address as people write it: also with `http://` before it, without a port, or an IPv6 address without brackets.
 fn read(text: &str, port: u16) -> Result<String, Error> {
     let wrong = |why| Error::Invalid { address: text.to_owned(), why, port };

@@ -3,10 +3,13 @@
 //! Flags and environment are clap's. A file is turned into flags that stand before those of the command line: what a
 //! file may say is what flags may say, under the same names, checked by the same code.
 
-use clap::builder::FalseyValueParser;
+use clap::{
+    builder::FalseyValueParser,
+    error::{ContextKind, ErrorKind},
+};
 use std::{
     ffi::{OsStr, OsString},
-    path::PathBuf,
+    path::{Path, PathBuf},
 };
 use toml::{Table, Value};
 
@@ -30,10 +33,12 @@ pub enum Error {
     /// A value is neither a text, a number, a yes or no, nor a list of such.
     #[error("--config: {}: {key} must be a string, a number, true, false or a list of them", path.display())]
     Kind { path: PathBuf, key: String },
+    #[error("--config: {}: {key}: {why}", path.display())]
+    Invalid { path: PathBuf, key: String, why: String },
 }
 
 /// Flags that ask for one action, which a variable would repeat at every start.
-const ACTIONS: [&str; 2] = ["once", "dry-run"];
+const ACTIONS: [&str; 3] = ["once", "dry-run", "check"];
 
 /// Gives every option of a role's subcommand a variable, unless it has one: `PREFIX_GC_DELAY` for `--gc-delay`. A variable
 /// for a flag without a value may be `true`, `1`, `false`, `0` and the like. An empty variable counts as not set: files of
@@ -82,9 +87,26 @@ pub fn layer(command: &clap::Command, arguments: Vec<OsString>) -> Result<Vec<Os
         }
         flags.extend(flag(argument, &value).ok_or_else(|| Error::Kind { path: path.clone(), key })?);
     }
+    check_values(subcommand, &flags, &path)?;
     let mut layered = arguments;
     layered.splice(position + 1..position + 1, flags);
     Ok(layered)
+}
+
+/// Refuses a wrong value with the name of its file. Later, clap could not tell it from a flag.
+fn check_values(subcommand: &clap::Command, flags: &[OsString], path: &Path) -> Result<(), Error> {
+    let Err(error) = subcommand.clone().no_binary_name(true).try_get_matches_from(flags) else { return Ok(()) };
+    let named = error.get(ContextKind::InvalidArg).map(ToString::to_string).unwrap_or_default();
+    let key = named.trim_start_matches('-').split([' ', '=', '[']).next().unwrap_or_default();
+    let is_in_file = flags.iter().any(|flag| flag.to_string_lossy().starts_with(&format!("--{key}=")));
+    // Other errors may depend on the command line, which is missing here.
+    if !is_in_file || !matches!(error.kind(), ErrorKind::InvalidValue | ErrorKind::ValueValidation) {
+        return Ok(());
+    }
+    let rendered = error.render().to_string();
+    let gist = rendered.split("\n\n").next().unwrap_or_default().trim_start_matches("error: ");
+    let why = gist.split_whitespace().collect::<Vec<_>>().join(" ");
+    Err(Error::Invalid { path: path.to_owned(), key: key.to_owned(), why })
 }
 
 fn config_path(arguments: &[OsString]) -> Option<PathBuf> {
@@ -151,7 +173,7 @@ mod tests {
     fn command() -> clap::Command {
         let agent = clap::Command::new("agent")
             .arg(Arg::new("master").long("master").short('m').action(ArgAction::Append))
-            .arg(Arg::new("misses").long("ping-misses").alias("old-misses"))
+            .arg(Arg::new("misses").long("ping-misses").alias("old-misses").value_parser(clap::value_parser!(u8)))
             .arg(Arg::new("home").long("home").env("HOME"))
             .arg(Arg::new("insecure").long("insecure").action(ArgAction::SetTrue))
             .arg(Arg::new("config").long("config"));
@@ -224,6 +246,7 @@ mod tests {
         assert!(message("mater = \"a:1\"\n").ends_with("there is no setting \"mater\""));
         assert!(message("master = { a = 1 }\n").contains("master must be"));
         assert!(message("[agent]\nmaster = \"a:1\"\n").contains("there is no setting \"agent\""));
+        assert!(message("ping-misses = \"many\"\n").contains("proffer.toml: ping-misses: invalid value 'many'"));
         assert!(message("master = \n").contains("is not valid TOML"));
         let missing: Vec<OsString> = ["proffer", "agent", "--config", "/nowhere.toml"].map(OsString::from).into();
         let error = layer(&command(), missing).unwrap_err();

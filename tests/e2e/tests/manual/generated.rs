@@ -88,7 +88,8 @@ fn example_configurations_have_every_setting_and_are_accepted() -> Result<()> {
         let all = settings.join("\n").replace("\"TOKEN\"", &format!("{:?}", token("agent")));
         let help = load(role, &all).with_context(|| format!("{role}:\n{all}"))?;
         let flags = help.lines().filter_map(|line| line.strip_prefix("      --")?.split(' ').next());
-        let flags: BTreeSet<&str> = flags.filter(|flag| !["config", "once", "dry-run"].contains(flag)).collect();
+        let flags: BTreeSet<&str> =
+            flags.filter(|flag| !["config", "once", "dry-run", "check"].contains(flag)).collect();
         let names: BTreeSet<&str> = settings.iter().filter_map(|setting| setting.split(' ').next()).collect();
         assert_eq!(names, flags, "{role}");
     }

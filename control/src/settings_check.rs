@@ -1,0 +1,25 @@
+//! Checks the settings of all roles before the first one starts.
+
+use crate::{Error, Options, State, roles::Role};
+use std::{net::Ipv4Addr, process::Stdio};
+
+/// A machine that has not joined yet has no address of ZooKeeper, but its roles need one to read their settings.
+const ANY_ZOOKEEPER: &str = "zk://127.0.0.1/proffer";
+
+/// Runs each role's command with `--check`, and returns the first refusal.
+pub fn check_settings(options: &Options) -> Result<(), Error> {
+    let state = match State::find(&options.dir)? {
+        Some(state) => state,
+        None => State::new(&options.dir, Ipv4Addr::LOCALHOST.into(), ANY_ZOOKEEPER.parse().expect("it is valid"))?,
+    };
+    for role in Role::WITH_STATE.into_iter().chain(options.load_balancer.then_some(Role::LoadBalancer)) {
+        let mut command = role.command(options.config_dir.as_deref(), &state, None)?;
+        let ended = command.arg("--check").stdin(Stdio::null()).output().map_err(Error::Supervisor)?;
+        if !ended.status.success() {
+            let said = String::from_utf8_lossy(&ended.stderr);
+            let why = said.trim().trim_start_matches("proffer: ");
+            return Err(Error::Usage(format!("{role} cannot start: {why}")));
+        }
+    }
+    Ok(())
+}
