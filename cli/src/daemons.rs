@@ -4,8 +4,8 @@ use crate::{admin::agent as agent_actions, docker::connect};
 use anyhow::Result;
 use clap::{Args, Subcommand};
 use proffer_client::exit::Usage;
-use proffer_server::telemetry::LogOptions;
-use std::{path::PathBuf, process::ExitCode};
+use proffer_server::{readiness, telemetry::LogOptions};
+use std::{net::SocketAddr, path::PathBuf, process::ExitCode};
 
 /// What `master` takes.
 #[derive(Debug, Args)]
@@ -130,6 +130,11 @@ pub(crate) struct LauncherRole {
     log: LogOptions,
 }
 
+fn on_started(server: &str, address: SocketAddr) {
+    tracing::info!(%address, "{server} listens");
+    readiness::set_started();
+}
+
 /// Runs a master until it is asked to stop, or begins a registry for masters.
 pub(crate) async fn master(role: Box<MasterRole>) -> Result<ExitCode> {
     if let Some(MasterAction::Adopt(adopt)) = role.action {
@@ -140,7 +145,7 @@ pub(crate) async fn master(role: Box<MasterRole>) -> Result<ExitCode> {
     }
     proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
     let stop = proffer_server::shutdown::on_signal()?;
-    match master::run(role.options, stop, |address| tracing::info!(%address, "the master listens")).await {
+    match master::run(role.options, stop, |address| on_started("the master", address)).await {
         Ok(()) => Ok(ExitCode::SUCCESS),
         Err(error) if error.is_usage() => Ok(proffer_client::exit::usage(&error)),
         Err(error) => Ok(proffer_client::exit::failed(&error)),
@@ -174,7 +179,7 @@ pub(crate) async fn agent_network(role: Box<AgentNetworkRole>) -> Result<ExitCod
 pub(crate) async fn marathon(role: Box<MarathonRole>) -> Result<ExitCode> {
     proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
     let stop = proffer_server::shutdown::on_signal()?;
-    let ready = |address| tracing::info!(%address, "marathon-lite listens");
+    let ready = |address| on_started("marathon-lite", address);
     match Box::pin(marathon_lite::run(role.options, stop, ready)).await {
         Ok(()) => Ok(ExitCode::SUCCESS),
         Err(error) if error.is_usage() => Ok(proffer_client::exit::usage(&error)),
@@ -186,7 +191,7 @@ pub(crate) async fn marathon(role: Box<MarathonRole>) -> Result<ExitCode> {
 pub(crate) async fn batch(role: Box<BatchRole>) -> Result<ExitCode> {
     proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
     let stop = proffer_server::shutdown::on_signal()?;
-    let ready = |address| tracing::info!(%address, "the batch framework listens");
+    let ready = |address| on_started("the batch framework", address);
     match batch::run(role.options, stop, ready).await {
         Ok(()) => Ok(ExitCode::SUCCESS),
         Err(error) if error.is_usage() => Ok(proffer_client::exit::usage(&error)),
@@ -201,7 +206,7 @@ pub(crate) async fn docker(role: Box<DockerRole>) -> Result<ExitCode> {
     }
     proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
     let stop = proffer_server::shutdown::on_signal()?;
-    let ready = |address| tracing::info!(%address, "the Docker front listens");
+    let ready = |address| on_started("the Docker front", address);
     match Box::pin(docker_front::run(role.options, stop, ready)).await {
         Ok(()) => Ok(ExitCode::SUCCESS),
         Err(error) if error.is_usage() => Ok(proffer_client::exit::usage(&error)),
@@ -233,7 +238,7 @@ pub(crate) async fn haproxy_gen(role: Box<HaproxyGenRole>) -> Result<ExitCode> {
         true => proffer_server::shutdown::on_signal_except_hangup()?,
         false => proffer_server::shutdown::on_signal()?,
     };
-    let ready = |address| tracing::info!(%address, "haproxy-gen listens");
+    let ready = |address| on_started("haproxy-gen", address);
     match Box::pin(haproxy_gen::run(role.options, stop, ready)).await {
         Ok(()) => Ok(ExitCode::SUCCESS),
         Err(error) if error.is_usage() => Ok(proffer_client::exit::usage(&error)),
@@ -245,8 +250,10 @@ pub(crate) async fn haproxy_gen(role: Box<HaproxyGenRole>) -> Result<ExitCode> {
 pub(crate) async fn dns(role: Box<DnsRole>) -> Result<ExitCode> {
     proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
     let stop = proffer_server::shutdown::on_signal()?;
-    let ready =
-        |bound: haproxy_gen_dns::Bound| tracing::info!(dns = %bound.dns, http = %bound.http, "names are served");
+    let ready = |bound: haproxy_gen_dns::Bound| {
+        tracing::info!(dns = %bound.dns, http = %bound.http, "names are served");
+        readiness::set_started();
+    };
     match Box::pin(haproxy_gen_dns::run(role.options, stop, ready)).await {
         Ok(()) => Ok(ExitCode::SUCCESS),
         Err(error) if error.is_usage() => Ok(proffer_client::exit::usage(&error)),

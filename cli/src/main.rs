@@ -32,6 +32,7 @@ use arguments::{Cli, Command, Lazy};
 use clap::FromArgMatches;
 use inspect::lists::{frameworks, offers, tasks};
 use proffer_client::exit::Usage;
+use proffer_server::readiness;
 use settings_check::SettingsCheck;
 use std::{ffi::OsString, process::ExitCode};
 
@@ -51,6 +52,12 @@ fn main() -> ExitCode {
     if arguments.get(1).is_some_and(|command| command == generate::COMMAND) {
         // SAFETY: no other thread has been started yet.
         unsafe { generate::forget_settings() };
+    }
+    let is_role = arguments.get(1).is_some_and(|command| arguments::ROLES.iter().any(|(role, _)| command == role));
+    if is_role && let Some(socket) = std::env::var_os(readiness::VARIABLE) {
+        readiness::report_to(&socket);
+        // SAFETY: no other thread has been started yet. Tasks and HAProxy must not inherit the variable.
+        unsafe { std::env::remove_var(readiness::VARIABLE) };
     }
     proffer_client::passwords::hide_in_arguments();
     let command = arguments::command_for(&arguments);

@@ -31,16 +31,16 @@ const FAULT_TIME: Duration = Duration::from_secs(3);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// By address: whether the server leads, or why it does not serve.
-type Answers = BTreeMap<IpAddr, Result<bool, String>>;
+pub(crate) type Answers = BTreeMap<IpAddr, Result<bool, String>>;
 
 /// Checks for ever, and tells this machine's master the result.
-pub(crate) async fn run(states: &watch::Sender<State>, reports: &watch::Sender<Report>) {
-    let (answers, faults) = (watch::Sender::default(), watch::Sender::default());
-    tokio::join!(
-        check_servers(states, &answers, &faults),
-        check_ports(states, &answers, reports),
-        serve(states, &faults)
-    );
+pub(crate) async fn run(
+    states: &watch::Sender<State>,
+    answers: &watch::Sender<Answers>,
+    reports: &watch::Sender<Report>,
+) {
+    let faults = watch::Sender::default();
+    tokio::join!(check_servers(states, answers, &faults), check_ports(states, answers, reports), serve(states, &faults));
 }
 
 async fn check_servers(

@@ -13,6 +13,7 @@ mod join;
 mod options;
 mod removal;
 pub mod reset;
+mod role_process;
 mod roles;
 mod settings_check;
 mod state;
@@ -58,6 +59,8 @@ pub enum Error {
         #[source]
         source: io::Error,
     },
+    #[error("{role} cannot start, and has ended with {how}: {last_line}")]
+    RoleFailed { role: Role, how: String, last_line: String },
     #[error("cannot supervise processes")]
     Supervisor(#[source] io::Error),
     #[error(transparent)]

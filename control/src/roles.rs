@@ -225,6 +225,21 @@ pub fn ports(options: &Options, runs_zookeeper: bool) -> Vec<(String, u16)> {
     ports.chain(balancer_ports(files).into_iter().filter(|_| options.load_balancer)).collect()
 }
 
+/// Fails if another program has a port of ZooKeeper, the master or a framework. It is better to start none of them than
+/// to start and stop the others at each attempt.
+pub(crate) fn check_ports(options: &Options, state: &State) -> Result<(), Error> {
+    let files = options.config_dir.as_deref();
+    for (role, port) in server_ports(files, state.runs_zookeeper()) {
+        let given = role.setting(files, "listen").and_then(|listen| listen.parse().ok());
+        if proffer_server::listen::is_taken(given.unwrap_or(SocketAddr::new(any_address(state.address), port))) {
+            return Err(Error::Usage(format!(
+                "port {port} of {role} is in use; stop the program that `ss -ltnp sport = :{port}` shows"
+            )));
+        }
+    }
+    Ok(())
+}
+
 /// The ports of all roles but the load balancer.
 fn server_ports(files: Option<&Path>, runs_zookeeper: bool) -> Vec<(Role, u16)> {
     let mut ports: Vec<(Role, u16)> = Role::WITH_STATE.map(|role| (role, role.port(files))).into();

@@ -1,24 +1,28 @@
-//! Keeps the roles of a control machine running. Each is restarted by itself.
+//! Keeps the roles of a control machine running.
+//!
+//! The machine has started once all its roles have. Until then, a role that refuses its settings or lacks its port ends
+//! the whole machine, so that the operator learns of it. After any other failure, the role is restarted by itself.
 
 use crate::{
     Cluster, Error, Options, State,
     backups::Backups,
-    checks, ensemble, reset,
-    roles::{Role, backup_command},
+    checks::{self, Answers},
+    ensemble, reset,
+    role_process::RoleProcess,
+    roles::{self, Role, backup_command},
+    zookeeper,
 };
 use control_core::Report;
 use futures::{FutureExt, StreamExt, future::LocalBoxFuture, stream::FuturesUnordered};
 use nix::sys::signal::Signal;
-use proffer_client::exit::chain;
+use proffer_client::exit::{self, chain};
 use proffer_os::supervisor::{Ended, Processes};
-use proffer_server::shutdown::CancellationToken;
-use proto_types::retry::Backoff;
-use std::{
-    collections::BTreeMap,
-    fs::File,
-    io::{self, BufRead, BufReader, Write},
-    time::Duration,
+use proffer_server::{
+    readiness::{self, Progress},
+    shutdown::CancellationToken,
 };
+use proto_types::retry::Backoff;
+use std::{collections::BTreeMap, convert::Infallible, fs::File, time::Duration};
 use tokio::{
     sync::watch,
     time::{Instant, sleep, sleep_until},
@@ -39,6 +43,9 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 /// Between two attempts to get a role's token.
 const TOKEN_PAUSE: Duration = Duration::from_millis(250);
 
+/// Between two looks at the roles' progress, until all have joined.
+const PROGRESS_POLL: Duration = Duration::from_millis(100);
+
 /// When a role starts next, and with what.
 struct Start {
     at: Instant,
@@ -46,17 +53,25 @@ struct Start {
     token: Option<String>,
     /// Whether the master is being asked if the role needs a token.
     is_asking: bool,
+    /// Whether it has ended or failed before. The machine's start no longer waits for it then.
+    has_failed: bool,
+    process: Option<RoleProcess>,
 }
 
 impl Default for Start {
     fn default() -> Self {
-        Self { at: Instant::now(), backoff: Backoff::new(PAUSES.0, PAUSES.1), token: None, is_asking: false }
+        let backoff = Backoff::new(PAUSES.0, PAUSES.1);
+        Self { at: Instant::now(), backoff, token: None, is_asking: false, has_failed: false, process: None }
     }
 }
 
 struct Supervisor<'a> {
     options: &'a Options,
     states: watch::Receiver<State>,
+    /// How the machines' ZooKeeper servers are.
+    answers: watch::Receiver<Answers>,
+    /// Whether all roles have started once.
+    has_started: &'a mut bool,
     begun: Instant,
     processes: Processes<Role>,
     starts: BTreeMap<Role, Start>,
@@ -73,15 +88,20 @@ pub async fn supervise(
     stop: &CancellationToken,
 ) -> Result<(), Error> {
     let _lock = lock(&state)?;
+    roles::check_ports(options, &state)?;
+    let mut has_started = false;
     loop {
         reset::apply(&mut state).await?;
         let (directory, own) =
             (state.directory.clone(), state.machines.members.iter().find(|member| member.key == state.key));
         let report = Report { memory_mib, ..own.and_then(|own| own.report.clone()).unwrap_or_default() };
         let (states, reports) = (watch::Sender::new(State { is_current: false, ..state }), watch::Sender::new(report));
+        let answers = watch::Sender::default();
         let mut supervisor = Supervisor {
             options,
             states: states.subscribe(),
+            answers: answers.subscribe(),
+            has_started: &mut has_started,
             begun: Instant::now(),
             processes: Processes::new().map_err(Error::Supervisor)?,
             starts: BTreeMap::new(),
@@ -91,8 +111,8 @@ pub async fn supervise(
         };
         reports.send_modify(|report| supervisor.backups.describe(report));
         let ended = tokio::select! {
-            _ = Box::pin(async { tokio::join!(ensemble::follow(&states, &reports), checks::run(&states, &reports)) }) => Some(Ok(())),
-            removed = supervisor.run() => Some(Err(removed)),
+            _ = Box::pin(async { tokio::join!(ensemble::follow(&states, &reports), checks::run(&states, &answers, &reports)) }) => Some(Ok(())),
+            Err(error) = supervisor.run() => Some(Err(error)),
             () = stop.cancelled() => Some(Ok(())),
             () = reset::requested(&directory) => None,
         };
@@ -113,18 +133,25 @@ fn lock(state: &State) -> Result<File, Error> {
 }
 
 impl Supervisor<'_> {
-    async fn run(&mut self) -> Error {
+    async fn run(&mut self) -> Result<Infallible, Error> {
         loop {
             let state = self.states.borrow_and_update().clone();
             if state.is_removed {
-                return Error::Removed(state.address);
+                return Err(Error::Removed(state.address));
             }
             let wanted = Role::wanted(self.options, &state);
             self.stop_all_but(&[&wanted[..], &[Role::Backup]].concat()).await;
-            let backup = self.back_up_if_due(&state);
-            let next = wanted.into_iter().filter_map(|role| self.start_if_due(role, &state)).chain(backup).min();
+            let mut times: Vec<Instant> = self.back_up_if_due(&state).into_iter().collect();
+            for role in &wanted {
+                times.extend(self.start_if_due(*role, &state)?);
+            }
+            if self.report_progress(&wanted, &state) < Progress::Joined {
+                times.push(Instant::now() + PROGRESS_POLL);
+            }
+            let next = times.into_iter().min();
             tokio::select! {
-                ended = self.processes.ended() => self.on_ended(&ended),
+                ended = self.processes.ended() => self.on_ended(ended).await?,
+                Ok(()) = self.answers.changed() => {}
                 Some((role, token)) = self.tokens.next() => self.on_token(role, token),
                 Ok(()) = self.states.changed() => {}
                 () = sleep_until(next.unwrap_or_else(Instant::now)), if next.is_some() => {}
@@ -132,18 +159,44 @@ impl Supervisor<'_> {
         }
     }
 
+    /// Reports the progress of the role that has come least far, and returns it.
+    fn report_progress(&mut self, wanted: &[Role], state: &State) -> Progress {
+        let least = wanted.iter().map(|role| self.progress_of(*role, state)).min().unwrap_or(Progress::Joined);
+        readiness::set_joined(least == Progress::Joined);
+        if least >= Progress::Started {
+            *self.has_started = true;
+            readiness::set_started();
+        }
+        least
+    }
+
+    fn progress_of(&mut self, role: Role, state: &State) -> Progress {
+        let start = self.starts.entry(role).or_default();
+        let reported = match &mut start.process {
+            // A role without a certificate needs a leader before it can run.
+            None if start.is_asking => Progress::Started,
+            None => Progress::Starting,
+            Some(process) if role != Role::ZooKeeper => process.progress(),
+            Some(_) if self.answers.borrow().get(&state.address).is_some_and(Result::is_ok) => Progress::Joined,
+            Some(_) if *self.has_started || zookeeper::listens() => Progress::Started,
+            Some(_) => Progress::Starting,
+        };
+        if start.has_failed { reported.max(Progress::Started) } else { reported }
+    }
+
     /// Returns when to try again, if the role waits for a time.
-    fn start_if_due(&mut self, role: Role, state: &State) -> Option<Instant> {
+    fn start_if_due(&mut self, role: Role, state: &State) -> Result<Option<Instant>, Error> {
         let start = self.starts.entry(role).or_default();
         if self.processes.has(role) {
-            return None;
+            return Ok(None);
         }
+        start.process = None;
         let settled = self.begun + FIRST_READ_TIMEOUT;
         if role.has_state() && !state.is_current && settled > Instant::now() {
-            return Some(settled);
+            return Ok(Some(settled));
         }
         if start.at > Instant::now() {
-            return Some(start.at);
+            return Ok(Some(start.at));
         }
         if role.is_service() && start.token.is_none() {
             if !std::mem::replace(&mut start.is_asking, true) {
@@ -151,16 +204,26 @@ impl Supervisor<'_> {
                     .push(token_if_needed(role, self.states.clone()).map(move |token| (role, token)).boxed_local());
             }
             // With a certificate, it does not wait for a leader.
-            membership::credential_in(&role.directory(&state.directory)).ok()??;
+            if !matches!(membership::credential_in(&role.directory(&state.directory)), Ok(Some(_))) {
+                return Ok(None);
+            }
         }
         start.at = Instant::now();
         let command = role.command(self.options.config_dir.as_deref(), state, start.token.take());
-        let started =
-            command.and_then(|command| start_labelled(&mut self.processes, role, command).map_err(Error::Supervisor));
-        let Err(error) = started else { return None };
-        warn!("cannot start {role}: {}", chain(&error));
-        start.at += start.backoff.next_pause();
-        Some(start.at)
+        let spawn = |command| RoleProcess::start(&mut self.processes, role, command).map_err(Error::Supervisor);
+        match command.and_then(spawn) {
+            Ok(process) => {
+                start.process = Some(process);
+                Ok(None)
+            }
+            Err(error @ Error::Usage(_)) if !*self.has_started => Err(error),
+            Err(error) => {
+                start.has_failed = true;
+                warn!("cannot start {role}: {}", chain(&error));
+                start.at += start.backoff.next_pause();
+                Ok(Some(start.at))
+            }
+        }
     }
 
     /// Returns when the next backup is due, unless one is being made.
@@ -171,8 +234,8 @@ impl Supervisor<'_> {
         }
         let started = self.backups.prepare().and_then(|file| {
             let command = backup_command(self.options.config_dir.as_deref(), state, &file);
-            let started = command.and_then(|command| start_labelled(&mut self.processes, Role::Backup, command));
-            started.map_err(|error| format!("The backup cannot start: {error}"))
+            let started = command.and_then(|command| RoleProcess::start(&mut self.processes, Role::Backup, command));
+            started.map(drop).map_err(|error| format!("The backup cannot start: {error}"))
         });
         let why = started.err()?;
         warn!("{why}");
@@ -185,16 +248,26 @@ impl Supervisor<'_> {
         self.reports.send_modify(|report| self.backups.describe(report));
     }
 
-    fn on_ended(&mut self, Ended { role, how, code }: &Ended<Role>) {
-        if *role == Role::Backup {
-            return self.on_backup_ended((*code != Some(0)).then(|| format!("The last attempt has ended with {how}")));
+    async fn on_ended(&mut self, Ended { role, how, code }: Ended<Role>) -> Result<(), Error> {
+        if role == Role::Backup {
+            self.on_backup_ended((code != Some(0)).then(|| format!("The last attempt has ended with {how}")));
+            return Ok(());
         }
-        let start = self.starts.entry(*role).or_default();
+        let start = self.starts.entry(role).or_default();
+        start.has_failed = true;
+        if let Some(mut process) = start.process.take()
+            && !*self.has_started
+            && code == Some(exit::USAGE.into())
+            && process.progress() == Progress::Starting
+        {
+            return Err(Error::RoleFailed { role, how, last_line: process.last_line().await });
+        }
         if start.at.elapsed() > STABLE_TIME {
             start.backoff = Start::default().backoff;
         }
         start.at = Instant::now() + start.backoff.next_pause();
         warn!("{role} ended with {how}; restarting it");
+        Ok(())
     }
 
     fn on_token(&mut self, role: Role, token: Option<String>) {
@@ -243,25 +316,4 @@ async fn token_if_needed(role: Role, states: watch::Receiver<State>) -> Option<S
         }
         sleep(TOKEN_PAUSE.max(begun.elapsed() / 20).min(PAUSES.1)).await;
     }
-}
-
-fn start_labelled(processes: &mut Processes<Role>, role: Role, mut command: std::process::Command) -> io::Result<()> {
-    let output = labelled_output(role)?;
-    command.stdout(output.try_clone()?).stderr(output);
-    processes.start(role, command)
-}
-
-/// A pipe whose lines go to this process's standard error, behind the role's name. JSON stays as it is, and
-/// Java's stack traces are left out.
-fn labelled_output(role: Role) -> io::Result<io::PipeWriter> {
-    let (reader, writer) = io::pipe()?;
-    let copy = move || {
-        for line in BufReader::new(reader).split(b'\n').map_while(Result::ok).filter(|line| !line.starts_with(b"\tat "))
-        {
-            let label = if line.starts_with(b"{") { String::new() } else { format!("{role}: ") };
-            // A role must not fail because nobody reads its log.
-            let _ = io::stderr().write_all(&[label.as_bytes(), &line, b"\n"].concat());
-        }
-    };
-    std::thread::Builder::new().name(role.to_string()).spawn(copy).map(|_| writer)
 }

@@ -76,6 +76,13 @@ pub(crate) fn command(state: &State) -> Result<Command, Error> {
     Ok(command)
 }
 
+/// Whether the server has opened its ports for clients and for the election. They were free before it started.
+pub(crate) fn listens() -> bool {
+    let [clients, _, election] = PORTS;
+    let listeners = proffer_os::listeners::all();
+    [clients, election].iter().all(|port| listeners.iter().any(|listener| listener.address.port() == *port))
+}
+
 pub(crate) fn has_data(state: &State) -> bool {
     state.directory.join("zookeeper/version-2/currentEpoch").exists()
 }

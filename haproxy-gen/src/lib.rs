@@ -69,6 +69,10 @@ type Cause = Box<dyn std::error::Error + Send + Sync>;
 pub enum Error {
     #[error(transparent)]
     Listen(#[from] proffer_server::listen::Error),
+    #[error(
+        "{flag}: port {port} is in use; stop the program that `ss -ltnp sport = :{port}` shows, or choose another port"
+    )]
+    Taken { flag: &'static str, port: u16 },
     /// HAProxy's statistics would be open to others.
     #[error(
         "--stats: {0} is reachable from other machines without authentication; pass --insecure if you trust the network"
@@ -109,6 +113,7 @@ impl Error {
         matches!(
             self,
             Self::Listen(_)
+                | Self::Taken { .. }
                 | Self::Join(_)
                 | Self::MissingBalancerName
                 | Self::Open(_)
@@ -210,6 +215,11 @@ async fn serve(
     let source = options.locate_source(member.discovery());
     let snapshots = source::follow(&source, saved.task_health(), source_metrics, stop.child_token());
     let haproxy = Haproxy::find(&files, &program, options.master_socket.clone()).await;
+    if haproxy.is_missing()
+        && let Some((flag, port)) = options.taken_port()
+    {
+        return Err(Error::Taken { flag, port });
+    }
     let published = Arc::default();
     let serving = stop.child_token();
     let (shown, stop_streams) = (Arc::clone(&published), serving.clone());

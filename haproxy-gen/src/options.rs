@@ -233,6 +233,13 @@ impl Options {
         if self.stable_addresses.is_some() { source.for_vip_proxy() } else { source }
     }
 
+    /// A port that HAProxy cannot do without and that another program has, with its flag.
+    pub(crate) fn taken_port(&self) -> Option<(&'static str, u16)> {
+        let traffic = &self.traffic;
+        let needed = [("--http-port", traffic.http_port), ("--appid-port", traffic.appid_port)];
+        needed.into_iter().find(|(_, port)| *port != 0 && crate::config::is_taken(traffic.bind, *port))
+    }
+
     fn stats_port(&self) -> u16 {
         self.stats.map_or(0, |stats| stats.port())
     }

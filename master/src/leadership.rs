@@ -108,6 +108,7 @@ impl Leadership {
         let keeping = async {
             access.begin().await?;
             self.health.set(true).await;
+            proffer_server::readiness::set_joined(true);
             ready();
             access.keep_renewing().await;
             Ok(())

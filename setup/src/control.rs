@@ -111,18 +111,22 @@ pub(super) async fn run(options: Options) -> Result<Vec<CreatedToken>> {
         (control::ports_on_all_addresses(&machine, state.runs_zookeeper()), machine.dir.join("haproxy"));
     Servers { ports, load_balancer: machine.load_balancer.then_some(&balancer) }.tell_agent(&unit).await?;
     let now_ms = proffer_client::datetime::now();
-    let has_started = unit.start().await?;
-    let waited =
-        unit.wait_for(wait_for_roles(&machine.dir, machine.load_balancer, if has_started { now_ms } else { 0 })).await;
+    let waited = async {
+        let has_started = unit.start().await?;
+        let since_ms = if has_started { now_ms } else { 0 };
+        let survived = unit.wait_for(wait_for_roles(&machine.dir, machine.load_balancer, since_ms)).await?;
+        let change =
+            if has_started { "is a control machine" } else { "is a control machine already, and nothing was changed" };
+        anyhow::Ok(format!("{change}. {survived}"))
+    };
+    let waited = Box::pin(waited).await;
     if State::read(&machine.dir).is_ok_and(|state| !state.is_member()) {
         return Err(usage(
             "this machine had been removed from the cluster; to add it as a new one, run the command again, with a token \
              that was created after the removal",
         ));
     }
-    let change =
-        if has_started { "is a control machine" } else { "is a control machine already, and nothing was changed" };
-    eprintln!("# {} {change}. {}", state.address, waited?);
+    eprintln!("# {} {}", state.address, waited?);
     // An interruption may have kept the first run from this.
     let is_of_cluster = |login: &Login| {
         membership::is_of_other_cluster(&machine.dir.join("master"), &login.token).is_ok_and(|other| !other)

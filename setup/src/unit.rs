@@ -61,7 +61,7 @@ impl Unit {
         if !self.mark().exists() && self.is_active().await? {
             return Ok(false);
         }
-        self.run("restart").await?;
+        self.run("restart").await.with_context(|| self.failure())?;
         let _ = fs::remove_file(self.mark());
         Ok(true)
     }
@@ -89,7 +89,11 @@ impl Unit {
             ready = Box::pin(ready) => ready,
             stopped = Box::pin(stopped) => stopped,
         };
-        waited.with_context(|| format!("{0} does not work; read `journalctl -u {0}`", self.name))
+        waited.with_context(|| self.failure())
+    }
+
+    fn failure(&self) -> String {
+        format!("{0} does not work; read `journalctl -u {0}`", self.name)
     }
 }
 

@@ -321,6 +321,7 @@ impl Connector {
                     delay.admitted(address, *reconnect_within);
                     self.files.admitted_by(address);
                     self.cluster.set_leader(address);
+                    proffer_server::readiness::set_joined(true);
                     if self.member.has_joined() {
                         self.member.linked(channel.clone(), delay.following_delay(rand::random()));
                     }

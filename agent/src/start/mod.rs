@@ -96,6 +96,7 @@ async fn run_until_shutdown(options: Options, shutdown: CancellationToken) -> Re
     let Some(prepared) = shutdown.run_until_cancelled(prepare(&options)).await else { return Ok(()) };
     let (directory, joining) = prepared?;
     let running = Box::pin(begin(options, directory, joining)).await?;
+    proffer_server::readiness::set_started();
     let ended = tokio::select! {
         () = shutdown.cancelled() => Ok(()),
         error = running.marked_gone() => Err(error),

@@ -20,7 +20,7 @@ use proffer_client::{
     secrets,
 };
 use proffer_framework::MasterAddress;
-use proffer_server::telemetry::LogOptions;
+use proffer_server::{readiness, telemetry::LogOptions};
 use std::{
     fs,
     io::{self, Read},
@@ -91,6 +91,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let record = masters_file(&options.socket);
     record_masters(&record, &signer.given).with_context(|| format!("cannot write {}", record.display()))?;
     tracing::info!(%socket, "Unix users are logged in");
+    readiness::set_started();
     stop.run_until_cancelled(async { tokio::join!(serve(&listener, &signer), Box::pin(signer.follow_masters())) })
         .await;
     fs::remove_file(&options.socket).with_context(|| format!("cannot remove {socket}"))?;

@@ -42,7 +42,8 @@ impl<V: 'static, M: 'static, T: Deref<Target = Term<V, M>> + Send + Sync + 'stat
             ..v1::Announcement::default()
         });
         let (problems, found) = watch::channel(Arc::default());
-        self.member.announce(announced, &self.stop);
+        // An instance that cannot reach its ZooKeeper could never take over.
+        self.member.announce_and_join(announced, self.leadership.election_seen(), &self.stop);
         let announcer = Announcer {
             leadership: Arc::clone(&self.leadership),
             member: self.member.clone(),

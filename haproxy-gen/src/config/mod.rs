@@ -328,7 +328,7 @@ fn is_taken_for(own: Option<BindAddress>, address: BindAddress, port: u16) -> bo
         || matches!(address, BindAddress::One(IpAddr::V4(one)) if own != Some(address) && crate::stable::has_listener(one, port))
 }
 
-fn is_taken(address: BindAddress, port: u16) -> bool {
+pub(crate) fn is_taken(address: BindAddress, port: u16) -> bool {
     let is_taken = |address| proffer_server::listen::is_taken(SocketAddr::new(address, port));
     match address {
         // A conflict on IPv6 alone only costs the service its IPv6 listener.

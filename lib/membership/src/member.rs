@@ -301,6 +301,7 @@ impl Member {
     pub fn linked(&self, channel: Channel, delay: Duration) {
         self.0.leader.remember(Some(channel));
         self.0.linked.send_replace(delay);
+        proffer_server::readiness::set_joined(true);
     }
 
     /// Says that this server runs a framework. Its apps and jobs may have the same ids as those of another one.

@@ -12,6 +12,7 @@ pub mod metrics;
 mod open_calls;
 pub mod openapi;
 pub mod origin_check;
+pub mod readiness;
 pub mod serve;
 pub mod shutdown;
 pub mod telemetry;

@@ -32,6 +32,17 @@ impl<T> Leadership<T> {
         &self.address
     }
 
+    /// Waits until this instance knows the leader of its election, if there is an election.
+    pub(crate) fn election_seen(&self) -> impl Future<Output = ()> + use<T> {
+        let elected = self.elected.clone();
+        async move {
+            if let Some(mut elected) = elected {
+                // Without a store, the process is ending.
+                let _ = elected.wait_for(|state| state.leader.is_some()).await;
+            }
+        }
+    }
+
     /// The term of this instance; none: it does not lead.
     #[must_use]
     pub fn term(&self) -> Option<Arc<T>> {

@@ -95,7 +95,11 @@ impl Member {
                 let time_limit = if is_needed { Duration::MAX } else { START_TIMEOUT };
                 match timeout(time_limit, self.renew()).await {
                     Ok(Err(Failure::Final(error))) if !self.has_joined() => return Err(error),
-                    Ok(Err(failure)) if is_needed => retry.pause("waiting for a certificate", failure.to_text()).await,
+                    Ok(Err(failure)) if is_needed => {
+                        // The machine's boot must not wait for a master.
+                        proffer_server::readiness::set_started();
+                        retry.pause("waiting for a certificate", failure.to_text()).await;
+                    }
                     _ => break,
                 }
             }

@@ -4,7 +4,7 @@ use crate::Member;
 use futures::{StreamExt, stream::FuturesUnordered};
 use proffer_client::datetime;
 use proffer_proto::v1::{Announcement, status_service_client::StatusServiceClient};
-use proffer_server::shutdown::CancellationToken;
+use proffer_server::{readiness, shutdown::CancellationToken};
 use proto_types::retry::Backoff;
 use std::time::Duration;
 use tokio::{
@@ -49,9 +49,29 @@ impl Member {
     /// Sends the latest announcement to the leading master on every change and every second, until `stop` or until
     /// its sender is dropped. Does nothing if no master is named.
     pub fn announce(&self, announcements: watch::Receiver<Announcement>, stop: &CancellationToken) {
+        self.announce_and_join(announcements, std::future::ready(()), stop);
+    }
+
+    /// The same for a server that has only joined the cluster once `condition` is met too.
+    pub fn announce_and_join(
+        &self,
+        announcements: watch::Receiver<Announcement>,
+        condition: impl Future<Output = ()> + Send + 'static,
+        stop: &CancellationToken,
+    ) {
+        let accepted = CancellationToken::new();
         if self.0.leader.is_named() {
-            tokio::spawn(stop.clone().run_until_cancelled_owned(self.clone().keep_announcing(announcements)));
+            let announcing = self.clone().keep_announcing(announcements, accepted.clone());
+            tokio::spawn(stop.clone().run_until_cancelled_owned(announcing));
+        } else {
+            // A server without masters has nobody to wait for.
+            accepted.cancel();
         }
+        tokio::spawn(stop.clone().run_until_cancelled_owned(async move {
+            accepted.cancelled().await;
+            condition.await;
+            readiness::set_joined(true);
+        }));
     }
 
     /// Waits for the result of the first announcement, but only briefly. Commands find a server once the master lists it.
@@ -61,7 +81,7 @@ impl Member {
         }
     }
 
-    async fn keep_announcing(self, mut announcements: watch::Receiver<Announcement>) {
+    async fn keep_announcing(self, mut announcements: watch::Receiver<Announcement>, accepted: CancellationToken) {
         let mut refusals = Backoff::new(RETRY_PAUSE_MIN * 2, RETRY_PAUSE_MAX);
         let mut behind_ms = 0;
         loop {
@@ -78,6 +98,7 @@ impl Member {
                 sleep(if is_away { RETRY_PAUSE_MIN } else { refusals.next_pause() }).await;
                 continue;
             }
+            accepted.cancel();
             refusals.reset();
             sleep(PAUSE).await;
             if let Ok(Err(_)) = timeout(INTERVAL, announcements.changed()).await {
