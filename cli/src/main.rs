@@ -144,6 +144,7 @@ async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
     match cli.command {
         Command::Control(Lazy(options)) => Box::pin(control_machine::run(*options)).await,
         Command::Setup(Lazy(action)) => Box::pin(admin::setup::run(*action)).await,
+        Command::Machine(Lazy(action)) => Box::pin(setup::machine::run(action)).await.map(|()| ExitCode::SUCCESS),
         Command::Master(Lazy(options)) => daemons::master(options).await,
         Command::Agent(Lazy(role)) => daemons::agent(role).await,
         Command::Marathon(Lazy(role)) => daemons::marathon(role).await,

@@ -6,6 +6,7 @@ mod agent;
 mod checks;
 mod control;
 mod load_balancer;
+pub mod machine;
 mod owner;
 mod settings;
 mod shared_ports;

@@ -14,7 +14,7 @@ pub(super) struct Unit {
     pub(super) settings: Settings,
 }
 
-async fn systemctl(arguments: &[&str]) -> Result<Output> {
+pub(super) async fn systemctl(arguments: &[&str]) -> Result<Output> {
     Command::new("systemctl").args(arguments).output().await.context("cannot run systemctl")
 }
 
@@ -61,7 +61,7 @@ impl Unit {
         if !self.mark().exists() && self.is_active().await? {
             return Ok(false);
         }
-        self.run("restart").await.with_context(|| self.failure())?;
+        self.run("restart").await.with_context(|| failure(&self.name))?;
         let _ = fs::remove_file(self.mark());
         Ok(true)
     }
@@ -89,20 +89,20 @@ impl Unit {
             ready = Box::pin(ready) => ready,
             stopped = Box::pin(stopped) => stopped,
         };
-        waited.with_context(|| self.failure())
-    }
-
-    fn failure(&self) -> String {
-        format!("{0} does not work; read `journalctl -u {0}`", self.name)
+        waited.with_context(|| failure(&self.name))
     }
 }
 
-fn unit_name(role: &str) -> String {
+pub(super) fn failure(name: &str) -> String {
+    format!("{name} does not work; read `journalctl -u {name}`")
+}
+
+pub(super) fn unit_name(role: &str) -> String {
     format!("proffer-{role}.service")
 }
 
 /// None: systemd does not run here, or has no such unit.
-async fn installed_config_file(name: &str) -> Option<PathBuf> {
+pub(super) async fn installed_config_file(name: &str) -> Option<PathBuf> {
     let shown = systemctl(&["cat", name]).await.ok().filter(|shown| shown.status.success())?;
     config_file(&String::from_utf8_lossy(&shown.stdout))
 }

@@ -9,7 +9,7 @@ const HEADINGS: [(&str, &str); 7] = [
     ("Tasks", "run map task logs files exec cp kill"),
     ("Services", "apply app group pod deployment secret config certificate volume rebalance"),
     ("Batch jobs", "job slurm pilot"),
-    ("Operate the cluster", "top history agent role framework teardown offer maintenance backup server"),
+    ("Operate the cluster", "top history agent role framework teardown offer maintenance backup server machine"),
     ("Security", "user task-users token ca audit"),
     ("Servers", "control master marathon batch docker haproxy-gen dns login-node generate"),
 ];

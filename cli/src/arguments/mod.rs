@@ -35,6 +35,9 @@ pub(crate) enum Command {
     /// Make this machine a control machine, an agent or a load balancer of a cluster.
     #[command(subcommand)]
     Setup(Lazy<Box<setup::Action>>),
+    /// Check this machine's settings before a restart, and wait for its servers afterwards.
+    #[command(subcommand)]
+    Machine(Lazy<setup::machine::Action>),
     /// Run a command on the cluster and show its output.
     Run(Lazy<Box<run::Options>>),
     /// Run a command once per input, in parallel.
