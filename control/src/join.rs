@@ -12,6 +12,7 @@ use access::{Kind, token::Token};
 use control_core::{Machines, PORTS};
 use coordination::{Address, IdFile, Masters};
 use proffer_client::own_address::is_here;
+use proffer_server::membership_record::MembershipRecord;
 use proto_types::server::FRAMEWORK_ROLES;
 use std::net::{IpAddr, SocketAddr};
 
@@ -21,6 +22,27 @@ pub struct Prepared {
     pub state: State,
     /// Whether it was no control machine before.
     pub is_new: bool,
+}
+
+/// Fails if a start would begin a new cluster on a machine that belongs to one.
+pub fn check_has_data(options: &Options) -> Result<(), Error> {
+    // With a token the machine joins again, and `--paused` prepares the restore of a backup.
+    let Some(config) = options.config.as_deref().filter(|_| options.join.is_none() && !options.paused) else {
+        return Ok(());
+    };
+    let directory = &options.dir;
+    let record = MembershipRecord::beside(config);
+    let Some(address) = record.read().map_err(Error::of_file(&record.path))? else { return Ok(()) };
+    if State::find(directory)?.is_some() {
+        return Ok(());
+    }
+    Err(Error::Usage(format!(
+        "this is the control machine {address} of a cluster, but {} has none of its data. Mount its disk. If the data is \
+         lost, run `proffer control remove {address}` on another control machine, and here the command that it prints. To \
+         start a new cluster instead, remove {}",
+        directory.display(),
+        record.path.display()
+    )))
 }
 
 /// Reads the state of a control machine, or creates it.

@@ -25,7 +25,7 @@ pub use cluster::{BALANCER_PERMISSIONS, Cluster};
 pub use control_core::Health;
 pub use ensemble::{Listed, health, set_paused};
 pub use installation::{Installation, Unusable};
-pub use join::{Prepared, prepare};
+pub use join::{Prepared, check_has_data, prepare};
 pub use options::{BACKUP_EVERY, DIRECTORY, Options};
 pub use removal::{Removed, remove};
 pub use roles::{

@@ -6,8 +6,9 @@ use std::{net::Ipv4Addr, process::Stdio};
 /// A machine that has not joined yet has no address of ZooKeeper, but its roles need one to read their settings.
 const ANY_ZOOKEEPER: &str = "zk://127.0.0.1/proffer";
 
-/// Runs each role's command with `--check`, and returns the first refusal.
+/// Checks that the machine has its data. Then it runs each role's command with `--check`, and returns the first refusal.
 pub fn check_settings(options: &Options) -> Result<(), Error> {
+    crate::check_has_data(options)?;
     let state = match State::find(&options.dir)? {
         Some(state) => state,
         None => State::new(&options.dir, Ipv4Addr::LOCALHOST.into(), ANY_ZOOKEEPER.parse().expect("it is valid"))?,

@@ -4,13 +4,14 @@ use super::{
     Joining, check_token,
     checks::Checks,
     load_balancer::{self, LoadBalancer},
+    membership_record,
     shared_ports::Agent,
     unit::Unit,
     wait,
 };
 use access::{Kind, token::Token};
 use agent::{
-    conditions::address,
+    conditions::address::PublishedName,
     network::{RESOLVER_PORT, STABLE_ADDRESSES},
 };
 use agent_executor::layout::Layout;
@@ -73,7 +74,10 @@ pub(super) async fn run(Options { joining, load_balancer }: Options) -> Result<(
         unit.mark_changed()?;
     }
     let own_name = nix::unistd::gethostname()?.to_string_lossy().into_owned();
-    let is_lost = |name: String| name.parse::<IpAddr>().is_ok() && address::is_lost(&Layout::new(&directory), &name);
+    let is_lost = |name: String| {
+        name.parse::<IpAddr>().is_ok()
+            && PublishedName::new(&name, &Layout::new(&directory), Some(&unit.settings.path)).is_lost()
+    };
     if joining.machine.address.is_some() || unit.settings.text("hostname").is_some_and(is_lost) {
         unit.settings.set("hostname", address.to_string())?;
     } else if unit.settings.text("hostname").is_none()
@@ -87,6 +91,7 @@ pub(super) async fn run(Options { joining, load_balancer }: Options) -> Result<(
         balancer.servers().add_to(&mut unit.settings)?;
     }
     let has_started = unit.start().await?;
+    membership_record::of_agent(&unit.settings)?;
     let hostname = unit.settings.text("hostname").unwrap_or(own_name);
     unit.wait_for(wait(|| check_registered(&joining, &directory, &hostname, listen))).await?;
     eprintln!("# {hostname} is an agent{}.", if has_started { "" } else { " already, and nothing was changed" });

@@ -3,6 +3,7 @@
 use super::{
     Machine, check_token,
     checks::Checks,
+    membership_record,
     owner::{self, AsOwner},
     settings::{self, Settings},
     shared_ports::Servers,
@@ -84,6 +85,7 @@ pub(super) async fn run(options: Options) -> Result<Vec<CreatedToken>> {
     if let Some(token) = &options.join {
         check_token(token, Kind::Master, "control", &machine.dir.join("master"))?;
     }
+    control::check_has_data(&machine)?;
     let earlier = State::find(&machine.dir)?
         .filter(|earlier| earlier.is_in_place(machine.address) || earlier.is_member() && options.join.is_none());
     earlier.iter().try_for_each(|earlier| check_second_run(&options, earlier))?;
@@ -102,6 +104,7 @@ pub(super) async fn run(options: Options) -> Result<Vec<CreatedToken>> {
     owner::create(&machine.dir.join("control"))?;
     Role::WITH_DIRECTORY.iter().try_for_each(|role| owner::create(&role.directory(&machine.dir)))?;
     let (Prepared { state, is_new }, has_new_certificate) = Box::pin(prepare(&machine)).await?;
+    membership_record::of_control_machine(&unit.settings)?;
     let is_moved = earlier.is_some_and(|earlier| earlier.zookeeper() != state.zookeeper());
     if is_new || is_moved || has_new_certificate {
         unit.mark_changed()?;
@@ -172,7 +175,7 @@ fn machine_options(options: &Options, had_balancer: bool, settings: &mut Setting
         backup_every: control::BACKUP_EVERY,
         dir: settings.set_default("dir", control::DIRECTORY)?.into(),
         config_dir: Some(settings.set_default("config-dir", &beside)?.into()),
-        config: None,
+        config: Some(settings.path.clone()),
     })
 }
 

@@ -7,6 +7,7 @@ mod checks;
 mod control;
 mod load_balancer;
 pub mod machine;
+mod membership_record;
 mod owner;
 mod settings;
 mod shared_ports;

@@ -1,8 +1,8 @@
 //! `proffer machine`: the steps before and after a restart of this machine's servers.
 
 use crate::{
-    POLL, START_TIMEOUT,
-    unit::{failure, installed_config_file, systemctl, unit_name},
+    POLL, START_TIMEOUT, membership_record,
+    unit::{Unit, failure, installed_config_file, systemctl, unit_name},
     usage,
 };
 use anyhow::{Context, Result, bail, ensure};
@@ -26,9 +26,18 @@ pub enum Action {
     Check,
     /// Wait until the cluster has accepted the servers of those units. Run it after a restart.
     Wait {
+        /// The units to wait for, such as proffer-agent. Default: all of those.
+        #[arg(value_name = "UNIT")]
+        units: Vec<String>,
         /// Fail after this time. Default: 2min.
         #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
         timeout: Option<Duration>,
+    },
+    /// Record that this machine belongs to a cluster; the units run this after their start.
+    #[command(hide = true)]
+    Record {
+        #[arg(value_parser = ["control", "agent"])]
+        role: String,
     },
 }
 
@@ -46,7 +55,14 @@ pub async fn run(action: Action) -> Result<()> {
     }
     match action {
         Action::Check => check(&units().await?).await,
-        Action::Wait { timeout } => wait(&units().await?, timeout.unwrap_or(START_TIMEOUT)).await,
+        Action::Wait { units, timeout } => wait(&named_units(&units).await?, timeout.unwrap_or(START_TIMEOUT)).await,
+        Action::Record { role } => {
+            let settings = Unit::find(&role, &format!("proffer {role}")).await?.settings;
+            match role.as_str() {
+                "control" => membership_record::of_control_machine(&settings),
+                _ => membership_record::of_agent(&settings),
+            }
+        }
     }
 }
 
@@ -64,6 +80,16 @@ async fn units() -> Result<Vec<UsedUnit>> {
             "no unit of Proffer is enabled or running here; without systemd, add --check to a server's command",
         ));
     }
+    Ok(units)
+}
+
+async fn named_units(names: &[String]) -> Result<Vec<UsedUnit>> {
+    let mut units = units().await?;
+    let is_named = |unit: &UsedUnit, name: &String| unit.name == *name || unit.name == format!("{name}.service");
+    if let Some(unknown) = names.iter().find(|name| !units.iter().any(|unit| is_named(unit, name))) {
+        return Err(usage(format!("{unknown} is no unit of Proffer that is enabled or running here")));
+    }
+    units.retain(|unit| names.is_empty() || names.iter().any(|name| is_named(unit, name)));
     Ok(units)
 }
 
@@ -103,11 +129,7 @@ async fn wait_for_unit(unit: &UsedUnit, begun: Instant, limit: Duration) -> Resu
             "inactive" | "failed" => bail!("it has stopped"),
             _ => {}
         }
-        ensure!(
-            begun.elapsed() < limit,
-            "it has not joined the cluster within {}",
-            proto_types::wording::span(limit)
-        );
+        ensure!(begun.elapsed() < limit, "it has not joined the cluster within {}", proto_types::wording::span(limit));
         sleep(POLL).await;
     }
 }

@@ -27,13 +27,13 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// Starts the checks of the machine, and the removal of images, which follows those of the engine.
 pub(crate) async fn start(
     images: Images,
-    hostname: String,
+    name: address::PublishedName,
     (usages, disk): (Usages, watch::Sender<Option<Disk>>),
     events: mpsc::Sender<Event>,
     stop: &CancellationToken,
 ) {
     let (layout, headroom) = (images.layout.clone(), images.policy.headroom);
-    let (address, address_checks) = address::watch(layout.clone(), hostname);
+    let (address, address_checks) = name.watch();
     let (engine_state, engine) = watch::channel(Default::default());
     let engine_checks = engine::run(images.engine.clone(), engine_state);
     let checks = Checks { layout, headroom, usages, address, engine: engine.clone(), disk, events }.start().await;

@@ -9,7 +9,7 @@ pub use error::AgentError;
 use crate::{
     clock::Clock,
     completed_tasks::CompletedTasks,
-    conditions,
+    conditions::{self, address::PublishedName},
     driver::terms::Terms,
     event::Event,
     executors::{
@@ -176,7 +176,7 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     };
     tokio::spawn(stop.clone().run_until_cancelled_owned(machine_files::run(layout.clone(), launcher.resolver.clone())));
     let locks = Locks::new(events.clone());
-    let hostname = config.info.hostname.clone();
+    let name = PublishedName::new(&config.info.hostname, &layout, options.config.as_deref());
     let terms = Terms {
         config,
         layout: layout.clone(),
@@ -198,7 +198,7 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     let (disk_sender, disk) = watch::channel(None);
     let usages = Usages::new(model.clone(), disk, options.usage_interval);
     let images = Images { engine: engine.clone(), layout: layout.clone(), model: model.clone(), policy };
-    Box::pin(conditions::start(images, hostname, (usages.clone(), disk_sender), events.clone(), &stop)).await;
+    Box::pin(conditions::start(images, name, (usages.clone(), disk_sender), events.clone(), &stop)).await;
     tokio::spawn(stop.clone().run_until_cancelled_owned(terms.supervisor.limits.clone().watch(layout.clone())));
     tokio::spawn(
         stop.clone().run_until_cancelled_owned(cpu_shares::run(isolation.hierarchy().cloned(), model.clone())),

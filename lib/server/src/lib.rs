@@ -8,6 +8,7 @@ pub mod configuration;
 pub mod gate;
 mod handshake;
 pub mod listen;
+pub mod membership_record;
 pub mod metrics;
 mod open_calls;
 pub mod openapi;
