@@ -2,7 +2,6 @@
 
 use crate::{Error, State, ensemble};
 use control_core::{HEALTH_SOCKET, Health, Machine, Machines, PORTS, Report};
-use coordination::zookeeper::Session;
 use futures::future::join_all;
 use proffer_client::exit::chain;
 use std::{
@@ -40,7 +39,11 @@ pub(crate) async fn run(
     reports: &watch::Sender<Report>,
 ) {
     let faults = watch::Sender::default();
-    tokio::join!(check_servers(states, answers, &faults), check_ports(states, answers, reports), serve(states, &faults));
+    tokio::join!(
+        check_servers(states, answers, &faults),
+        check_ports(states, answers, reports),
+        serve(states, &faults)
+    );
 }
 
 async fn check_servers(
@@ -55,13 +58,15 @@ async fn check_servers(
         let all: Vec<IpAddr> = members.chain(state.machines.former.iter().copied()).collect();
         let servers = all.iter().map(|address| SocketAddr::new(*address, PORTS[0]).to_string()).collect();
         let mut answers: Answers = all.into_iter().zip(ensemble::ask_servers(&state, servers).await).collect();
-        // Every second copy has a leader, and a session costs writes. So only new leaders are asked.
-        verified.retain(|address| answers.get(address) == Some(&Ok(true)));
+        // A session costs writes. So a server is only verified when it begins to serve, or to lead.
+        verified.retain(|(address, leads)| answers.get(address) == Some(&Ok(*leads)));
         for (address, answer) in answers.iter_mut().filter(|(address, _)| **address != state.address) {
-            if *answer == Ok(true) && !verified.contains(address) {
-                match Box::pin(verify(&state, *address)).await {
-                    Ok(()) => drop(verified.insert(*address)),
-                    Err(error) => *answer = Err(format!("it leads, but not this cluster: {}", chain(&error))),
+            if let Ok(leads) = *answer
+                && !verified.contains(&(*address, leads))
+            {
+                match Box::pin(verify(&state, *address, leads)).await {
+                    Ok(()) => drop(verified.insert((*address, leads))),
+                    Err(why) => *answer = Err(why),
                 }
             }
         }
@@ -75,10 +80,21 @@ async fn check_servers(
     }
 }
 
+/// Checks that a server belongs to this cluster, and to its current copy.
+async fn verify(state: &State, address: IpAddr, leads: bool) -> Result<(), String> {
+    if ensemble::is_foreign(state, address).await.map_err(|error| chain(&error))? {
+        return Err(ensemble::FOREIGN.to_owned());
+    }
+    // Every second copy has a leader.
+    if leads && let Err(error) = Box::pin(stop_if_outdated(state, address)).await {
+        return Err(format!("it leads, but not this cluster: {}", chain(&error)));
+    }
+    Ok(())
+}
+
 /// Stops the copy of the cluster that a server leads, if it is outdated.
-async fn verify(state: &State, address: IpAddr) -> Result<(), Error> {
-    let server = state.zookeeper.with_servers(vec![SocketAddr::new(address, PORTS[0]).to_string()]);
-    let session = Session::begin(&server.of_framework("control")).await?;
+async fn stop_if_outdated(state: &State, address: IpAddr) -> Result<(), Error> {
+    let session = ensemble::open_at(state, address).await?;
     let (listed, lineage) = (ensemble::read(&session).await?, ensemble::lineage(&session).await?);
     let is_outdated = lineage.is_outdated_by(&state.lineage());
     let may_stop = listed.is_some_and(|(machines, _)| state.machines.may_stop(&state.key, address, &machines));

@@ -4,11 +4,13 @@ use crate::{
     Error, State,
     zookeeper::{SUPER_USER, client_address, server_line},
 };
-use control_core::{Health, Lineage, Machines, Report, grown};
+use control_core::{Health, Lineage, Machine, Machines, PORTS, Report, grown};
 use coordination::zookeeper::{Session, Voters, server_modes};
+use futures::future::join_all;
+use proffer_client::exit::chain;
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
+    net::{IpAddr, SocketAddr},
     time::Duration,
 };
 use tokio::{
@@ -23,6 +25,9 @@ const QUIET_TIME: Duration = Duration::from_secs(20);
 
 /// A single voter may be a machine whose disk was reverted. Its roles wait this long, so that the others can stop it.
 const SINGLE_VOTER_WAIT: Duration = Duration::from_secs(4);
+
+/// The fault of a server for which [`is_foreign`] holds.
+pub(crate) const FOREIGN: &str = "serves another cluster";
 
 /// A control machine, for people.
 #[derive(Debug, Clone)]
@@ -119,10 +124,41 @@ pub(crate) async fn ask_servers(state: &State, servers: Vec<String>) -> Vec<Resu
     server_modes(&state.zookeeper.with_servers(servers)).await.into_iter().map(judge).collect()
 }
 
+/// A session with the one server at this address.
+pub(crate) async fn open_at(state: &State, address: IpAddr) -> Result<Session, Error> {
+    let server = state.zookeeper.with_servers(vec![SocketAddr::new(address, PORTS[0]).to_string()]);
+    Ok(Session::begin(&server.of_framework("control")).await?)
+}
+
+/// Whether a server that serves belongs to another cluster: it denies access, or has no list of machines.
+pub(crate) async fn is_foreign(state: &State, address: IpAddr) -> Result<bool, Error> {
+    if address == state.address {
+        return Ok(false);
+    }
+    let session = open_at(state, address).await?;
+    let listed = if session.is_denied().await { Ok(None) } else { read(&session).await };
+    session.close().await;
+    Ok(listed?.is_none())
+}
+
+/// The same as [`ask_servers`] for these machines, but a server of another cluster counts as a fault. One that is too
+/// slow to show its cluster still counts as serving, so that nobody removes it or resets the cluster without it.
+pub(crate) async fn ask_machines(state: &State, machines: &[&Machine]) -> Vec<Result<bool, String>> {
+    let answers = ask_servers(state, machines.iter().copied().map(client_address).collect()).await;
+    let identified = machines.iter().zip(answers).map(|(machine, answer)| async move {
+        let leads = answer?;
+        match Box::pin(is_foreign(state, machine.address)).await {
+            Ok(true) => Err(FOREIGN.to_owned()),
+            Ok(false) | Err(_) => Ok(leads),
+        }
+    });
+    join_all(identified).await
+}
+
 /// Asks the members' servers how they are now.
 pub(crate) async fn examine(state: &State) -> Health {
-    let members = &state.machines.members;
-    let answers = ask_servers(state, members.iter().map(client_address).collect()).await;
+    let members: Vec<&Machine> = state.machines.members.iter().collect();
+    let answers = ask_machines(state, &members).await;
     let faults: BTreeMap<_, _> =
         members.iter().zip(answers).filter_map(|(member, answer)| Some((member.id, answer.err()?))).collect();
     Health { machines: state.machines.clone(), voters: state.voters.clone(), faults, seen_from: Some(state.address) }
@@ -181,7 +217,7 @@ pub(crate) async fn follow(states: &watch::Sender<State>, reports: &watch::Sende
     let (mut worked, mut logged) = (Instant::now(), String::new());
     loop {
         let Err(error) = Box::pin(follow_session(states, reports, &mut worked)).await;
-        let why = proffer_client::exit::chain(&error);
+        let why = chain(&error);
         if worked.elapsed() > QUIET_TIME && why != logged {
             tracing::warn!("cannot follow the list of control machines: {why}");
             logged = why;
@@ -225,7 +261,11 @@ async fn follow_session(
             state.save()?;
             saved = Some(state.clone());
         }
+        // An examination costs sessions, so a spare only makes one if there are enough machines for more voters.
+        let ids = state.machines.members.iter().map(|member| member.id).collect();
         if state.id.is_some_and(|id| !state.voters.contains(&id))
+            && state.runs_zookeeper()
+            && grown(&state.voters.intersection(&ids).copied().collect(), &ids).is_some()
             && let Some(grown) = next_voters(&examine(&state).await)
         {
             replace_voters(&state, &voters, &grown).await?;

@@ -44,7 +44,7 @@ pub async fn plan(state: &State, address: Option<IpAddr>) -> Result<Option<Plan>
     if others.is_empty() && state.machines.resets > 0 && address == state.address {
         return Ok(None);
     }
-    let answers = ensemble::ask_servers(state, others.iter().copied().map(zookeeper::client_address).collect()).await;
+    let answers = ensemble::ask_machines(state, &others).await;
     let answering = others.iter().zip(&answers).filter(|(other, answer)| {
         state.voters.contains(&other.id)
             && other.address != address

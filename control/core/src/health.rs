@@ -4,7 +4,7 @@ use crate::{Machine, Machines};
 use serde::{Deserialize, Serialize};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
+    net::{IpAddr, SocketAddr},
 };
 
 /// The control machines as one of them sees them.
@@ -49,6 +49,13 @@ impl Health {
     pub fn fault_of(&self, machine: &Machine) -> Option<String> {
         let outdated = machine.is_outdated.then(|| "ran an outdated copy of the cluster, and was stopped".to_owned());
         outdated.or_else(|| self.faults.get(&machine.id).cloned()).or_else(|| self.closed_ports(machine))
+    }
+
+    /// Whether the ZooKeeper server at this `host:port` belongs to a control machine, and does not serve this cluster.
+    #[must_use]
+    pub fn has_fault_at(&self, server: &str) -> bool {
+        let address = server.parse::<SocketAddr>().ok().map(|server| server.ip());
+        self.machines.members.iter().any(|member| Some(member.address) == address && !self.works(member))
     }
 
     /// When the newest backup on a working machine was made, in milliseconds since 1970.

@@ -24,7 +24,7 @@ use crate::{
 };
 use arc_swap::ArcSwapOption;
 use host_names::HostNames;
-use master_core::problems::ZooKeeperServer;
+use master_core::problems::{Observations, ZooKeeperServer};
 use proffer_proto::v1;
 use proffer_server::{gate::Caller, shutdown::CancellationToken};
 use prometheus_client::registry::Registry;
@@ -150,7 +150,7 @@ impl StatusMonitor {
             term.follow(model.snapshot());
             let status = Arc::new(v1::ClusterStatus {
                 cluster: Some(lists::cluster(model, &Visibility::of(Caller::unchecked().identity()))),
-                registry: self.registry(&term.observations.zookeeper),
+                registry: self.registry(&term.observations),
                 is_secured: access.is_secured(),
                 authority: authority.map(|authority| authority.fingerprint.clone()).unwrap_or_default(),
                 console_url: self.security.member.console_url().map_or_else(|| self.url(), str::to_owned),
@@ -166,11 +166,17 @@ impl StatusMonitor {
         })
     }
 
-    fn registry(&self, examined: &[ZooKeeperServer]) -> String {
+    fn registry(&self, observations: &Observations) -> String {
         let Some(address) = self.security.policy.zookeeper() else {
             return format!("embedded, in {}", self.directory.display());
         };
-        let (servers, faulty) = (address.servers(), examined.iter().filter(|server| server.fault.is_some()).count());
+        // Only the supervisor of a control machine finds out whether a server that answers belongs to this cluster.
+        let is_faulty = |server: &&ZooKeeperServer| {
+            server.fault.is_some()
+                || observations.control.as_ref().is_some_and(|health| health.has_fault_at(&server.address))
+        };
+        let faulty = observations.zookeeper.iter().filter(is_faulty).count();
+        let servers = address.servers();
         let (hosts, path, all) = (servers.join(","), address.path(), servers.len());
         format!("ZooKeeper at {hosts}{path}, {} of {all} servers available", all.saturating_sub(faulty))
     }

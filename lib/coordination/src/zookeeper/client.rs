@@ -57,7 +57,31 @@ pub(super) struct Client {
 
 impl Client {
     /// Begins a session with one of the servers.
+    ///
+    /// A machine that was installed anew may run another ensemble at one of the addresses. That accepts the session, and
+    /// then denies access. So if access is denied, each server is left out in turn.
     pub(super) async fn begin(address: &Address, session_timeout: Duration) -> Result<Self, NoSession> {
+        let first = Box::pin(Self::connect(address, session_timeout)).await?;
+        if address.servers().len() < 2 || address.credentials().is_none() || !first.is_denied(address.path()).await {
+            return Ok(first);
+        }
+        for left_out in address.servers() {
+            let others = address.servers().iter().filter(|server| *server != left_out).cloned().collect();
+            if let Ok(client) = Box::pin(Self::connect(&address.with_servers(others), session_timeout)).await
+                && !client.is_denied(address.path()).await
+            {
+                return Ok(client);
+            }
+        }
+        Ok(first)
+    }
+
+    /// Whether the server says that this client may not read the node.
+    pub(super) async fn is_denied(&self, path: &str) -> bool {
+        matches!(timeout(BEGIN_TIMEOUT, self.zookeeper.get_data(path)).await, Ok(Err(Error::NoAuth)))
+    }
+
+    async fn connect(address: &Address, session_timeout: Duration) -> Result<Self, NoSession> {
         let silence = (session_timeout / READ_TIMEOUT_DIVISOR).clamp(READ_TIMEOUT_BOUNDS.0, READ_TIMEOUT_BOUNDS.1);
         let mut connector = zookeeper_client::Client::connector()
             .with_session_timeout(session_timeout)

@@ -47,6 +47,11 @@ impl Session {
         Ok(Self { client, path: address.path().to_owned() })
     }
 
+    /// Whether the server denies access to the node. Then it has another password.
+    pub async fn is_denied(&self) -> bool {
+        self.client.is_denied(&self.path).await
+    }
+
     /// The node as the leader has it. None: it does not exist.
     pub async fn read(&self) -> Result<Option<Versioned>, SessionError> {
         let zookeeper = &self.client.zookeeper;
