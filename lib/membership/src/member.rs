@@ -19,7 +19,7 @@ use history::{AuditLog, EventLog};
 use proffer_client::{
     credentials::Credential,
     discovery::{Discovery, Store},
-    tls::{CertifiedKey, Keyring},
+    tls::{CertifiedKey, Keyring, certificate},
 };
 use proffer_server::{
     gate::{Gate, Parts, Table, Verifier},
@@ -329,6 +329,12 @@ impl Member {
 }
 
 impl Current {
+    /// Whether the issued certificate is not valid yet, because a clock was ahead. Clients refuse it.
+    pub(crate) fn is_from_future(&self) -> bool {
+        let details = self.issued.as_ref().and_then(|issued| certificate::details(issued.cert.first()?));
+        details.is_some_and(|details| details.begins_ms > proffer_client::datetime::now())
+    }
+
     pub(crate) fn fill(&mut self, keyring: &Keyring) {
         let role = self.given.as_ref().filter(|given| given.names_role());
         let mut trusted = self.state.fingerprints.clone();

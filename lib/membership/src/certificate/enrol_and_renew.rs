@@ -25,7 +25,7 @@ const PAUSE_MIN: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// The longest sleep before the clock is read again. It may jump, and the machine may be suspended.
-const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(60);
+const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 /// How long the start of a role that has a certificate waits for a newer one.
 const START_TIMEOUT: Duration = Duration::from_secs(5);
@@ -121,8 +121,14 @@ impl Member {
                 continue;
             }
             match self.renew().await {
+                // Only a correct clock helps now, here or at the master.
+                Ok(()) if self.current().is_from_future() => {
+                    let why = "the new one is not valid yet; compare this machine's clock with the master's";
+                    retry.pause("cannot renew the certificate", why.to_owned()).await;
+                }
                 Ok(()) => {
-                    (retry, is_token_refused) = (Retry::new(), self.new_token().is_some());
+                    retry = Retry::new();
+                    is_token_refused = self.new_token().is_some();
                     // Also if the master keeps refusing what it has just issued.
                     sleep(PAUSE_MIN).await;
                 }
@@ -136,7 +142,7 @@ impl Member {
         self.new_token().is_some() || self.is_certificate_due()
     }
 
-    /// Whether its certificate is old, refused, or no longer fits.
+    /// Whether its certificate is old, not valid yet, refused, or no longer fits.
     #[must_use]
     pub fn is_certificate_due(&self) -> bool {
         let current = self.current();
@@ -148,7 +154,8 @@ impl Member {
             _ if state.principal.is_empty() => false,
             _ => {
                 let is_outdated = state.fingerprints.first() != Some(&state.authority) || state.hosts != self.0.hosts;
-                current.is_refused || current.issued.is_none() || is_outdated || state.renew_ms <= datetime::now()
+                let is_unusable = current.is_refused || current.issued.is_none() || current.is_from_future();
+                is_unusable || is_outdated || state.renew_ms <= datetime::now()
             }
         }
     }
