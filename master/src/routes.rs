@@ -106,7 +106,7 @@ const OWNERS: [Route; 11] = [
 
 const MONITORING: [Route; 20] = [
     call!("Status", "GetStatus", View),
-    call!("Status", "Announce", Machine),
+    call!("Status", "Announce", Server),
     call!("Status", "RemoveServer", Operate).changes("remove server"),
     call!("Usage", "ReportUsage", Agent),
     call!("Usage", "ListUsage", Caller),

@@ -7,6 +7,9 @@ use std::fmt;
 /// The Unix user of tasks that name none, on a cluster that gives owners no ids. Everybody may run tasks as this user.
 pub const NOBODY: &str = "nobody";
 
+/// The user as whom a login node calls the masters. Its own token may only sign those of users.
+pub const LOGIN_NODE_USER: &str = "proffer-login-node";
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Identity {
     /// The kind, a colon and the name, such as `user:alice`; or `anonymous`.
@@ -77,6 +80,12 @@ impl Identity {
     #[must_use]
     pub fn name(&self) -> &str {
         if self.kind == Kind::User { name_of(self.id()) } else { self.id() }
+    }
+
+    /// Whether it is a login node that acts for itself.
+    #[must_use]
+    pub fn is_login_node(&self) -> bool {
+        self.kind == Kind::User && self.id() == LOGIN_NODE_USER
     }
 
     /// Whether this caller needed no credential: the server is `--insecure`, or the cluster has no users yet.

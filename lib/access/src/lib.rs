@@ -15,7 +15,7 @@ mod rate_limits;
 pub mod tasks;
 pub mod token;
 
-pub use identity::{Forbidden, Identity, NOBODY};
+pub use identity::{Forbidden, Identity, LOGIN_NODE_USER, NOBODY};
 pub use owner::{Owner, name_of};
 pub use permission::{InvalidPermission, InvalidScope, Permission};
 pub use permissions::Permissions;

@@ -5,7 +5,12 @@ use master_core::problems::{SUBJECTS_MAX, ServerKey, ServerReport};
 use proffer_client::printable;
 use proffer_proto::v1;
 use proffer_server::gate::Caller;
-use proto_types::{FrameworkId, problem::Severity, server::ServerState, time::Wall};
+use proto_types::{
+    FrameworkId,
+    problem::Severity,
+    server::{LOGIN_NODE_ROLE, ServerState},
+    time::Wall,
+};
 use tonic::Status;
 
 pub(super) const MASTER: &str = "master";
@@ -91,9 +96,17 @@ fn authorise(caller: &Caller, announcement: &v1::Announcement) -> Result<(), Sta
             "only services with permission to run a framework may announce a framework id or name"
         }
         Kind::Service => return Ok(()),
+        _ if caller.is_login_node() && is_of_login_node(announcement) => return Ok(()),
         _ => "only masters and services may announce themselves",
     };
     Err(Status::permission_denied(format!("{} is refused: {refusal}", caller.principal)))
+}
+
+/// A login node has no certificate, so it gets no links and no texts into the status.
+fn is_of_login_node(announcement: &v1::Announcement) -> bool {
+    let v1::Announcement { address, version, now_ms, started_ms, .. } = announcement.clone();
+    let role = LOGIN_NODE_ROLE.to_owned();
+    *announcement == v1::Announcement { role, address, version, now_ms, started_ms, ..v1::Announcement::default() }
 }
 
 fn require(is_valid: bool, message: &str) -> Result<(), Status> {
@@ -140,6 +153,16 @@ mod tests {
 
     fn code(kind: Kind, announcement: v1::Announcement) -> Code {
         check(&Identity::new(kind, "a").into(), announcement).map_or_else(|status| status.code(), |_| Code::Ok)
+    }
+
+    #[test]
+    fn a_login_node_announces_only_itself() {
+        let node: Caller = Identity::new(Kind::User, access::LOGIN_NODE_USER).into();
+        let own = v1::Announcement { role: LOGIN_NODE_ROLE.to_owned(), url: String::new(), ..valid() };
+        assert!(check(&node, own.clone()).is_ok());
+        assert!(check(&node, valid()).is_err());
+        assert!(check(&node, v1::Announcement { url: valid().url, ..own.clone() }).is_err());
+        assert_eq!(code(Kind::User, own), Code::PermissionDenied);
     }
 
     #[test]

@@ -22,6 +22,8 @@ pub enum Need {
     Agent,
     /// Agents, masters and services.
     Machine,
+    /// The same, and login nodes.
+    Server,
     Master,
 }
 
@@ -152,7 +154,10 @@ impl Need {
             Self::Administrator => Err(caller.lacks(&Permissions::all())),
             Self::Framework => only(caller.permissions.include_a_framework(), "schedulers that have subscribed"),
             Self::Agent => only(caller.kind == Kind::Agent, "agents, which join with `proffer token create agent`"),
-            Self::Machine => only(caller.kind.is_machine(), "agents, masters and services that have joined"),
+            Self::Server if caller.is_login_node() => Ok(()),
+            Self::Machine | Self::Server => {
+                only(caller.kind.is_machine(), "agents, masters and services that have joined")
+            }
             Self::Master => only(caller.kind == Kind::Master, "masters, which join with `proffer token create master`"),
         };
         checked.map_err(|forbidden| Denial::Forbidden(forbidden.0))

@@ -9,7 +9,7 @@ use control_core::Health;
 use proto_types::{
     FrameworkId, Now,
     problem::{Problem, ProblemKind, Severity},
-    server::{FRAMEWORK_ROLES, ServerKey},
+    server::{FRAMEWORK_ROLES, LOGIN_NODE_ROLE, ServerKey},
     wording::{count, shell_word, span},
 };
 use std::{collections::BTreeMap, time::Duration};
@@ -103,6 +103,9 @@ fn server_down(
             (Severity::Critical, "Requests to it fail, or go to outdated instances. ".to_owned())
         }
         None if key.role == DNS && is_last() => (Severity::Critical, "No other DNS server is running. ".to_owned()),
+        None if key.role == LOGIN_NODE_ROLE => {
+            (Severity::Critical, "Its Unix users get no token, so their commands fail. ".to_owned())
+        }
         None => (Severity::Warning, String::new()),
     };
     let (advice, remedy) = how_to_repair(key, servers, control);

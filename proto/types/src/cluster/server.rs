@@ -5,6 +5,9 @@ use crate::{FrameworkId, time::Wall};
 /// The roles whose instances run a framework. They are also the frameworks' default names.
 pub const FRAMEWORK_ROLES: [&str; 3] = ["marathon", "batch", "docker"];
 
+/// The role of `proffer login-node`.
+pub const LOGIN_NODE_ROLE: &str = "login-node";
+
 /// Identifies a server.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ServerKey {

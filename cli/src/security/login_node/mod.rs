@@ -1,5 +1,7 @@
 //! `proffer login-node`: gives each Unix user of this machine a token with their name.
 
+mod masters;
+
 use crate::usage;
 use access::{
     Kind, NOBODY,
@@ -11,7 +13,6 @@ use clap::Args;
 use nix::unistd::{Uid, User};
 use proffer_client::{
     credentials::{
-        Credential, is_loopback,
         login_node::{Claim, SOCKET, masters_file},
         logins::{Addresses, Login},
     },
@@ -42,9 +43,6 @@ const HOUR_MS: u64 = 3_600_000;
 /// A token is valid for at most so many hours. It stays the same for one, so that servers can remember it.
 const VALID_HOURS: u64 = 24;
 
-/// The user as whom the node asks for the masters.
-const OWN_USER: &str = "proffer-login-node";
-
 /// So many users are looked up at a time.
 const LOOKUPS_MAX: usize = 64;
 
@@ -63,6 +61,9 @@ pub(crate) struct Options {
     /// The socket at which commands ask. For another path, users have to set `PROFFER_LOGIN_NODE_SOCKET`.
     #[arg(long, value_name = "PATH", default_value = SOCKET)]
     socket: PathBuf,
+    /// Directory in which it stores the addresses of the masters. Default: the `StateDirectory` of its unit, or else none.
+    #[arg(long, value_name = "DIRECTORY")]
+    dir: Option<PathBuf>,
     /// The lowest Unix id that is logged in. Root and `nobody` never are.
     #[arg(long, value_name = "UID", default_value_t = 1000, value_parser = clap::value_parser!(u32).range(1..))]
     min_uid: u32,
@@ -89,11 +90,11 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let socket = options.socket.display();
     let listener = listen(&options.socket).with_context(|| format!("--socket: cannot listen at {socket}"))?;
     let record = masters_file(&options.socket);
-    record_masters(&record, &signer.given).with_context(|| format!("cannot write {}", record.display()))?;
+    masters::record(&record, &signer.masters()).with_context(|| format!("cannot write {}", record.display()))?;
     tracing::info!(%socket, "Unix users are logged in");
     readiness::set_started();
-    stop.run_until_cancelled(async { tokio::join!(serve(&listener, &signer), Box::pin(signer.follow_masters())) })
-        .await;
+    let following = Box::pin(masters::follow(&signer, &record));
+    stop.run_until_cancelled(async { tokio::join!(serve(&listener, &signer), following) }).await;
     fs::remove_file(&options.socket).with_context(|| format!("cannot remove {socket}"))?;
     Ok(ExitCode::SUCCESS)
 }
@@ -129,15 +130,6 @@ fn listen(path: &Path) -> Result<UnixListener> {
     let listener = UnixListener::bind(path)?;
     fs::set_permissions(path, fs::Permissions::from_mode(0o666))?;
     Ok(listener)
-}
-
-/// Tells commands their cluster for the time when this service is down. Loopback addresses are left out, because any user
-/// can take them while the cluster is down too.
-fn record_masters(file: &Path, masters: &[String]) -> io::Result<()> {
-    let is_remote = |master: &&str| master.rsplit_once(':').is_some_and(|(host, _)| !is_loopback(host));
-    let remote: Vec<&str> = masters.iter().map(String::as_str).filter(is_remote).collect();
-    secrets::write(file, remote.join(",").as_bytes())?;
-    fs::set_permissions(file, fs::Permissions::from_mode(0o644))
 }
 
 async fn serve(listener: &UnixListener, signer: &Arc<Signer>) {
@@ -180,10 +172,12 @@ impl Signer {
         let token = read_token(&options.token_file)
             .map_err(|error| usage(format!("--token-file: {}: {error:#}", options.token_file.display())))?;
         let given: Vec<String> = masters.iter().map(ToString::to_string).collect();
+        let directory = options.dir.clone().or_else(|| std::env::var_os("STATE_DIRECTORY").map(PathBuf::from));
+        let store = directory.map(|directory| Store::of_server(&directory)).unwrap_or_default();
         Ok(Self {
             key: secrets::hash(&token.secret),
             fingerprints: token.fingerprints,
-            discovery: Discovery::new(given.clone(), Store::default()),
+            discovery: Discovery::new(given.clone(), store),
             given,
             min_uid: options.min_uid,
         })
@@ -193,25 +187,20 @@ impl Signer {
         if uid < self.min_uid || user == NOBODY {
             return None;
         }
-        // A user's first command knows no other masters than these, and the given ones may be down.
-        let learned = self.discovery.masters().into_iter().filter(|master| !self.given.contains(master));
-        let master = self.given.iter().cloned().chain(learned).collect::<Vec<_>>().join(",");
+        let master = self.masters().join(",");
         Some(Login { token: self.token(user, now_ms), addresses: Addresses { master, ..Addresses::default() } })
+    }
+
+    /// A user's first command knows no other masters than these, and the given ones may be down.
+    fn masters(&self) -> Vec<String> {
+        let learned = self.discovery.masters().into_iter().filter(|master| !self.given.contains(master));
+        self.given.iter().cloned().chain(learned).collect()
     }
 
     fn token(&self, user: &str, now_ms: u64) -> Token {
         let expires_ms = (now_ms / HOUR_MS + VALID_HOURS) * HOUR_MS;
         let claim = Claim { signer: token_id(&self.key).to_owned(), user: user.to_owned(), expires_ms };
         Token { kind: Kind::User, fingerprints: self.fingerprints.clone(), secret: claim.sign(&self.key) }
-    }
-
-    /// Keeps the list of masters current, for ever. The node's own token may only sign, so it asks as a user.
-    async fn follow_masters(&self) {
-        loop {
-            let credential = Credential::of_token(self.token(OWN_USER, datetime::now()), "as the login node");
-            let discovery = self.discovery.with_credential(credential);
-            let _ = tokio::time::timeout(Duration::from_millis(HOUR_MS), discovery.follow()).await;
-        }
     }
 }
 
