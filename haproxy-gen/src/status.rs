@@ -43,6 +43,9 @@ pub(crate) struct Status {
     /// Without their uptimes, which would make every status a new one.
     #[serde(skip)]
     pub(crate) old_workers: Vec<Process>,
+    /// HAProxy's ports on which another program listens too.
+    #[serde(skip)]
+    pub(crate) shared_ports: Vec<u16>,
     /// The reports as the core made them.
     #[serde(skip)]
     pub(crate) built_reports: Arc<[model::Report]>,
@@ -149,6 +152,7 @@ impl Status {
             outages: &self.outages,
             certificates: &self.certificates,
             old_workers: &self.old_workers,
+            shared_ports: &self.shared_ports,
             ..snapshot.findings()
         }
     }

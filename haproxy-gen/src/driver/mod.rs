@@ -266,6 +266,7 @@ impl Driver {
             return Ok(Duration::ZERO);
         };
         let read_at = Monotonic(self.start.elapsed());
+        self.status.shared_ports = self.parts.haproxy.shared_ports(&running).into_iter().collect();
         let stopping = self.stopping(apps, &generated.built.model);
         self.watch_servers(apps, &generated, &running, unreachable);
         let model = avoiding(&generated.built.model, unreachable);

@@ -3,6 +3,7 @@
 use super::{
     files::Files,
     master::{self, Master},
+    other_listeners,
     process::{self, Process},
     program::Program,
     socket::{self, Socket},
@@ -109,6 +110,15 @@ impl Haproxy {
             Err(Error::Socket(socket::Error::NotListening(_))) => Ok(None),
             state => state.map(Some),
         }
+    }
+
+    /// Stops an abandoned HAProxy, and returns the ports that this worker shares with any other program.
+    pub(crate) fn shared_ports(&mut self, running: &Running) -> BTreeSet<u16> {
+        if self.process.as_mut().is_some_and(Process::stop_abandoned) {
+            // That one has closed its ports by the next round.
+            return BTreeSet::new();
+        }
+        other_listeners::shared_ports(running.pid)
     }
 
     async fn state(&self) -> Result<Running, Error> {

@@ -6,6 +6,7 @@
 pub(crate) mod control;
 pub(crate) mod files;
 pub(crate) mod master;
+pub(crate) mod other_listeners;
 pub(crate) mod process;
 pub(crate) mod program;
 pub(crate) mod socket;

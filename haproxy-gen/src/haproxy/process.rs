@@ -1,6 +1,6 @@
 //! A HAProxy that haproxy-gen runs itself. It keeps serving when haproxy-gen ends, and the next one takes it over.
 
-use super::{alerts, files::Files, master::Master, program::Program};
+use super::{alerts, files::Files, master::Master, other_listeners::Abandoned, program::Program};
 use haproxy_gen_core::apply::Process as Worker;
 use nix::{
     errno::Errno,
@@ -56,6 +56,7 @@ pub(crate) struct Process {
     files: Files,
     master: Master,
     running: Option<Running>,
+    abandoned: Abandoned,
 }
 
 impl Process {
@@ -63,14 +64,21 @@ impl Process {
     pub(crate) async fn find(program: Program, files: Files, master: Master) -> Self {
         let answering = master.processes().await.ok().and_then(|processes| processes.master);
         let answering = answering.and_then(|found| i32::try_from(found.pid).ok()).map(Pid::from_raw);
-        let mut process = Self { program, files, master, running: None };
+        let mut process = Self { program, files, master, running: None, abandoned: Abandoned::default() };
         // One that has just been started does not answer yet.
         if let Some(pid) = answering.or_else(|| process.noted()) {
             tracing::info!(%pid, "taking over a running HAProxy");
             process.running = Some(Running::Found(pid));
             process.note(pid);
+        } else {
+            process.abandoned = Abandoned::find(&process.files.config());
         }
         process
+    }
+
+    /// Stops an abandoned HAProxy, which has served until this one does. Returns whether there was one.
+    pub(crate) fn stop_abandoned(&mut self) -> bool {
+        self.abandoned.stop(&self.files.config())
     }
 
     pub(crate) fn pid(&self) -> Option<Pid> {

@@ -1,7 +1,7 @@
 //! Where HAProxy listens by default, and what it logs there.
 
 use crate::api::FakeApi;
-use crate::balancer::{Balancer, server};
+use crate::balancer::{Balancer, options, server};
 use crate::steering::{app, with_all_versions};
 use harness::{
     ports::own_port,
@@ -22,6 +22,63 @@ fn all_addresses_are_both_families_and_requests_are_logged() {
 fn another_program_on_ipv6_leaves_a_service_its_port_on_ipv4() {
     harness::require!(NetworkNamespaces, Program("ip"));
     isolated_runtime().block_on(Box::pin(with_all_versions(ipv4_is_served_until_ipv6_is_free)));
+}
+
+#[harness::test]
+fn a_haproxy_whose_directory_was_erased_is_stopped() {
+    harness::require!(NetworkNamespaces, Program("ip"));
+    isolated_runtime().block_on(Box::pin(with_all_versions(the_abandoned_haproxy_stops)));
+}
+
+#[harness::test]
+fn another_listener_is_a_problem_while_it_shares_a_port() {
+    harness::require!(NetworkNamespaces, Program("ip"));
+    isolated_runtime().block_on(Box::pin(with_all_versions(a_shared_port_is_reported)));
+}
+
+async fn the_abandoned_haproxy_stops(haproxy: PathBuf) {
+    let files = harness::directory("files").unwrap();
+    let directory = files.path().join("haproxy");
+    let http = own_port().unwrap();
+    let api = FakeApi::start().await;
+    api.has(&[app("web", &[server("old").await], json!({}))]);
+    let first = Balancer::start_leaving_haproxy(&haproxy, &directory, &api.address, http).await;
+    first.serves("web.org", "old").await;
+    first.stop().await;
+    std::fs::remove_dir_all(&directory).unwrap();
+
+    api.has(&[app("web", &[server("new").await], json!({}))]);
+    let second = Balancer::start_at(&haproxy, &directory, &api.address, http, &[]).await;
+    second.loads().await;
+    let listeners = || proffer_os::listeners::all().into_iter().filter(|listener| listener.address.port() == http);
+    until("only one HAProxy listens", async || (listeners().count() == 1).then_some(())).await.unwrap();
+    second.serves("web.org", "new").await;
+    second.stop().await;
+}
+
+async fn a_shared_port_is_reported(haproxy: PathBuf) {
+    const TITLE: &str = "shares its ports with another program";
+    let directory = harness::directory("files").unwrap();
+    let http = own_port().unwrap();
+    let api = FakeApi::start().await;
+    api.has(&[app("web", &[server("one").await], json!({}))]);
+
+    let exclusive = std::net::TcpListener::bind(("127.0.0.1", http)).unwrap();
+    let options = options(&haproxy, directory.path(), &api.address, http, &[]);
+    let refusal = Box::pin(haproxy_gen::run(options, Default::default(), |_| panic!("it is ready"))).await.unwrap_err();
+    assert!(refusal.to_string().starts_with(&format!("--http-port: port {http} is in use")), "{refusal}");
+    drop(exclusive);
+
+    let balancer = Balancer::start_at(&haproxy, directory.path(), &api.address, http, &[]).await;
+    balancer.serves("web.org", "one").await;
+    let socket = tokio::net::TcpSocket::new_v4().unwrap();
+    socket.set_reuseaddr(true).and_then(|()| socket.set_reuseport(true)).unwrap();
+    socket.bind(([127, 0, 0, 1], http).into()).unwrap();
+    let other_program = socket.listen(1).unwrap();
+    balancer.mentions("/", TITLE).await;
+    drop(other_program);
+    until("the problem ends", async || (!balancer.ask("/").await.contains(TITLE)).then_some(())).await.unwrap();
+    balancer.stop().await;
 }
 
 pub(crate) fn isolated_runtime() -> tokio::runtime::Runtime {

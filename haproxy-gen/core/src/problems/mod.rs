@@ -2,6 +2,7 @@
 
 mod certificates;
 mod dns;
+mod ports;
 mod servers;
 
 pub use dns::{Unnamed, UpstreamFault};
@@ -64,6 +65,8 @@ pub struct Findings<'a> {
     pub expiry_warning: Duration,
     /// HAProxy's workers from before a reload.
     pub old_workers: &'a [Process],
+    /// HAProxy's ports on which another program listens too.
+    pub shared_ports: &'a [u16],
     /// Why external names are not forwarded as configured.
     pub upstreams: Option<&'a UpstreamFault>,
 }
@@ -78,6 +81,7 @@ enum Cause {
     AgentNames,
     Servers(AppId),
     OldWorkers,
+    SharedPorts,
     CertificateFile(String),
     CertificateExpiry(String),
     Loop,
@@ -156,6 +160,7 @@ impl Reporter {
         drafts.extend(self.outages(findings.outages));
         drafts.extend(self.certificates(findings, now));
         drafts.extend(self.old_workers(findings.old_workers));
+        drafts.extend(self.shared_ports(findings.shared_ports));
         drafts.extend(findings.upstreams.map(|fault| self.forwarding(fault)));
         drafts.extend(by_app.into_values().filter_map(|reports| misrouted(&reports)));
         drafts.extend(findings.unnamed.iter().filter_map(dns::unnamed_app));
