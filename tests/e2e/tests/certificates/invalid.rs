@@ -2,7 +2,7 @@
 
 use crate::certificates::{Small, kill};
 use anyhow::Result;
-use e2e::cluster::manual::ManualCluster;
+use e2e::{cluster::manual::ManualCluster, faults::clock::Clock, process::Process};
 
 /// What an agent says that ends as a command does that was asked for wrongly.
 async fn last_words(site: &ManualCluster, name: &str, flags: &str) -> Result<String> {
@@ -64,11 +64,42 @@ async fn a_clock_that_is_off_by_a_day_is_named() -> Result<()> {
         let line =
             ["-m", "-f", offset, &binary, "agent", "--listen", "127.0.0.1:0", "--dir", &directory, "--join", join];
         let arguments = line.map(str::to_owned);
-        let agent =
-            e2e::process::Process::start_with(name, site.home(), "faketime".as_ref(), &arguments, &site.environment())?;
+        let agent = Process::start_with(name, site.home(), "faketime".as_ref(), &arguments, &site.environment())?;
         e2e::cluster::manual::says(&agent, "set the clocks").await?;
     }
     Ok(())
+}
+
+#[harness::test]
+async fn certificates_from_a_clock_that_was_ahead_are_replaced() -> Result<()> {
+    let Small { site, mut master, mut agent } = Small::start("").await?;
+    kill(&mut master).await?;
+    kill(&mut agent).await?;
+    let clock = Clock::new()?;
+    let environment = [site.environment(), clock.environment()?].concat();
+    let mut servers = Vec::new();
+    let mut certificates = Vec::new();
+    for (role, flags) in [("master", ["--listen", &site.masters]), ("agent", ["--listen", "127.0.0.1:0"])] {
+        let directory = site.home().join(role);
+        let arguments = [role, flags[0], flags[1], "--dir", &directory.display().to_string()].map(str::to_owned);
+        servers.push(Process::start_with(
+            &format!("{role}-again"),
+            site.home(),
+            site.binary(),
+            &arguments,
+            &environment,
+        )?);
+        certificates.push(directory.join("security/certificate.pem"));
+    }
+    site.connected(1).await?;
+    let read = || certificates.iter().map(std::fs::read).collect::<std::io::Result<Vec<_>>>();
+    for offset in ["+20d", "+0"] {
+        let before = read()?;
+        clock.set(offset)?;
+        let are_new = async || read().ok()?.iter().zip(&before).all(|(new, old)| new != old).then_some(());
+        e2e::wait::until("both certificates are new", are_new).await?;
+    }
+    site.connected(1).await
 }
 
 #[harness::test]

@@ -7,11 +7,11 @@ use e2e::{
     wait::eventually,
 };
 
-async fn status_shows(site: &Site, text: &str) -> Result<String> {
+pub(super) async fn status_shows(site: &Site, text: &str) -> Result<String> {
     status_shows_to(&site.shell("ann", "laptop"), text).await
 }
 
-async fn status_shows_to(shell: &Shell, text: &str) -> Result<String> {
+pub(super) async fn status_shows_to(shell: &Shell, text: &str) -> Result<String> {
     let line = format!("status=$(proffer status 2>&1); grep -o '{text}' <<<$status || ! echo \"$status\"");
     eventually(async || shell.run(&line).await).await
 }
@@ -29,7 +29,7 @@ async fn follow_remedy(site: &Site, address: &str, replacement: &Shell) -> Resul
     run(site, &[("ann", "laptop", "state.sh check")]).await
 }
 
-async fn join(machine: &Shell, printed: &str) -> Result<()> {
+pub(super) async fn join(machine: &Shell, printed: &str) -> Result<()> {
     let setup = printed.lines().find(|line| line.starts_with("proffer setup control"));
     machine.run(setup.with_context(|| format!("no command in {printed}"))?).await.map(drop)
 }
@@ -100,7 +100,8 @@ async fn closed_ports_and_a_reverted_disk_are_noticed() -> Result<()> {
 
     first.run("systemctl stop proffer-control && rm -r /var/lib/proffer/* && tar -C / -xf /early.tar").await?;
     eventually(async || second.run("proffer role set later --weight 2").await).await?;
-    first.run("systemctl start proffer-control").await?;
+    // The start fails if the others stop the machine before its roles run.
+    first.run("systemctl start --no-block proffer-control").await?;
     eventually(async || first.run("systemctl is-failed proffer-control").await).await?;
     status_shows_to(&second, "outdated copy").await?;
     second.run("proffer role list | grep later").await.map(drop)

@@ -5,6 +5,7 @@ mod control_machines;
 mod databases;
 mod job_results;
 mod machines;
+mod routine;
 mod schedulers_as_apps;
 mod stateful;
 mod trial_clusters;
