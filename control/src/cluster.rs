@@ -54,6 +54,7 @@ impl Cluster {
             name: role.to_string(),
             valid_ms: Some(VALID_MS),
             uses: None,
+            label: format!("{role} of a control machine"),
             account: Some(v1::AccountChange { granted: granted.to_owned(), ..v1::AccountChange::default() }),
         };
         self.create(request).await

@@ -1,6 +1,6 @@
 //! `proffer login`, `logout` and `whoami`.
 
-use super::{call, overview};
+use super::{call, overview, token::withdraw::list_valid};
 use crate::{
     master_option::{self, MasterOption},
     output::{self, Listed, Output},
@@ -40,7 +40,7 @@ pub(crate) struct Options {
     /// The token. Default: ask for it, or read it from standard input.
     #[arg(long, env = token::VARIABLE, hide_env_values = true, value_name = "TOKEN")]
     token: Option<String>,
-    /// Replace a lost administrator token. DIR is a master's directory, whose certificate proves your identity.
+    /// Log in as the administrator with a new token. DIR is a master's directory, whose certificate proves your identity.
     #[arg(long, value_name = "DIR")]
     as_master: Option<PathBuf>,
     /// Address of marathon-lite for later commands. Default: ask the masters.
@@ -126,7 +126,11 @@ async fn of_administrator(directory: &Path, operator: Operator) -> Result<Token>
     let administrator =
         users.into_iter().find(|user| user.permissions == "administrator").context("there is no administrator")?;
     let name = access::Kind::split(&administrator.principal).1.to_owned();
-    let request = v1::CreateTokenRequest { kind: "user".to_owned(), name, ..v1::CreateTokenRequest::default() };
+    if let Some(command) = list_valid(&mut operator, |token| token.kind == "user" && token.name == name).await? {
+        eprintln!("If somebody else may have these earlier tokens of the administrator, run `{command}`");
+    }
+    let label = "login --as-master".to_owned();
+    let request = v1::CreateTokenRequest { kind: "user".to_owned(), name, label, ..v1::CreateTokenRequest::default() };
     Ok(call!(operator, create_token, request)?.token.parse()?)
 }
 

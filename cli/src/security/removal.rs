@@ -1,6 +1,6 @@
 //! `proffer user remove`: removes a user, and lists or removes the work that they leave.
 
-use super::call;
+use super::{call, token::withdraw::list_valid};
 use crate::{admin::reservation_list::reservations, inspect::status::has_server, master_option::MasterOption, output};
 use anyhow::{Context, Result, bail, ensure};
 use batch_commands::BatchClient;
@@ -70,6 +70,7 @@ pub(super) async fn run(Options { name, purge, hand_over, master }: Options) -> 
         Box::pin(left.docker()).await,
         left.persistent_volumes().await,
         left.reservations().await,
+        left.tokens().await,
     ];
     let failures: Vec<String> = results.into_iter().filter_map(|one| Some(format!("{:#}", one.err()?))).collect();
     let user = left.name();
@@ -145,6 +146,17 @@ impl Leftovers {
         if !all.is_empty() {
             eprintln!(
                 "Reservations stay until you release them with `proffer agent unreserve`, or pass them on with --hand-over"
+            );
+        }
+        Ok(())
+    }
+
+    /// These stay even with `--purge`, because other users may have no other token.
+    async fn tokens(&mut self) -> Result<()> {
+        let is_theirs = |token: &v1::TokenRecord| access::Owner::user(&token.creator) == Some(&self.id);
+        if let Some(command) = list_valid(&mut self.operator, is_theirs).await.context("cannot list their tokens")? {
+            eprintln!(
+                "They have created these tokens, and may have copies. Give the users new ones, and run `{command}`"
             );
         }
         Ok(())

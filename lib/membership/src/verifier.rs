@@ -20,6 +20,9 @@ use tonic::Status;
 /// How long an answer about a task counts. The master does not announce the ends of tasks.
 const TASK_FRESHNESS: Duration = Duration::from_secs(1);
 
+/// The same for other answers. The master announces their changes, but it also records when a token was last used.
+const FRESHNESS: Duration = Duration::from_secs(3600);
+
 /// How long an answer about a task counts if no master can be asked.
 const TASK_STALENESS_MAX: Duration = Duration::from_secs(600);
 
@@ -85,7 +88,7 @@ impl Answers {
         if is_expired || generation != *self.generation.borrow() || is_task && now - given > TASK_STALENESS_MAX {
             return None;
         }
-        let is_fresh = known.is_following && (!is_task || now - given < TASK_FRESHNESS);
+        let is_fresh = known.is_following && now - given < if is_task { TASK_FRESHNESS } else { FRESHNESS };
         // While no master answers, not every request should wait for one.
         Some((verified, is_fresh || known.failed.is_some_and(|failed| now - failed < TIMEOUT)))
     }

@@ -76,6 +76,8 @@ fn token_record(id: &str, token: &StoredToken) -> v1::TokenRecord {
         created_ms: token.created_ms,
         expires_ms: token.expires_ms,
         uses_left: token.uses_left,
+        label: token.label.clone(),
+        last_used_ms: token.last_used_ms,
     }
 }
 
@@ -173,7 +175,8 @@ impl AccessService for AccessHandler {
         access.bootstrap(&by).await?;
         let (token, new) = new_token(kind, name_in(&access.directory(), name), trusted(&access));
         let expires_ms = expiry(request.valid_ms.unwrap_or(if kind == Kind::User { 0 } else { JOIN_VALID_MS }));
-        let (hash, new) = (new.hash.clone(), NewToken { account, expires_ms, uses: request.uses, ..new });
+        let hash = new.hash.clone();
+        let new = NewToken { account, expires_ms, uses: request.uses, label: request.label.trim().to_owned(), ..new };
         access.change(&by, |directory| directory.create_token(&caller, new, datetime::now())).await?;
         caller.set_audit_object(format_args!("{} for {what}", token_id(&hash)));
         // ZooKeeper's password opens the whole registry.

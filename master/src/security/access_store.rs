@@ -56,6 +56,8 @@ pub(crate) struct AccessStore {
     pub(crate) followers: Mutex<BTreeMap<String, Arc<v1::FollowRequest>>>,
     /// The principals in the list of servers.
     pub(crate) listed_servers: Mutex<std::collections::BTreeSet<String>>,
+    /// The ids of the tokens whose use has yet to be stored.
+    pub(super) used_tokens: Mutex<std::collections::BTreeSet<String>>,
     pub(crate) ended: CancellationToken,
     /// Changes with the directory.
     pub(crate) changes: watch::Sender<()>,
@@ -156,6 +158,7 @@ impl AccessStore {
             is_restored,
             is_adopted: changes.iter().any(|change| matches!(change.fact, Fact::ClusterAdopted { .. })),
             followers: Mutex::default(),
+            used_tokens: Mutex::default(),
             listed_servers: Mutex::default(),
             ended: CancellationToken::new(),
             changes: watch::Sender::default(),
@@ -319,6 +322,11 @@ impl AccessStore {
             }
             Proof::Certified(principal) => (directory.identify_machine(principal).map_err(denied)?, None),
         };
+        if let Proof::Token(token) = proof
+            && token.kind != Kind::Task
+        {
+            self.note_use(token);
+        }
         // Services also run the work of callers without a credential, which stays as it was while there are any.
         if identity.kind == Kind::Service && (self.policy.is_insecure || directory.is_open()) {
             identity.unix_user = None;

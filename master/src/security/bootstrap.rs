@@ -23,7 +23,7 @@ pub(crate) fn new_token(kind: Kind, name: &str, fingerprints: Vec<String>) -> (T
     let (hash, account) = (secrets::hash(&secret), AccountChange::default());
     (
         Token { kind, fingerprints, secret },
-        NewToken { hash, kind, name: name.to_owned(), account, expires_ms: None, uses: None },
+        NewToken { hash, kind, name: name.to_owned(), account, expires_ms: None, uses: None, label: String::new() },
     )
 }
 

@@ -46,6 +46,9 @@ impl AccessStore {
         if request.dry_run {
             return Ok(Enrolment::default());
         }
+        if let Some((token, _)) = token {
+            self.note_use(token);
+        }
         let turn = self.turn().await;
         let admission = self.directory().admit(&applicant, datetime::now()).map_err(refused)?;
         self.issue(turn, admission, request, certified).await.map(|(enrolment, _)| enrolment)

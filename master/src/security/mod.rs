@@ -15,6 +15,7 @@ mod login_nodes;
 mod renewal;
 pub(crate) mod restore;
 pub(crate) mod task_users;
+mod token_uses;
 mod visibility;
 mod warnings;
 

@@ -94,6 +94,7 @@ impl AccessStore {
             self.change(&self.principal(), |directory| Ok(self.obsolete(directory))).await?;
         }
         self.keep_current().await?;
+        self.store_uses().await?;
         let records = self.state.load().records.clone();
         if !records.ptr_eq(copied) {
             self.write_copy().await?;
@@ -169,7 +170,7 @@ impl AccessStore {
         own.peek().is_some() && own.all(|agent| agent.state == AgentState::Gone)
     }
 
-    fn principal(&self) -> Principal {
+    pub(super) fn principal(&self) -> Principal {
         Principal::new(self.member.principal()).unwrap_or_else(|_| Principal::anonymous())
     }
 }

@@ -352,6 +352,8 @@ mod tests {
     #[test]
     fn a_token_is_only_named_if_it_is_long_lived_and_not_replaced() {
         let token = |from: u64, until: u64| StoredToken {
+            label: String::new(),
+            last_used_ms: None,
             hash: String::new(),
             kind: Kind::User,
             name: "joe".to_owned(),

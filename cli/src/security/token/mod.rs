@@ -1,7 +1,7 @@
 //! `proffer token`: creating, listing and withdrawing tokens.
 
 pub(crate) mod join_commands;
-mod withdraw;
+pub(super) mod withdraw;
 
 use super::{call, expiry, grants::Grants, overview, validity};
 use crate::{
@@ -32,7 +32,7 @@ pub(crate) enum Action {
         #[arg(long)]
         json: bool,
     },
-    /// Withdraw a token or a single machine. Withdrawing a token revokes the certificates of all machines that joined
+    /// Withdraw tokens or single machines. Withdrawing a token revokes the certificates of all machines that joined
     /// with it, unless you add --keep-machines.
     #[command(aliases = ["revoke", "rm", "remove"])]
     Withdraw(withdraw::Options),
@@ -73,6 +73,9 @@ pub(crate) struct Create {
     /// Number of machines that may join with the token. Default: unlimited.
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
     uses: Option<u32>,
+    /// What the token is for, as `proffer token list` shows it. Default: no label.
+    #[arg(long, value_name = "TEXT")]
+    label: Option<String>,
     /// Print only the token.
     #[arg(short, long)]
     quiet: bool,
@@ -143,7 +146,9 @@ async fn create_for_login_node(options: &Create, account: v1::AccountChange) -> 
         return Err(usage("the token of a login node takes neither a name nor --uses"));
     }
     let (kind, name) = ("user".to_owned(), ANY_UNIX_USER.to_owned());
-    let request = v1::CreateTokenRequest { kind, name, valid_ms: options.valid, uses: None, account: Some(account) };
+    let label = options.label.clone().unwrap_or_default();
+    let request =
+        v1::CreateTokenRequest { kind, name, valid_ms: options.valid, uses: None, account: Some(account), label };
     let created = call!(options.master.operator(), create_token, request)?;
     output::text(&created.token)?;
     if !options.quiet {
@@ -162,6 +167,7 @@ async fn create_one(options: &Create, kind: Kind, account: v1::AccountChange) ->
         name: options.name.clone().unwrap_or_default(),
         valid_ms: options.valid,
         uses: options.uses,
+        label: options.label.clone().unwrap_or_default(),
         account: Some(account),
     };
     Ok(call!(options.master.operator(), create_token, request)?)
@@ -198,13 +204,25 @@ fn rows(access: &v1::Access) -> Vec<Row<'_>> {
 
 impl Listed for Row<'_> {
     const COLUMNS: &'static [&'static str] =
-        &["id", "kind", "name", "expires", "uses left", "#machines", "creator", "may"];
+        &["id", "kind", "name", "expires", "uses left", "#machines", "creator", "may", "last used", "label"];
 
     fn cells(&self) -> Vec<String> {
         let v1::TokenRecord { id, kind, name, creator, permissions, expires_ms, uses_left, .. } = self.token.clone();
         let uses = uses_left.map(|uses| uses.to_string()).unwrap_or_default();
         let machines = if kind == "user" { String::new() } else { self.machines.to_string() };
-        vec![id, kind, name, expiry(expires_ms), uses, machines, creator, permissions]
+        let last_used = self.token.last_used_ms.map(proffer_client::datetime::show).unwrap_or_default();
+        vec![
+            id,
+            kind,
+            name,
+            expiry(expires_ms),
+            uses,
+            machines,
+            creator,
+            permissions,
+            last_used,
+            self.token.label.clone(),
+        ]
     }
 
     fn json(&self) -> Value {
@@ -212,7 +230,8 @@ impl Listed for Row<'_> {
         json!({
             "id": token.id, "kind": token.kind, "name": token.name, "permissions": token.permissions,
             "creator": token.creator, "created_ms": token.created_ms, "expires_ms": token.expires_ms,
-            "uses_left": token.uses_left, "machines": self.machines,
+            "uses_left": token.uses_left, "machines": self.machines, "label": token.label,
+            "last_used_ms": token.last_used_ms,
         })
     }
 }

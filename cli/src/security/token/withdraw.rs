@@ -20,8 +20,9 @@ const NAMED_MAX: usize = 10;
 /// What `token withdraw` takes.
 #[derive(Debug, Args)]
 pub(crate) struct Options {
-    /// The id of a token, or the name of a machine such as agent:0a1b2c3d4e5f.
-    id: String,
+    /// The ids of tokens, or the names of machines such as agent:0a1b2c3d4e5f.
+    #[arg(value_name = "ID", required = true)]
+    ids: Vec<String>,
     /// Only close the token: no more machines can join with it, but its machines stay.
     #[arg(long)]
     keep_machines: bool,
@@ -34,16 +35,42 @@ pub(crate) struct Options {
 
 pub(super) async fn run(options: Options) -> Result<()> {
     let mut operator = options.master.operator();
-    let id = options.id.trim();
+    for id in &options.ids {
+        withdraw(&mut operator, id.trim(), &options).await?;
+    }
+    Ok(())
+}
+
+/// Lists the tokens of the cluster that are still valid and that `is_meant` chooses. Returns the command that withdraws
+/// them all, if there are any.
+pub(crate) async fn list_valid(
+    operator: &mut Operator,
+    is_meant: impl Fn(&v1::TokenRecord) -> bool,
+) -> Result<Option<String>> {
+    let now_ms = proffer_client::datetime::now();
+    let mut tokens = overview(operator, false).await?.tokens;
+    tokens.retain(|token| {
+        is_meant(token) && token.expires_ms.is_none_or(|end| end > now_ms) && token.uses_left != Some(0)
+    });
+    for v1::TokenRecord { id, kind, name, label, .. } in &tokens {
+        let line = format!("still valid: token {id} for {}", [kind.as_str(), name].join(" ").trim_end());
+        let label = if label.is_empty() { String::new() } else { format!(" ({label})") };
+        eprintln!("{}", proffer_client::printable::lines(&(line + &label)));
+    }
+    let ids: Vec<&str> = tokens.iter().map(|token| token.id.as_str()).collect();
+    Ok((!ids.is_empty()).then(|| format!("proffer token withdraw --keep-machines {}", ids.join(" "))))
+}
+
+async fn withdraw(operator: &mut Operator, id: &str, options: &Options) -> Result<()> {
     let id = id
         .parse::<Token>()
         .map_or(id.to_owned(), |token| token_id(&proffer_client::secrets::hash(token.secret)).to_owned());
     if options.keep_machines {
-        return close(&mut operator, id).await;
+        return close(operator, id).await;
     }
     let is_machine = id.contains(':');
     if !is_machine {
-        let access = overview(&mut operator, true).await?;
+        let access = overview(operator, true).await?;
         confirm(&id, &working(&access.machines).filter(|one| one.token_id == id).collect::<Vec<_>>(), options.yes)?;
     }
     let withdrawn = call!(operator, withdraw, v1::WithdrawRequest { id })?;

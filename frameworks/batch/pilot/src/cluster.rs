@@ -55,6 +55,7 @@ impl Cluster {
             valid_ms: Some(TOKEN_VALID_MS),
             uses: Some(1),
             account: None,
+            label: "pilot".to_owned(),
         };
         let request = &request;
         let created = self.operator.access(|mut client| async move { client.create_token(request.clone()).await });

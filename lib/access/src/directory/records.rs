@@ -113,6 +113,12 @@ pub struct StoredToken {
     pub expires_ms: Option<u64>,
     /// How many more machines may join with it. None: any number.
     pub uses_left: Option<u32>,
+    /// What its creator has said it is for. May be empty.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub label: String,
+    /// When it was last used, roughly. None: no use is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_used_ms: Option<u64>,
 }
 
 /// An agent, master or service that has joined.

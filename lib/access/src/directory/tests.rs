@@ -20,7 +20,15 @@ fn token(kind: Kind) -> Token {
 
 fn new_token(kind: Kind, name: &str, hash: &str) -> NewToken {
     let account = AccountChange::default();
-    NewToken { hash: hash.to_owned(), kind, name: name.to_owned(), account, expires_ms: None, uses: None }
+    NewToken {
+        hash: hash.to_owned(),
+        kind,
+        name: name.to_owned(),
+        account,
+        expires_ms: None,
+        uses: None,
+        label: String::new(),
+    }
 }
 
 mod owners;

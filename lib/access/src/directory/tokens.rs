@@ -18,6 +18,11 @@ const WITHDRAWN_MAX: usize = 500;
 /// How long an expired token stays, so that its holder is told why it is refused. In milliseconds.
 const EXPIRED_KEPT_MS: u64 = 30 * 24 * 3600 * 1000;
 
+const LABEL_CHARACTERS_MAX: usize = 100;
+
+/// A token's use is stored at most this often, because each one costs a write. In milliseconds.
+const USE_INTERVAL_MS: u64 = 3600 * 1000;
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NewToken {
     /// The SHA-256 of its secret, in hexadecimal.
@@ -31,6 +36,7 @@ pub struct NewToken {
     pub expires_ms: Option<u64>,
     /// How many machines may join with it. None: any number.
     pub uses: Option<u32>,
+    pub label: String,
 }
 
 /// The id of the token with this hash. It may be shown to everybody.
@@ -51,13 +57,29 @@ impl Directory {
     /// # Errors
     /// The request is wrong, or the token would allow something that the caller may not do.
     pub fn create_token(&self, caller: &Identity, new: NewToken, now_ms: u64) -> Result<Vec<Change>, Refusal> {
+        if new.label.chars().count() > LABEL_CHARACTERS_MAX || new.label.contains(char::is_control) {
+            return Err(Refusal::Invalid(format!(
+                "label: write one line of at most {LABEL_CHARACTERS_MAX} characters"
+            )));
+        }
         let (new, account) = match self.removed_id(&new.name).filter(|_| new.kind == Kind::User) {
             Some(id) => self.leftovers_token(caller, &id, new, now_ms)?,
             None => self.account_for(caller, &new, now_ms).map(|account| (new, account))?,
         };
-        let NewToken { hash, kind, name, expires_ms, uses: uses_left, .. } = new;
+        let NewToken { hash, kind, name, expires_ms, uses: uses_left, label, .. } = new;
         let (id, creator) = (token_id(&hash).to_owned(), caller.principal.to_string());
-        let token = StoredToken { hash, kind, name, account, creator, created_ms: now_ms, expires_ms, uses_left };
+        let token = StoredToken {
+            hash,
+            kind,
+            name,
+            account,
+            creator,
+            created_ms: now_ms,
+            expires_ms,
+            uses_left,
+            label,
+            last_used_ms: None,
+        };
         Ok(self.forgotten_tokens(now_ms).chain([Change::Token(id, Some(token))]).collect())
     }
 
@@ -117,6 +139,15 @@ impl Directory {
         let long_ago = now_ms.saturating_sub(EXPIRED_KEPT_MS);
         let old = self.tokens.iter().filter(move |(id, token)| token.is_expired(long_ago) && !used.contains(id));
         old.map(|(id, _)| Change::Token(id.clone(), None))
+    }
+
+    /// The change that records a use of the token with this id. None: a recent use is recorded, or the token is gone.
+    #[must_use]
+    pub fn use_of_token(&self, id: &str, now_ms: u64) -> Option<Change> {
+        let token = self.tokens.get(id)?;
+        let is_recorded = token.last_used_ms.is_some_and(|last| last.abs_diff(now_ms) < USE_INTERVAL_MS);
+        (!is_recorded)
+            .then(|| Change::Token(id.to_owned(), Some(StoredToken { last_used_ms: Some(now_ms), ..token.clone() })))
     }
 
     pub fn tokens_of<'a>(&'a self, user: &'a str) -> impl Iterator<Item = (&'a String, &'a StoredToken)> {

@@ -94,18 +94,20 @@ class CloseTokenResponse(_message.Message):
     def __init__(self, machines: _Optional[int] = ...) -> None: ...
 
 class CreateTokenRequest(_message.Message):
-    __slots__ = ["account", "kind", "name", "uses", "valid_ms"]
+    __slots__ = ["account", "kind", "label", "name", "uses", "valid_ms"]
     ACCOUNT_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
+    LABEL_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     USES_FIELD_NUMBER: _ClassVar[int]
     VALID_MS_FIELD_NUMBER: _ClassVar[int]
     account: AccountChange
     kind: str
+    label: str
     name: str
     uses: int
     valid_ms: int
-    def __init__(self, kind: _Optional[str] = ..., name: _Optional[str] = ..., valid_ms: _Optional[int] = ..., uses: _Optional[int] = ..., account: _Optional[_Union[AccountChange, _Mapping]] = ...) -> None: ...
+    def __init__(self, kind: _Optional[str] = ..., name: _Optional[str] = ..., valid_ms: _Optional[int] = ..., uses: _Optional[int] = ..., account: _Optional[_Union[AccountChange, _Mapping]] = ..., label: _Optional[str] = ...) -> None: ...
 
 class CreatedToken(_message.Message):
     __slots__ = ["administrator_token", "has_control_machines", "masters", "notes", "record", "token", "zookeeper"]
@@ -350,12 +352,14 @@ class Standing(_message.Message):
     def __init__(self, fingerprints: _Optional[_Iterable[str]] = ..., authorities: _Optional[str] = ..., is_open: bool = ..., now_ms: _Optional[int] = ...) -> None: ...
 
 class TokenRecord(_message.Message):
-    __slots__ = ["created_ms", "creator", "expires_ms", "id", "kind", "name", "permissions", "uses_left"]
+    __slots__ = ["created_ms", "creator", "expires_ms", "id", "kind", "label", "last_used_ms", "name", "permissions", "uses_left"]
     CREATED_MS_FIELD_NUMBER: _ClassVar[int]
     CREATOR_FIELD_NUMBER: _ClassVar[int]
     EXPIRES_MS_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
+    LABEL_FIELD_NUMBER: _ClassVar[int]
+    LAST_USED_MS_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     PERMISSIONS_FIELD_NUMBER: _ClassVar[int]
     USES_LEFT_FIELD_NUMBER: _ClassVar[int]
@@ -364,10 +368,12 @@ class TokenRecord(_message.Message):
     expires_ms: int
     id: str
     kind: str
+    label: str
+    last_used_ms: int
     name: str
     permissions: str
     uses_left: int
-    def __init__(self, id: _Optional[str] = ..., kind: _Optional[str] = ..., name: _Optional[str] = ..., permissions: _Optional[str] = ..., creator: _Optional[str] = ..., created_ms: _Optional[int] = ..., expires_ms: _Optional[int] = ..., uses_left: _Optional[int] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., kind: _Optional[str] = ..., name: _Optional[str] = ..., permissions: _Optional[str] = ..., creator: _Optional[str] = ..., created_ms: _Optional[int] = ..., expires_ms: _Optional[int] = ..., uses_left: _Optional[int] = ..., label: _Optional[str] = ..., last_used_ms: _Optional[int] = ...) -> None: ...
 
 class UserRequest(_message.Message):
     __slots__ = ["account", "name", "restore", "valid_ms"]
