@@ -25,7 +25,7 @@ use proffer_framework::{
 use proffer_proto::convert::status::is_unknown_call;
 use std::{
     fs,
-    net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs},
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs},
     path::{Path, PathBuf},
 };
 use tonic::{Code, Response};
@@ -54,6 +54,11 @@ pub(super) async fn run(Options { joining, load_balancer }: Options) -> Result<(
     let mut checks = Checks::default();
     checks.haproxy().await;
     checks.clock(&joining.master).await?;
+    // Prometheus and the console need the agent's port. An agent that has joined before keeps its setting.
+    if membership::credential_in(&directory)?.is_none() {
+        let any: IpAddr = if address.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+        unit.settings.set_default("listen", &SocketAddr::new(any, LISTEN.port()).to_string())?;
+    }
     let listen = unit.settings.parsed("listen")?.unwrap_or(LISTEN);
     let range = unit.settings.parsed("stable-addresses")?.unwrap_or(STABLE_ADDRESSES);
     let resolver = SocketAddr::new(range.network().into(), RESOLVER_PORT);

@@ -21,7 +21,7 @@ use proffer_framework::operator::v1::CreatedToken;
 use proto_types::{server::FRAMEWORK_ROLES, wording::count};
 use std::{
     fs,
-    net::IpAddr,
+    net::{IpAddr, SocketAddr},
     path::{Path, PathBuf},
 };
 
@@ -138,6 +138,14 @@ pub(super) async fn run(options: Options) -> Result<Vec<CreatedToken>> {
     if options.join.is_none() && (is_new || !logins::all().iter().any(is_of_cluster) && is_alone().await?) {
         return welcome(&state).await;
     }
+    if !logins::all().iter().any(is_of_cluster) {
+        let master = SocketAddr::new(state.address, Role::Master.usual_port());
+        let directory = machine.dir.join("master");
+        eprintln!(
+            "# To act as the administrator here, run: proffer login {master} --as-master {}",
+            directory.display()
+        );
+    }
     Ok(Vec::new())
 }
 
@@ -184,7 +192,7 @@ fn named_in(settings: &Settings) -> Result<Vec<IpAddr>> {
     settings.words("ensemble").iter().map(|word| word.parse().map_err(|_| invalid(word))).collect()
 }
 
-/// Also returns whether a machine that had joined before got a certificate with a new token.
+/// Also returns whether a machine that had joined before has to restart for the certificate of a new token.
 async fn prepare(machine: &control::Options) -> Result<(Prepared, bool)> {
     let _owner = AsOwner::of(&machine.dir.join("control"))?;
     let prepared = control::prepare(machine).await?;

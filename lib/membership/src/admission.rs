@@ -50,7 +50,8 @@ pub async fn check_join(directory: &Path, token: &Token, masters: &Masters) -> R
     until_decided(TIMEOUT, attempt).await
 }
 
-/// Gets the certificate of the role in this directory. False: it has joined with this token before.
+/// Gets the certificate of the role in this directory. Returns whether a running role has to restart for it. That is not
+/// needed if its earlier certificate still works, and says the same.
 pub async fn join_ahead(
     kind: Kind,
     directory: &Path,
@@ -72,5 +73,7 @@ pub async fn join_ahead(
     if member.new_token().is_none() {
         return Ok(false);
     }
-    until_decided(TIMEOUT, || member.enrol(Some(token))).await.map(|()| true)
+    let before = member.current().valid_identity();
+    until_decided(TIMEOUT, || member.enrol(Some(token))).await?;
+    Ok(before.is_none() || before != member.current().valid_identity())
 }

@@ -301,7 +301,6 @@ impl Member {
     pub fn linked(&self, channel: Channel, delay: Duration) {
         self.0.leader.remember(Some(channel));
         self.0.linked.send_replace(delay);
-        proffer_server::readiness::set_joined(true);
     }
 
     /// Says that this server runs a framework. Its apps and jobs may have the same ids as those of another one.
@@ -328,7 +327,26 @@ impl Member {
     }
 }
 
+/// What a certificate says about its holder, and who vouches for it.
+#[derive(PartialEq, Eq)]
+pub(crate) struct CertifiedIdentity {
+    name: String,
+    unit: Option<certificate::Unit>,
+    authority: String,
+}
+
 impl Current {
+    /// None: it has no issued certificate that is valid now.
+    pub(crate) fn valid_identity(&self) -> Option<CertifiedIdentity> {
+        let details = certificate::details(self.issued.as_ref()?.cert.first()?)?;
+        let is_valid = (details.begins_ms..details.expires_ms).contains(&proffer_client::datetime::now());
+        is_valid.then(|| CertifiedIdentity {
+            name: details.name,
+            unit: details.unit,
+            authority: self.state.authority.clone(),
+        })
+    }
+
     /// Whether the issued certificate is not valid yet, because a clock was ahead. Clients refuse it.
     pub(crate) fn is_from_future(&self) -> bool {
         let details = self.issued.as_ref().and_then(|issued| certificate::details(issued.cert.first()?));

@@ -25,7 +25,7 @@ use tokio::sync::watch;
 
 pub const NO_CREDENTIAL: &str = "this cluster needs a credential: log in with `proffer login MASTER`, set PROFFER_TOKEN, or send \
      a token over https as `Authorization: Bearer TOKEN` or as the password; agents, masters and services start with \
-     --join TOKEN";
+     --join TOKEN; on a control machine, root can add `--as-master /var/lib/proffer/master` to the login";
 
 static UNCHECKED: LazyLock<Arc<Identity>> = LazyLock::new(|| Arc::new(Identity::unchecked()));
 static ANONYMOUS: LazyLock<Arc<Identity>> = LazyLock::new(|| Arc::new(Identity::anonymous()));

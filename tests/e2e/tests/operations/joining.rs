@@ -125,7 +125,7 @@ impl Cluster {
             agent.shell.run(r"grep '^excluded-stable-ports = \[80, 443' /etc/proffer/agent.toml").await?;
             agent
                 .shell
-                .run("grep '^excluded-ports = .*198.18.0.0:53.*127.0.0.1:5051' /etc/proffer/haproxy-gen.toml")
+                .run("grep '^excluded-ports = .*198.18.0.0:53.*0.0.0.0:5051' /etc/proffer/haproxy-gen.toml")
                 .await?;
             let visit = format!("curl -q --fail -H 'Host: stream.test' http://{}/", agent.address);
             eventually(async || self.user.run(&visit).await).await?;
