@@ -8,14 +8,26 @@ groups:
         expr: max without (instance) (max_over_time(proffer_problems{severity="critical"}[1m])) > 0
         annotations:
           summary: "Proffer has a critical problem: {{ $labels.kind }}"
-          description: "Problems of this kind: {{ $value }}. Run `proffer status` for the reasons and the commands that fix them."
+          description: >-
+            Problems of this kind: {{ $value }}.
+            {{- $match := printf "kind=%q,severity=%q" $labels.kind $labels.severity }}
+            {{- with printf "max by (subject) (max_over_time(proffer_problem_subject{%s}[1m]))" $match | query | sortByLabel "subject" }}
+            They concern {{ range $index, $found := . }}{{ if $index }}, {{ end }}{{ $found.Labels.subject }}{{ end }}.
+            {{- end }}
+            Run `proffer status` for the reasons and the commands that fix them.
 
       - alert: ProfferWarning
         expr: max without (instance) (max_over_time(proffer_problems{severity="warning"}[1m])) > 0
         for: 10m
         annotations:
           summary: "Proffer needs attention: {{ $labels.kind }}"
-          description: "Problems of this kind: {{ $value }}. Run `proffer status` for the reasons and the commands that fix them."
+          description: >-
+            Problems of this kind: {{ $value }}.
+            {{- $match := printf "kind=%q,severity=%q" $labels.kind $labels.severity }}
+            {{- with printf "max by (subject) (max_over_time(proffer_problem_subject{%s}[1m]))" $match | query | sortByLabel "subject" }}
+            They concern {{ range $index, $found := . }}{{ if $index }}, {{ end }}{{ $found.Labels.subject }}{{ end }}.
+            {{- end }}
+            Run `proffer status` for the reasons and the commands that fix them.
 
       - alert: ProfferSiteCertificateExpiring
         expr: (proffer_haproxy_gen_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 86400

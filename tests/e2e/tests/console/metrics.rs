@@ -144,6 +144,7 @@ async fn prometheus_fills_the_dashboard_and_alerts_on_a_crash_loop() -> Result<(
 
     marathon.post("/v2/apps", &crash_loop()).await?;
     prometheus.finds(r#"ALERTS{alertname="ProfferCriticalProblem",alertstate="firing",kind="crash_loop"}"#).await?;
+    prometheus.finds(r#"proffer_problem_subject{kind="crash_loop",subject=~"/.+"}"#).await?;
 
     let dashboard = fs::read_to_string(packaged("grafana/proffer.json"))?;
     let panels: Value = serde_json::from_str(&dashboard)?;

@@ -17,6 +17,24 @@ tests:
           - labels: '{alertname="ProfferCriticalProblem",alertstate="firing",kind="crash_loop",severity="critical"}'
             value: 8
 
+  - name: an alert names the apps and machines
+    interval: 15s
+    input_series:
+      - {series: 'proffer_problems{kind="crash_loop",severity="critical"}', values: 2x10}
+      - {series: 'proffer_problem_subject{kind="crash_loop",severity="critical",subject="/shop/web"}', values: 1x10}
+      - {series: 'proffer_problem_subject{kind="crash_loop",severity="critical",subject="/db"}', values: 1x10}
+      - {series: 'proffer_problem_subject{kind="disk_full",severity="warning",subject="node1"}', values: 1x10}
+    alert_rule_test:
+      - alertname: ProfferCriticalProblem
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {kind: crash_loop, severity: critical}
+            exp_annotations:
+              summary: "Proffer has a critical problem: crash_loop"
+              description: >-
+                Problems of this kind: 2. They concern /db, /shop/web.
+                Run `proffer status` for the reasons and the commands that fix them.
+
   - name: masters without a leader, a lasting warning and a target that is down
     interval: 15s
     input_series:
