@@ -68,9 +68,9 @@ impl Body {
 
     /// Problems with links to their objects. Without problems, its section is left out.
     pub fn problems<'a>(problems: impl IntoIterator<Item = &'a v1::Problem>, places: &Places) -> Self {
-        let mut problems = problems.into_iter();
+        let mut problems = timeline::merged(problems).into_iter();
         let shown =
-            problems.by_ref().take(PROBLEMS_MAX).map(|problem| timeline::problem_view(problem, places)).collect();
+            problems.by_ref().take(PROBLEMS_MAX).map(|problem| timeline::problem_view(&problem, places)).collect();
         Self(Shape::Problems { problems: shown, more: problems.count() })
     }
 

@@ -5,6 +5,7 @@ use crate::{Cell, Places, clock};
 use proffer_proto::v1;
 use proto_types::problem::Severity;
 use serde::Serialize;
+use std::collections::BTreeMap;
 
 /// The most links behind a problem to objects that its text does not name.
 const OTHERS_MAX: usize = 8;
@@ -33,7 +34,32 @@ pub(crate) struct EventView {
     principal: Text,
 }
 
+/// Merges the problems with the same title and the same main subject. Each load balancer reports its own copy.
+pub(crate) fn merged<'a>(problems: impl IntoIterator<Item = &'a v1::Problem>) -> Vec<v1::Problem> {
+    let mut merged: Vec<v1::Problem> = Vec::new();
+    let mut positions = BTreeMap::new();
+    for problem in problems {
+        let key = (&problem.title, problem.subjects.first().map(|subject| (&subject.id, &subject.framework_id)));
+        let position = *positions.entry(key).or_insert(merged.len());
+        let Some(first) = merged.get_mut(position) else {
+            merged.push(problem.clone());
+            continue;
+        };
+        first.consequences.extend_from_slice(&problem.consequences);
+        for subject in &problem.subjects {
+            if !first.subjects.contains(subject) {
+                first.subjects.push(subject.clone());
+            }
+        }
+    }
+    merged
+}
+
 pub(crate) fn problem_view(problem: &v1::Problem, places: &Places) -> ProblemView {
+    // A copy of the cause is among its consequences.
+    let cause = v1::Problem { consequences: Vec::new(), ..problem.clone() };
+    let mut consequences = merged([&cause].into_iter().chain(&problem.consequences));
+    let problem = &consequences.remove(0);
     let (title, others) = linked(&problem.title, &problem.subjects, places);
     let (reason, others) = linked(&problem.reason, others, places);
     ProblemView {
@@ -43,8 +69,8 @@ pub(crate) fn problem_view(problem: &v1::Problem, places: &Places) -> ProblemVie
         reason,
         remedy: Text::sentence(&problem.remedy),
         others: others.into_iter().take(OTHERS_MAX).map(|other| places.link(other.clone())).collect(),
-        consequences: problem.consequences.iter().take(CONSEQUENCES_MAX).map(|one| problem_view(one, places)).collect(),
-        more_consequences: problem.consequences.len().saturating_sub(CONSEQUENCES_MAX),
+        consequences: consequences.iter().take(CONSEQUENCES_MAX).map(|effect| problem_view(effect, places)).collect(),
+        more_consequences: consequences.len().saturating_sub(CONSEQUENCES_MAX),
     }
 }
 
@@ -126,5 +152,18 @@ mod tests {
         let (parts, others) = linked("n12 and n1.", &subjects, &Places::at_master(""));
         assert_eq!(parts, [Cell::words("n12 and "), Cell::link("n1", "/ui/agents/A1"), Cell::words(".")]);
         assert_eq!(others, [&subjects[1]]);
+    }
+
+    #[test]
+    fn the_reports_of_several_load_balancers_are_one_entry() {
+        let subject = |id: &str| v1::Subject { id: id.to_owned(), ..v1::Subject::default() };
+        let report = |app: &str, balancer: &str| v1::Problem {
+            title: "It has no working server".to_owned(),
+            subjects: vec![subject(app), subject(balancer)],
+            ..v1::Problem::default()
+        };
+        let reports = [report("/web", "first"), report("/db", "first"), report("/web", "second")];
+        let subjects: Vec<_> = merged(&reports).into_iter().map(|problem| problem.subjects).collect();
+        assert_eq!(subjects, [["/web", "first", "second"].map(subject).to_vec(), reports[1].subjects.clone()]);
     }
 }

@@ -12,7 +12,8 @@ fn page_of(text: &str, request: &PageRequest) -> Page {
         subjects: subjects.clone(),
         ..Default::default()
     };
-    let problem = v1::Problem { consequences: vec![problem.clone()], ..problem };
+    let problem =
+        v1::Problem { consequences: vec![v1::Problem { title: format!("{text}."), ..problem.clone() }], ..problem };
     let event = v1::HistoryEvent { summary: owned(), principal: owned(), subjects, ..Default::default() };
     let events = v1::ListEventsResponse { events: vec![event], next_page_token: owned() };
     let used = Some(v1::Usage { cpus_milli: Some(5), ..v1::Usage::default() });

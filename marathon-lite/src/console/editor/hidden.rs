@@ -1,4 +1,4 @@
-//! Keeps the values that pages hide out of the editor, and puts them back into what it posts.
+//! Puts the stored values back into a definition that was copied from a viewer, who sees `***` in their place.
 
 use crate::api::redact::{self, HIDDEN};
 use serde_json::{Map, Value};
@@ -10,9 +10,8 @@ const LISTS: [(&str, &str); 2] = [("/fetch", "uri"), ("/container/docker/paramet
 #[error("{0}: cannot tell which stored value {HIDDEN} stands for. Write the whole value")]
 pub(super) struct UnknownValue(String);
 
-/// An app without its hidden values, and without the fields that the server sets.
-pub(super) fn hide(mut app: Map<String, Value>) -> Value {
-    app.retain(|name, _| !["version", "versionInfo"].contains(&name.as_str()));
+/// An app without its hidden values.
+fn hide(mut app: Map<String, Value>) -> Value {
     redact::definition(&mut app);
     app.into()
 }

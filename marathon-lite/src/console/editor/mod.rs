@@ -15,7 +15,7 @@ use marathon_lite_core::{
     scheduler::{Answer, Command, Edit, deploys},
 };
 use proto_types::subject::SubjectKind;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use web_console::{Action, Body, Cell, Failure, Fields, Page, Section, Tone, go_to, places};
 
 const PATH: &str = "/ui/editor";
@@ -54,13 +54,19 @@ fn own_group(caller: &Identity) -> Option<&str> {
     if deploys(caller, &PathId::root()).is_ok() { Some("") } else { below }
 }
 
+/// An app without the fields that the server sets.
+fn editable(mut app: Map<String, Value>) -> Value {
+    app.retain(|name, _| !["version", "versionInfo"].contains(&name.as_str()));
+    app.into()
+}
+
 /// Answers `GET /ui/editor`.
 pub(super) fn open(context: &PageContext<'_>, call: &Call) -> Result<Response, Failure> {
     let (app, definition) = match context.page_request.query.get("app") {
         Some(id) => {
             let id = call.changeable(path_id(id)?)?;
             let app = context.view.root.app(&id).ok_or_else(|| Failure::not_found(format!("there is no app {id}")))?;
-            (Some(id), hidden::hide(app.render()))
+            (Some(id), editable(context.view.visibility.app(app)))
         }
         None => {
             let refusal = || call.refuse(call.caller.lacks(&Permission::Deploy("/".to_owned())));
@@ -159,7 +165,7 @@ impl Draft {
 
     fn page(&self, above: Vec<Section>, fingerprint: Option<String>) -> Page {
         let explanation = match self.app {
-            Some(_) => "A value that is shown as *** keeps its present value. A dry run changes nothing.",
+            Some(_) => "A variable whose value is *** keeps its present value. A dry run changes nothing.",
             None => "Describe the app in Marathon's format, as JSON or YAML. A dry run changes nothing.",
         };
         let mut form = Action::post("Dry run", "/ui/actions/apply", explanation)

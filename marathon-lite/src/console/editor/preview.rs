@@ -1,6 +1,6 @@
 //! The result of the editor's dry run: what would happen, which fields change, and where new instances would run.
 
-use super::hidden;
+use super::editable;
 use crate::{api::DryRunContext, leader::term::Term};
 use marathon_lite_core::{
     app::PathId,
@@ -39,7 +39,7 @@ pub(super) async fn sections(
 /// None for a new app, and if only the number of instances changes.
 fn changes(plan: &Deployment, id: &PathId) -> Option<Section> {
     let names = changed_fields(&RunSpec::find(&plan.original, id)?, &RunSpec::find(&plan.target, id)?);
-    let sides = [plan.original.app(id)?, plan.target.app(id)?].map(|app| hidden::hide(app.render()));
+    let sides = [plan.original.app(id)?, plan.target.app(id)?].map(|app| editable(app.render()));
     let row = |name: &String| {
         let cell = |app: &Value| field(app, name).map_or_else(Cell::none, |value| Cell::code(value.to_string()));
         vec![Cell::code(name), cell(&sides[0]), cell(&sides[1])]

@@ -268,10 +268,11 @@ async fn the_editor_applies_only_what_a_dry_run_has_shown_and_keeps_hidden_value
     api.settles().await?;
     assert_eq!(admin.edit(&[("definition", &new)]).await?.0, 409);
 
-    let page = unescaped(&admin.sees("/ui/editor?app=/shop/web", &["***"]).await?);
+    let page = unescaped(&admin.sees("/ui/editor?app=/shop/web", &["hunter2"]).await?);
     let mut shown: Value =
         serde_json::from_str(between(&page, "<textarea", "</textarea>")?.split_once('>').unwrap().1)?;
-    assert!(!page.contains("hunter2"), "{page}");
+    // This is how the definition looks in a copy from somebody who may only view it.
+    shown["env"]["KEY"] = "***".into();
     let edit = async |definition: &Value, checked: &str| {
         let text = format!("{definition:#}").replace('\n', "\r\n");
         admin.edit(&[("app", "/shop/web"), ("instances", "1"), ("definition", &text), ("checked", checked)]).await
