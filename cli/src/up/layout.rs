@@ -14,9 +14,9 @@ use agent::network::STABLE_ADDRESSES;
 use anyhow::{Context, Result};
 use nix::unistd::Uid;
 use proffer_framework::MasterAddress;
+use proffer_os::temporary_directory::TemporaryDirectory;
 use setup::Acme;
 use std::{net::IpAddr, ops::RangeInclusive, path::PathBuf};
-use tempfile::TempDir;
 
 /// The master's port if nobody says otherwise.
 const MASTER_PORT: u16 = control::Role::Master.usual_port();
@@ -97,7 +97,7 @@ pub(crate) struct Layout {
     /// Where they keep their state, each in a directory of its name.
     pub(crate) directory: PathBuf,
     /// Removed when this is dropped.
-    temporary: Option<TempDir>,
+    temporary: Option<TemporaryDirectory>,
     /// For agents and clients.
     pub(crate) address: MasterAddress,
     /// Where masters listen.
@@ -153,10 +153,7 @@ impl Layout {
                 (directory, None)
             }
             None => {
-                let temporary = tempfile::Builder::new()
-                    .prefix("proffer-")
-                    .tempdir()
-                    .context("cannot create a temporary directory")?;
+                let temporary = TemporaryDirectory::new("proffer-").context("cannot create a temporary directory")?;
                 (temporary.path().canonicalize().context("cannot resolve the temporary directory")?, Some(temporary))
             }
         };

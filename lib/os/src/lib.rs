@@ -9,3 +9,4 @@ pub mod relay;
 pub mod rlimits;
 pub mod signals;
 pub mod supervisor;
+pub mod temporary_directory;

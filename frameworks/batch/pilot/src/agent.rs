@@ -8,6 +8,7 @@ use nix::{
     unistd::Pid,
 };
 use proffer_client::datetime;
+use proffer_os::temporary_directory::TemporaryDirectory;
 use proffer_server::shutdown::Requests;
 use std::{path::Path, process::ExitCode, time::Duration};
 use tokio::{process::Command, time::timeout};
@@ -62,7 +63,7 @@ pub async fn run(options: Options) -> Result<ExitCode> {
     let left = timeout(SQUEUE_TIMEOUT, slurm::seconds_left(job)).await.ok().and_then(Result::ok);
     let (end, margin) = (started + left.unwrap_or(options.seconds), margin(options.seconds));
     let mut interrupts = Requests::of_user()?;
-    let directory = tempfile::Builder::new().prefix("proffer-pilot-").tempdir().context("cannot write to TMPDIR")?;
+    let directory = TemporaryDirectory::new("proffer-pilot-").context("cannot write to TMPDIR")?;
     let mut command = command(&options, job, cpus, end.saturating_sub(margin), directory.path())?;
     let mut agent = command.spawn().context("cannot start the agent")?;
     let last_moment = Duration::from_secs(end.saturating_sub(margin / 3).saturating_sub(datetime::now() / 1000));
