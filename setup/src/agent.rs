@@ -55,7 +55,7 @@ pub(super) async fn run(Options { joining, load_balancer }: Options) -> Result<(
     checks.haproxy().await;
     checks.clock(&joining.master).await?;
     // Prometheus and the console need the agent's port. An agent that has joined before keeps its setting.
-    if membership::credential_in(&directory)?.is_none() {
+    if !matches!(membership::credential_in(&directory), Ok(Some(_))) {
         let any: IpAddr = if address.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
         unit.settings.set_default("listen", &SocketAddr::new(any, LISTEN.port()).to_string())?;
     }

@@ -2,6 +2,7 @@
 //! securing a cluster that runs.
 
 mod invalid;
+mod leftover_tokens;
 mod masters;
 mod migration;
 mod operators;

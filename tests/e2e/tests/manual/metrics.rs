@@ -30,7 +30,7 @@ const TYPICAL_AMOUNT: &str = "cpu_used_cores";
 const OFFERED: &str = "proffer_master_resources_offered";
 
 /// Metrics that only appear after the first task, request or measurement.
-const LATE: [&str; 21] = [
+const LATE: [&str; 22] = [
     "proffer_agent_USAGE",
     "proffer_agent_disk_size_bytes",
     "proffer_agent_executors",
@@ -51,6 +51,7 @@ const LATE: [&str; 21] = [
     "proffer_job_USAGE",
     "proffer_marathon_app_problem",
     "proffer_marathon_http_responses_total",
+    "proffer_problem_subject",
     "proffer_problems",
 ];
 
@@ -121,6 +122,9 @@ async fn give_work(roles: &AllRoles) -> Result<()> {
     let (marathon, batch) = (&roles.services.marathon.api, &roles.batch.api);
     let app = json!({"id": "/web", "cmd": "sleep 600", "cpus": 0.1, "mem": 16, "labels": {"HAPROXY_0_BIND_ADDR": "127.0.0.1"}});
     marathon.post("/v2/apps", &app).await?;
+    // The wrong label is a problem, which has a subject.
+    let labels = json!({"HAPROXY_0_PORT": "none"});
+    marathon.post("/v2/apps", &json!({"id": "/wrong", "cmd": "true", "instances": 0, "labels": labels})).await?;
     for seconds in ["600", "0"] {
         batch.post("/v1/jobs", &json!({"command": ["sleep", seconds], "cpus": 0.1, "mem": 16})).await?;
     }

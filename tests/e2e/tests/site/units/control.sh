@@ -14,6 +14,10 @@ join=$(grep 'setup agent' /tmp/commands)
 check "the agent joins" $join
 check "the load balancer's settings name it" grep -x 'beside-agent = true' /etc/proffer/haproxy-gen.toml
 check "a second run changes nothing" prints 'nothing was changed' sh -c "$join 2>&1"
+agent=$(systemctl show -P MainPID proffer-agent)
+check "so does one with a new token" prints 'nothing was changed' sh -c "$(proffer token create agent | grep ^proffer) 2>&1"
+check "the agent has not restarted" kill -0 "$agent"
+check "other machines reach its metrics" busybox wget -qO- 10.0.0.5:5051/health
 
 serve='echo served >index.html; exec busybox httpd -f -p $PORT0'
 check "an app is deployed" proffer app add /web cmd="$serve" cpus=0.1 mem=32 labels.HAPROXY_0_VHOST=web.test labels.VIP_0=/web:81
