@@ -28,6 +28,7 @@ const SCRIPT: &str = r#"export OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_C
 mpicc.openmpi -o spawn spawn.c
 job() {
     sbatch -Q -W -N 2 --ntasks-per-node 2 --mem 1024 -o out -e errors --wrap "timeout -s KILL 60 $1"
+    cat errors >&2
     echo $(sort out) hints: $(grep -c 'start the program with `mpirun -n 1`' errors)
 }
 job ./spawn
