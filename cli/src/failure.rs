@@ -1,7 +1,7 @@
 //! How commands fail: one line on standard error, and the exit code.
 
 use crate::{job, services::refusal::Refusal};
-use proffer_client::exit::{Usage, chain};
+use proffer_client::exit::{Usage, chain, one_line};
 use proffer_framework::{
     Error,
     operator::{OperatorError, OperatorError::Refused},
@@ -72,20 +72,9 @@ fn is_broken_pipe(error: &anyhow::Error) -> bool {
     })
 }
 
-/// The gist of what clap says over several lines, without its advice.
-pub(crate) fn one_line(text: &str) -> String {
-    let gist = text.split("\n\n").next().unwrap_or_default().trim_start_matches("error: ");
-    gist.split_whitespace().collect::<Vec<_>>().join(" ")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn one_line_says_it() {
-        assert_eq!(one_line("error: a\n  b\n\nUsage: x"), "a b");
-    }
 
     #[test]
     fn wrong_addresses_are_misuse() {

@@ -70,7 +70,7 @@ async fn check_role(command: Command) -> Result<()> {
         }
         Command::Batch(Lazy(role)) => check_framework(&role.options.instance)?,
         Command::Docker(Lazy(role)) => check_framework(&role.options.instance)?,
-        Command::HaproxyGen(Lazy(role)) => haproxy_gen::check(&role.options).await?,
+        Command::HaproxyGen(Lazy(role)) => haproxy_gen::check(role.options).await?,
         Command::Dns(Lazy(role)) => haproxy_gen_dns::check(&role.options)?,
         Command::LoginNode(Lazy(options)) => crate::security::login_node::check(&options)?,
         _ => unreachable!("only roles have the flag"),

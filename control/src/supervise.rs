@@ -46,13 +46,31 @@ const TOKEN_PAUSE: Duration = Duration::from_millis(250);
 /// Between two looks at the roles' progress, until all have joined.
 const PROGRESS_POLL: Duration = Duration::from_millis(100);
 
+/// The token with which a role joins at its next start.
+#[derive(Default)]
+enum Token {
+    #[default]
+    None,
+    /// The master is being asked whether the role needs one.
+    Requested,
+    Granted(String),
+}
+
+impl Token {
+    /// A token works only once. A request stays open.
+    fn take(&mut self) -> Option<String> {
+        let Self::Granted(token) = self else { return None };
+        let token = std::mem::take(token);
+        *self = Self::None;
+        Some(token)
+    }
+}
+
 /// When a role starts next, and with what.
 struct Start {
     at: Instant,
     backoff: Backoff,
-    token: Option<String>,
-    /// Whether the master is being asked if the role needs a token.
-    is_asking: bool,
+    token: Token,
     /// Whether it has ended or failed before. The machine's start no longer waits for it then.
     has_failed: bool,
     process: Option<RoleProcess>,
@@ -61,7 +79,7 @@ struct Start {
 impl Default for Start {
     fn default() -> Self {
         let backoff = Backoff::new(PAUSES.0, PAUSES.1);
-        Self { at: Instant::now(), backoff, token: None, is_asking: false, has_failed: false, process: None }
+        Self { at: Instant::now(), backoff, token: Token::None, has_failed: false, process: None }
     }
 }
 
@@ -174,7 +192,7 @@ impl Supervisor<'_> {
         let start = self.starts.entry(role).or_default();
         let reported = match &mut start.process {
             // A role without a certificate needs a leader before it can run.
-            None if start.is_asking => Progress::Started,
+            None if matches!(start.token, Token::Requested) => Progress::Started,
             None => Progress::Starting,
             Some(process) if role != Role::ZooKeeper => process.progress(),
             Some(_) if self.answers.borrow().get(&state.address).is_some_and(Result::is_ok) => Progress::Joined,
@@ -198,8 +216,9 @@ impl Supervisor<'_> {
         if start.at > Instant::now() {
             return Ok(Some(start.at));
         }
-        if role.is_service() && start.token.is_none() {
-            if !std::mem::replace(&mut start.is_asking, true) {
+        if role.is_service() && !matches!(start.token, Token::Granted(_)) {
+            if matches!(start.token, Token::None) {
+                start.token = Token::Requested;
                 self.tokens
                     .push(token_if_needed(role, self.states.clone()).map(move |token| (role, token)).boxed_local());
             }
@@ -275,8 +294,7 @@ impl Supervisor<'_> {
             info!("the cluster does not accept the certificate of {role}, so it joins again");
             self.processes.signal(Signal::SIGTERM, |running| running == role);
         }
-        let start = self.starts.entry(role).or_default();
-        (start.token, start.is_asking) = (token, false);
+        self.starts.entry(role).or_default().token = token.map_or(Token::None, Token::Granted);
     }
 
     /// The frameworks need the master to hand over, and both need ZooKeeper.

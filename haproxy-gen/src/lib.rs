@@ -137,13 +137,27 @@ pub async fn find_program() -> Result<bool, Error> {
 }
 
 /// Checks the settings without a change.
-pub async fn check(options: &Options) -> Result<(), Error> {
+pub async fn check(mut options: Options) -> Result<(), Error> {
     if options.identity.lacks_name() {
         return Err(Error::MissingBalancerName);
     }
+    options.restrict_to_stable_addresses();
     Program(options.haproxy.clone()).version().await.map_err(|error| Error::Program(error.into()))?;
-    check_stats(options)?;
+    check_stats(&options)?;
+    let starts_haproxy = options.master_socket.is_none() && !options.once && !options.dry_run;
+    let running = Files::existing(&options.dir).and_then(|files| haproxy::process::noted(&files));
+    if starts_haproxy && running.is_none() {
+        check_ports(&options)?;
+    }
     Ok(options.join_options().check().map_err(with_own_flag)?)
+}
+
+/// Fails if another program has a port that a new HAProxy needs.
+fn check_ports(options: &Options) -> Result<(), Error> {
+    match options.taken_port() {
+        Some((flag, port)) => Err(Error::Taken { flag, port }),
+        None => Ok(()),
+    }
 }
 
 fn check_stats(options: &Options) -> Result<(), Error> {
@@ -215,10 +229,8 @@ async fn serve(
     let source = options.locate_source(member.discovery());
     let snapshots = source::follow(&source, saved.task_health(), source_metrics, stop.child_token());
     let haproxy = Haproxy::find(&files, &program, options.master_socket.clone()).await;
-    if haproxy.is_missing()
-        && let Some((flag, port)) = options.taken_port()
-    {
-        return Err(Error::Taken { flag, port });
+    if haproxy.is_missing() {
+        check_ports(options)?;
     }
     let published = Arc::default();
     let serving = stop.child_token();

@@ -19,14 +19,18 @@ use tokio::{
 const ROLES: [&str; 10] =
     ["control", "master", "marathon", "batch", "docker", "haproxy-gen", "dns", "vip-proxy", "agent", "login-node"];
 
+/// A check runs with these properties of its unit, so that it may use the same files and ports.
+const SHARED_PROPERTIES: [&str; 7] =
+    ["User", "Group", "SupplementaryGroups", "AmbientCapabilities", "ProtectHome", "PrivateTmp", "Environment"];
+
 /// What `machine` does.
 #[derive(Debug, Subcommand)]
 pub enum Action {
     /// Check the settings of this machine's enabled or running units, and start nothing.
     Check,
-    /// Wait until the cluster has accepted the servers of those units. Run it after a restart.
+    /// Wait until the cluster has accepted this machine's servers. Run it after a restart.
     Wait {
-        /// The units to wait for, such as proffer-agent. Default: all of those.
+        /// The units to wait for, such as proffer-agent. Default: all of Proffer's units that are enabled or running.
         #[arg(value_name = "UNIT")]
         units: Vec<String>,
         /// Fail after this time. Default: 2min.
@@ -151,7 +155,7 @@ impl UsedUnit {
     async fn check_command(&self) -> Result<Command> {
         let mut command = Command::new("systemd-run");
         command.args(["--quiet", "--pipe", "--wait", "--collect"]).stdin(Stdio::null());
-        for name in ["User", "Group", "SupplementaryGroups", "ProtectHome", "PrivateTmp", "Environment"] {
+        for name in SHARED_PROPERTIES {
             command.arg(format!("--property={name}={}", self.property(name).await?));
         }
         for line in self.property("EnvironmentFiles").await?.lines() {

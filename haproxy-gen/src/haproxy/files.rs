@@ -41,6 +41,11 @@ impl Files {
         Ok(Self { directory: directory.canonicalize().map_err(failed)? })
     }
 
+    /// The files of an earlier or current run. This creates nothing.
+    pub(crate) fn existing(directory: &Path) -> Option<Self> {
+        Some(Self { directory: directory.canonicalize().ok()? })
+    }
+
     pub(crate) fn directory(&self) -> &Path {
         &self.directory
     }

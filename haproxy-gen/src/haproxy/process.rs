@@ -66,7 +66,7 @@ impl Process {
         let answering = answering.and_then(|found| i32::try_from(found.pid).ok()).map(Pid::from_raw);
         let mut process = Self { program, files, master, running: None, abandoned: Abandoned::default() };
         // One that has just been started does not answer yet.
-        if let Some(pid) = answering.or_else(|| process.noted()) {
+        if let Some(pid) = answering.or_else(|| noted(&process.files)) {
             tracing::info!(%pid, "taking over a running HAProxy");
             process.running = Some(Running::Found(pid));
             process.note(pid);
@@ -93,15 +93,6 @@ impl Process {
         if let Err(error) = self.files.write(PID_FILE, &format!("{pid}\n")) {
             tracing::warn!(why = proffer_client::exit::chain(&error), "cannot write HAProxy's process id");
         }
-    }
-
-    /// The process that was written down, if it still is a HAProxy with this configuration.
-    fn noted(&self) -> Option<Pid> {
-        let pid: i32 = self.files.read(PID_FILE).ok()??.trim().parse().ok()?;
-        let arguments = std::fs::read(format!("/proc/{pid}/cmdline")).ok()?;
-        let config = self.files.config();
-        let is_ours = arguments.split(|byte| *byte == 0).any(|word| word == config.as_os_str().as_encoded_bytes());
-        is_ours.then(|| Pid::from_raw(pid))
     }
 
     pub(crate) fn runs(&self) -> bool {
@@ -193,4 +184,13 @@ impl Process {
     fn log(&self) -> PathBuf {
         self.files.directory().join("haproxy.log")
     }
+}
+
+/// The process whose id was written down, if it still is a HAProxy with this configuration.
+pub(crate) fn noted(files: &Files) -> Option<Pid> {
+    let pid: i32 = files.read(PID_FILE).ok()??.trim().parse().ok()?;
+    let arguments = std::fs::read(format!("/proc/{pid}/cmdline")).ok()?;
+    let config = files.config();
+    let is_ours = arguments.split(|byte| *byte == 0).any(|word| word == config.as_os_str().as_encoded_bytes());
+    is_ours.then(|| Pid::from_raw(pid))
 }

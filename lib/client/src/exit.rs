@@ -57,6 +57,13 @@ pub fn chain(error: &dyn std::error::Error) -> String {
     parts.join(": ")
 }
 
+/// The gist of what clap says over several lines, without its advice.
+#[must_use]
+pub fn one_line(text: &str) -> String {
+    let gist = text.split("\n\n").next().unwrap_or_default().trim_start_matches("error: ");
+    gist.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -75,5 +82,10 @@ mod tests {
         assert_eq!(chain_of(&["no engine answers", hyper[0], hyper[1], "denied"]), "no engine answers: denied");
         assert_eq!(chain_of(&["cannot read: no file", "no file", "no file"]), "cannot read: no file");
         assert_eq!(chain_of(&["cannot ask", "transport error"]), "cannot ask: transport error");
+    }
+
+    #[test]
+    fn only_the_first_paragraph_of_an_error_stays() {
+        assert_eq!(one_line("error: a\n  b\n\nUsage: x"), "a b");
     }
 }

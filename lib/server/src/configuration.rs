@@ -103,9 +103,7 @@ fn check_values(subcommand: &clap::Command, flags: &[OsString], path: &Path) -> 
     if !is_in_file || !matches!(error.kind(), ErrorKind::InvalidValue | ErrorKind::ValueValidation) {
         return Ok(());
     }
-    let rendered = error.render().to_string();
-    let gist = rendered.split("\n\n").next().unwrap_or_default().trim_start_matches("error: ");
-    let why = gist.split_whitespace().collect::<Vec<_>>().join(" ");
+    let why = proffer_client::exit::one_line(&error.render().to_string());
     Err(Error::Invalid { path: path.to_owned(), key: key.to_owned(), why })
 }
 

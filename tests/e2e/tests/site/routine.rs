@@ -62,11 +62,22 @@ async fn the_rolling_restart_stops_at_a_wrong_setting() -> Result<()> {
     }
     third.run("proffer machine check && ! systemctl start proffer-control && systemctl stop other").await?;
     logs(&third, "port 8081 of batch is in use").await?;
+    // A web server has taken the load balancer's port. No role starts, not even for a moment.
+    third.run("systemctl stop proffer-control && kill $(cat /var/lib/proffer/*/haproxy.pid)").await?;
+    eventually(async || third.run("test -z \"$(ss -Hltn sport = :80)\"").await).await?;
+    third.run("systemd-run --unit web busybox httpd -f -p 80").await?;
+    let said = eventually(async || third.run("! proffer machine check 2>&1").await).await?;
+    ensure!(said.contains("port 80 is in use"), "{said}");
+    third.run("! systemctl start proffer-control && systemctl stop proffer-control web").await?;
 
     let node = site.shell("root", "node1");
     let said = node.run(r#"echo 'gc-delay = "soon"' >>/etc/proffer/agent.toml; ! proffer machine check 2>&1"#).await?;
     ensure!(said.contains("/etc/proffer/agent.toml: gc-delay: invalid value 'soon'"), "{said}");
     node.run("sed -i /gc-delay/d /etc/proffer/agent.toml").await?;
+    let line = r#"echo 'listen = "0.0.0.0:8081"' >>/etc/proffer/marathon.toml; ! proffer machine check 2>&1"#;
+    let said = third.run(line).await?;
+    ensure!(said.contains("marathon and batch have the same port 8081"), "{said}");
+    third.run("sed -i '$d' /etc/proffer/marathon.toml").await?;
     // Only the unit's own user notices this.
     third.run("cd /etc/proffer && chmod 600 batch.toml && ! proffer machine check && chmod 644 batch.toml").await?;
 
