@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Downloads a later Docker engine than Debian 12 has, from Debian's newest release, and prints its directory.
-# Nothing is installed: the packages are unpacked into a cache directory, which the tests mount over /usr for that engine.
+# Downloads a later Docker engine than Debian 12 has, and Podman, from Debian's newest release. Prints their directory.
+# Nothing is installed: the packages are unpacked into a cache directory, which the tests mount over /usr for an engine.
 set -euo pipefail
 umask 022
 source "$(dirname "$0")/later-debian.sh"
@@ -10,6 +10,8 @@ source "$(dirname "$0")/later-debian.sh"
 major=28 release=forky
 # The engine runs containerd and runc, and all three may need the libraries of their release. Compose builds with buildx.
 packages=(docker.io docker-buildx containerd runc libc6 libseccomp2)
+# Podman comes without its optional init program, so its tests also cover an engine that has none.
+packages+=(podman conmon netavark libassuan9 libglib2.0-0t64 libgpg-error0 libgpgme45 libpcre2-8-0 libsqlite3-0 libsubid6)
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/proffer-tests/docker-engine
 mkdir -p "$cache"
 # Several checkouts may be tested at the same time.

@@ -1,7 +1,7 @@
 //! Checks the disks of the work directory and of the Docker engine.
 
 use crate::{resources::disk::Disk, usage::Usages};
-use agent_executor::layout::Layout;
+use agent_executor::{docker::Description, layout::Layout};
 use nix::{
     errno::Errno,
     unistd::{AccessFlags, eaccess},
@@ -13,7 +13,7 @@ use std::path::PathBuf;
 pub(super) struct Disks {
     pub(super) own: Option<Disk>,
     is_full: bool,
-    /// The engine's directory and its disk, if that is full.
+    /// The first of the engine's directories whose disk is full.
     full_engine: Option<(PathBuf, Disk)>,
     /// The first of the agent's directories that cannot be written.
     unwritable: Option<(PathBuf, Errno)>,
@@ -21,9 +21,10 @@ pub(super) struct Disks {
 
 impl Disks {
     /// The next measurement after this one.
-    pub(super) fn measure(self, layout: &Layout, engine: Option<PathBuf>) -> Self {
+    pub(super) fn measure(self, layout: &Layout, engine: Option<Description>) -> Self {
         let own = Disk::of(layout.root());
-        let engine = engine.and_then(|directory| Disk::of(&directory).map(|disk| (directory, disk)));
+        let directories = engine.into_iter().flat_map(|engine| [engine.image_directory, engine.data_directory]);
+        let mut of_engine = directories.filter_map(|directory| Disk::of(&directory).map(|disk| (directory, disk)));
         // The next launch makes a missing directory again.
         let refusal = |path: PathBuf| {
             eaccess(&path, AccessFlags::W_OK).err().filter(|errno| *errno != Errno::ENOENT).map(|errno| (path, errno))
@@ -31,7 +32,7 @@ impl Disks {
         Self {
             own,
             is_full: own.is_some_and(|disk| disk.is_full(self.is_full)),
-            full_engine: engine.filter(|(_, disk)| disk.is_full(self.full_engine.is_some())),
+            full_engine: of_engine.find(|(_, disk)| disk.is_full(self.full_engine.is_some())),
             unwritable: [layout.journal(), layout.sandboxes(), layout.runs()].into_iter().find_map(refusal),
         }
     }

@@ -67,11 +67,11 @@ impl Checks {
 
     async fn check(&self, before: Disks) -> Disks {
         let (layout, engine) = (self.layout.clone(), self.engine.borrow().clone());
-        let directory = engine.directory.clone();
-        let disks = spawn_blocking(move || before.measure(&layout, directory)).await.unwrap_or_default();
+        let description = engine.description().cloned();
+        let disks = spawn_blocking(move || before.measure(&layout, description)).await.unwrap_or_default();
         self.disk.send_replace(disks.own);
         let mut conditions = disks.conditions(self.headroom, &self.usages);
-        conditions.extend(self.address.borrow().iter().cloned().chain(engine.fault));
+        conditions.extend(self.address.borrow().iter().cloned().chain(engine.condition()));
         conditions.extend(self.usages.volumes_over_size());
         // Also if nothing has changed, because a driver that has begun anew knows none.
         let _ = self.events.send(Event::Input(Input::Checked(conditions))).await;

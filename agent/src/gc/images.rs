@@ -1,4 +1,4 @@
-//! Removes unused images that executors have pulled, the longest unused first, when the engine's disk gets full.
+//! Removes unused images that executors have pulled, the longest unused first, when their disk gets full.
 
 use super::sandboxes::Policy;
 use crate::{conditions::engine::EngineState, read_model::Model, resources::disk};
@@ -36,7 +36,8 @@ impl Images {
     pub(crate) async fn run(self, mut state: watch::Receiver<EngineState>) {
         let (mut stayed, mut refreshed) = (BTreeMap::new(), Instant::now());
         while state.changed().await.is_ok() {
-            let Some(directory) = state.borrow_and_update().directory.clone() else { continue };
+            let directory = state.borrow_and_update().description().map(|engine| engine.image_directory.clone());
+            let Some(directory) = directory else { continue };
             stayed.retain(|_, tried: &mut Instant| tried.elapsed() < RETRY_AFTER);
             if self.lacks_room(&directory).await {
                 Box::pin(self.collect(&directory, &mut stayed)).await;

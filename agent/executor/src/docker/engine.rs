@@ -110,11 +110,6 @@ impl Engine {
         call(PING_TIMEOUT, self.docker()?.ping()).await?.map(drop).map_err(|error| Error::of("be reached", &error))
     }
 
-    /// The directory in which the engine keeps images and containers.
-    pub async fn data_directory(&self) -> Option<PathBuf> {
-        call(SHORT_TIMEOUT, self.ready().await.ok()?.info()).await.ok()?.ok()?.docker_root_dir.map(PathBuf::from)
-    }
-
     /// Waits until a container has ended and its output is in the files.
     ///
     /// # Errors

@@ -28,8 +28,6 @@ pub enum Error {
     /// The container has no such program.
     #[error("command {command:?} cannot be executed in the container: {reason}")]
     NotExecutable { command: String, reason: String },
-    #[error("the Docker engine has no init process for containers: {0}")]
-    LacksInit(String),
     #[error("the Docker engine cannot {what}: {reason}")]
     Refused {
         /// What it should have done.
@@ -89,9 +87,6 @@ impl Error {
             return Self::of("start the container", error);
         };
         let message = one_line(message);
-        if lacks_init(error) {
-            return Self::LacksInit(message);
-        }
         if message.contains("port is already allocated") || message.contains("address already in use") {
             return Self::PortTaken(taken_port(&message).unwrap_or_else(|| "mapped".to_owned()));
         }
@@ -119,12 +114,6 @@ pub(crate) fn lacks_image(error: &Api) -> bool {
 /// Whether a container got no signal because it has ended. Podman says so in words only.
 pub(crate) fn has_ended(error: &Api) -> bool {
     matches!(error, Api::DockerResponseServerError { message, .. } if message.contains("can only kill running containers"))
-}
-
-/// Whether the engine failed for want of its own init process, as Docker and Podman say it.
-pub(crate) fn lacks_init(error: &Api) -> bool {
-    matches!(error, Api::DockerResponseServerError { message, .. }
-        if message.contains("exec: \"docker-init\"") || message.contains("container-init binary not found"))
 }
 
 /// Why nothing answers: the innermost cause, without the names of the layers that passed it on.

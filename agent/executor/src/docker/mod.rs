@@ -7,7 +7,9 @@
 //! find ─── a container of an earlier life; its output goes on where it stood
 //! ```
 
+mod containerd;
 mod create;
+mod describe;
 mod engine;
 mod error;
 mod image;
@@ -19,6 +21,7 @@ mod outside_stops;
 mod owners;
 mod processes;
 mod pull;
+mod registry;
 mod remove;
 mod remove_image;
 mod shared_namespaces;
@@ -34,6 +37,7 @@ mod volume_owner;
 pub(crate) use create::init::not_started;
 
 pub use create::{SANDBOX, SANDBOX_LABEL};
+pub use describe::Description;
 pub use engine::{Engine, Settings};
 pub use error::Error;
 pub use list::{Found, ListedContainer};

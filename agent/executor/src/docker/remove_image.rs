@@ -6,6 +6,7 @@ use super::{
     image::{repository, short},
     image_notes::PulledImage,
     pull::{self, credentials},
+    registry,
     version::EngineKind,
 };
 use bollard::{
@@ -49,17 +50,22 @@ impl Engine {
             return Ok(Removal::Needed);
         }
         Box::pin(self.check_registry(&docker, engine_kind, image)).await?;
-        // Without force, the engine refuses if a container has come meanwhile.
-        match call(LONG_TIMEOUT, docker.remove_image(&image.id, None::<RemoveImageOptions>, None)).await? {
-            Ok(_) => Ok(Removal::Removed),
-            Err(error) if status(&error) == Some(409) => Ok(Removal::Needed),
-            Err(error) => Err(Error::of("remove the image", &error)),
+        // A pull by digest gives the image a second name in Podman, which then refuses to remove it by its id.
+        let second_name = (engine_kind == EngineKind::Podman).then(|| by_digest(image));
+        for reference in second_name.iter().chain([&image.id]) {
+            // Without force, the engine refuses if a container has come meanwhile.
+            match call(LONG_TIMEOUT, docker.remove_image(reference, None::<RemoveImageOptions>, None)).await? {
+                Err(error) if status(&error) == Some(409) => return Ok(Removal::Needed),
+                Err(error) if status(&error) != Some(404) => return Err(Error::of("remove the image", &error)),
+                _ => {}
+            }
         }
+        Ok(Removal::Removed)
     }
 
     /// Checks that the registry still has the image's digest.
     async fn check_registry(&self, docker: &Docker, engine_kind: EngineKind, image: &PulledImage) -> Result<(), Error> {
-        let source = format!("{}@{}", repository(&image.name), image.digest);
+        let source = by_digest(image);
         let of_agent = self.shared.settings.credentials.clone();
         let login = credentials::search_of_agent(&self.shared.searches, image.name.clone(), of_agent).await;
         let lacks_login = image.had_login && login.is_err();
@@ -69,13 +75,17 @@ impl Engine {
             EngineKind::Podman => call(SHORT_TIMEOUT, pull::pull(docker, &source, login, false, &|_| {})).await?,
         };
         match answer {
-            // The credentials of a task end with it. All that can be known then is that the registry answers.
-            Err(Error::Pull { reason, .. }) if lacks_login && pull::wants_login(&reason) => Ok(()),
             // Podman only writes after the registry has answered.
             Err(error) if engine_kind == EngineKind::Podman && error.lacks_space() => Ok(()),
+            // The credentials of a task end with it. All that can be known then is that the registry wants them.
+            Err(Error::Pull { .. }) if lacks_login && registry::wants_login(&image.name, &image.digest).await => Ok(()),
             answer => answer,
         }
     }
+}
+
+fn by_digest(image: &PulledImage) -> String {
+    format!("{}@{}", repository(&image.name), image.digest)
 }
 
 /// Fetches a manifest from its registry. A pull would not do, because Docker's classic store takes it from its cache.

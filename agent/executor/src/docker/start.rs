@@ -3,7 +3,7 @@
 use super::{
     create::{self, SANDBOX, gpus, init::add_init},
     engine::{Engine, LONG_TIMEOUT, call},
-    error::{Error, lacks_image, lacks_init, status},
+    error::{Error, lacks_image, status},
     image::{Image, note_use},
     logs::Output,
     owners,
@@ -196,22 +196,31 @@ fn begins_in_sandbox(image: &ImageConfig, spec: &Spec) -> bool {
         && image.working_dir.as_ref().is_none_or(String::is_empty)
 }
 
-/// Creates and starts a container. Without an init process if the engine has none to give: `docker-init` and `catatonit` are
-/// packages of their own.
+/// Creates and starts a container. An engine may lack its init program, which is a package of its own. Only an attempt
+/// without one shows whether that was the cause of a refusal.
 async fn create_and_start(
     docker: &Docker,
     name: &str,
     before: &BeforeStart,
     mut body: ContainerCreateBody,
 ) -> Result<ContainerCreateResponse, Failure> {
-    match Box::pin(try_to_start(docker, name, before, body.clone(), LONG_TIMEOUT)).await {
-        Err(Failure::Other(Error::LacksInit(reason))) => {
-            tracing::warn!(reason, "containers get no init process, so they may ignore SIGTERM");
-            body.host_config.get_or_insert_default().init = Some(false);
-            Box::pin(try_to_start(docker, name, before, body, LONG_TIMEOUT)).await
+    let has_init = body.host_config.as_ref().is_some_and(|host| host.init == Some(true));
+    let mut refusal = String::new();
+    // A refusal that passes must not cost the container its init process, so it has to happen twice.
+    for _ in 0..2 {
+        match Box::pin(try_to_start(docker, name, before, body.clone(), LONG_TIMEOUT)).await {
+            Err(Failure::Other(error @ (Error::Refused { .. } | Error::NotExecutable { .. }))) if has_init => {
+                refusal = error.to_string();
+            }
+            started => return started,
         }
-        started => started,
     }
+    body.host_config.get_or_insert_default().init = Some(false);
+    let mut created = Box::pin(try_to_start(docker, name, before, body, LONG_TIMEOUT)).await?;
+    created
+        .warnings
+        .push(format!("the container only starts without an init process, so it may ignore SIGTERM: {refusal}"));
+    Ok(created)
 }
 
 async fn try_to_start(
@@ -227,7 +236,6 @@ async fn try_to_start(
         Ok(Err(error)) if lacks_image(&error) => {
             return Err(Failure::LacksImage(MISSING_AFTER_PULL.to_owned()));
         }
-        Ok(Err(error)) if lacks_init(&error) => return Err(Failure::Other(Error::LacksInit(error.to_string()))),
         Ok(Err(error)) if status(&error).is_some() => {
             return Err(Failure::Other(Error::of("create the container", &error)));
         }

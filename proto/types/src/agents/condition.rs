@@ -38,6 +38,8 @@ pub enum ConditionKind {
     CannotLaunch,
     /// The Docker engine does not answer.
     NoEngine,
+    /// The Docker engine has a setting with which it cannot run the containers of tasks.
+    UnsuitableEngine,
     /// The engine's disk has no bytes or no inodes left.
     EngineDiskFull,
     /// The engine had no room for one image.
@@ -72,6 +74,7 @@ impl ConditionKind {
         Self::AddressLost,
         Self::CannotLaunch,
         Self::NoEngine,
+        Self::UnsuitableEngine,
         Self::EngineDiskFull,
         Self::NoRoomForImage,
         Self::ImageTooLarge,
@@ -88,6 +91,7 @@ impl ConditionKind {
             Self::AddressLost => ("address_lost", Scope::Everything, "has lost its address"),
             Self::CannotLaunch => ("cannot_launch", Scope::Everything, "cannot start tasks"),
             Self::NoEngine => ("no_engine", Scope::Containers, "cannot reach its Docker engine"),
+            Self::UnsuitableEngine => ("unsuitable_engine", Scope::Containers, "cannot use its Docker engine"),
             Self::EngineDiskFull => ("engine_disk_full", Scope::Containers, "has a full disk for containers"),
             Self::NoRoomForImage => ("no_room_for_image", Scope::Image, "has no room for an image"),
             Self::ImageTooLarge => ("image_too_large", Scope::Image, "cannot make room for an image"),

@@ -25,6 +25,10 @@ pub enum Kind {
     Classic,
     /// The same with the containerd image store.
     Containerd,
+    /// Like [`Self::Classic`], with `userns-remap`.
+    Remapped,
+    /// Podman's service, from the same download. It has no init program.
+    Podman,
 }
 
 impl Kind {
@@ -51,8 +55,23 @@ impl Kind {
 
     fn settings(self) -> Value {
         match self {
-            Self::Installed => json!({}),
+            Self::Installed | Self::Podman => json!({}),
+            Self::Remapped => json!({"features": {"containerd-snapshotter": false}, "userns-remap": "nobody:nogroup"}),
             _ => json!({"features": {"containerd-snapshotter": self == Self::Containerd}}),
+        }
+    }
+
+    /// The script that starts a downloaded engine in its directory. It gets the arguments of `dockerd`.
+    fn script(self) -> &'static str {
+        match self {
+            Self::Podman => include_str!("podman.sh"),
+            Self::Remapped => {
+                r#"printf '%s:165536:65536\n' nobody nogroup >ids
+                mount --bind ids /etc/subuid
+                mount --bind ids /etc/subgid
+                exec /usr/sbin/dockerd "$@""#
+            }
+            _ => r#"exec /usr/sbin/dockerd "$@""#,
         }
     }
 }
@@ -194,8 +213,8 @@ fn start(machine: Option<&Machine>, directory: &Path, keeps_containers: bool, ki
         let mut program = "dockerd";
         if let Some(programs) = kind.programs()? {
             // The engine starts itself anew for some work, so a loader with other libraries would not be enough.
-            let script = r#"mount -t overlay overlay -o "lowerdir=$0:/usr" /usr && exec /usr/sbin/dockerd "$@""#;
-            let before = ["--mount", "sh", "-c", script, &programs.display().to_string()].map(str::to_owned);
+            let script = format!("mount -t overlay overlay -o \"lowerdir=$0:/usr\" /usr\n{}", kind.script());
+            let before = ["--mount", "sh", "-ec", &script, &programs.display().to_string()].map(str::to_owned);
             (program, arguments) = ("unshare", before.into_iter().chain(arguments).collect());
         }
         return machine.start("dockerd", directory, Path::new(program), &arguments, &environment).map(Process::watched);

@@ -39,7 +39,7 @@ pub async fn busybox(docker: &Docker) -> Result<()> {
 }
 
 /// The file system: busybox under the names of what it can do.
-fn layer(busybox: &Path) -> Result<Vec<u8>> {
+pub(super) fn layer(busybox: &Path) -> Result<Vec<u8>> {
     let program = std::fs::read(busybox).with_context(|| format!("read {}", busybox.display()))?;
     let mut tar = tar::Builder::new(Vec::new());
     for directory in ["bin/", "tmp/", "etc/", "mnt/"] {
@@ -107,7 +107,7 @@ fn image_archive(layer: &[u8]) -> Result<Vec<u8>> {
     tar.into_inner().context("finish the image")
 }
 
-fn sha256(bytes: &[u8]) -> String {
+pub(super) fn sha256(bytes: &[u8]) -> String {
     use sha2::Digest;
     sha2::Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
 }

@@ -8,6 +8,7 @@ pub mod image;
 pub mod pebble;
 pub mod postgres;
 pub mod python;
+pub mod registry;
 pub mod zookeeper;
 
 use anyhow::{Context, Result};

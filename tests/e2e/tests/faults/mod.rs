@@ -6,6 +6,7 @@ mod clocks;
 mod directories;
 mod engines;
 mod groups;
+mod images;
 mod links;
 mod machines;
 mod masters;

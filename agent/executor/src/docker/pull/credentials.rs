@@ -148,12 +148,17 @@ fn read(file: File) -> io::Result<String> {
 
 /// The name under which Docker keeps the login for the registry of an image.
 fn server(image: &str) -> &str {
+    registry_host(image).0.unwrap_or(DOCKER_HUB)
+}
+
+/// Splits the name of an image into its registry and the rest. None: it is Docker Hub.
+pub(crate) fn registry_host(image: &str) -> (Option<&str>, &str) {
     let is_host =
         |first: &str| first.contains(['.', ':']) || first == "localhost" || first.contains(char::is_uppercase);
     match image.split_once('/') {
-        Some(("docker.io" | "index.docker.io" | "registry-1.docker.io", _)) => DOCKER_HUB,
-        Some((first, _)) if is_host(first) => first,
-        _ => DOCKER_HUB,
+        Some(("docker.io" | "index.docker.io" | "registry-1.docker.io", rest)) => (None, rest),
+        Some((first, rest)) if is_host(first) => (Some(first), rest),
+        _ => (None, image),
     }
 }
 

@@ -105,12 +105,13 @@ async fn follow(
 /// A registry's refusal, with why it was asked as nobody if that may be what is wrong.
 fn with_login_hint(reason: String, credentials: &Result<DockerCredentials, credentials::Error>) -> String {
     match credentials {
-        Err(why) if wants_login(&reason) => format!("{reason} ({})", proffer_client::exit::chain(why)),
+        Err(why) if sounds_like_refusal(&reason) => format!("{reason} ({})", proffer_client::exit::chain(why)),
         _ => reason,
     }
 }
 
-pub(super) fn wants_login(reason: &str) -> bool {
+/// Only a hint depends on this, because engines and registries use many other words.
+fn sounds_like_refusal(reason: &str) -> bool {
     ["unauthorized", "denied", "no basic auth"].iter().any(|words| reason.contains(words))
 }
 
