@@ -80,6 +80,14 @@ pub(crate) fn with_machine(mut environment: BTreeMap<String, String>, sandbox: &
     environment
 }
 
+/// Adds the directory for a task's temporary files, unless the task names one itself.
+pub(crate) fn with_tmpdir(mut environment: BTreeMap<String, String>, path: Option<String>) -> BTreeMap<String, String> {
+    if let Some(path) = path {
+        environment.entry("TMPDIR".to_owned()).or_insert(path);
+    }
+    environment
+}
+
 /// The program by which a task can call the cluster's own commands. Linux marks a path whose program was replaced while it
 /// runs: after an upgrade it is the new one in the same place.
 #[must_use]

@@ -3,7 +3,7 @@
 use super::controls::{self, Controls};
 use crate::{
     docker::{self, Engine, tasks::Containers},
-    environment::{ExecutorContext, environment, with_machine},
+    environment::{ExecutorContext, environment, with_machine, with_tmpdir},
     event::Event,
     health::{Commands, Target, probe},
     options::Options,
@@ -174,7 +174,8 @@ impl Runtimes {
             (self.namespaces.open(&launch.task, of_user.as_deref())?, of_user.as_deref().map(ipc::path_of));
         // A launcher of 0.3 can only enter a namespace in the way that it enters those for IPC.
         let for_old_launcher = of_user.clone().filter(|_| self.launcher_lacks.namespaces);
-        Ok(TaskNamespaces { of_user, ipc: ipc.or_else(|| Some(["/proc/self/ns/ipc".to_owned(), for_old_launcher?])) })
+        let ipc = ipc.or_else(|| Some(["/proc/self/ns/ipc".to_owned(), for_old_launcher?]));
+        Ok(TaskNamespaces { of_user, ipc, tmpdir: self.owners.create_tmpdir(&launch.task.id)? })
     }
 
     fn fail(&self, failure: Input) {
@@ -258,6 +259,7 @@ impl Runtimes {
         } else {
             let sandbox = launch.sandbox.clone();
             let environment = with_machine(environment(&self.context, launch, &sandbox), &sandbox);
+            let environment = with_tmpdir(environment, self.owners.tmpdir(&launch.task.id));
             let user = launch.task.command.user.clone().or_else(|| launch.user.clone());
             let namespace = self.owners.of(&launch.task.id);
             Commands::Process {

@@ -13,7 +13,7 @@ use nix::{
     sys::{prctl, stat::Mode},
     unistd::chdir,
 };
-use proto_types::unix_id::UnixId;
+use proto_types::{TaskId, unix_id::UnixId};
 use std::{
     ffi::CString,
     fs::{self, File, Permissions},
@@ -26,8 +26,10 @@ use std::{
     sync::Arc,
 };
 
+const TMP: &str = "tmp";
+
 /// Each private directory, and the name of the directory on the agent's disk that takes its place. None: it is memory.
-const PRIVATE: [(&str, Option<&str>); 3] = [("/tmp", Some("tmp")), ("/var/tmp", Some("var-tmp")), ("/dev/shm", None)];
+const PRIVATE: [(&str, Option<&str>); 3] = [("/tmp", Some(TMP)), ("/var/tmp", Some("var-tmp")), ("/dev/shm", None)];
 
 /// In an executor's directory: those of all users.
 pub const USERS: &str = "private";
@@ -54,6 +56,30 @@ pub(crate) fn hides(path: &Path) -> bool {
 #[must_use]
 pub fn directory(run: &Path, user: &str) -> PathBuf {
     run.join(USERS).join(&proffer_client::secrets::hash(user)[..16])
+}
+
+/// The directory in a user's `/tmp` that belongs to one instance of an app, and ends with it.
+#[derive(Debug, Clone)]
+pub(crate) struct InstanceDirectory {
+    /// As the instance sees it.
+    pub(crate) inside: String,
+    pub(crate) on_disk: PathBuf,
+}
+
+impl InstanceDirectory {
+    /// `files` is the user's [`directory`]. The name is short, because programs put Unix sockets there.
+    pub(crate) fn of(files: &Path, task: &TaskId) -> Self {
+        let name = format!("instance-{}", &proffer_client::secrets::hash(task.as_str())[..16]);
+        Self { inside: format!("/tmp/{name}"), on_disk: files.join(TMP).join(name) }
+    }
+
+    /// It stays root's, like `/tmp`, so that the user cannot replace it with a link.
+    pub(crate) fn create(&self) -> io::Result<()> {
+        match fs::create_dir(&self.on_disk) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
+            created => created.and_then(|()| fs::set_permissions(&self.on_disk, Permissions::from_mode(0o1777))),
+        }
+    }
 }
 
 /// Creates a namespace. `files` is the user's [`directory`]. Without `has_tmp`, it only has the name of their id. The

@@ -2,7 +2,7 @@
 
 use super::{Error, ipc::NamespacePaths, launcher::Lacks, login, mounts};
 use crate::{
-    environment::{ExecutorContext, environment, with_machine},
+    environment::{ExecutorContext, environment, with_machine, with_tmpdir},
     host::{
         account_files, gpus, oom_score, recent_users,
         rlimits::{self, Limit},
@@ -24,6 +24,8 @@ pub(crate) struct TaskNamespaces {
     /// The path of its user's mount namespace.
     pub(crate) of_user: Option<String>,
     pub(crate) ipc: Option<NamespacePaths>,
+    /// Its own directory in that user's `/tmp`.
+    pub(crate) tmpdir: Option<String>,
 }
 
 /// What the launcher needs to know, or why the task cannot be started.
@@ -67,7 +69,7 @@ pub(crate) async fn spec(
         let home = listed_home(user.as_ref(), &namespaces).unwrap_or(sandbox);
         variables.insert("PROFFER_USER_HOME".to_owned(), home.display().to_string());
     }
-    let variables = with_machine(variables, sandbox);
+    let variables = with_tmpdir(with_machine(variables, sandbox), namespaces.tmpdir);
     // A fork writes this name into files that all jobs share, so a task must not choose it.
     let job_start = task.options.job_start.filter(|_| variables.get("PROFFER_HOSTNAME") == Some(&context.hostname));
     let is_confined = || user.is_some() && Layout::around(sandbox).is_secured();

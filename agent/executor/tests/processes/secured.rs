@@ -4,7 +4,7 @@ use crate::{
     runner::tests,
     world::{World, shell},
 };
-use harness::require;
+use harness::{require, wait::until_true};
 use proto_types::{
     JobStart, TaskInfo, TaskState,
     task::{Directory, DirectorySource, Rlimit, Uri},
@@ -18,6 +18,8 @@ tests! {
     sandboxes_and_volumes_are_closed_to_other_users,
     users_who_share_a_directory_can_both_write_there,
     each_owner_has_a_name_and_own_temporary_files,
+    the_temporary_files_of_an_instance_end_with_it,
+    temporary_files_do_not_outlast_a_reboot,
     a_job_is_told_the_home_in_its_users_account,
     an_id_works_beside_a_launcher_of_an_earlier_release,
     limits_are_not_raised_for_another_user,
@@ -72,6 +74,52 @@ async fn each_owner_has_a_name_and_own_temporary_files() {
         task.command.user = Some(user.to_owned());
         assert_eq!(world.outcome(task).await.state, TaskState::Finished);
         assert_eq!(world.file(name, "stdout"), format!("{}\n", &user[..8]).repeat(seen));
+    }
+    world.end().await;
+}
+
+async fn the_temporary_files_of_an_instance_end_with_it() {
+    require!(Root, Mounts);
+    let mut world = secured().await;
+    let mut files = Vec::new();
+    for name in ["old", "new"] {
+        let mut task = shell(name, "mktemp; exec sleep 600");
+        task.command.user = Some("user-ann=70000".to_owned());
+        task.options.app_id = Some("/shop/web".to_owned());
+        world.launch(task).await;
+        let inside = world.said(name, "stdout").await;
+        let of_user = agent_executor::host::private_tmp::directory(&world.run_directory(), "user-ann=70000");
+        files.push(of_user.join(inside.trim().trim_start_matches('/')));
+    }
+    assert!(files.iter().all(|file| file.exists()), "{files:?}");
+    world.kill("old", std::time::Duration::ZERO).await;
+    world.end_of("old").await;
+    until_true("the file of the ended instance is gone", || !files[0].exists()).await;
+    assert!(files[1].exists());
+    let mut with_own_tmp = task_of("own", "mktemp", &[(volume("v"), "/tmp")]);
+    with_own_tmp.command.user = Some("user-ann=70000".to_owned());
+    with_own_tmp.options.app_id = Some("/shop/db".to_owned());
+    assert_eq!(world.outcome(with_own_tmp).await.state, TaskState::Finished, "{}", world.file("own", "stderr"));
+    world.end().await;
+}
+
+async fn temporary_files_do_not_outlast_a_reboot() {
+    require!(Root, Mounts);
+    let mut world = secured().await;
+    let as_ann = |name: &str, line: &str| {
+        let mut task = shell(name, line);
+        task.command.user = Some("user-ann=70000".to_owned());
+        task
+    };
+    world.outcome(as_ann("before", "touch /tmp/left")).await;
+    for (name, has_rebooted) in [("crashed", false), ("rebooted", true)] {
+        world.kill_executor();
+        if has_rebooted {
+            fs::write(world.run_directory().join("private-boot"), "an earlier boot").unwrap();
+        }
+        world.start_executor().await;
+        let state = world.outcome(as_ann(name, "test -e /tmp/left")).await.state;
+        assert_eq!(state == TaskState::Finished, !has_rebooted, "{name}");
     }
     world.end().await;
 }
