@@ -253,7 +253,7 @@ impl Stores {
             report(&format!("restored the accounting of {name}"))?;
         }
         for agent in self.master.iter().flat_map(|(master, _)| &master.deactivated) {
-            report(&format!("agent {agent} was draining or in maintenance, and is now only deactivated"))?;
+            report(&format!("agent {agent} was out of service, and is now only deactivated"))?;
         }
         for (id, name) in self.master.iter().flat_map(|(master, _)| &master.later_ids) {
             let unused = self.restored.get(name).filter(|(_, used)| used.as_deref() != Some(id.as_str()));

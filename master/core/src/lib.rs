@@ -55,6 +55,7 @@ use frameworks::Frameworks;
 use offers::Offers;
 use proto_types::{ClusterId, Epoch, Now, Principal, link::FromAgent, time::Monotonic};
 use registry::adoption::Adoption;
+pub use registry::backup::RestoredRegistry;
 use roles::Roles;
 use state::{ids::IdGenerator, timers::Timers};
 use std::{collections::BTreeMap, sync::Arc};

@@ -2,6 +2,7 @@
 
 pub(crate) mod access;
 pub(crate) mod adoption;
+pub(crate) mod backup;
 pub(crate) mod recover;
 pub(crate) mod restore;
 pub(crate) mod servers;

@@ -1,0 +1,246 @@
+//! Decides what a registry holds after the restore of a backup.
+
+use proto_types::{
+    AgentId, FrameworkId, Principal,
+    registry::{Fact, RegistryChange},
+    time::Wall,
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Debug)]
+pub struct RestoredRegistry {
+    /// [`Fact::ClusterAdopted`] must follow them, so that the master accepts later agents and frameworks.
+    pub changes: Vec<RegistryChange>,
+    /// The agents that are restored as deactivated, because they were draining, in maintenance or deactivated.
+    pub deactivated: BTreeSet<AgentId>,
+    /// The ids under which services of the backup have registered again since, with their names.
+    pub later_ids: BTreeMap<FrameworkId, String>,
+    /// The later id of each service that was torn down, by its id in the backup.
+    pub successors: BTreeMap<FrameworkId, FrameworkId>,
+}
+
+impl RestoredRegistry {
+    /// `present` is what the log holds before the restore.
+    #[must_use]
+    pub fn new(backup: Vec<RegistryChange>, present: &[RegistryChange], now: Wall) -> Self {
+        let (mut changes, mut deactivated) = without_deadlines(backup, now);
+        // Somebody may be working on a machine that was taken out of service since the backup.
+        for agent in &out_of_service(present, now) - &out_of_service(&changes, now) {
+            if is_member(&changes, &agent) {
+                deactivated.insert(agent.clone());
+                changes
+                    .push(RegistryChange { principal: Principal::anonymous(), fact: Fact::AgentDeactivated { agent } });
+            }
+        }
+        let later = later_frameworks(&changes, present);
+        let later_ids = later.iter().filter_map(service_of).collect();
+        let successors = successors(&changes, present, &later_ids);
+        changes.extend(later);
+        let removals = successors.keys().map(|id| Fact::FrameworkRemoved { framework: id.clone() });
+        changes.extend(removals.map(|fact| RegistryChange { principal: Principal::anonymous(), fact }));
+        Self { changes, deactivated, later_ids, successors }
+    }
+}
+
+/// The agents that are deactivated, draining, drained or in maintenance after these changes.
+fn out_of_service(changes: &[RegistryChange], now: Wall) -> BTreeSet<AgentId> {
+    let mut agents = BTreeSet::new();
+    let mut in_maintenance = BTreeSet::new();
+    for change in changes {
+        match &change.fact {
+            Fact::AgentDrainBegun { agent, drain } if drain.maintenance => in_maintenance.insert(agent.clone()),
+            Fact::AgentMaintenanceScheduled { agent, unavailability }
+                if unavailability.start <= now && unavailability.end.is_none_or(|end| end > now) =>
+            {
+                in_maintenance.insert(agent.clone())
+            }
+            Fact::AgentMaintenanceEnded { agent } => in_maintenance.remove(agent),
+            Fact::AgentDeactivated { agent } | Fact::AgentDrainBegun { agent, .. } => agents.insert(agent.clone()),
+            Fact::AgentReactivated { agent } => agents.remove(agent) | in_maintenance.remove(agent),
+            _ => continue,
+        };
+    }
+    &agents | &in_maintenance
+}
+
+fn is_member(changes: &[RegistryChange], id: &AgentId) -> bool {
+    let mut is_member = false;
+    for change in changes {
+        match &change.fact {
+            Fact::AgentAdmitted { agent, .. } if agent == id => is_member = true,
+            Fact::AgentMarkedGone { agent, .. } | Fact::AgentForgotten { agent } if agent == id => is_member = false,
+            _ => {}
+        }
+    }
+    is_member
+}
+
+fn registered(change: &RegistryChange) -> Option<FrameworkId> {
+    let Fact::FrameworkRegistered { info, .. } = &change.fact else { return None };
+    info.id.clone()
+}
+
+fn removed(change: &RegistryChange) -> Option<FrameworkId> {
+    let Fact::FrameworkRemoved { framework } = &change.fact else { return None };
+    Some(framework.clone())
+}
+
+/// The id and the name, if this registers a service such as the batch framework.
+fn service_of(change: &RegistryChange) -> Option<(FrameworkId, String)> {
+    let Fact::FrameworkRegistered { info, .. } = &change.fact else { return None };
+    Some((info.id.clone().filter(|_| change.principal.is_service())?, info.name.clone()))
+}
+
+/// The frameworks that users have registered since the backup, and the later ids of its services. Agents report their
+/// tasks, but not whose they are. Their lasting names and stored state stay, because their tasks keep running.
+fn later_frameworks(backup: &[RegistryChange], present: &[RegistryChange]) -> Vec<RegistryChange> {
+    let removed = backup.iter().chain(present).filter_map(removed);
+    let settled: BTreeSet<_> = backup.iter().filter_map(registered).chain(removed).collect();
+    let services: BTreeSet<_> = backup.iter().filter_map(service_of).map(|(_, name)| name).collect();
+    let is_later = |change: &&RegistryChange| {
+        (change.principal.user().is_some() || service_of(change).is_some_and(|(_, name)| services.contains(&name)))
+            && registered(change).is_some_and(|id| !settled.contains(&id))
+    };
+    let later: BTreeSet<_> = present.iter().filter(is_later).filter_map(registered).collect();
+    // An owner has one framework of each name, and the backup's keeps it.
+    let taken: BTreeSet<_> = lasting_names(backup).into_values().collect();
+    let names = lasting_names(present);
+    let is_kept = |change: &&RegistryChange| match &change.fact {
+        Fact::FrameworkRegistered { info, .. } => info.id.as_ref().is_some_and(|id| later.contains(id)),
+        Fact::FrameworkHandedOver { framework } => later.contains(framework),
+        Fact::FrameworkNamed { framework, .. } | Fact::StateWritten { framework, .. } => {
+            later.contains(framework) && names.get(framework).is_some_and(|name| !taken.contains(name))
+        }
+        _ => false,
+    };
+    present.iter().filter(is_kept).cloned().collect()
+}
+
+/// The user and the name of each named framework. No user: it is a service's, or nobody's.
+fn lasting_names(changes: &[RegistryChange]) -> BTreeMap<FrameworkId, (Option<&str>, &str)> {
+    let mut names = BTreeMap::new();
+    let mut named = BTreeSet::new();
+    for change in changes {
+        match &change.fact {
+            Fact::FrameworkRegistered { info, .. } => {
+                names.extend(info.id.clone().map(|id| (id, (change.principal.user(), info.name.as_str()))));
+            }
+            Fact::FrameworkNamed { framework, .. } => {
+                named.insert(framework);
+            }
+            _ => {}
+        }
+    }
+    names.retain(|id, _| named.contains(id));
+    names
+}
+
+/// Pairs each service's id that no longer exists with its later one. An id that still exists may still have tasks.
+fn successors(
+    backup: &[RegistryChange],
+    present: &[RegistryChange],
+    later_ids: &BTreeMap<FrameworkId, String>,
+) -> BTreeMap<FrameworkId, FrameworkId> {
+    let ids = |select: fn(&RegistryChange) -> Option<FrameworkId>| -> BTreeSet<FrameworkId> {
+        present.iter().filter_map(select).collect()
+    };
+    let existing = &ids(registered) - &ids(removed);
+    let later_id = |name: &String| later_ids.iter().find(|(_, other)| *other == name).map(|(id, _)| id.clone());
+    let gone = backup.iter().filter_map(service_of).filter(|(id, _)| !existing.contains(id));
+    gone.filter_map(|(id, name)| Some((id, later_id(&name)?))).collect()
+}
+
+/// Removes everything that would end running tasks, because its cause may have gone since the backup. Also returns the
+/// agents that are deactivated instead of drained.
+fn without_deadlines(registry: Vec<RegistryChange>, now: Wall) -> (Vec<RegistryChange>, BTreeSet<AgentId>) {
+    let mut kept = Vec::new();
+    let mut deactivated = BTreeSet::new();
+    for RegistryChange { principal, fact } in registry {
+        let fact = match fact {
+            Fact::AgentMarkedUnreachable { .. } | Fact::FrameworkDisconnected { .. } | Fact::AgentDrained { .. } => {
+                continue;
+            }
+            Fact::AgentDrainBegun { drain, .. } if drain.maintenance => continue,
+            Fact::AgentMaintenanceScheduled { unavailability, .. }
+                if unavailability.end.is_some_and(|end| end <= now) =>
+            {
+                continue;
+            }
+            Fact::AgentMaintenanceScheduled { agent, unavailability } if unavailability.start > now => {
+                Fact::AgentMaintenanceScheduled { agent, unavailability }
+            }
+            Fact::AgentDrainBegun { agent, .. } | Fact::AgentMaintenanceScheduled { agent, .. } => {
+                deactivated.insert(agent.clone());
+                Fact::AgentDeactivated { agent }
+            }
+            other => other,
+        };
+        kept.push(RegistryChange { principal, fact });
+    }
+    (kept, deactivated)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proto_types::agent::{Drain, Unavailability};
+
+    #[test]
+    fn old_drains_and_deadlines_end_no_task() {
+        let id = |name: &str| AgentId::new(name).unwrap();
+        let maintenance = |name, start, end| Fact::AgentMaintenanceScheduled {
+            agent: id(name),
+            unavailability: Unavailability { start: Wall(start), end: Some(Wall(end)) },
+        };
+        let facts = [
+            Fact::AgentMarkedUnreachable { agent: id("away"), since: Wall(1) },
+            Fact::AgentDrainBegun { agent: id("drained"), drain: Drain::default() },
+            Fact::AgentDrained { agent: id("drained") },
+            maintenance("past", 1, 2),
+            maintenance("present", 1, 9),
+            maintenance("future", 8, 9),
+        ];
+        let changes = facts.map(|fact| RegistryChange { principal: Principal::anonymous(), fact });
+        let (kept, deactivated) = without_deadlines(changes.into(), Wall(5));
+        let off = |name| Fact::AgentDeactivated { agent: id(name) };
+        let kept: Vec<Fact> = kept.into_iter().map(|change| change.fact).collect();
+        assert_eq!(kept, [off("drained"), off("present"), maintenance("future", 8, 9)]);
+        assert_eq!(deactivated, [id("drained"), id("present")].into());
+    }
+
+    #[test]
+    fn an_agent_that_was_drained_since_the_backup_stays_out_of_service() {
+        let id = |name: &str| AgentId::new(name).unwrap();
+        let change = |fact| RegistryChange { principal: Principal::anonymous(), fact };
+        let admit =
+            |name| change(Fact::AgentAdmitted { agent: id(name), info: proto_types::AgentInfo::default().into() });
+        let drain = |name| change(Fact::AgentDrainBegun { agent: id(name), drain: Drain::default() });
+        let backup = vec![admit("drained"), admit("back")];
+        let mut present = backup.clone();
+        present.extend([drain("drained"), drain("back"), admit("later"), drain("later")]);
+        present.push(change(Fact::AgentReactivated { agent: id("back") }));
+        let restored = RestoredRegistry::new(backup, &present, Wall(5));
+        assert_eq!(restored.changes[2..], [change(Fact::AgentDeactivated { agent: id("drained") })]);
+    }
+
+    #[test]
+    fn the_later_id_of_a_service_is_kept_and_replaces_one_that_was_torn_down() {
+        let service = |id: &str, name: &str| {
+            let (user, roles, failover_timeout, webui_url, hostname, labels) = Default::default();
+            let id = Some(FrameworkId::new(id).unwrap());
+            let name = name.to_owned();
+            let info =
+                proto_types::FrameworkInfo { id, name, user, roles, failover_timeout, webui_url, hostname, labels }
+                    .into();
+            let (drain_policy, periods) = Default::default();
+            let fact = Fact::FrameworkRegistered { info, incarnation: 1, registered: Wall(0), drain_policy, periods };
+            RegistryChange { principal: Principal::new("service:one").unwrap(), fact }
+        };
+        let present = [service("F1", "batch"), service("F2", "batch"), service("F3", "docker")];
+        let later: Vec<_> = later_frameworks(&present[..1], &present).iter().filter_map(service_of).collect();
+        let id = |text| FrameworkId::new(text).unwrap();
+        assert_eq!(later, [(id("F2"), "batch".to_owned())]);
+        let successors = |present| successors(&[service("F1", "batch")], present, &later.iter().cloned().collect());
+        assert_eq!([successors(&present), successors(&present[1..])], [[].into(), [(id("F1"), id("F2"))].into()]);
+    }
+}
