@@ -4,7 +4,7 @@ use crate::leader::driver::Message;
 use framework_durable::Inbox;
 use marathon_lite_core::{
     app::PathId,
-    reservations::{ListedVolume, Presence, VolumeList},
+    reservations::{ListedVolume, Presence, VolumeList, VolumeNote},
     scheduler::Input,
 };
 use proffer_framework::{
@@ -54,6 +54,8 @@ fn listed(record: VolumeRecord) -> Option<ListedVolume> {
         app: PathId::parse(&record.app_id).ok().filter(|app| !app.is_root()),
         host: record.hostname,
         path: record.path,
+        note: VolumeNote::read(&record.note),
+        in_use: record.in_use,
         presence,
     })
 }

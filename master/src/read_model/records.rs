@@ -36,7 +36,7 @@ pub(crate) fn agent_record(id: &AgentId, view: &AgentView) -> v1::AgentRecord {
 }
 
 pub(crate) fn volume_record(agent_id: &AgentId, agent: &AgentView, volume: VolumeView) -> v1::VolumeRecord {
-    let v1::VolumeInfo { id, reservation_id, role, size_mib, app_id, owner, path, .. } = volume.info.into();
+    let v1::VolumeInfo { id, reservation_id, role, size_mib, app_id, owner, path, note, .. } = volume.info.into();
     let state = match volume.state {
         VolumeState::Reserved => v1::VolumeState::Reserved,
         VolumeState::Unreserved => v1::VolumeState::Unreserved,
@@ -56,6 +56,7 @@ pub(crate) fn volume_record(agent_id: &AgentId, agent: &AgentView, volume: Volum
         app_id,
         reserved_by: volume.reserved_by.map_or(owner, |principal| principal.to_string()),
         path,
+        note,
     }
 }
 

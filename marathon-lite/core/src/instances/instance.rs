@@ -78,6 +78,13 @@ pub struct ContainerTask {
     pub message: String,
 }
 
+impl ContainerTask {
+    /// One that is about to be launched.
+    pub(crate) const fn new(name: String, task: TaskId) -> Self {
+        Self { name, task, condition: Condition::Created, started_at: None, healthy: None, message: String::new() }
+    }
+}
+
 /// What a health check says of an instance.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct CheckHealth {

@@ -28,6 +28,7 @@ pub use explain::shortage::Shortage;
 pub use make_room::OldInstances;
 pub use matching::MatchInput;
 pub(crate) use matching::needs::{growth, unmet_need};
+pub(crate) use matching::ports::seed_of;
 pub use offers::kept::KeptForApps;
 pub use offers::offer_use::{NewInstance, OfferUse};
 pub use queue::backoff::Delay;

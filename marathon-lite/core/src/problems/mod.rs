@@ -40,7 +40,7 @@ impl View {
         let of_specs =
             self.specs().flat_map(|spec| self.problem_of(&spec, now).into_iter().chain(self.load_problems(&spec, now)));
         let stuck = self.deployments.values().filter_map(|deployment| self.stuck(deployment, now));
-        let mut all: Vec<Problem> = of_specs.chain(stuck).chain(self.restore.problem(wall(now))).collect();
+        let mut all: Vec<Problem> = of_specs.chain(stuck).chain(self.restore_problem(wall(now))).collect();
         all.extend(self.unused_volumes());
         all.extend(self.specs().filter_map(|spec| self.misplaced_volume(&spec)));
         all.sort_by_key(|problem| (problem.severity, Reverse(problem.since)));

@@ -1,5 +1,6 @@
 //! Reports a restore, and the running tasks that marathon-lite killed because its store lacks them.
 
+use crate::{app::PathId, reservations::Status, scheduler::View};
 use imbl::OrdSet;
 use proto_types::{
     TaskId,
@@ -25,6 +26,24 @@ pub struct Restore {
     pub(crate) holds_balancers: bool,
     killed: OrdSet<TaskId>,
     last_kill: Wall,
+}
+
+impl View {
+    pub(super) fn restore_problem(&self, now: Wall) -> Option<Problem> {
+        let mut problem = self.restore.problem(now)?;
+        let has_later_release =
+            |app: &&PathId| self.reservations.having(app, Status::Attached).any(|volume| volume.has_later_release);
+        let apps: Vec<&str> = self.reservations.apps().filter(has_later_release).map(PathId::as_str).collect();
+        if !apps.is_empty() {
+            problem.reason = format!(
+                "{} A later release than the backup's has used the volumes of {}. Deploy that release again first, or \
+                 the remedy starts the older one on its data.",
+                problem.reason,
+                apps.join(", ")
+            );
+        }
+        Some(problem)
+    }
 }
 
 impl Restore {

@@ -1,6 +1,6 @@
 //! The master's list of volumes, and what a reservation learns from it.
 
-use super::{Reservation, Slot, Status, names};
+use super::{Reservation, Slot, Status, VolumeNote, names};
 use crate::app::{PathId, Timestamp};
 use proto_types::{AgentId, Scalar, VolumeId};
 
@@ -23,6 +23,10 @@ pub struct ListedVolume {
     pub app: Option<PathId>,
     /// Its [`Slot::path`]. Empty: unknown.
     pub path: String,
+    /// What the last instance has left beside its data. None: no instance has used it since 0.6.
+    pub note: Option<VolumeNote>,
+    /// Whether a task is known to use it.
+    pub in_use: bool,
     pub presence: Presence,
 }
 
@@ -53,6 +57,8 @@ impl Reservation {
         let others = listed.iter().filter(|volume| volume.agent != *self.agent() && volume.presence != Presence::Gone);
         let mut next = if listed.is_empty() { self.clone() } else { self.made(now) };
         next.presence = own().map(|volume| volume.presence).max().unwrap_or(Presence::Missing);
+        next.note = own().find_map(|volume| volume.note.clone());
+        next.is_in_use = own().any(|volume| volume.in_use && volume.presence.is_reachable());
         next.copies = others.map(|volume| (volume.agent.clone(), volume.host.clone())).collect();
         // The machine has returned under a new id. While the old id may return too, this could be a copy of its disk.
         // A removal only applies to the agent for which it was ordered.
@@ -65,6 +71,11 @@ impl Reservation {
         }
         own().for_each(|volume| next.learn(volume));
         next
+    }
+
+    /// The note of an instance that was launched after the last one that the store knows.
+    pub(crate) fn later_note(&self) -> Option<&VolumeNote> {
+        self.note.as_ref().filter(|note| self.last_instance.as_ref() != Some(&note.instance))
     }
 
     /// The same on another agent, if that one has its volumes too.

@@ -7,6 +7,7 @@
 mod assign;
 mod listed;
 pub(crate) mod names;
+mod note;
 mod reservation;
 mod slots;
 pub(crate) mod stored;
@@ -14,6 +15,7 @@ mod table;
 
 pub use listed::{ListedVolume, Presence, VolumeList};
 pub use names::volume_id;
+pub use note::VolumeNote;
 pub use reservation::{Claim, Reservation, Status};
 pub use slots::{Slot, persistent};
 pub use table::Reservations;

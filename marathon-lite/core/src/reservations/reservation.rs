@@ -1,13 +1,13 @@
 //! One reservation, and what the master sets aside for it.
 
-use super::{Presence, Slot, port_ranges, slots, volume_id};
+use super::{Presence, Slot, VolumeNote, port_ranges, slots, volume_id};
 use crate::{
     app::{PathId, Timestamp},
     instances::Instance,
     run_spec::RunSpec,
 };
 use proto_types::{
-    AgentId, ReservationId, ReservationInfo, Resource, ResourceName, Resources, Role, Scalar, VolumeId,
+    AgentId, ReservationId, ReservationInfo, Resource, ResourceName, Resources, Role, Scalar, TaskId, VolumeId,
     resources::{Kind, Value},
 };
 use std::{
@@ -40,9 +40,16 @@ pub struct Reservation {
     pub earlier_apps: BTreeSet<PathId>,
     /// The release whose program has last started on its volumes.
     pub(crate) last_release: Option<Timestamp>,
-    /// What the master said last. It is not stored.
+    /// The instance that was last launched on its volumes.
+    pub(crate) last_instance: Option<TaskId>,
+    /// Whether a release that a restore has lost has used its volumes. The restored one then waits for the operator.
+    pub(crate) has_later_release: bool,
+    /// What the master said last. It is not stored, and neither are the next fields.
     pub(crate) presence: Presence,
-    /// The other agents that have volumes of these names, with their hostnames. They are not stored.
+    pub(crate) note: Option<VolumeNote>,
+    /// Whether a task on a connected agent uses its volumes.
+    pub(crate) is_in_use: bool,
+    /// The other agents that have volumes of these names, with their hostnames.
     pub(crate) copies: BTreeMap<AgentId, String>,
 }
 
@@ -113,7 +120,11 @@ impl Reservation {
             is_reduced: false,
             earlier_apps: BTreeSet::new(),
             last_release: None,
+            last_instance: None,
+            has_later_release: false,
             presence: Presence::Reserved,
+            note: None,
+            is_in_use: false,
             copies: BTreeMap::new(),
             placeholder: Arc::new(placeholder),
         })

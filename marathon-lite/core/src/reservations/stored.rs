@@ -23,6 +23,8 @@ pub(crate) fn write(reservation: &Reservation) -> Vec<u8> {
         "reduced": reservation.is_reduced,
         "earlierApps": reservation.earlier_apps.iter().map(PathId::as_str).collect::<Vec<_>>(),
         "lastRelease": reservation.last_release.map(Timestamp::millis),
+        "lastInstance": reservation.last_instance.as_ref().map(TaskId::as_str),
+        "laterRelease": reservation.has_later_release,
     });
     let mut fields = instance_fields(&reservation.placeholder);
     fields.insert("reservation".to_owned(), own);
@@ -46,6 +48,8 @@ pub(crate) fn read(id: &TaskId, bytes: &[u8]) -> Read<Reservation> {
         is_reduced: own.need("reduced", Value::as_bool)?,
         earlier_apps: own.each("earlierApps", |app| or_malformed(app, path))?.into_iter().collect(),
         last_release: own.may("lastRelease", moment)?,
+        last_instance: own.may("lastInstance", |id| TaskId::new(id.as_str()?).ok())?,
+        has_later_release: own.may("laterRelease", Value::as_bool)?.unwrap_or(false),
         ..plain
     })
 }

@@ -1,7 +1,7 @@
 //! All reservations, by app.
 
 use super::{Reservation, Status};
-use crate::{app::PathId, scope::Scope};
+use crate::{app::PathId, run_spec::RunSpec, scope::Scope};
 use imbl::OrdMap;
 use proto_types::ReservationId;
 use std::sync::Arc;
@@ -16,6 +16,8 @@ pub struct Reservations {
     pub(crate) are_unchecked: bool,
     /// Whether the master still expects agents after a restore. Until then, no app gets an empty volume.
     pub(crate) awaits_agents: bool,
+    /// Whether a restore is not released yet. Until then, no instance starts on a volume whose note may be unread.
+    pub(crate) awaits_notes: bool,
 }
 
 impl Reservations {
@@ -50,7 +52,18 @@ impl Reservations {
         if self.are_unchecked || self.awaits_agents && self.having(app, Status::Attached).next().is_none() {
             return Some("the agents have not all reported their volumes yet");
         }
+        if self.having(app, Status::Attached).any(|volume| volume.has_later_release) {
+            return Some(
+                "a later release than the backup's has used its volume; deploy that, or run `proffer backup release`",
+            );
+        }
         self.having(app, Status::Found).next().map(|_| "its found volumes wait for `proffer volume attach`")
+    }
+
+    /// Whether a definition may start on its app's data. If a restore has lost the release that used it, only that may.
+    pub(crate) fn may_start(&self, spec: &RunSpec) -> bool {
+        let mut used = self.having(spec.id(), Status::Attached).filter(|volume| volume.has_later_release);
+        used.all(|volume| volume.note.as_ref().is_some_and(|note| note.runs(spec)))
     }
 
     pub(crate) fn put(&mut self, reservation: Reservation) {

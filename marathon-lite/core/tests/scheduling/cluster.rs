@@ -1,7 +1,7 @@
 //! A master with agents that do at once what they are told, and evidence of everything that ever ran.
 
 use durable_core::dry_run::{DemandProgress, FreeResources, Scenario};
-use marathon_lite_core::reservations::{ListedVolume, Presence, ReservationOutcome, VolumeList};
+use marathon_lite_core::reservations::{ListedVolume, Presence, ReservationOutcome, VolumeList, VolumeNote};
 use proto_types::{
     AgentId, AgentInfo, FrameworkId, KillPolicy, Now, Offer, OfferId, Rejection, RejectionKind, ReservationId,
     ReservationInfo, ResolvedImage, Resource, Resources, Role, TaskId, TaskInfo, TaskState, TaskStatus,
@@ -73,6 +73,7 @@ pub(crate) struct Cluster {
     pub(crate) ever_launched: BTreeSet<TaskId>,
     /// What agents have stored beside the volumes.
     pub(crate) volume_paths: BTreeMap<proto_types::VolumeId, String>,
+    pub(crate) volume_notes: BTreeMap<proto_types::VolumeId, String>,
     outstanding: BTreeMap<OfferId, (AgentId, Resources)>,
     /// The roles that the framework subscribed for; none: the role `*`.
     pub(crate) roles: Vec<Role>,
@@ -237,6 +238,9 @@ impl Cluster {
             assert!(self.ever_launched.insert(task.id.clone()), "{} is launched twice", task.id);
             let command = format!("{} {}", task.command.value, task.command.arguments.join(" "));
             self.volume_paths.extend(task.options.volume_paths.clone());
+            for volume in task.own_volumes() {
+                self.volume_notes.insert(volume.clone(), task.options.volume_note.clone().unwrap_or_default());
+            }
             let task_of = Task {
                 agent: agent.clone(),
                 resources: task.resources.clone(),
@@ -329,7 +333,10 @@ impl Cluster {
             let presence = if agent.reachable { Presence::Reserved } else { Presence::Unreachable };
             for (name, size) in agent.reservations.values().flat_map(|info| info.volumes.clone()) {
                 let path = self.volume_paths.get(&name).cloned().unwrap_or_default();
+                let uses_it = |task: &Task| task.volumes.iter().any(|(_, used)| used == name.as_str());
                 volumes.push(ListedVolume {
+                    note: self.volume_notes.get(&name).and_then(|note| VolumeNote::read(note)),
+                    in_use: self.tasks.values().any(|task| !task.state.is_terminal() && uses_it(task)),
                     name,
                     agent: id.clone(),
                     host: id.to_string(),

@@ -34,6 +34,7 @@ mod sequences;
 mod sharing;
 mod stability;
 mod unreachable;
+mod volume_notes;
 mod volumes;
 mod warnings;
 mod ways_back;

@@ -17,13 +17,13 @@ use proto_types::{
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, time::Duration};
 
-type Data = Vec<(String, Vec<(String, String)>)>;
+pub(crate) type Data = Vec<(String, Vec<(String, String)>)>;
 
 /// A seventh of the retention time, in minutes.
-const DAY: u64 = 10;
+pub(crate) const DAY: u64 = 10;
 
 /// A running database, its agents with their volumes, and the name of its first volume.
-fn running(instances: u32) -> (World, Data, String) {
+pub(crate) fn running(instances: u32) -> (World, Data, String) {
     let mut world = world(&AGENTS.map(|(name, _)| (name, "cpus:2;mem:1000;disk:500;ports:[1000-1009]")));
     world.config.launch.volume_retention = Duration::from_secs(7 * DAY * 60);
     world.crash();
@@ -54,18 +54,18 @@ fn only(world: &mut World, apps: &[Value]) {
     world.pass(10);
 }
 
-fn scale(world: &mut World, instances: u32) {
+pub(crate) fn scale(world: &mut World, instances: u32) {
     world.update("/db", json!({"instances": instances}));
     world.pass(10);
 }
 
-fn run(world: &mut World, command: VolumeCommand) -> Result<Answer, Refused> {
+pub(crate) fn run(world: &mut World, command: VolumeCommand) -> Result<Answer, Refused> {
     let answer = world.command(Command::Volume(command));
     world.pass(10);
     answer
 }
 
-fn attach(name: &str, app: &str) -> VolumeCommand {
+pub(crate) fn attach(name: &str, app: &str) -> VolumeCommand {
     VolumeCommand::Attach { name: name.to_owned(), app: path(app), replaced: Replaced::Obvious, agent: None }
 }
 
@@ -73,16 +73,16 @@ fn remove(name: &str) -> VolumeCommand {
     VolumeCommand::Remove { name: name.to_owned(), agent: None }
 }
 
-fn problem(world: &World) -> Option<Problem> {
+pub(crate) fn problem(world: &World) -> Option<Problem> {
     let problems = world.view().problems(Timestamp::from_millis(world.now.wall.0));
     problems.into_iter().find(|problem| problem.kind == ProblemKind::Volume)
 }
 
-fn exists(world: &World, name: &str) -> bool {
+pub(crate) fn exists(world: &World, name: &str) -> bool {
     world.cluster.volumes().volumes.iter().any(|volume| volume.name.as_str() == name)
 }
 
-fn pass_minutes(world: &mut World, minutes: u64) {
+pub(crate) fn pass_minutes(world: &mut World, minutes: u64) {
     for _ in 0..minutes {
         world.now.monotonic.0 += Duration::from_secs(60);
         world.input(Input::Tick);
@@ -90,7 +90,7 @@ fn pass_minutes(world: &mut World, minutes: u64) {
     }
 }
 
-fn restore(world: &mut World, backup: BTreeMap<String, Vec<u8>>) {
+pub(crate) fn restore(world: &mut World, backup: BTreeMap<String, Vec<u8>>) {
     world.store = backup;
     world.store.insert(RESTORED_KEY.to_owned(), world.now.wall.0.to_string().into_bytes());
     world.crash();
@@ -335,47 +335,6 @@ fn a_pilot_gets_no_volume() {
     world.cluster.add_agent_with("pilot", AGENTS[0].1, "pilot_ends:2000000");
     only(&mut world, &[database(2)]);
     assert_eq!(world.cluster.reservations().iter().map(|(agent, _)| *agent).collect::<Vec<_>>(), ["a1"]);
-}
-
-#[test]
-fn a_restore_from_before_a_move_waits_for_a_choice() {
-    for (backup, chooses_new) in [(0, true), (0, false), (1, true)] {
-        let (mut world, _, old) = running(1);
-        let mut backups = vec![world.store.clone()];
-        let create = VolumeCommand::Create { app: path("/db"), agent: "a3".parse().unwrap() };
-        let Ok(Answer::Volumes(new)) = run(&mut world, create) else { panic!("nothing was created") };
-        backups.push(world.store.clone());
-        scale(&mut world, 0);
-        run(&mut world, attach(new[0].as_str(), "/db")).unwrap();
-        scale(&mut world, 1);
-        assert_eq!(resident_hosts(&world)[0].1[0].1, new[0].as_str());
-        restore(&mut world, backups.remove(backup));
-        assert_eq!(resident_hosts(&world), []);
-        let chosen = if chooses_new { new[0].as_str() } else { &old };
-        assert!(problem(&world).unwrap().reason.contains(&format!("`proffer volume attach {chosen} /db`")));
-        run(&mut world, attach(chosen, "/db")).unwrap();
-        world.crash();
-        world.pass(5);
-        assert_eq!((resident_hosts(&world)[0].1[0].1.as_str(), problem(&world)), (chosen, None));
-        assert_eq!(world.cluster.reservations().len(), 2);
-    }
-}
-
-#[test]
-fn a_restore_from_after_a_move_needs_no_choice() {
-    let (mut world, ..) = running(1);
-    let create = VolumeCommand::Create { app: path("/db"), agent: "a3".parse().unwrap() };
-    let Ok(Answer::Volumes(new)) = run(&mut world, create) else { panic!("nothing was created") };
-    scale(&mut world, 0);
-    run(&mut world, attach(new[0].as_str(), "/db")).unwrap();
-    scale(&mut world, 1);
-    world.pass(5);
-    let backup = world.store.clone();
-    restore(&mut world, backup);
-    assert_eq!(problem(&world), None);
-    scale(&mut world, 0);
-    scale(&mut world, 1);
-    assert_eq!(resident_hosts(&world)[0].1[0].1, new[0].as_str());
 }
 
 #[test]

@@ -35,8 +35,8 @@ pub(crate) struct Agent {
     pub(crate) discarded: BTreeSet<VolumeId>,
     /// Volumes with data but without a reservation: those that it reported, or those that it had when it became gone.
     pub(crate) unreserved: BTreeMap<VolumeId, Arc<VolumeInfo>>,
-    /// Where the last tasks had its volumes.
-    pub(crate) volume_paths: BTreeMap<VolumeId, String>,
+    /// Its volumes as the last tasks had them.
+    pub(crate) volume_uses: BTreeMap<VolumeId, Arc<VolumeInfo>>,
     /// Who registered the description.
     pub(crate) principal: Principal,
     pub(crate) state: AgentState,
@@ -134,7 +134,7 @@ impl Agent {
             reservations: BTreeMap::new(),
             discarded: BTreeSet::new(),
             unreserved: BTreeMap::new(),
-            volume_paths: BTreeMap::new(),
+            volume_uses: BTreeMap::new(),
             principal,
             state,
             since,
@@ -183,7 +183,7 @@ impl Agent {
             let kept = reserved.as_ref().map(|reserved| &reserved.info.volumes);
             let lost = old.info.volumes.keys().filter(|volume| kept.is_none_or(|kept| !kept.contains_key(*volume)));
             self.discarded.extend(lost.cloned());
-            self.volume_paths.retain(|volume, _| !self.discarded.contains(volume));
+            self.volume_uses.retain(|volume, _| !self.discarded.contains(volume));
         }
         if let Some(reserved) = reserved {
             self.unreserved.retain(|volume, _| !reserved.info.volumes.contains_key(volume));
@@ -270,7 +270,7 @@ impl Agent {
             volume_details: VolumeDetails {
                 unreserved: self.unreserved.values().cloned().collect(),
                 removing: self.discarded.iter().cloned().collect(),
-                paths: self.volume_paths.clone(),
+                last_uses: self.volume_uses.clone(),
                 borrowed: self.borrowed.ids().cloned().collect(),
                 reserved_by: self.reservations.iter().map(|(id, reserved)| (id.clone(), reserved.by.clone())).collect(),
             },

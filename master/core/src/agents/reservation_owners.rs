@@ -107,7 +107,7 @@ impl Agent {
         if task.options.volume_frameworks != keepers {
             Arc::make_mut(task).options.volume_frameworks = keepers;
         }
-        self.volume_paths.extend(VolumeInfo::of_task(task).filter_map(|info| Some((info.id, info.path?))));
+        self.volume_uses.extend(VolumeInfo::of_task(task).map(|info| (info.id.clone(), Arc::new(info))));
     }
 }
 

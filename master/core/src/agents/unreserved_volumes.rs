@@ -59,8 +59,8 @@ impl Master {
     /// Compares the volumes on an agent's disk with the registry.
     pub(super) fn take_volumes(&mut self, id: &AgentId, reported: Vec<VolumeInfo>) {
         let Some(agent) = self.agents.change(id) else { return };
-        agent.volume_paths = reported.iter().filter_map(|info| Some((info.id.clone(), info.path.clone()?))).collect();
         agent.unreserved = reported.into_iter().map(|info| (info.id.clone(), Arc::new(info))).collect();
+        agent.volume_uses = agent.unreserved.clone();
         for known in agent.reservations.values().flat_map(|one| one.info.volumes.keys()).chain(&agent.discarded) {
             agent.unreserved.remove(known);
         }

@@ -12,8 +12,8 @@ use std::{
 pub struct VolumeDetails {
     pub unreserved: Vec<Arc<VolumeInfo>>,
     pub removing: Vec<VolumeId>,
-    /// Where the last tasks had the volumes.
-    pub paths: BTreeMap<VolumeId, String>,
+    /// The volumes as the last tasks had them.
+    pub last_uses: BTreeMap<VolumeId, Arc<VolumeInfo>>,
     /// Mounted by tasks that don't have them among their resources.
     pub borrowed: Vec<VolumeId>,
     /// The owner of each reservation.
@@ -42,11 +42,13 @@ pub struct VolumeView {
 impl AgentView {
     /// All its volumes, by id.
     pub fn volumes(&self) -> impl Iterator<Item = VolumeView> + use<> {
-        let VolumeDetails { unreserved, removing, paths, borrowed, reserved_by } = &self.volume_details;
+        let VolumeDetails { unreserved, removing, last_uses, borrowed, reserved_by } = &self.volume_details;
         let used: BTreeSet<&VolumeId> =
             self.used.iter().filter_map(|resource| resource.kind.volume.as_ref()).chain(borrowed).collect();
         let view = |mut info: VolumeInfo, state| {
-            info.path = paths.get(&info.id).cloned();
+            let last_use = last_uses.get(&info.id);
+            info.path = last_use.and_then(|used| used.path.clone());
+            info.note = last_use.and_then(|used| used.note.clone());
             let reservation = info.reservation.as_ref().filter(|_| state == VolumeState::Reserved);
             let reserved_by = reservation.and_then(|id| reserved_by.get(id)).cloned();
             VolumeView { in_use: used.contains(&info.id), info, state, reserved_by }

@@ -76,6 +76,7 @@ fn take_fields(wire: &mut v1::TaskInfo, at: &FieldPath<'_>) -> Result<TaskOption
         volume_paths: by_volume(mem::take(&mut wire.volume_paths), &at.field("volume_paths"))?,
         volume_owners: by_volume(mem::take(&mut wire.volume_owners), &at.field("volume_owners"))?,
         volume_frameworks: by_volume(mem::take(&mut wire.volume_frameworks), &at.field("volume_frameworks"))?,
+        volume_note: optional(filled(&mut wire.volume_note), &at.field("volume_note"), volume_note)?,
         demand_id: optional(filled(&mut wire.demand_id), &at.field("demand_id"), demand_id)?,
         on_every_agent: mem::take(&mut wire.on_every_agent),
         login: optional(wire.login.take(), &at.field("login"), login)?,
@@ -125,6 +126,7 @@ pub(super) fn fields(options: &TaskOptions) -> v1::TaskInfo {
         volume_paths: options.volume_paths.iter().map(|(id, path)| (id.to_string(), path.clone())).collect(),
         volume_owners: options.volume_owners.iter().map(|(id, owner)| (id.to_string(), owner.to_string())).collect(),
         volume_frameworks: options.volume_frameworks.iter().map(|(id, by)| (id.to_string(), by.to_string())).collect(),
+        volume_note: options.volume_note.clone().unwrap_or_default(),
         demand_id: options.demand_id.clone().unwrap_or_default(),
         on_every_agent: options.on_every_agent,
         login: options.login.map(|Login { uid, gid, umask, .. }| v1::Login { uid, gid, umask }),
@@ -147,6 +149,11 @@ fn host_name(name: String, at: &FieldPath<'_>) -> Result<String, Invalid> {
 fn demand_id(id: String, at: &FieldPath<'_>) -> Result<String, Invalid> {
     const MOST: usize = proto_types::demand::DEMAND_ID_BYTES_MAX;
     if id.len() > MOST { Err(at.invalid(format!("must have at most {MOST} bytes"))) } else { Ok(id) }
+}
+
+fn volume_note(note: String, at: &FieldPath<'_>) -> Result<String, Invalid> {
+    const MOST: usize = proto_types::VolumeInfo::NOTE_BYTES_MAX;
+    if note.len() > MOST { Err(at.invalid(format!("must have at most {MOST} bytes"))) } else { Ok(note) }
 }
 
 fn by_volume<T: std::str::FromStr<Err: std::fmt::Display>>(

@@ -331,6 +331,7 @@ fn volume_info() -> impl Strategy<Value = proto_types::VolumeInfo> {
             role,
             size,
             path: app.clone(),
+            note: app.clone(),
             framework: size.and_then(|_| "F1-1".parse().ok()),
             app,
             owner,

@@ -23,6 +23,8 @@ pub struct VolumeInfo {
     pub app: Option<String>,
     /// Where that task had it, or its name in a pod.
     pub path: Option<String>,
+    /// The scheduler's note in that task.
+    pub note: Option<String>,
     /// The owner of its last reservation, once the registry lacks that.
     pub owner: Option<Principal>,
     /// The framework that kept that reservation, once the registry lacks that.
@@ -32,6 +34,9 @@ pub struct VolumeInfo {
 }
 
 impl VolumeInfo {
+    /// The longest note.
+    pub const NOTE_BYTES_MAX: usize = TEXT_BYTES_MAX;
+
     /// A volume of which only the id is known.
     #[must_use]
     pub fn new(id: VolumeId) -> Self {
@@ -42,6 +47,7 @@ impl VolumeInfo {
             size: None,
             app: None,
             path: None,
+            note: None,
             owner: None,
             framework: None,
             resources: Resources::default(),
@@ -75,6 +81,7 @@ impl VolumeInfo {
                     .collect::<Resources>()
                     .as_registered(),
                 path: path_of(task, &id).filter(|path| path.len() <= TEXT_BYTES_MAX).cloned(),
+                note: task.options.volume_note.clone(),
                 owner: task.options.volume_owners.get(&id).cloned(),
                 framework: task.options.volume_frameworks.get(&id).cloned(),
                 id,

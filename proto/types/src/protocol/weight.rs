@@ -170,6 +170,7 @@ impl Weigh for TaskInfo {
             + self.options.volume_owners.keys().map(|id| 2 * BASE + id.as_str().len()).sum::<usize>()
             + self.options.volume_frameworks.keys().map(|id| 2 * BASE + id.as_str().len()).sum::<usize>()
             + self.discovery.as_ref().map_or(0, Weigh::weight)
+            + texts(&self.options.volume_note)
             + texts(&self.options.health_check_host)
             + self.health_check.as_ref().map_or(0, Weigh::weight);
         4 * BASE + more + described + self.resources.weight() + self.command.weight()

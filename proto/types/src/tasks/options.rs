@@ -50,6 +50,8 @@ pub struct TaskOptions {
     pub volume_owners: BTreeMap<VolumeId, Principal>,
     /// The named frameworks that it stores there. The master sets them.
     pub volume_frameworks: BTreeMap<VolumeId, FrameworkId>,
+    /// The scheduler's text that it stores there.
+    pub volume_note: Option<String>,
     /// The id of the demand that the task serves.
     pub demand_id: Option<String>,
     /// Whether the task's app runs on every agent.

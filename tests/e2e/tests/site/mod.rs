@@ -5,6 +5,7 @@ mod control_machines;
 mod databases;
 mod job_results;
 mod machines;
+mod restores;
 mod routine;
 mod schedulers_as_apps;
 mod stateful;

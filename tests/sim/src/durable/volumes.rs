@@ -4,7 +4,7 @@ use crate::{kernel::hosts::SchedulerIndex, world::World};
 use framework_core::{Question, Ticket, Unanswered, UserCall};
 use marathon_lite_core::{
     app::PathId,
-    reservations::{ListedVolume, Presence, ReservationOutcome, VolumeList},
+    reservations::{ListedVolume, Presence, ReservationOutcome, VolumeList, VolumeNote},
     scheduler::Input,
 };
 use master_core::effect::{AgentState, VolumeState};
@@ -56,6 +56,8 @@ impl World {
                     size: volume.info.size.unwrap_or_default(),
                     app,
                     path: volume.info.path.unwrap_or_default(),
+                    note: volume.info.note.as_deref().and_then(VolumeNote::read),
+                    in_use: volume.in_use,
                     presence,
                 });
             }

@@ -441,10 +441,11 @@ class UserLookup(_message.Message):
     def __init__(self, name: _Optional[str] = ..., is_known: bool = ...) -> None: ...
 
 class VolumeInfo(_message.Message):
-    __slots__ = ["app_id", "framework_id", "id", "owner", "path", "reservation_id", "resources", "role", "size_mib"]
+    __slots__ = ["app_id", "framework_id", "id", "note", "owner", "path", "reservation_id", "resources", "role", "size_mib"]
     APP_ID_FIELD_NUMBER: _ClassVar[int]
     FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
+    NOTE_FIELD_NUMBER: _ClassVar[int]
     OWNER_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     RESERVATION_ID_FIELD_NUMBER: _ClassVar[int]
@@ -454,13 +455,14 @@ class VolumeInfo(_message.Message):
     app_id: str
     framework_id: str
     id: str
+    note: str
     owner: str
     path: str
     reservation_id: str
     resources: _containers.RepeatedCompositeFieldContainer[_types_pb2.Resource]
     role: str
     size_mib: int
-    def __init__(self, id: _Optional[str] = ..., reservation_id: _Optional[str] = ..., role: _Optional[str] = ..., size_mib: _Optional[int] = ..., app_id: _Optional[str] = ..., owner: _Optional[str] = ..., path: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., framework_id: _Optional[str] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., reservation_id: _Optional[str] = ..., role: _Optional[str] = ..., size_mib: _Optional[int] = ..., app_id: _Optional[str] = ..., owner: _Optional[str] = ..., path: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., framework_id: _Optional[str] = ..., note: _Optional[str] = ...) -> None: ...
 
 class RefusedReason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []

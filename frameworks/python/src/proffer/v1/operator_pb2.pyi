@@ -501,13 +501,14 @@ class UpdateRoleResponse(_message.Message):
     def __init__(self) -> None: ...
 
 class VolumeRecord(_message.Message):
-    __slots__ = ["agent_id", "agent_state", "app_id", "hostname", "id", "in_use", "path", "reservation_id", "reserved_by", "role", "size_mib", "state"]
+    __slots__ = ["agent_id", "agent_state", "app_id", "hostname", "id", "in_use", "note", "path", "reservation_id", "reserved_by", "role", "size_mib", "state"]
     AGENT_ID_FIELD_NUMBER: _ClassVar[int]
     AGENT_STATE_FIELD_NUMBER: _ClassVar[int]
     APP_ID_FIELD_NUMBER: _ClassVar[int]
     HOSTNAME_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     IN_USE_FIELD_NUMBER: _ClassVar[int]
+    NOTE_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     RESERVATION_ID_FIELD_NUMBER: _ClassVar[int]
     RESERVED_BY_FIELD_NUMBER: _ClassVar[int]
@@ -520,13 +521,14 @@ class VolumeRecord(_message.Message):
     hostname: str
     id: str
     in_use: bool
+    note: str
     path: str
     reservation_id: str
     reserved_by: str
     role: str
     size_mib: int
     state: VolumeState
-    def __init__(self, id: _Optional[str] = ..., agent_id: _Optional[str] = ..., hostname: _Optional[str] = ..., reservation_id: _Optional[str] = ..., role: _Optional[str] = ..., size_mib: _Optional[int] = ..., state: _Optional[_Union[VolumeState, str]] = ..., agent_state: _Optional[_Union[AgentState, str]] = ..., in_use: bool = ..., app_id: _Optional[str] = ..., reserved_by: _Optional[str] = ..., path: _Optional[str] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., agent_id: _Optional[str] = ..., hostname: _Optional[str] = ..., reservation_id: _Optional[str] = ..., role: _Optional[str] = ..., size_mib: _Optional[int] = ..., state: _Optional[_Union[VolumeState, str]] = ..., agent_state: _Optional[_Union[AgentState, str]] = ..., in_use: bool = ..., app_id: _Optional[str] = ..., reserved_by: _Optional[str] = ..., path: _Optional[str] = ..., note: _Optional[str] = ...) -> None: ...
 
 class WatchEvent(_message.Message):
     __slots__ = ["agent", "framework", "heartbeat", "offer", "removed", "role", "synced", "task", "version"]

@@ -685,7 +685,7 @@ class TaskControl(_message.Message):
     def __init__(self, task_id: _Optional[str] = ..., number: _Optional[int] = ..., time_limit_seconds: _Optional[int] = ..., suspended: bool = ..., preemption: _Optional[_Union[PreemptionSignal, _Mapping]] = ..., drop_successors: bool = ...) -> None: ...
 
 class TaskInfo(_message.Message):
-    __slots__ = ["app_id", "avoided_gpus", "command", "container", "data", "demand_id", "discovery", "exclusive_cores", "health_check", "health_check_host", "id", "job_details", "job_id", "job_start", "keep_output_mib", "keep_place_ms", "kept_image_digests", "kill_drain_ms", "kill_grace_ms", "labels", "limits", "login", "max_completion_time_ms", "name", "on_every_agent", "owner", "pinned_gpus", "pinned_image", "private_ipc", "report_output", "report_usage", "resources", "stop_without_agent_ms", "successor_of", "volume_frameworks", "volume_owners", "volume_paths"]
+    __slots__ = ["app_id", "avoided_gpus", "command", "container", "data", "demand_id", "discovery", "exclusive_cores", "health_check", "health_check_host", "id", "job_details", "job_id", "job_start", "keep_output_mib", "keep_place_ms", "kept_image_digests", "kill_drain_ms", "kill_grace_ms", "labels", "limits", "login", "max_completion_time_ms", "name", "on_every_agent", "owner", "pinned_gpus", "pinned_image", "private_ipc", "report_output", "report_usage", "resources", "stop_without_agent_ms", "successor_of", "volume_frameworks", "volume_note", "volume_owners", "volume_paths"]
     class LabelsEntry(_message.Message):
         __slots__ = ["key", "value"]
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -749,6 +749,7 @@ class TaskInfo(_message.Message):
     STOP_WITHOUT_AGENT_MS_FIELD_NUMBER: _ClassVar[int]
     SUCCESSOR_OF_FIELD_NUMBER: _ClassVar[int]
     VOLUME_FRAMEWORKS_FIELD_NUMBER: _ClassVar[int]
+    VOLUME_NOTE_FIELD_NUMBER: _ClassVar[int]
     VOLUME_OWNERS_FIELD_NUMBER: _ClassVar[int]
     VOLUME_PATHS_FIELD_NUMBER: _ClassVar[int]
     app_id: str
@@ -786,9 +787,10 @@ class TaskInfo(_message.Message):
     stop_without_agent_ms: int
     successor_of: str
     volume_frameworks: _containers.ScalarMap[str, str]
+    volume_note: str
     volume_owners: _containers.ScalarMap[str, str]
     volume_paths: _containers.ScalarMap[str, str]
-    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., command: _Optional[_Union[Command, _Mapping]] = ..., container: _Optional[_Union[Container, _Mapping]] = ..., health_check: _Optional[_Union[HealthCheck, _Mapping]] = ..., kill_grace_ms: _Optional[int] = ..., max_completion_time_ms: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., data: _Optional[bytes] = ..., discovery: _Optional[_Union[Discovery, _Mapping]] = ..., kill_drain_ms: _Optional[int] = ..., successor_of: _Optional[str] = ..., exclusive_cores: bool = ..., report_usage: bool = ..., private_ipc: _Optional[_Union[PrivateIpc, _Mapping]] = ..., keep_output_mib: _Optional[int] = ..., owner: _Optional[str] = ..., app_id: _Optional[str] = ..., job_id: _Optional[int] = ..., report_output: bool = ..., limits: _Optional[_Union[ResourceLimits, _Mapping]] = ..., job_details: _Optional[_Union[JobDetails, _Mapping]] = ..., job_start: _Optional[_Union[JobStart, str]] = ..., keep_place_ms: _Optional[int] = ..., pinned_image: _Optional[_Union[ResolvedImage, _Mapping]] = ..., pinned_gpus: _Optional[_Iterable[str]] = ..., avoided_gpus: _Optional[_Union[AvoidedGpus, _Mapping]] = ..., stop_without_agent_ms: _Optional[int] = ..., kept_image_digests: _Optional[_Iterable[str]] = ..., volume_paths: _Optional[_Mapping[str, str]] = ..., volume_owners: _Optional[_Mapping[str, str]] = ..., demand_id: _Optional[str] = ..., on_every_agent: bool = ..., login: _Optional[_Union[Login, _Mapping]] = ..., health_check_host: _Optional[str] = ..., volume_frameworks: _Optional[_Mapping[str, str]] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., command: _Optional[_Union[Command, _Mapping]] = ..., container: _Optional[_Union[Container, _Mapping]] = ..., health_check: _Optional[_Union[HealthCheck, _Mapping]] = ..., kill_grace_ms: _Optional[int] = ..., max_completion_time_ms: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., data: _Optional[bytes] = ..., discovery: _Optional[_Union[Discovery, _Mapping]] = ..., kill_drain_ms: _Optional[int] = ..., successor_of: _Optional[str] = ..., exclusive_cores: bool = ..., report_usage: bool = ..., private_ipc: _Optional[_Union[PrivateIpc, _Mapping]] = ..., keep_output_mib: _Optional[int] = ..., owner: _Optional[str] = ..., app_id: _Optional[str] = ..., job_id: _Optional[int] = ..., report_output: bool = ..., limits: _Optional[_Union[ResourceLimits, _Mapping]] = ..., job_details: _Optional[_Union[JobDetails, _Mapping]] = ..., job_start: _Optional[_Union[JobStart, str]] = ..., keep_place_ms: _Optional[int] = ..., pinned_image: _Optional[_Union[ResolvedImage, _Mapping]] = ..., pinned_gpus: _Optional[_Iterable[str]] = ..., avoided_gpus: _Optional[_Union[AvoidedGpus, _Mapping]] = ..., stop_without_agent_ms: _Optional[int] = ..., kept_image_digests: _Optional[_Iterable[str]] = ..., volume_paths: _Optional[_Mapping[str, str]] = ..., volume_owners: _Optional[_Mapping[str, str]] = ..., demand_id: _Optional[str] = ..., on_every_agent: bool = ..., login: _Optional[_Union[Login, _Mapping]] = ..., health_check_host: _Optional[str] = ..., volume_frameworks: _Optional[_Mapping[str, str]] = ..., volume_note: _Optional[str] = ...) -> None: ...
 
 class TaskOutput(_message.Message):
     __slots__ = ["stderr", "stdout"]

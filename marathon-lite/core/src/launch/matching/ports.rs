@@ -105,7 +105,7 @@ fn choose(free: &Ranges, count: usize, seed: u64) -> Option<Vec<u16>> {
     None
 }
 
-/// A number that is the same for the same text and spread evenly (FNV-1a).
+/// A number that is the same for the same text and spread evenly (FNV-1a). Notes on volumes store it.
 pub(crate) fn seed_of(text: &str) -> u64 {
     let mixed = text
         .bytes()

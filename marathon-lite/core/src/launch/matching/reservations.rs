@@ -56,7 +56,9 @@ impl LaunchQueue {
             let index = batch
                 .candidate_of(&reservation.id)
                 .filter(|index| resident.can_use(reservation, &batch.candidates()[*index]));
-            let Some(index) = index.filter(|_| missing > 0 && blocked.is_none()) else {
+            // An agent that returns makes its offer before a list has its notes.
+            let is_listed = !input.reservations.awaits_notes || reservation.presence.is_reachable();
+            let Some(index) = index.filter(|_| missing > 0 && blocked.is_none() && is_listed) else {
                 others.push(reservation);
                 continue;
             };

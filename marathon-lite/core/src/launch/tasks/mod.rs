@@ -73,7 +73,9 @@ pub(super) fn launch(
     let mut left = candidate.take_reservation(&reservation.id).ok_or(LaunchError::ResourcesTaken)?;
     let take = |amounts: &AppResources, ports: &[u16]| take::take_of_reservation(&mut left, amounts, ports);
     let mut new = with_tasks(spec, instance, &ports, context, take)?;
-    new.tasks.iter_mut().for_each(|task| name_volumes(Arc::make_mut(task), &new.instance.volumes));
+    for task in &mut new.tasks {
+        name_volumes(Arc::make_mut(task), &new.instance.volumes);
+    }
     Ok(new)
 }
 

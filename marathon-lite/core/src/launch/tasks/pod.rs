@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     app::TaskPort,
-    instances::{Condition, ContainerTask, Instance, container_task_id},
+    instances::{ContainerTask, Instance, container_task_id},
     pods::{PodCommand, PodContainer, PodDefinition, PodVolume, PodVolumeSource, VolumeMount},
 };
 use proto_types::{
@@ -70,13 +70,8 @@ pub(super) fn tasks(
         }
         tasks.push(Arc::new(task));
     }
-    let container_task = |(container, task): (&PodContainer, &Arc<TaskInfo>)| ContainerTask {
-        name: container.name.clone(),
-        task: task.id.clone(),
-        condition: Condition::Created,
-        started_at: None,
-        healthy: None,
-        message: String::new(),
+    let container_task = |(container, task): (&PodContainer, &Arc<TaskInfo>)| {
+        ContainerTask::new(container.name.clone(), task.id.clone())
     };
     instance.containers = pod.containers.iter().zip(&tasks).map(container_task).collect();
     Ok(tasks)

@@ -42,7 +42,8 @@ impl Marathon {
         if self.view.restore.restored.is_none() && !self.view.restore.holds_balancers {
             return;
         }
-        let services = self.view.specs().filter(|spec| !spec.is_exclusive() && spec.instances() > 0);
+        let services =
+            self.view.specs().filter(|spec| (spec.is_resident() || !spec.is_exclusive()) && spec.instances() > 0);
         let pending: BTreeSet<PathId> = services.map(|spec| spec.id().clone()).collect();
         self.view.restore.holds_balancers = !pending.is_empty();
         let wait = if pending.is_empty() { Duration::ZERO } else { GRACE_MAX };
@@ -131,6 +132,7 @@ impl Marathon {
         if self.view.restore.confirm() {
             self.outbox.remove(&Key::Restored);
         }
+        self.replace_later_releases();
         for id in held.iter().map(RunSpec::id) {
             self.dirty.insert(id.clone());
             if let Some(mut deployment) = self.view.deployment_of(id).map(|one| Deployment::clone(one)) {

@@ -131,12 +131,18 @@ impl Marathon {
         if self.view.images_of(id, config_version).next().is_none() {
             return;
         }
-        if let Some(images) = self.view.images.get_mut(id) {
-            Arc::make_mut(images).retain(|(version, _), _| *version != config_version);
-            self.outbox.put(&Key::Images(id.clone()), stored::images(images));
-        }
+        self.forget_pins(spec);
         let own = self.instances.of_app(id).filter(|one| one.config_version == config_version && one.is_wanted());
         own.map(|one| one.id.clone()).collect::<Vec<_>>().iter().for_each(|instance| self.stop(instance));
+    }
+
+    /// Lets the next instance of this version that reports its image decide again.
+    pub(crate) fn forget_pins(&mut self, spec: &RunSpec) {
+        let is_pinned = self.view.images_of(spec.id(), spec.config_version()).next().is_some();
+        if let Some(images) = self.view.images.get_mut(spec.id()).filter(|_| is_pinned) {
+            Arc::make_mut(images).retain(|(version, _), _| *version != spec.config_version());
+            self.outbox.put(&Key::Images(spec.id().clone()), stored::images(images));
+        }
     }
 
     pub(crate) fn forget_images(&mut self, id: &PathId) {

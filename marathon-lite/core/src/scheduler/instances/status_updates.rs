@@ -15,7 +15,7 @@ use std::time::Duration;
 
 impl Marathon {
     pub(crate) fn on_update(&mut self, status: TaskStatus) {
-        if self.instances.of_task(&status.task).is_some() || !self.spare(&status) {
+        if self.instances.of_task(&status.task).is_some() || !(self.spare(&status) || self.await_volume_note(&status)) {
             self.check_image(&status);
             self.take_update(&status);
         }
@@ -25,7 +25,7 @@ impl Marathon {
         }
     }
 
-    fn take_update(&mut self, status: &TaskStatus) {
+    pub(crate) fn take_update(&mut self, status: &TaskStatus) {
         let instance = self.instances.of_task(&status.task).cloned();
         let spec = instance.as_ref().and_then(|instance| self.spec_of(instance));
         let mut rules = rules(spec.as_ref());
@@ -66,8 +66,12 @@ impl Marathon {
             return;
         };
         self.confirm(&app.id, [Confirmation::OfCheck(id.clone(), index)]);
-        let Some(check) = app.health_checks.get(index) else { return };
-        let transition = self.instances.checked(id, index, check, app.kill_grace, result, self.wall());
+        let Some(mut check) = app.health_checks.get(index).cloned() else { return };
+        // The backup's check may not fit that release, and nothing could start in its place.
+        if self.instances.get(id).is_some_and(|instance| self.runs_later_release(instance)) {
+            check.max_consecutive_failures = 0;
+        }
+        let transition = self.instances.checked(id, index, &check, app.kill_grace, result, self.wall());
         let condemned = transition.after.clone().filter(|after| after.goal_stopped && !transition.kills.is_empty());
         // After a restore, the task may have been stopped on purpose long ago. That is no failure of its app.
         let failed = condemned.filter(|_| !self.unconfirmed.has_task(&app.id, id));

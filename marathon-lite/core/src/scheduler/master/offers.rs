@@ -47,7 +47,10 @@ impl Marathon {
                     self.run_began(instance, spec);
                 }
             }
-            one.launched.iter_mut().for_each(|new| self.add_pinned_images(new));
+            for new in &mut one.launched {
+                self.add_pinned_images(new);
+                self.add_volume_note(new);
+            }
             self.outbox.push(Body::Accept(one.acceptance()));
         }
     }

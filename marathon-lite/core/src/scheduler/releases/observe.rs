@@ -151,7 +151,7 @@ impl Marathon {
         Some(result)
     }
 
-    pub(super) fn store_releases(&mut self, id: &PathId) {
+    pub(crate) fn store_releases(&mut self, id: &PathId) {
         let Some(releases) = self.view.releases.get(id) else { return };
         let on_volumes = self.reservations.of_app(id).filter_map(|reservation| reservation.last_release).max();
         let has_untouched_volumes = on_volumes.is_some() && on_volumes <= releases.working();

@@ -50,6 +50,7 @@ impl Marathon {
         let editor = Editor { view: &self.view, capabilities: &self.config.capabilities, version };
         change.target = editor.finalized(secrets::move_users(&change.target, name, to, version))?.root;
         self.view.leave_out_releases_without_migration(&mut change, name, version);
+        self.view.leave_out_later_releases(&mut change, name, version);
         change.retried.retain(|id| self.view.releases.get(id).and_then(Releases::failure).is_some());
         self.authorise(caller, Intent::Retry(&change.retried))?;
         let force = self.is_forced(force, &change);
@@ -90,6 +91,21 @@ impl View {
             let id = spec.id();
             let Some(current) = RunSpec::find(&self.root, id) else { continue };
             let text = format!("{id} does not get {}, because its migration was undone", name.in_words());
+            change.notes.push(Note::new(id, text));
+            change.retried.remove(id);
+            change.target.put_spec(current, version);
+        }
+    }
+
+    /// After a restore, an instance of a lost release would stop, and the backup's could not start on its data.
+    fn leave_out_later_releases(&self, change: &mut Change, name: &Name, version: Timestamp) {
+        for spec in change.released(&self.root).iter().filter(|spec| !self.reservations.may_start(spec)) {
+            let id = spec.id();
+            let Some(current) = RunSpec::find(&self.root, id) else { continue };
+            let text = format!(
+                "{id} does not get {} yet, because a later release than the backup's has used its volumes",
+                name.in_words()
+            );
             change.notes.push(Note::new(id, text));
             change.retried.remove(id);
             change.target.put_spec(current, version);

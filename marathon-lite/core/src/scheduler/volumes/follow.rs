@@ -4,12 +4,10 @@ use super::{reserve::UNCHANGED_FOR, warning_time};
 use crate::{
     app::PathId,
     group::Root,
-    instances::Condition,
     reservations::{Reservation, Status},
     run_spec::RunSpec,
     scheduler::Marathon,
 };
-use proto_types::TaskState;
 use std::time::Duration;
 
 impl Marathon {
@@ -21,6 +19,7 @@ impl Marathon {
         self.reservations.are_unchecked = self.config.capabilities.persistent_volumes;
         self.reservations.awaits_agents =
             self.reservations.are_unchecked && (restored.is_some() || self.volumes.began_empty);
+        self.reservations.awaits_notes = restored.is_some();
         // The store may be an old copy, or the retention time shorter than before. The warning always comes first.
         let age_max = restored.map_or(retention.saturating_sub(warning_time(retention)), |_| Duration::ZERO);
         for stored in self.reservations.clone().iter() {
@@ -43,24 +42,6 @@ impl Marathon {
             }
             self.dirty.insert(one.app().clone());
             self.put_reservation(one);
-        }
-    }
-
-    /// An app has not moved since the backup if the instances of the backup still run on all its volumes.
-    pub(super) fn detach_again(&mut self) {
-        for id in std::mem::take(&mut self.volumes.detached_in_backup) {
-            let Some(found) = self.reservations.get(&id).filter(|one| one.status == Status::Found) else { continue };
-            let app = found.app();
-            if self.unconfirmed.has(app) {
-                self.volumes.detached_in_backup.insert(id);
-                continue;
-            }
-            let running = self.instances.of_app(app).filter(|one| one.condition == Condition::Task(TaskState::Running));
-            let in_use = running.filter(|one| one.reservation.is_some()).count();
-            let attached = self.reservations.having(app, Status::Attached).count();
-            if in_use > 0 && in_use == attached && Some(attached) == self.volumes_wanted(app) {
-                self.change_reservation(found.with_status(Status::Detached, self.wall()));
-            }
         }
     }
 

@@ -8,7 +8,10 @@ use crate::{
     scheduler::{Body, Marathon},
 };
 use proto_types::{ReservationId, TaskId};
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// The time between two lists while instances wait.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -30,12 +33,14 @@ impl Marathon {
         if !self.subscribed {
             return;
         }
-        self.detach_again();
         self.age_volumes();
+        self.detach_again();
         if self.volumes.asked.is_none() && self.now.monotonic >= self.volumes.listed_at + POLL_INTERVAL {
             self.volumes.waiting.retain(|id| self.queue.items().contains_key(id));
-            if self.reservations.are_unchecked || self.reservations.awaits_agents || !self.volumes.waiting.is_empty() {
-                self.volumes.request_list();
+            let unknown: BTreeSet<TaskId> = self.volumes.unknown_tasks.keys().cloned().collect();
+            let is_checking = self.reservations.are_unchecked || self.reservations.awaits_agents || !unknown.is_empty();
+            if is_checking || !self.volumes.waiting.is_empty() {
+                self.volumes.request_list().unknown_tasks = unknown;
             }
         }
     }
@@ -54,7 +59,10 @@ impl Marathon {
         self.end_first_check(list);
         if let Some(list) = list {
             self.compare_volumes(&list.volumes);
+            self.detach_again();
             self.attach_unused_volumes();
+            let unknown = self.volumes.asked.as_mut().map(|work| std::mem::take(&mut work.unknown_tasks));
+            self.adopt_or_kill(&unknown.unwrap_or_default());
         } else {
             let claimed: Vec<_> = self.volumes.asked.iter().flat_map(|work| work.claims.keys().cloned()).collect();
             claimed.iter().for_each(|id| self.drop_claim(id, REFUSED_FOR));
@@ -98,7 +106,8 @@ impl Marathon {
             self.compare_reservation(known, &groups.remove(&known.id).unwrap_or_default());
         }
         for (id, listed) in &groups {
-            if let Some(found) = self.found_reservation(id, listed) {
+            if let Some(mut found) = self.found_reservation(id, listed) {
+                self.read_note(&mut found);
                 self.cancel_new_volumes(found.app());
                 self.change_reservation(found);
             }
@@ -106,9 +115,16 @@ impl Marathon {
     }
 
     fn compare_reservation(&mut self, known: &Reservation, listed: &[&ListedVolume]) {
-        let next = known.as_listed(listed, self.wall());
+        let mut next = known.as_listed(listed, self.wall());
+        self.read_note(&mut next);
+        if self.reservations.awaits_notes && next.presence.is_reachable() && !known.presence.is_reachable() {
+            self.queue.unblock(known.app());
+        }
         if next.presence == Presence::Missing && known.status == Status::Removing && !self.instances.occupy(&known.id) {
             self.forget_reservation(known);
+        } else if next.has_later_release != known.has_later_release {
+            self.change_reservation(next);
+            self.store_releases(known.app());
         } else if next.agent() != known.agent() || next.volumes().count() != known.volumes().count() {
             self.change_reservation(next);
         } else {

@@ -10,6 +10,7 @@ mod fit;
 mod follow;
 mod list;
 mod reserve;
+mod restore;
 mod rows;
 
 pub use commands::{Replaced, VolumeCommand};
@@ -20,7 +21,7 @@ pub use rows::VolumeRow;
 use super::RequestId;
 use crate::app::PathId;
 use access::Identity;
-use proto_types::{OfferId, ReservationId, ReservationInfo, time::Monotonic};
+use proto_types::{OfferId, ReservationId, ReservationInfo, TaskId, TaskStatus, time::Monotonic};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The work on volumes that is under way. None of it is stored.
@@ -42,6 +43,8 @@ pub(crate) struct VolumeWork {
     waiting: BTreeSet<PathId>,
     /// Whether this leader began with a restored store.
     began_restored: bool,
+    /// The last updates of tasks that the backup lacks, and that may be adopted.
+    unknown_tasks: BTreeMap<TaskId, TaskStatus>,
     /// The reservations that were detached in the backup, and are found until it is clear that no app has moved to them.
     detached_in_backup: BTreeSet<ReservationId>,
     /// Whether this leader began with an empty store.
@@ -51,6 +54,7 @@ pub(crate) struct VolumeWork {
 #[derive(Debug, Default)]
 struct AfterList {
     claims: BTreeMap<ReservationId, ReservationInfo>,
+    unknown_tasks: BTreeSet<TaskId>,
     commands: Vec<(Option<Identity>, RequestId, VolumeCommand)>,
 }
 

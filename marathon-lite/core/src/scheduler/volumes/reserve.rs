@@ -81,6 +81,7 @@ impl Marathon {
         for (slot, path) in used.slots.iter_mut().zip(&instance.volumes).filter(|(_, path)| !path.is_empty()) {
             slot.path.clone_from(path);
         }
+        used.last_instance = Some(instance.id.clone());
         self.put_reservation(Reservation { is_reduced: false, presence: Presence::Reserved, ..used });
     }
 

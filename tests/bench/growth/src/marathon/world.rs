@@ -106,6 +106,8 @@ impl World {
                     size: *size,
                     app: None,
                     path: String::new(),
+                    note: None,
+                    in_use: false,
                     presence: Presence::Reserved,
                 }));
                 self.reserved.insert(agent.clone(), reservation.makes());
