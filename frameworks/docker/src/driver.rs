@@ -97,6 +97,11 @@ impl Shell for DockerShell {
                 tracing::info!(%agent, id, "removing a container of an agent that is gone");
                 self.tell_engine(agent, Method::DELETE, format!("/containers/{id}?force=1"));
             }
+            Action::CorrectInterruption { agent, key, is_interrupted } => {
+                let engines = self.term.engines.clone();
+                let correct = async move { engines.correct_interruption(&agent, &key.0, is_interrupted).await };
+                tokio::spawn(self.term.over().run_until_cancelled_owned(correct));
+            }
             Action::Record(event) => {
                 tracing::info!(kind = event.kind, owner = event.owner, "{}", event.summary);
                 member.record_event(history_event(*event, &self.term));

@@ -1,6 +1,6 @@
 //! What the front does.
 
-use crate::{Container, Network, RequestId, Volume};
+use crate::{Container, Key, Network, RequestId, Volume};
 use proto_types::{
     AgentId, Labels, OfferId, TaskId, TaskStatus, demand::Demand, reconcile::Query, scheduling::Acceptance, time::Wall,
 };
@@ -26,6 +26,12 @@ pub enum Action {
     RemoveContainer(AgentId, String),
     /// The same for a container of a gone agent. Its anonymous volumes stay, because nobody has asked to remove them.
     RemoveLostContainer(AgentId, String),
+    /// Tell the node executor whether this container was stopped against its owner's will. The core repeats this too.
+    CorrectInterruption {
+        agent: AgentId,
+        key: Key,
+        is_interrupted: bool,
+    },
     /// Log this, and record it in the history.
     Record(Box<Event>),
     Reply(RequestId, Result<Answer, Refusal>),
@@ -116,6 +122,7 @@ impl durable_core::Action for Action {
             | Self::StartContainer(..)
             | Self::RemoveContainer(..)
             | Self::RemoveLostContainer(..)
+            | Self::CorrectInterruption { .. }
             | Self::Record(_)
             | Self::Reply(..) => true,
             // A demand must not be withdrawn before the launch that uses its room.

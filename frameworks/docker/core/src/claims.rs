@@ -52,9 +52,22 @@ impl Pool {
         self.change(key, |container| container.claim.iter_mut().for_each(|claim| claim.state = state));
     }
 
+    /// An engine takes a drain's stop for the owner's wish, and would never restart the container. A front that was away
+    /// only hears of the claim's end.
+    fn note_drain(&mut self, key: &Key, status: &TaskStatus) {
+        let is_drained = status.reason == Some(Reason::AgentDraining)
+            && matches!(status.state, TaskState::Killing | TaskState::Killed);
+        let is_news = matches!(self.claim_state(key, &status.task), Some(ClaimState::Launched | ClaimState::Held));
+        let Some(container) = self.view.containers.get(key).filter(|_| is_drained && is_news) else { return };
+        if container.has_restart_policy && container.state != crate::ContainerState::Created {
+            self.set_resumes(key, true);
+        }
+    }
+
     pub(crate) fn on_update(&mut self, status: TaskStatus) {
         let (key, now) = (key_of(&status.task), self.now.monotonic);
         let has_ended = status.state.is_terminal() || status.state == TaskState::Unknown;
+        self.note_drain(&key, &status);
         match (self.claim_state(&key, &status.task), status.state) {
             _ if has_ended => {
                 let why = if status.message.is_empty() { status.state.name() } else { &status.message };
@@ -76,12 +89,6 @@ impl Pool {
             (Some(ClaimState::Launched | ClaimState::Held), TaskState::Killing) => {
                 self.containers.progress.entry(key.clone()).or_default().kill_at = now + REPEAT_AFTER;
                 self.set_claim_state(&key, ClaimState::Ending);
-                // An engine takes the stop for the owner's wish, and would never restart the container.
-                let container = &self.view.containers[&key];
-                let restarts = container.has_restart_policy && container.state != crate::ContainerState::Created;
-                if status.reason == Some(Reason::AgentDraining) && restarts {
-                    self.set_resumes(&key, true);
-                }
             }
             _ => {}
         }

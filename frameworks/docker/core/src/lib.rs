@@ -22,6 +22,7 @@ mod inventory;
 pub mod labels;
 mod names;
 mod networks;
+pub mod node_executor;
 mod nodes;
 mod placement;
 mod pool;

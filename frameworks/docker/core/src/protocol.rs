@@ -53,6 +53,10 @@ pub struct ReportedContainer {
     pub state: ContainerState,
     /// It must contain [`crate::labels::KEY`] and [`crate::labels::RECORD`].
     pub labels: Labels,
+    /// Whether it was stopped against its owner's will. Its machine stores that, so that a restore cannot lose it. None:
+    /// the node executor is older than 0.6.
+    #[serde(default)]
+    pub is_interrupted: Option<bool>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

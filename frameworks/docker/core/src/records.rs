@@ -43,6 +43,9 @@ pub struct Container {
     /// Whether a drain has stopped it despite its restart policy. It starts again when its agent has room.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub resumes: bool,
+    /// Whether `resumes` is from a backup. Its machine's next report replaces it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_restored: bool,
     pub claim: Option<Claim>,
     /// The claim of another container, whose room it gets for its first claim.
     #[serde(default, with = "optional_text", skip_serializing_if = "Option::is_none")]

@@ -66,13 +66,27 @@ impl Pool {
         now: Now,
     ) -> Result<Self, Unreadable> {
         let (mut pool, mut containers) = (Self::new(config, now), Vec::new());
+        let mut is_restored = false;
         for (key, bytes) in objects {
             let key = key.as_ref();
+            is_restored |= key == RESTORED_KEY;
             pool.read(key, bytes.as_ref(), &mut containers).map_err(|why| Unreadable::new(&key, &why))?;
         }
         containers.into_iter().for_each(|container| pool.recover_container(container));
         pool.unsaved = Unsaved::default();
+        if is_restored {
+            pool.mark_restored();
+        }
         Ok(pool)
+    }
+
+    /// Ids are random, and the machines report their containers and volumes. So a restore needs no operator.
+    fn mark_restored(&mut self) {
+        for container in self.view.containers.clone().values().filter(|container| container.has_restart_policy) {
+            self.change(&container.key, |container| container.is_restored = true);
+        }
+        self.unsaved.is_due = true;
+        self.outbox.remove(&RESTORED_KEY);
     }
 
     fn read(&mut self, key: &str, bytes: &[u8], containers: &mut Vec<Container>) -> Result<(), Malformed> {
@@ -80,8 +94,6 @@ impl Pool {
             (FRAMEWORK, "") => self.view.framework = Some(FrameworkId::new(std::str::from_utf8(bytes)?)?),
             (POOL, "") => self.view.pool = std::str::from_utf8(bytes)?.to_owned(),
             (SECRET, "") => self.secret = Secret(std::str::from_utf8(bytes)?.to_owned()),
-            // Ids are random, and the engines report their containers and volumes. So a restore needs no further step.
-            (RESTORED_KEY, "") => self.outbox.remove(&RESTORED_KEY),
             ("containers", _) => containers.push(from_slice(bytes)?),
             ("networks", _) => drop(self.put_network(from_slice::<Network>(bytes)?)),
             ("volumes", _) => drop(self.put_volume(from_slice::<Volume>(bytes)?)),

@@ -180,6 +180,13 @@ impl Engines {
         Some(stream)
     }
 
+    /// Tells a node executor whether a container was stopped against its owner's will. Its next report confirms that.
+    pub(crate) async fn correct_interruption(&self, agent: &AgentId, key: &str, is_interrupted: bool) {
+        if let Ok(mut stream) = self.stream(agent, &Target::Interruption(key.to_owned(), is_interrupted)) {
+            let _ = stream.read_u8().await;
+        }
+    }
+
     /// Deletes these paths in a volume.
     pub(crate) async fn delete_files(&self, agent: &AgentId, volume: &str, paths: &[String]) -> Result<(), Error> {
         let (mut stream, mut answer) = (self.stream(agent, &Target::Delete(volume.to_owned()))?, String::new());

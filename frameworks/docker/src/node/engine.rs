@@ -1,12 +1,11 @@
 //! The agent's own engine, and how its answers are read.
 
-use super::state::Observed;
 use crate::engines::{Reply, exchange, json_request};
 use axum::{
     body::Body,
     http::{Method, Response, StatusCode},
 };
-use docker_front_core::{ContainerState, Image, ReportedContainer, labels};
+use docker_front_core::{ContainerState, Image, ReportedContainer, labels, node_executor::Observed};
 use proto_types::Labels;
 use serde_json::{Value, json};
 use std::{
@@ -136,6 +135,7 @@ fn listed_container(listed: &Value) -> Observed {
         image: text(&listed["Image"]),
         state: ContainerState::of(&text(&listed["State"])),
         labels: labels_of(&listed["Labels"]),
+        is_interrupted: None,
     };
     let exit_code =
         listed["Status"].as_str().and_then(|status| status.strip_prefix("Exited (")?.split_once(')')?.0.parse().ok());
@@ -147,8 +147,14 @@ pub(super) fn container_of_event(event: &Value) -> Observed {
     let mut labels = labels_of(&event["Actor"]["Attributes"]);
     let mut take = |name| labels.remove(name).unwrap_or_default();
     let (name, image, exit_code) = (take("name"), take("image"), take("exitCode").parse().ok());
-    let container =
-        ReportedContainer { id: text(&event["Actor"]["ID"]), name, image, state: ContainerState::Created, labels };
+    let container = ReportedContainer {
+        id: text(&event["Actor"]["ID"]),
+        name,
+        image,
+        state: ContainerState::Created,
+        labels,
+        is_interrupted: None,
+    };
     Observed { container, exit_code }
 }
 

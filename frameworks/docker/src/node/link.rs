@@ -74,6 +74,10 @@ impl Node {
                 }
             },
             Target::Restart(key) => self.keep_claim(key, wanted.accept()?).await,
+            Target::Interruption(key, is_interrupted) => {
+                self.change(|state| state.correct_interruption(key, *is_interrupted));
+                wanted.accept()?.shutdown().await?;
+            }
             Target::Delete(volume) => self.delete_files(volume, wanted.accept()?).await?,
             Target::Describe(volume) => self.describe_files(volume, wanted.accept()?).await?,
             Target::Reports => self.send_reports(wanted.accept()?).await?,

@@ -1,25 +1,25 @@
 //! The node executor, `proffer docker-node`: it connects one agent's engine to the front.
 //!
 //! Its tasks start nothing. They are claims, whose states follow the containers that clients create through the tunnel.
-//! It stores nothing either, so containers survive its death, and the next executor finds them by their labels.
+//! Containers survive its death, and the next executor finds them by their labels.
 
 mod copies;
 mod engine;
+mod interruptions;
 mod link;
 mod sockets;
-mod state;
 #[cfg(test)]
 mod tests;
 mod watch;
 
 use crate::tunnel::Invitation;
-use docker_front_core::NodeReport;
+use docker_front_core::{NodeReport, node_executor::State};
 use engine::{LocalEngine, Scope};
 use futures::StreamExt;
+use interruptions::Interruptions;
 use proffer_framework::executor::{self, Context, Environment, Executor, InvalidEnvironment, Reporter, TaskLaunch};
-use proto_types::{AgentId, GpuDevice, KillPolicy, Labels, TaskId};
+use proto_types::{AgentId, GpuDevice, KillPolicy, Labels, TaskId, TaskStatus};
 use sockets::Sockets;
-use state::State;
 use std::{
     path::PathBuf,
     sync::{Arc, Mutex, PoisonError},
@@ -53,7 +53,8 @@ pub async fn run() -> Result<(), Error> {
         .ok_or_else(|| InvalidEnvironment { name: ENGINE_VARIABLE, message: "is not set".to_owned() })?;
     proffer_os::rlimits::raise_open_files();
     let sockets = environment.socket.with_extension("docker");
-    let node = Node::new(environment.executor.to_string(), engine.into(), sockets);
+    let interruptions = Interruptions(sockets.join(environment.framework.as_str()));
+    let node = Node::new(environment.executor.to_string(), engine.into(), sockets, interruptions);
     executor::run(&mut Handlers { node, grace: None }).await
 }
 
@@ -62,6 +63,7 @@ struct Node {
     executor: String,
     engine: LocalEngine,
     sockets: Sockets,
+    interruptions: Interruptions,
     state: Mutex<State>,
     reports: broadcast::Sender<Arc<NodeReport>>,
     has_updates: Notify,
@@ -69,12 +71,13 @@ struct Node {
 }
 
 impl Node {
-    fn new(executor: String, engine: PathBuf, sockets: PathBuf) -> Arc<Self> {
+    fn new(executor: String, engine: PathBuf, sockets: PathBuf, interruptions: Interruptions) -> Arc<Self> {
         Arc::new(Self {
             executor,
             engine: LocalEngine(engine),
             sockets: Sockets::new(sockets),
-            state: Mutex::default(),
+            state: Mutex::new(State::new(interruptions.read())),
+            interruptions,
             reports: broadcast::Sender::new(REPORTS_MAX),
             has_updates: Notify::new(),
             invitation: Sender::new(None),
@@ -85,6 +88,9 @@ impl Node {
     fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let result = change(&mut state);
+        for key in std::mem::take(&mut state.unsaved) {
+            self.interruptions.write(&key, state.is_interrupted(&key));
+        }
         for report in state.reports.drain(..) {
             // Without a tunnel nobody listens, and the next one begins with the whole state.
             let _ = self.reports.send(Arc::new(report));
@@ -102,7 +108,7 @@ impl Node {
         loop {
             self.has_updates.notified().await;
             for status in self.change(|state| std::mem::take(&mut state.updates)) {
-                reporter.update(status).await;
+                reporter.update(TaskStatus { timestamp: framework_durable::now().wall, ..status }).await;
             }
         }
     }

@@ -70,7 +70,12 @@ impl World {
         let (engines, mut reports) = Engines::new(setup);
         tokio::spawn(serve(listener, OriginCheck::default(), routes(&engines), stop));
         let engine = UnixListener::bind(directory.path().join("engine")).unwrap();
-        let node = Node::new("old".to_owned(), directory.path().join("engine"), directory.path().join("d".repeat(120)));
+        let node = Node::new(
+            "old".to_owned(),
+            directory.path().join("engine"),
+            directory.path().join("d".repeat(120)),
+            super::Interruptions(directory.path().join("interruptions")),
+        );
         node.change(|state| state.images(Vec::new()));
         let invitation = engines.invitation(&agent(), "old", "pool");
         node.invitation.send_replace(Some(invitation.clone()));

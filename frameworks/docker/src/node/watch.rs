@@ -3,10 +3,12 @@
 use super::{
     Node,
     engine::{Scope, container_of_event},
-    state::{Observed, key_of},
 };
 use axum::body::Body;
-use docker_front_core::{ContainerState, Engine};
+use docker_front_core::{
+    ContainerState, Engine,
+    node_executor::{Observed, key_of},
+};
 use futures::TryStreamExt;
 use proto_types::retry::Backoff;
 use serde_json::{Value, json};

@@ -66,6 +66,8 @@ pub(crate) enum Target {
     Socket(String),
     /// While this stream is open, the container with this key keeps its claim when it exits. One byte confirms that.
     Restart(String),
+    /// Says whether the container with this key was stopped against its owner's will.
+    Interruption(String, bool),
     /// Deletes paths in the volume of this name. It reads one line with their list in JSON, and answers with one line: the
     /// reason of a failure, or nothing.
     Delete(String),
@@ -82,6 +84,7 @@ impl Target {
             ["", "port", container, port] => Some(Self::Port(text(container)?, port.parse().ok()?)),
             ["", "socket", key] => Some(Self::Socket(text(key)?)),
             ["", "restart", key] => Some(Self::Restart(text(key)?)),
+            ["", "interruption", key, value] => Some(Self::Interruption(text(key)?, value.parse().ok()?)),
             ["", "delete", volume] => Some(Self::Delete(text(volume)?)),
             ["", "describe", volume] => Some(Self::Describe(text(volume)?)),
             _ => None,
@@ -97,6 +100,7 @@ impl fmt::Display for Target {
             Self::Port(container, port) => write!(f, "/port/{}/{port}", hex::encode(container)),
             Self::Socket(key) => write!(f, "/socket/{}", hex::encode(key)),
             Self::Restart(key) => write!(f, "/restart/{}", hex::encode(key)),
+            Self::Interruption(key, value) => write!(f, "/interruption/{}/{value}", hex::encode(key)),
             Self::Delete(volume) => write!(f, "/delete/{}", hex::encode(volume)),
             Self::Describe(volume) => write!(f, "/describe/{}", hex::encode(volume)),
         }

@@ -57,6 +57,8 @@ pub(crate) struct Containers {
 pub(crate) struct Progress {
     /// Whether its agent has reported it.
     pub(crate) is_reported: bool,
+    /// See [`crate::ReportedContainer::is_interrupted`].
+    is_interrupted: Option<bool>,
     /// It is forgotten at this time, unless it turns out to exist.
     pub(crate) missing_at: Option<Monotonic>,
     /// The requests that wait for its claim, with their deadlines.
@@ -81,6 +83,8 @@ pub(crate) struct Progress {
     /// When the last request to stop it, or to remove it, is repeated.
     stop_at: Option<Monotonic>,
     remove_at: Option<Monotonic>,
+    /// The same for a correction of `is_interrupted`.
+    correct_at: Option<Monotonic>,
     timer: Option<Monotonic>,
 }
 

@@ -91,6 +91,7 @@ impl Pool {
         }
         let (now, progress) = (self.now.monotonic, self.containers.progress.get_mut(&key)?);
         (progress.is_reported, progress.missing_at) = (true, None);
+        progress.is_interrupted = reported.is_interrupted;
         if reported.state.runs() {
             if !known.state.runs() || known.state == ContainerState::Restarting {
                 (progress.starting_until, progress.hold_until) = (now, now);
@@ -100,7 +101,16 @@ impl Pool {
             progress.starting_until = progress.starting_until.min(now + SETTLE);
             progress.hold_until = progress.hold_until.max(now + RELEASE_AFTER);
         }
-        self.change(&key, |container| (container.id, container.state) = (reported.id, reported.state));
+        // A container that is just being stopped still runs, so its next report decides.
+        let is_stopping = reported.state.runs() && reported.is_interrupted == Some(true);
+        self.change(&key, |container| {
+            if container.is_restored && !is_stopping {
+                container.is_restored = false;
+                container.resumes = reported.is_interrupted.unwrap_or(container.resumes);
+            }
+            container.id = reported.id;
+            container.state = reported.state;
+        });
         Some(key)
     }
 
@@ -170,12 +180,14 @@ impl Pool {
             volumes: record.volumes,
             auto_remove: record.auto_remove,
             has_restart_policy: record.has_restart_policy,
-            resumes: false,
+            resumes: record.has_restart_policy && reported.is_interrupted == Some(true),
+            is_restored: false,
             claim: None,
             replaces: None,
             is_starting: false,
         };
         let hold_until = self.now.monotonic + RELEASE_AFTER;
-        self.insert(container, Progress { is_reported: true, hold_until, ..Progress::default() })
+        let is_interrupted = reported.is_interrupted;
+        self.insert(container, Progress { is_reported: true, is_interrupted, hold_until, ..Progress::default() })
     }
 }

@@ -87,6 +87,7 @@ impl Pool {
         if is_current {
             self.review_idle_claim(container, has_starts, deadlines);
             self.review_age(container, deadlines);
+            self.review_interruption(container, deadlines);
         }
     }
 
@@ -109,6 +110,19 @@ impl Pool {
             self.outbox.push(Action::StartContainer(container.agent.clone(), container.id.clone()));
         }
         false
+    }
+
+    /// Keeps the machine's record of an interruption equal to `resumes`. That is only final once the claim has ended.
+    fn review_interruption(&mut self, container: &Container, deadlines: &mut Deadlines) {
+        let is_final = container.claim.is_none() && !container.state.runs();
+        let progress = self.progress(&container.key);
+        if !is_final || progress.is_interrupted.is_none_or(|is_interrupted| is_interrupted == container.resumes) {
+            progress.correct_at = None;
+        } else if deadlines.repeats(&mut progress.correct_at) {
+            let agent = container.agent.clone();
+            let key = container.key.clone();
+            self.outbox.push(Action::CorrectInterruption { agent, key, is_interrupted: container.resumes });
+        }
     }
 
     fn review_kept_place(&mut self, container: &Container, deadlines: &mut Deadlines) {

@@ -114,6 +114,7 @@ impl Pool {
             auto_remove: placement.auto_remove,
             has_restart_policy: placement.has_restart_policy,
             resumes: false,
+            is_restored: false,
             claim: None,
             replaces,
             is_starting: false,

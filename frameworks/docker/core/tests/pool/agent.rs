@@ -197,6 +197,7 @@ impl Agent {
             image: placed.container.image.clone(),
             state: ContainerState::Created,
             labels: placed.container.labels.clone().into_iter().chain(placed.labels.clone()).collect(),
+            is_interrupted: None,
         };
         self.containers.insert(key.clone(), container.clone());
         self.report(NodeReport::Container(container.clone()));

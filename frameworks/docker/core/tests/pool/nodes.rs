@@ -117,12 +117,13 @@ fn only_an_engine_that_is_too_new_for_the_front_is_left_out() {
 #[test]
 fn a_container_with_a_restart_policy_starts_again_after_a_drain() {
     for seconds in [0, 60, 3600] {
-        drain_and_reactivate(seconds, false);
-        drain_and_reactivate(seconds, true);
+        drain_and_reactivate(seconds, false, TaskState::Killing);
+        drain_and_reactivate(seconds, true, TaskState::Killing);
+        drain_and_reactivate(seconds, false, TaskState::Killed);
     }
 }
 
-fn drain_and_reactivate(seconds: u64, restarts_front: bool) {
+fn drain_and_reactivate(seconds: u64, restarts_front: bool, first_heard: TaskState) {
     let mut world = World::with(|config| config.strategy = framework_core::placement::Strategy::Binpack);
     let all = [("web", true), ("stopped", true), ("once", false)]
         .map(|(name, has_restart_policy)| world.run(Placement { has_restart_policy, ..container(name, 100) }));
@@ -130,7 +131,7 @@ fn drain_and_reactivate(seconds: u64, restarts_front: bool) {
     world.rescind(0);
     for one in &all {
         let task = world.agents[0].tasks[&one.key.0].info.id.clone();
-        let mut status = world.agents[0].status(&task, proto_types::TaskState::Killing);
+        let mut status = world.agents[0].status(&task, first_heard);
         status.reason = Some(proto_types::status::Reason::AgentDraining);
         world.events.push_back(proto_types::SchedulerEvent::Update(status));
         world.agents[0].kill(&task);

@@ -183,7 +183,7 @@ impl World {
                     None => {}
                 }
             }
-            Action::Acknowledge(_) | Action::Record(_) | Action::Reply(..) => {}
+            Action::Acknowledge(_) | Action::CorrectInterruption { .. } | Action::Record(_) | Action::Reply(..) => {}
         }
         true
     }

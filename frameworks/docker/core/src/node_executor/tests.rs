@@ -5,7 +5,14 @@ use std::time::Duration;
 /// A container whose key is the first letter of its id.
 fn seen(id: &str, state: ContainerState, exit_code: Option<i32>) -> Observed {
     let labels = [(labels::KEY.to_owned(), id[..1].to_owned())].into_iter().collect();
-    let container = ReportedContainer { id: id.to_owned(), name: id.to_owned(), image: String::new(), state, labels };
+    let container = ReportedContainer {
+        id: id.to_owned(),
+        name: id.to_owned(),
+        image: String::new(),
+        state,
+        labels,
+        is_interrupted: None,
+    };
     Observed { container, exit_code }
 }
 
@@ -114,4 +121,23 @@ fn a_claim_outlasts_an_exit_while_a_restart_is_under_way() {
     assert_eq!(state.told(), ["a1 Running"]);
     state.observe(seen("a", Exited, Some(0)));
     assert_eq!(state.told(), ["a1 Finished"]);
+}
+
+#[test]
+fn the_next_executor_knows_which_containers_a_kill_has_interrupted() {
+    let mut state = State::default();
+    state.engine_up(Engine::default(), vec![seen("a1", Running, None), seen("b1", Running, None)]);
+    state.claim("a");
+    state.kill(&task("a"), KillPolicy::default());
+    assert_eq!(state.unsaved, ["a"]);
+    state.observe(seen("a1", Exited, Some(0)));
+    state.observe(seen("b1", Exited, Some(0)));
+
+    let mut next = State::new(state.interrupted);
+    next.engine_up(Engine::default(), vec![seen("a1", Exited, None), seen("b1", Exited, None)]);
+    let reported = |state: &State| state.containers().map(|found| found.is_interrupted).collect::<Vec<_>>();
+    assert_eq!(reported(&next), [Some(true), Some(false)]);
+    next.observe(seen("a1", Running, None));
+    next.observe(seen("a1", Exited, Some(0)));
+    assert_eq!(reported(&next), [Some(false); 2]);
 }
