@@ -1,5 +1,5 @@
-//! A whole cluster in one thread: the real cores of masters, agents, schedulers, marathon-lite, the batch framework and
-//! haproxy-gen in a simulated world, with seeded faults, and a checker that keeps books of its own.
+//! A whole cluster in one thread: the real cores of masters, agents, schedulers, marathon-lite, the batch framework, the
+//! Docker front and haproxy-gen in a simulated world, with seeded faults, and a checker that keeps books of its own.
 //!
 //! ```text
 //!   schedulers ── framework_core::Session ──┐                 ┌── agent_core::Agent ── executors, tasks

@@ -240,12 +240,14 @@ fn sabotage(seeds: u64, only: Option<Switch>) -> ExitCode {
 
 /// The worlds that a soak takes in turn. With fewer frameworks and faults, more deployments and jobs run to their end.
 /// Their number is odd, so that each gets odd and even seeds.
-const SOAK_WORLDS: [(Frameworks, &str); 11] = [
+const SOAK_WORLDS: [(Frameworks, &str); 13] = [
     (Frameworks::Marathon, "drain,failover,balancer"),
     (Frameworks::All, "all"),
     (Frameworks::Durable, "all"),
     (Frameworks::Durable, "gentle"),
     (Frameworks::Batch, "failover"),
+    (Frameworks::Docker, "restore,drain,failover,reboot"),
+    (Frameworks::Marathon, "restore"),
     (Frameworks::Sharing, "master,failover"),
     (Frameworks::Sharing, "agent,reboot,drain"),
     (Frameworks::Sharing, "master,failover,agent,reboot,drain"),

@@ -100,6 +100,7 @@ impl Settings {
             ("succeeding", "batch", Behaviour::Succeeding { tasks }),
             ("marathon", "services", Behaviour::Marathon),
             ("jobs", "jobs", Behaviour::Jobs),
+            ("docker", "containers", Behaviour::Containers),
             ("queue", "queue", Behaviour::Named { tasks }),
         ];
         let mut settings = Self::base(seed, agents, length, faults);
@@ -183,7 +184,11 @@ impl Settings {
 
     /// Whether all its faults leave tasks running and agents in use, apart from planned drains.
     pub(crate) fn loses_no_tasks(&self) -> bool {
-        self.faults.iter().all(|kind| FaultKind::GENTLE.contains(kind))
+        self.is_gentle_but_for(&[])
+    }
+
+    pub(crate) fn is_gentle_but_for(&self, others: &[FaultKind]) -> bool {
+        self.faults.iter().all(|kind| FaultKind::GENTLE.contains(kind) || others.contains(kind))
     }
 
     /// Whether marathon-lite is always offered room for a replacement, because nothing takes it or delays the offers.
@@ -222,6 +227,7 @@ impl Settings {
                 | FaultKind::Clock
                 | FaultKind::Ensemble
                 | FaultKind::Restore
+                | FaultKind::RegistryRestore
                 | FaultKind::Outage
         );
         let mean = self.fault_mean;
@@ -240,10 +246,12 @@ impl Settings {
     pub fn agent_info(&self, index: u32) -> AgentInfo {
         let size = if self.sharing { AGENT_CPUS } else { 4 + 4 * (index % 3) };
         let resources = format!("cpus:{size};mem:{};disk:10000;ports:[31000-31019]", size * 1024);
+        let has_engine = self.frameworks.iter().any(|framework| framework.behaviour == Behaviour::Containers);
+        let attributes = format!("rack:r{}{}", index % 4, if has_engine { ";docker-engine:v20" } else { "" });
         AgentInfo {
             hostname: format!("host{}", index + 1),
             resources: resources.parse().unwrap_or_default(),
-            attributes: parse_attributes(&format!("rack:r{}", index % 4)).unwrap_or(Attributes(Vec::new())),
+            attributes: parse_attributes(&attributes).unwrap_or(Attributes(Vec::new())),
             version: "sim".to_owned(),
             ..AgentInfo::default()
         }
@@ -257,15 +265,17 @@ fn framework(name: &str, of: &str, behaviour: Behaviour) -> FrameworkSettings {
 /// Which frameworks a world has.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, clap::ValueEnum)]
 pub enum Frameworks {
-    /// marathon-lite, the batch framework, a named framework, and a dozen simple frameworks that compete with them.
+    /// The frameworks with a store, a named framework, and a dozen simple frameworks that compete with them.
     #[default]
     All,
-    /// Only marathon-lite and the batch framework.
+    /// Only marathon-lite, the batch framework and the Docker front.
     Durable,
     /// Only marathon-lite.
     Marathon,
     /// Only the batch framework, with a policy and a full queue.
     Batch,
+    /// Only the Docker front.
+    Docker,
     /// marathon-lite, the batch framework, an old scheduler and a greedy one, always on three full agents.
     Sharing,
     /// Only a named framework, with a standby and stored state.
@@ -281,6 +291,7 @@ impl Frameworks {
             Self::Durable => "durable",
             Self::Marathon => "marathon",
             Self::Batch => "batch",
+            Self::Docker => "docker",
             Self::Sharing => "sharing",
             Self::Named => "named",
         }
@@ -292,6 +303,7 @@ impl Frameworks {
             Self::Durable => behaviour.is_durable(),
             Self::Marathon => *behaviour == Behaviour::Marathon,
             Self::Batch => *behaviour == Behaviour::Jobs,
+            Self::Docker => *behaviour == Behaviour::Containers,
             Self::Named => behaviour.is_named(),
         }
     }

@@ -220,6 +220,7 @@ impl World {
             Event::AgentStarts(index, life) => self.on_agent_starts(index, life),
             Event::Executor(index, process, event) => self.on_executor(index, process, event),
             Event::VolumeWiped(index, life, volume) if self.agent(index).life == life => {
+                self.agent_mut(index).machine.volumes.remove(&volume);
                 self.give_agent(index, agent_core::Input::VolumeWiped { volume, gone: true });
             }
             Event::VolumeWiped(..) => {}
@@ -237,6 +238,7 @@ impl World {
             Event::AppUserActs => self.on_app_user_acts(),
             Event::ReleaseUserActs => self.on_release_user_acts(),
             Event::JobUserActs => self.on_job_user_acts(),
+            Event::ContainerUserActs => self.on_container_user_acts(),
             Event::BalancerTicks => self.on_balancer_ticks(),
             Event::OperatorActs => self.on_operator_acts(),
             Event::Fault(fault) => self.on_fault(fault),

@@ -338,7 +338,10 @@ impl World {
                 let length = self.kernel.rngs.disk.between(Duration::from_millis(1), Duration::from_secs(2));
                 self.kernel.after(length, Event::VolumeWiped(index, self.agent(index).life, volume));
             }
-            Body::ToMaster(link, message) => {
+            Body::ToMaster(link, mut message) => {
+                if let proto_types::link::FromAgent::Register(registration) = &mut message {
+                    registration.volumes = self.agent(index).machine.volumes.values().cloned().collect();
+                }
                 if self.agent(index).holds(NetId(link.0)) {
                     self.kernel.send(NetId(link.0), Side::Client, Packet::FromAgent(message));
                 }

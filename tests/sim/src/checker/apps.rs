@@ -24,6 +24,10 @@ pub struct AppHistory {
     /// The definitions that each app may have: the last acknowledged one, and later ones that were not refused. None
     /// means that the app does not exist.
     possible: BTreeMap<PathId, BTreeMap<RequestId, Option<Definition>>>,
+    /// How many instances have had to outlast a restore.
+    pub protected_instances: usize,
+    /// Those that have to do so now.
+    pub(super) protected: BTreeSet<TaskId>,
     /// The command of every task that was launched.
     commands: BTreeMap<TaskId, String>,
     /// The instances with a readiness check that have not passed it yet.
@@ -52,6 +56,15 @@ impl AppHistory {
     /// The command with which a task was launched.
     pub(crate) fn command_of(&self, task: &TaskId) -> Option<&str> {
         self.commands.get(task).map(String::as_str)
+    }
+
+    /// The changes since the backup are lost on purpose.
+    pub(super) fn restored(&mut self, view: &View, protected: BTreeSet<TaskId>) {
+        for (id, possible) in &mut self.possible {
+            *possible = [(RequestId(0), Definition::find(view, id))].into();
+        }
+        self.protected_instances += protected.len();
+        self.protected = protected;
     }
 
     /// The first app whose definition in this view is older than an acknowledged one.

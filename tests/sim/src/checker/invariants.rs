@@ -122,6 +122,10 @@ invariants! {
     AnAppKeepsItsData = "an_app_keeps_its_data",
     /// An older release starts on a volume after a newer one only if a user has asked to go back.
     NoOlderProgramStartsOnNewerData = "no_older_program_starts_on_newer_data",
+    /// A restore does not stop a working instance with volumes, unless the backup wants fewer or other instances.
+    ARestoreStopsNoInstanceWithVolumes = "a_restore_stops_no_instance_with_volumes",
+    /// The Docker front never starts a container that its owner has stopped.
+    AStoppedContainerStaysStopped = "a_stopped_container_stays_stopped",
     /// A release is only launched after its migration has really succeeded.
     NoMigrationIsSkipped = "no_migration_is_skipped",
     /// A migration that is older than the last successful one only runs if a user restarts it.
@@ -180,6 +184,10 @@ invariants! {
     ACorrectFileRepairsTheStack = "a_correct_file_repairs_the_stack_once_healed",
     /// Once healed, HAProxy's servers are exactly the healthy instances, at their current addresses.
     HaproxyServesTheHealthyInstances = "haproxy_serves_the_healthy_instances_once_healed",
+    /// Once healed, the Docker front lists the containers of the engines, and those that run have claims.
+    TheFrontKnowsEveryContainer = "the_front_knows_every_container_once_healed",
+    /// Once healed, a container with a restart policy runs, unless its owner has stopped it.
+    EveryRestartPolicyIsObeyed = "every_restart_policy_is_obeyed_once_healed",
     /// Once healed, every job ends.
     EveryJobEnds = "every_job_ends_once_healed",
     /// Once healed, every completed script has its steps.

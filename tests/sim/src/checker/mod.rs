@@ -3,6 +3,7 @@
 
 mod agents;
 mod apps;
+pub(crate) mod containers;
 mod evidence;
 mod fence;
 mod fencing;
@@ -16,6 +17,7 @@ mod policy;
 mod registry;
 mod releases;
 mod rest;
+mod restores;
 mod sharing;
 mod stored_state;
 mod traffic;
@@ -25,12 +27,14 @@ pub(crate) use apps::running_by_app;
 pub use evidence::TaskRecord;
 pub use log::Meaning;
 pub use rest::first_unsettled;
+pub(crate) use restores::protected_instances;
 
 use crate::kernel::{
     hosts::{AgentIndex, FrameworkIndex},
     time::Time,
 };
 use apps::AppHistory;
+use containers::ContainerHistory;
 use evidence::Evidence;
 use fence::Fence;
 use fencing::Fencing;
@@ -74,6 +78,7 @@ pub struct Checker {
     /// What the batch framework was asked for.
     pub jobs: JobHistory,
     pub job_results: JobResults,
+    pub containers: ContainerHistory,
     pub sharing: SharingHistory,
     pub fencing: Fencing,
     /// What the schedulers of named frameworks have written.
@@ -129,6 +134,7 @@ impl Checker {
             apps: AppHistory::default(),
             jobs: JobHistory::default(),
             job_results: JobResults::default(),
+            containers: ContainerHistory::default(),
             sharing: SharingHistory::default(),
             fencing: Fencing::default(),
             states: StateHistory::default(),

@@ -109,6 +109,12 @@ impl Registry {
         self.applied = entries.len();
     }
 
+    /// The log is replaced by a backup.
+    pub(super) fn restore(&mut self, changes: &[RegistryChange]) {
+        *self = Self::default();
+        self.settle(changes);
+    }
+
     /// Agents that are gone, whether that is stored yet or not.
     pub(super) fn gone(&self) -> impl Iterator<Item = &AgentId> {
         self.made.gone.iter()

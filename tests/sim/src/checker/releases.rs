@@ -37,6 +37,14 @@ pub(super) struct ReleaseHistory {
     restarted_after_rollback: u64,
 }
 
+impl ReleaseHistory {
+    pub(super) fn restore_released(&mut self, request: u64) {
+        self.went_back_at = request;
+        self.restarted_migration_at = request;
+        self.rolled_back_at = request;
+    }
+}
+
 impl Checker {
     /// The user of the stack sends a command.
     pub(crate) fn stack_requested(&mut self, request: u64, command: &Command) {

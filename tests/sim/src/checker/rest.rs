@@ -1,7 +1,7 @@
 //! What holds when a world has come to rest: the faults are over, and everything has found its place.
 
 use super::{
-    apps,
+    apps, containers,
     invariants::{Invariant, Violation},
     job_results, jobs, releases, stored_state, traffic,
 };
@@ -19,7 +19,7 @@ const UNDER_WAY: Duration = Duration::from_secs(15);
 
 type Check = fn(&World) -> Option<String>;
 
-const CHECKS: [(Invariant, Check); 19] = [
+const CHECKS: [(Invariant, Check); 21] = [
     (Invariant::SomebodyLeads, somebody_leads),
     (Invariant::EveryLivingAgentIsConnected, every_living_agent_is_connected),
     (Invariant::EveryLivingSchedulerIsSubscribed, every_living_scheduler_is_subscribed),
@@ -34,6 +34,8 @@ const CHECKS: [(Invariant, Check); 19] = [
     (Invariant::EveryAppHasItsInstances, apps::every_app_has_its_instances),
     (Invariant::ACorrectFileRepairsTheStack, releases::a_correct_file_repairs_the_stack),
     (Invariant::HaproxyServesTheHealthyInstances, traffic::haproxy_serves_the_healthy_instances),
+    (Invariant::TheFrontKnowsEveryContainer, containers::the_front_knows_every_container),
+    (Invariant::EveryRestartPolicyIsObeyed, containers::every_restart_policy_is_obeyed),
     (Invariant::NoAcknowledgedJobIsLost, jobs::no_acknowledged_job_is_lost),
     (Invariant::EveryJobEnds, jobs::every_job_ends),
     (Invariant::EveryElementRunsOnce, jobs::every_element_has_run),

@@ -94,6 +94,12 @@ impl Checker {
         self.confirm(id, batch);
     }
 
+    /// The batches since the backup are lost on purpose.
+    pub(super) fn states_restored(&mut self) {
+        self.states.confirmed.clear();
+        self.states.due.clear();
+    }
+
     /// The answer to a write has reached its scheduler.
     pub(crate) fn write_acknowledged(&mut self, id: &FrameworkId, batch: u64) {
         self.states.acknowledged_writes += 1;

@@ -19,6 +19,7 @@ pub(super) struct TrafficHistory {
     ports: BTreeMap<AppId, u16>,
     /// How often each app may still lose its port, because a user has asked to delete it.
     deletions: BTreeMap<AppId, u32>,
+    is_restored: bool,
 }
 
 impl TrafficHistory {
@@ -28,13 +29,18 @@ impl TrafficHistory {
         }
     }
 
+    /// A restore may remove any app, or bring back one that had its port.
+    pub(super) fn restored(&mut self) {
+        self.is_restored = true;
+    }
+
     /// Notes the port of an app. Returns the previous one if the app has lost it without being deleted.
     fn note_port(&mut self, id: &AppId, port: Option<u16>) -> Option<u16> {
         let before = match port {
             Some(port) => self.ports.insert(id.clone(), port),
             None => self.ports.remove(id),
         };
-        let before = before.filter(|before| Some(*before) != port)?;
+        let before = before.filter(|before| Some(*before) != port && !self.is_restored)?;
         let Some(deletions) = self.deletions.get_mut(id).filter(|count| **count > 0) else { return Some(before) };
         *deletions -= 1;
         None

@@ -24,7 +24,7 @@ impl World {
     pub(crate) fn batch(&self) -> Option<(SchedulerIndex, &batch_core::View)> {
         match self.leader_of(&Behaviour::Jobs)? {
             (index, View::Batch(view)) => Some((index, view)),
-            (_, View::Marathon(_)) => None,
+            _ => None,
         }
     }
 

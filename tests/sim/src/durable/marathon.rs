@@ -2,12 +2,13 @@
 
 use super::term::{Action, Core, View};
 use crate::{
+    checker::protected_instances,
     kernel::hosts::SchedulerIndex,
     schedulers::{Objects, behaviour::Behaviour},
     world::World,
 };
 use durable_core::{
-    Machine,
+    Machine, RESTORED_KEY,
     dry_run::{DemandProgress, FreeResources, Scenario},
 };
 use framework_core::{Question, UserCall};
@@ -25,7 +26,7 @@ impl World {
     pub(crate) fn marathon(&self) -> Option<(SchedulerIndex, &scheduler::View)> {
         match self.leader_of(&Behaviour::Marathon)? {
             (index, View::Marathon(view)) => Some((index, view)),
-            (_, View::Batch(_)) => None,
+            _ => None,
         }
     }
 
@@ -38,7 +39,12 @@ impl World {
         };
         let seed = self.kernel.rngs.users.below(u64::MAX);
         let core = Marathon::recover(config, objects, self.tamper_seed(seed).into(), self.kernel.now.now(0))?;
-        self.checker.marathon_recovered(&core.view());
+        let view = core.view();
+        if objects.contains_key(RESTORED_KEY) {
+            let protected = protected_instances(self, &view);
+            self.checker.apps_restored(&view, protected);
+        }
+        self.checker.marathon_recovered(&view);
         Ok(Core::Marathon(Box::new(core)))
     }
 
@@ -109,7 +115,10 @@ impl World {
                 UserCall::Accept { acceptances: vec![acceptance], all_or_nothing: false }
             }
             Body::Decline(offers, refuse) => UserCall::Decline { offers, filters: Filters { refuse } },
-            Body::Kill(task, policy) => UserCall::Kill { tasks: vec![task], policy },
+            Body::Kill(task, policy) => {
+                self.checker.marathon_kills(&task);
+                UserCall::Kill { tasks: vec![task], policy }
+            }
             Body::Acknowledge(status) => {
                 self.checker.marathon_acknowledges(&status);
                 UserCall::Acknowledge { task: status.task, sequence: status.sequence }

@@ -1,10 +1,11 @@
-//! Frameworks with stored state: the shells around the cores of marathon-lite and the batch framework.
+//! Frameworks with stored state: the shells around the cores of marathon-lite, the batch framework and the Docker front.
 //!
 //! Each scheduler process of such a framework leads for one [`Term`]. It rebuilds its core from the framework's store,
 //! and talks to the masters through the same session as every other scheduler. A newer scheduler fences the store, so
 //! the next write of an older one fails and ends its term.
 
 mod batch;
+mod docker;
 mod marathon;
 mod probes;
 mod restore;
@@ -78,6 +79,7 @@ impl World {
         let recovered = match behaviour {
             Behaviour::Marathon => self.recover_marathon(index, &objects),
             Behaviour::Jobs => self.recover_batch(&objects),
+            Behaviour::Containers => self.recover_docker(&objects),
             _ => return,
         };
         match recovered {
@@ -93,6 +95,7 @@ impl World {
         match self.scheduler(index).term.as_ref().map(|term| &term.core) {
             Some(Core::Marathon(_)) => self.notify_marathon(index, notice.clone()),
             Some(Core::Batch(_)) => self.notify_batch(index, notice.clone()),
+            Some(Core::Docker(_)) => self.notify_docker(index, notice.clone()),
             None => {}
         }
     }
@@ -106,6 +109,8 @@ impl World {
                 self.kernel.after(TICK, Event::Term(index, life, TermEvent::Tick));
                 self.give_marathon(index, marathon_lite_core::scheduler::Input::Tick);
                 self.give_batch(index, batch_core::Input::Tick);
+                self.give_docker(index, docker_front_core::Input::Tick);
+                self.serve_tunnels(index);
                 self.run_probes(index);
                 self.send_evidence(index);
                 self.send_agents(index);
@@ -153,6 +158,7 @@ impl World {
             match action {
                 Action::Marathon(body) => self.carry_out_marathon(index, body),
                 Action::Batch(body) => self.carry_out_batch(index, body),
+                Action::Docker(action) => self.carry_out_docker(index, action),
             }
         }
         if has_acted {

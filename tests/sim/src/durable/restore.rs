@@ -1,8 +1,10 @@
-//! Backups and restores of the batch framework's store, and the evidence from which its core learns of a restore.
+//! Backups and restores of frameworks' stores, and the evidence from which the batch framework learns of a restore.
 
 use super::View;
 use crate::{
+    faults::FaultKind,
     kernel::hosts::{FrameworkIndex, SchedulerIndex},
+    schedulers::behaviour::Behaviour,
     world::World,
 };
 use batch_core::{Evidence, Input, RestoreCheck, SeenTask};
@@ -35,9 +37,25 @@ impl World {
         self.kernel.note(format_args!("the store of {framework} is restored"));
         objects.insert(RESTORED_KEY.to_owned(), self.kernel.now.now(0).wall.0.to_string().into_bytes());
         self.framework_mut(framework).objects = objects;
-        // Other faults may make the master forget the results since the backup.
-        self.checker.batch_restored(self.settings.faults.len() > 1);
+        if self.framework(framework).behaviour == Behaviour::Jobs {
+            // Other faults may make the master forget the results since the backup.
+            self.checker.batch_restored(self.settings.faults.iter().any(|kind| *kind != FaultKind::Restore));
+        }
         self.on_scheduler_takes_over(framework);
+    }
+
+    /// Whether marathon-lite's users wait for the operator after a restore, who releases it at some point.
+    pub(super) fn awaits_release_of_apps(&mut self) -> bool {
+        let Some((index, _)) = self.marathon() else { return false };
+        let is_restored = self.framework(self.scheduler(index).framework).objects.contains_key(RESTORED_KEY);
+        if is_restored && self.kernel.rngs.users.once_in(12) {
+            let request = self.next_request();
+            self.kernel.note(format_args!("request {request}: release the apps"));
+            self.checker.apps_released(request);
+            self.give_marathon(index, marathon_lite_core::scheduler::Input::ConfirmRestore);
+            self.settle_term(index);
+        }
+        is_restored
     }
 
     /// Hands the master's list of tasks to a core that waits for it.

@@ -10,6 +10,7 @@ use crate::{
     world::World,
 };
 use batch_core::{RestoreCheck, policy::Limits};
+use docker_front_core::NodeReport;
 use durable_core::{Effect, RESTORED_KEY};
 use marathon_lite_core::{
     app::PathId,
@@ -54,6 +55,11 @@ impl Switch {
                 settings.load_with_policy();
                 return Some(settings);
             }
+            Self::VolumeNoteLost => return Some(restore_world(seed, marathon, [FaultKind::Restore].into())),
+            Self::InterruptionUnreported | Self::EveryStopTakenForInterruption | Self::ContainerUnreported => {
+                let front = ("docker", "containers", Behaviour::Containers);
+                return Some(restore_world(seed, front, [FaultKind::Restore, FaultKind::Drain].into()));
+            }
             _ => return None,
         };
         let mut settings = Settings::small(seed, vec![framework], Duration::from_secs(60), fault.into_iter().collect());
@@ -70,7 +76,33 @@ impl Switch {
     }
 }
 
+fn restore_world(seed: u64, framework: (&str, &str, Behaviour), faults: BTreeSet<FaultKind>) -> Settings {
+    let mut settings = Settings::small(seed, vec![framework], Duration::from_secs(240), faults);
+    settings.masters = 1;
+    settings.agents = 4;
+    settings.fault_mean = Duration::from_secs(12);
+    settings.request_mean = Duration::from_secs(3);
+    settings
+}
+
 impl World {
+    pub(super) fn tamper_docker_input(&self, mut input: docker_front_core::Input) -> docker_front_core::Input {
+        let docker_front_core::Input::Node { report: NodeReport::EngineUp { containers, .. }, .. } = &mut input else {
+            return input;
+        };
+        if self.sabotages(Switch::ContainerUnreported) {
+            containers.retain(|container| container.state.runs());
+        }
+        for container in containers {
+            if self.sabotages(Switch::InterruptionUnreported) {
+                container.is_interrupted = None;
+            } else if self.sabotages(Switch::EveryStopTakenForInterruption) {
+                container.is_interrupted = Some(!container.state.runs());
+            }
+        }
+        input
+    }
+
     pub(super) fn tamper_objects(&self, mut objects: Objects) -> Objects {
         if self.sabotages(Switch::JobNumberForgotten) {
             objects.remove("last");
@@ -115,6 +147,11 @@ impl World {
                 if let Some(migration) = migration {
                     let edit = Edit::RestartApp(migration.id.clone());
                     *command = Command::Edit { edit, force: marathon::Force::Always, dry_run: false };
+                }
+            }
+            (Some(Switch::VolumeNoteLost), marathon::Input::Volumes(Some(list))) => {
+                for volume in &mut list.volumes {
+                    volume.note = None;
                 }
             }
             (Some(Switch::DrainHurried), marathon::Input::Scheduler(SchedulerEvent::AgentNotices(all))) => {

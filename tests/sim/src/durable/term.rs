@@ -1,7 +1,7 @@
 //! A core with its pending writes. Actions and views wait until the commits before them are stored.
 
-use super::probes::Probes;
-use crate::kernel::time::Time;
+use super::{docker::Tunnel, probes::Probes, users::Start};
+use crate::kernel::{hosts::AgentIndex, time::Time};
 use batch_core::Batch;
 use durable_core::{CommitNumber, Effect, Machine, ObjectWrite};
 use framework_core::{Question, Ticket};
@@ -12,12 +12,14 @@ use std::collections::{BTreeMap, VecDeque};
 pub(super) enum Core {
     Marathon(Box<Marathon>),
     Batch(Box<Batch>),
+    Docker(Box<docker_front_core::Pool>),
 }
 
 #[derive(Debug)]
 pub(super) enum Action {
     Marathon(marathon::Body),
     Batch(batch_core::Body),
+    Docker(docker_front_core::Action),
 }
 
 /// What a core shows to its clients.
@@ -26,6 +28,7 @@ pub enum View {
     /// Apps and their instances.
     Marathon(Box<marathon::View>),
     Batch(Box<batch_core::View>),
+    Docker(Box<docker_front_core::View>),
 }
 
 /// The state of one leader of a framework.
@@ -41,6 +44,9 @@ pub struct Term {
     pub(super) checks_since: Option<Time>,
     /// When the batch framework may get the list of agents again.
     pub(super) agents_due: Time,
+    pub(super) tunnels: BTreeMap<AgentIndex, Tunnel>,
+    /// The Docker front's requests that start a container when they are answered.
+    pub(super) starts: BTreeMap<docker_front_core::RequestId, Start>,
     views: VecDeque<(CommitNumber, View)>,
     held: VecDeque<(Option<CommitNumber>, Action)>,
     unsent: Vec<ObjectWrite>,
@@ -54,6 +60,7 @@ impl Core {
         match self {
             Self::Marathon(core) => View::Marathon(Box::new(core.view())),
             Self::Batch(core) => View::Batch(Box::new(core.view())),
+            Self::Docker(core) => View::Docker(Box::new(core.view())),
         }
     }
 }
@@ -67,6 +74,8 @@ impl Term {
             questions: BTreeMap::new(),
             checks_since: None,
             agents_due: Time::default(),
+            tunnels: BTreeMap::new(),
+            starts: BTreeMap::new(),
             views: VecDeque::new(),
             held: VecDeque::new(),
             unsent: Vec::new(),

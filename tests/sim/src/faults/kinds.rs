@@ -62,7 +62,7 @@ kinds! {
     Disk = "disk",
     /// Operators take agents out of use and back, and give some up.
     Operator = "operator",
-    /// The leaders of marathon-lite and the batch framework die or are replaced, also in the middle of a write.
+    /// The leaders of frameworks with a store die or are replaced, also in the middle of a write.
     Failover = "failover",
     /// haproxy-gen crashes or loses its event stream, and HAProxy restarts.
     Balancer = "balancer",
@@ -70,8 +70,10 @@ kinds! {
     Drain = "drain",
     /// Agents restart with other addresses.
     Address = "address",
-    /// The batch framework's store is restored from a backup.
+    /// The store of marathon-lite, the batch framework or the Docker front is restored from a backup.
     Restore = "restore",
+    /// A single master's registry is restored together with all stores, unless other faults remove agents or frameworks.
+    RegistryRestore = "registry-restore",
     /// Machines fail every launch for a while. Their running tasks stay.
     Launch = "launch",
     /// The schedulers of named frameworks crash, lose power, stall, are cut off and are updated.

@@ -59,7 +59,7 @@ pub enum Fault {
     SlowDisk,
     /// An operator takes an agent out of use or back, or gives it up.
     Operated(AgentIndex),
-    /// marathon-lite or the batch framework gets a new leader.
+    /// A framework with a store gets a new leader.
     Failover(FrameworkIndex),
     /// haproxy-gen or HAProxy is interrupted.
     Balancer,
@@ -67,8 +67,10 @@ pub enum Fault {
     Drain(AgentIndex),
     /// An agent process restarts with another hostname. Its tasks keep running.
     NewAddress(AgentIndex),
-    /// The batch framework's store is backed up, and restored when the fault is over.
+    /// A framework's store is backed up, and restored when the fault is over.
     Restore(FrameworkIndex),
+    /// The same for the registry and all stores.
+    RegistryRestore,
     /// A machine fails every launch.
     FailedLaunches(AgentIndex),
     /// The schedulers of a named framework are disturbed.
@@ -95,6 +97,7 @@ impl World {
 
     fn draw(&mut self, kind: FaultKind) -> Option<Fault> {
         let elects = self.coordination.ensemble.is_some();
+        let durable = self.durable_frameworks();
         let rng = &mut self.kernel.rngs.faults;
         let master = MasterIndex(rng.below(self.masters.len() as u64) as u32);
         let agent = AgentIndex(rng.below(self.agents.len() as u64) as u32);
@@ -131,11 +134,7 @@ impl World {
             FaultKind::Lost => Fault::SchedulerLost(framework),
             FaultKind::Disk => Fault::SlowDisk,
             FaultKind::Operator => Fault::Operated(agent),
-            FaultKind::Failover => {
-                let all = (0..).map(FrameworkIndex).zip(&self.frameworks);
-                let durable: Vec<_> = all.filter(|(_, one)| one.behaviour.is_durable()).collect();
-                Fault::Failover(rng.pick(&durable)?.0)
-            }
+            FaultKind::Failover => Fault::Failover(*rng.pick(&durable)?),
             FaultKind::Standby => {
                 let all = (0..).map(FrameworkIndex).zip(&self.frameworks);
                 let named: Vec<_> = all.filter(|(_, one)| one.behaviour.is_named()).collect();
@@ -143,7 +142,8 @@ impl World {
             }
             FaultKind::Address => Fault::NewAddress(agent),
             FaultKind::Launch => Fault::FailedLaunches(agent),
-            FaultKind::Restore => Fault::Restore(self.framework_with(&Behaviour::Jobs)?),
+            FaultKind::Restore => Fault::Restore(*rng.pick(&durable)?),
+            FaultKind::RegistryRestore => self.can_restore_registry().then_some(Fault::RegistryRestore)?,
             FaultKind::Outage => Fault::Outage(self.framework_with(&Behaviour::Jobs)?, agent),
             FaultKind::Balancer => self.balancer.as_ref().map(|_| Fault::Balancer)?,
             FaultKind::Drain => {
@@ -274,7 +274,12 @@ impl World {
             }
             Fault::Restore(framework) => {
                 self.back_up(framework);
-                let length = self.draw_length(1_000, 20_000);
+                let length = self.draw_length(1_000, 60_000);
+                self.kernel.after(length, Event::FaultOver(fault));
+            }
+            Fault::RegistryRestore => {
+                self.back_up_cluster();
+                let length = self.draw_length(1_000, 60_000);
                 self.kernel.after(length, Event::FaultOver(fault));
             }
             Fault::FailedLaunches(index) => {
@@ -383,6 +388,7 @@ impl World {
                 self.clients().into_iter().for_each(|host| self.heal_between(host, Host::Master(index)));
             }
             Fault::Restore(framework) => self.restore(framework),
+            Fault::RegistryRestore => self.restore_cluster(),
             Fault::EnsembleLost(_) => self.restore_ensemble(),
             _ => {}
         }
@@ -431,6 +437,7 @@ impl Fault {
             Self::Drain(_) => FaultKind::Drain,
             Self::NewAddress(_) => FaultKind::Address,
             Self::Restore(_) => FaultKind::Restore,
+            Self::RegistryRestore => FaultKind::RegistryRestore,
             Self::FailedLaunches(_) => FaultKind::Launch,
             Self::Standby(_) => FaultKind::Standby,
             Self::Outage(..) => FaultKind::Outage,

@@ -107,6 +107,8 @@ pub enum Event {
     ReleaseUserActs,
     /// A user sends a request to the batch framework.
     JobUserActs,
+    /// A user sends a request to the Docker front.
+    ContainerUserActs,
     /// Time passes for HAProxy and haproxy-gen.
     BalancerTicks,
     /// The operator changes something.

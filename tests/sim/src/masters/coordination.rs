@@ -22,6 +22,10 @@ pub struct Coordination {
     pub ensemble: Option<Ensemble>,
     /// The registry's log in a directory.
     pub log: Disk<RegistryChange>,
+    /// A snapshot of the registry that is about to be restored.
+    pub backup: Option<Vec<RegistryChange>>,
+    /// How often the registry was restored.
+    pub restores: u64,
     /// Other directories, by the name of their cluster.
     others: BTreeMap<ClusterId, (Epoch, Disk<RegistryChange>)>,
 }
@@ -37,6 +41,8 @@ impl Coordination {
             leader: None,
             ensemble: (masters > 1).then(|| Ensemble::new(session_timeout)),
             log: Disk::default(),
+            backup: None,
+            restores: 0,
             others: BTreeMap::new(),
         }
     }

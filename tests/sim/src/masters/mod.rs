@@ -6,6 +6,7 @@ mod inbound;
 mod operators;
 mod outbound;
 pub mod read_model;
+mod restore;
 mod writer;
 
 pub use campaign::Campaign;

@@ -113,7 +113,7 @@ impl World {
     fn become_active(&mut self, index: SchedulerIndex, state: &Entries) {
         let host = &mut self.schedulers[index.0 as usize];
         let Some(named) = &mut host.named else { return };
-        named.phase = Phase::Active(WorkQueue::new(state.clone()));
+        named.phase = Phase::Active(WorkQueue::new(state.clone(), self.coordination.restores));
         let Some(id) = named.framework.clone() else { return };
         self.checker.state_read(index, &id, named.source, state);
         // The news may arrive late, when another scheduler is the active one already.

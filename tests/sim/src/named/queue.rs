@@ -42,6 +42,8 @@ pub struct WorkQueue {
     /// Those of them of which it has heard nothing.
     unanswered: BTreeSet<TaskId>,
     is_reconciled: bool,
+    /// How often the registry was restored. A real scheduler gives its task ids a random part instead.
+    restores: u64,
 }
 
 /// The key that the state has while this task may run.
@@ -66,7 +68,7 @@ pub(crate) fn tasks(state: &Entries) -> BTreeMap<TaskId, Option<AgentId>> {
 }
 
 impl WorkQueue {
-    pub(super) fn new(state: Entries) -> Self {
+    pub(super) fn new(state: Entries, restores: u64) -> Self {
         let tasks = tasks(&state);
         Self {
             state,
@@ -74,6 +76,7 @@ impl WorkQueue {
             unanswered: tasks.keys().cloned().collect(),
             inherited: tasks.into_iter().map(|(task, agent)| Query { task, agent }).collect(),
             is_reconciled: false,
+            restores,
         }
     }
 
@@ -176,8 +179,8 @@ impl WorkQueue {
     /// Task ids come from the state, so a lost write makes one repeat.
     fn add_task(&mut self, agent: &AgentId) -> TaskId {
         let last = self.number(LAST_TASK_KEY) + 1;
-        let task =
-            TaskId::new(format!("item.{last}")).unwrap_or_else(|_| unreachable!("a word and a number are an id"));
+        let id = if self.restores == 0 { format!("item.{last}") } else { format!("item.{last}.{}", self.restores) };
+        let task = TaskId::new(id).unwrap_or_else(|_| unreachable!("a word and a number are an id"));
         self.set_number(LAST_TASK_KEY, last);
         self.set_number(WAITING_KEY, self.number(WAITING_KEY) - 1);
         self.set(&task_key(&task), Some(agent.as_str().as_bytes().into()));

@@ -30,7 +30,8 @@ impl Switch {
         let special = self.durable_world(seed).or_else(|| self.shared_world(seed)).or_else(|| self.named_world(seed));
         let mut settings = special.unwrap_or_else(|| self.basic_world(seed));
         settings.sabotage = Some(self);
-        settings.rest_within = Duration::from_secs(120);
+        // Load balancers keep their instances for two minutes after a restore.
+        settings.rest_within = Duration::from_secs(180);
         settings
     }
 

@@ -173,6 +173,15 @@ switches! {
     LaunchBeforeWrite = "launch-before-write" found by NoTaskIsLaunchedThatTheStateLacks,
     /// The acknowledgements of a batch do not wait for its write.
     EndAcknowledgedBeforeWrite = "end-acknowledged-before-write" found by NoEndIsAcknowledgedThatTheStateLacks,
+    /// marathon-lite does not learn the notes beside the data of volumes.
+    VolumeNoteLost = "volume-note-lost" found by ARestoreStopsNoInstanceWithVolumes | NoOlderProgramStartsOnNewerData,
+    /// The Docker front does not learn which containers their machines have recorded as interrupted.
+    InterruptionUnreported = "interruption-unreported"
+        found by EveryRestartPolicyIsObeyed | AStoppedContainerStaysStopped,
+    /// Machines report every stopped container as interrupted.
+    EveryStopTakenForInterruption = "every-stop-taken-for-interruption" found by AStoppedContainerStaysStopped,
+    /// A node executor's first report leaves out the containers that do not run.
+    ContainerUnreported = "container-unreported" found by TheFrontKnowsEveryContainer,
 }
 
 impl fmt::Display for Switch {

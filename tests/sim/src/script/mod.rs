@@ -33,9 +33,9 @@
 //! | `world sharing` | users and roles are those of the shared cluster, and the rules of sharing are checked |
 //! | `agent a1 cpus:4;mem:4096 [rack:r1]` | one more machine; its agent starts |
 //! | `framework alpha [role=prod] [failover=120s] [minimum=cpus:3] [behaviour=greedy:4] [suppressed]` | one more framework; its scheduler starts |
-//! | `framework beta behaviour=marathon`, `behaviour=jobs` | marathon-lite with a load balancer, or the batch framework; a user sends it random requests |
+//! | `framework beta behaviour=marathon`, `behaviour=jobs`, `behaviour=containers` | marathon-lite with a load balancer, the batch framework or the Docker front; a user sends it random requests |
 //! | `stop users` | users only replace broken versions and release the queue from now on |
-//! | `backup beta`, `restore beta` | the batch framework's store is copied, and replaced by the copy |
+//! | `backup beta`, `restore beta` | the store of such a framework is copied, and replaced by the copy |
 //! | `run 5s` | time passes |
 //! | `rest` | time passes until everything has found its place |
 //! | `crash m1`, `a1`, `alpha`, `executors a1` | a process dies |

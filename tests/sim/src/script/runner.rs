@@ -252,6 +252,7 @@ fn behaviour(text: &str) -> Result<Behaviour, CommandError> {
         "greedy" => Behaviour::Greedy { tasks: number },
         "marathon" => Behaviour::Marathon,
         "jobs" => Behaviour::Jobs,
+        "containers" => Behaviour::Containers,
         "named" => Behaviour::Named { tasks: number },
         "filling" => Behaviour::Filling,
         "demanding" => Behaviour::Demanding,

@@ -4,6 +4,7 @@ mod broken_agents;
 mod determinism;
 mod job_results;
 mod named;
+mod restores;
 mod sabotage;
 mod scripts;
 mod sharing;

@@ -107,4 +107,8 @@ each_is_found! {
     batch_written_partly: BatchWrittenPartly,
     launch_before_write: LaunchBeforeWrite,
     end_acknowledged_before_write: EndAcknowledgedBeforeWrite,
+    volume_note_lost: VolumeNoteLost,
+    interruption_unreported: InterruptionUnreported,
+    every_stop_taken_for_interruption: EveryStopTakenForInterruption,
+    container_unreported: ContainerUnreported,
 }

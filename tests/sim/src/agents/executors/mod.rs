@@ -1,6 +1,7 @@
 //! Executors and tasks, simulated: processes on a machine that outlive the agent process. What they do is written down
 //! as it happens, independently of what anybody reports.
 
+pub mod containers;
 pub mod jobs;
 mod tasks;
 
@@ -10,7 +11,7 @@ use crate::{
 };
 use agent_core::{ConnectionId, ExecutorCloseReason, Input, journal::fact::ExecutorStart};
 use proto_types::{
-    ExecutorId, FrameworkId, KillPolicy, TaskId, TaskInfo, TaskKey,
+    ExecutorId, FrameworkId, KillPolicy, TaskId, TaskInfo, TaskKey, VolumeId, VolumeInfo,
     capabilities::Capabilities,
     executor_messages::{FromExecutor, NumberedStatus, Subscription, ToExecutor},
 };
@@ -53,6 +54,9 @@ pub struct Machine {
     runs: BTreeMap<TaskKey, Run>,
     started: u64,
     pub(crate) fails_launches: bool,
+    /// The persistent volumes on its disk, as their last tasks had them.
+    pub(crate) volumes: BTreeMap<VolumeId, VolumeInfo>,
+    pub engine: containers::Engine,
 }
 
 #[derive(Debug)]
@@ -66,6 +70,8 @@ struct Process {
     tasks: BTreeMap<TaskId, Held>,
     unacknowledged: Vec<NumberedStatus>,
     ending: bool,
+    /// Its state, if it is a node executor of the Docker front.
+    node: Option<Box<containers::NodeExecutor>>,
 }
 
 #[derive(Debug)]
@@ -165,6 +171,7 @@ impl World {
         self.processes += 1;
         let id = ProcessId(self.processes);
         self.kernel.note(format_args!("{index} starts executor {} of {}", start.info.id, start.framework));
+        let is_node_executor = start.info.id.as_str().starts_with(containers::NODE_EXECUTOR);
         let process = Process {
             framework: start.framework,
             executor: start.info.id,
@@ -174,8 +181,12 @@ impl World {
             tasks: BTreeMap::new(),
             unacknowledged: Vec::new(),
             ending: false,
+            node: None,
         };
         self.machine(index).processes.insert(id, process);
+        if is_node_executor {
+            self.start_node_executor(index, id);
+        }
         let delay = self.executor_delay() * 4;
         self.kernel.after(delay, Event::Executor(index, id, ExecutorEvent::Connects));
     }
@@ -255,6 +266,9 @@ impl World {
                 }
             }
             ExecutorEvent::Exited(message) => self.executor_exited(index, id, message),
+            ExecutorEvent::Killed(task) if self.machine(index).is_node_executor(id) => {
+                self.stop_claimed_container(index, id, &task);
+            }
             ExecutorEvent::Killed(task) => self.executor_killed(index, id, &task),
             ExecutorEvent::Ends => self.end_process(index, id, "it ended as it was told"),
         }
@@ -301,6 +315,11 @@ impl World {
                     self.launch_task(index, id, task, group);
                 }
             }
+            ToExecutor::Kill { tasks, policy } if self.machine(index).is_node_executor(id) => {
+                for task in tasks {
+                    self.kill_claim(index, id, &task, policy);
+                }
+            }
             ToExecutor::Kill { tasks, policy } => {
                 for task in tasks {
                     self.check_kill(index, id, &task);
@@ -326,6 +345,7 @@ impl World {
     }
 
     fn shut_down(&mut self, index: AgentIndex, id: ProcessId, grace: Option<Duration>) {
+        self.shut_down_node(index, id);
         let Some(process) = self.machine(index).processes.get_mut(&id) else { return };
         process.ending = true;
         let tasks: Vec<TaskId> =
@@ -420,6 +440,7 @@ impl World {
         let machine = self.machine(index);
         machine.processes.clear();
         machine.connections.clear();
+        machine.engine.reboot();
         let running: BTreeSet<TaskKey> = machine.running().cloned().collect();
         for key in &running {
             self.end_run(index, key, End::Lost);

@@ -11,7 +11,7 @@ use crate::{
     world::World,
 };
 use proto_types::{
-    AgentCondition, ConditionKind, KillPolicy, TaskId, TaskKey, TaskState, TaskStatus,
+    AgentCondition, ConditionKind, KillPolicy, TaskId, TaskKey, TaskState, TaskStatus, VolumeInfo,
     executor_messages::{FromExecutor, NumberedStatus, TaskLaunch},
     status::{Reason, Source},
 };
@@ -28,6 +28,9 @@ impl World {
         let held =
             Held { number: 0, group, policy: launch.task.kill_policy, asked: None, is_in_epilog: false, over: false };
         process.tasks.insert(key.task.clone(), held);
+        if process.node.is_some() {
+            return self.launch_claim(index, id, &key, &launch.task);
+        }
         if launch.adopt {
             match machine.runs.get(&key).map(|run| run.over) {
                 Some(None) => self.report(index, id, &key.task, TaskState::Running, None),
@@ -45,6 +48,7 @@ impl World {
             let reason = Some((Reason::ContainerLaunchFailed, "the machine fails every launch"));
             return self.report(index, id, &key.task, TaskState::Failed, reason);
         }
+        machine.volumes.extend(VolumeInfo::of_task(&launch.task).map(|volume| (volume.id.clone(), volume)));
         machine.started += 1;
         let number = machine.started;
         let plan = plan_of(&launch.task);

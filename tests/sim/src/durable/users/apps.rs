@@ -4,7 +4,7 @@ use crate::{kernel::Event, world::World};
 use marathon_lite_core::{
     app::PathId,
     run_spec::RunSpec,
-    scheduler::{Answer, Command, Edit, Refused, RequestId, View, VolumeCommand},
+    scheduler::{Answer, Command, Edit, Refused, Replaced, RequestId, View, VolumeCommand},
 };
 use serde_json::{Value, json};
 
@@ -160,20 +160,36 @@ pub(super) fn unreachable_strategy() -> Value {
     json!({"inactiveAfterSeconds": 10, "expungeAfterSeconds": 40})
 }
 
-/// A volume of an app whose agent is gone. Its instance waits until the user gives the data up.
-pub(super) fn lost_volume(view: &View, id: &PathId) -> Option<String> {
-    view.volumes_of(id).into_iter().find(|row| row.state == "waiting").map(|row| row.name.to_string())
+/// The decision for which an app waits: to give up a volume whose agent is gone, or to choose among found ones.
+pub(super) fn awaited_decision(view: &View, id: &PathId) -> Option<VolumeCommand> {
+    let rows = view.volumes_of(id);
+    if let Some(lost) = rows.iter().find(|row| row.state == "waiting") {
+        return Some(VolumeCommand::Detach(lost.name.to_string()));
+    }
+    let found = rows.iter().find(|row| row.state == "found")?;
+    let attached: Vec<_> = rows.iter().filter(|row| ["in use", "attached"].contains(&row.state)).collect();
+    let wanted = RunSpec::find(&view.root, id)?.instances() as usize;
+    let chosen = if attached.len() < wanted { found } else { *attached.first()? };
+    Some(VolumeCommand::Attach {
+        name: chosen.name.to_string(),
+        app: id.clone(),
+        replaced: Replaced::Obvious,
+        agent: None,
+    })
 }
 
 impl World {
     pub(crate) fn on_app_user_acts(&mut self) {
         self.plan_request(Event::AppUserActs);
+        if self.awaits_release_of_apps() {
+            return;
+        }
         let template = &TEMPLATES[self.kernel.rngs.users.index(TEMPLATES.len())];
         let (Some((_, view)), Ok(id)) = (self.marathon(), PathId::parse(template.id)) else { return };
-        if let Some(name) = lost_volume(view, &id).filter(|_| self.faults_over) {
+        if let Some(command) = awaited_decision(view, &id).filter(|_| self.faults_over) {
             let request = self.next_request();
-            self.kernel.note(format_args!("request {request}: detach {name}"));
-            return self.ask_marathon(RequestId(request), Command::Volume(VolumeCommand::Detach(name)));
+            self.kernel.note(format_args!("request {request}: {command:?}"));
+            return self.ask_marathon(RequestId(request), Command::Volume(command));
         }
         let present = Definition::find(view, &id);
         let has_failed = RunSpec::find(&view.root, &id).is_some_and(|spec| view.failed_release(&spec).is_some());

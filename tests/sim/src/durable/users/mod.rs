@@ -1,6 +1,7 @@
-//! The users of marathon-lite and the batch framework. They send random requests to the current leader.
+//! The users of the frameworks with a store. They send random requests to the current leader.
 
 mod apps;
+mod containers;
 mod jobs;
 pub(crate) mod policy;
 mod releases;
@@ -8,6 +9,7 @@ mod sharing;
 pub(crate) mod stack;
 
 pub use apps::Definition;
+pub(crate) use containers::Start;
 
 use crate::{kernel::Event, schedulers::behaviour::Behaviour, world::World};
 
@@ -22,6 +24,8 @@ impl World {
             }
         } else if *behaviour == Behaviour::Jobs {
             self.plan_request(Event::JobUserActs);
+        } else if *behaviour == Behaviour::Containers {
+            self.plan_request(Event::ContainerUserActs);
         }
     }
 

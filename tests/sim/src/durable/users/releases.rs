@@ -1,7 +1,7 @@
 //! A user who takes a stack through good and bad releases, maintenance, new secrets and every kind of rollback.
 
 use super::{
-    apps::lost_volume,
+    apps::awaited_decision,
     stack::{DATABASE, GROUP, PASSWORD, Program, Quality, Stack},
 };
 use crate::{
@@ -11,7 +11,7 @@ use crate::{
 use marathon_lite_core::{
     app::PathId,
     run_spec::RunSpec,
-    scheduler::{Command, Edit, Force, RequestId, SecretChange, View, VolumeCommand},
+    scheduler::{Command, Edit, Force, RequestId, SecretChange, View},
     secrets::{Content, Kind, Name},
 };
 use serde_json::json;
@@ -29,6 +29,9 @@ struct Choice<'a> {
 impl World {
     pub(crate) fn on_release_user_acts(&mut self) {
         self.plan_request(Event::ReleaseUserActs);
+        if self.awaits_release_of_apps() {
+            return;
+        }
         let Some(view) = self.marathon().map(|(_, view)| view.clone()) else { return };
         let request = self.next_request();
         let rng = &mut self.kernel.rngs.users;
@@ -140,8 +143,8 @@ impl Choice<'_> {
 
     /// After the faults, the user applies a correct file, and again only if the faults have made its release fail.
     fn repair(&mut self) -> Option<Command> {
-        if let Some(name) = lost_volume(self.view, &path(DATABASE)?) {
-            return Some(Command::Volume(VolumeCommand::Detach(name)));
+        if let Some(command) = awaited_decision(self.view, &path(DATABASE)?) {
+            return Some(Command::Volume(command));
         }
         if self.stack.is_repair && self.is_on_its_way() {
             return None;

@@ -87,6 +87,8 @@ pub enum Behaviour {
     Marathon,
     /// Runs the core of the batch framework.
     Jobs,
+    /// Runs the core of the Docker front.
+    Containers,
     /// Runs a work queue under a lasting name, with a standby and with its state in the master.
     Named {
         /// So many tasks at once.
@@ -114,7 +116,7 @@ impl Behaviour {
     /// Whether a real core with stored state makes its decisions.
     #[must_use]
     pub fn is_durable(&self) -> bool {
-        matches!(self, Self::Marathon | Self::Jobs)
+        matches!(self, Self::Marathon | Self::Jobs | Self::Containers)
     }
 
     /// Whether it subscribes by a lasting name.
@@ -141,7 +143,7 @@ impl Behaviour {
         let behaviour = framework.behaviour.clone();
         let mut decision = Decision { framework, scheduler, now, rng, calls: Vec::new(), raw: Vec::new() };
         match behaviour {
-            Self::Scripted(_) | Self::Marathon | Self::Jobs | Self::Named { .. } => {}
+            Self::Scripted(_) | Self::Marathon | Self::Jobs | Self::Containers | Self::Named { .. } => {}
             Self::Hoarding if faults_over => {}
             Self::Hoarding => decision.use_what_is_old(),
             Self::Declining => decision.decline_all(Duration::ZERO, Duration::from_secs(8)),

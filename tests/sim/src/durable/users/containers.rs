@@ -1,0 +1,134 @@
+//! A user of the Docker front who runs, stops, starts and removes containers, with the requests of the real handlers.
+
+use crate::{
+    agents::executors::containers::Container,
+    checker::containers::Wish,
+    kernel::{
+        Event,
+        hosts::{AgentIndex, SchedulerIndex},
+    },
+    world::World,
+};
+use docker_front_core::{
+    Amounts, Answer, Command, ContainerState, Input, Key, Placed, Placement, Refusal, ReportedContainer, RequestId,
+};
+use proto_types::AgentId;
+
+/// The user runs no further container while there are so many.
+const CONTAINERS_MAX: usize = 8;
+
+/// A start that waits for its claim.
+#[derive(Debug)]
+pub(crate) struct Start {
+    key: Key,
+    agent: AgentId,
+}
+
+impl World {
+    pub(crate) fn on_container_user_acts(&mut self) {
+        self.plan_request(Event::ContainerUserActs);
+        let Some((index, view)) = self.docker_front().filter(|_| !self.faults_over) else { return };
+        if view.engines().next().is_none() {
+            self.ask_docker(index, Command::ConnectEngines, None);
+            return self.settle_term(index);
+        }
+        let containers: Vec<_> = view.containers.values().filter(|found| !found.id.is_empty()).cloned().collect();
+        let rng = &mut self.kernel.rngs.users;
+        match (rng.pick(&containers), rng.below(8)) {
+            (None, _) => self.run_container(index),
+            (_, 0..=3) if containers.len() < CONTAINERS_MAX => self.run_container(index),
+            (Some(container), choice) => {
+                let Some(machine) = self.reachable_engine(index, &container.agent) else { return };
+                match choice {
+                    0..=4 => self.ask_to_start(index, container),
+                    5 | 6 => self.stop_as_owner(index, machine, container),
+                    _ => {
+                        self.checker.container_wanted(&container.key.0, None);
+                        self.remove_container(machine, &container.key.0);
+                        self.ask_docker(index, Command::Removed(container.key.clone()), None);
+                    }
+                }
+            }
+        }
+        self.settle_term(index);
+    }
+
+    fn ask_docker(&mut self, index: SchedulerIndex, command: Command, start: Option<Start>) {
+        let request = RequestId(self.next_request());
+        self.kernel.note(format_args!("request {}: {command:?}", request.0));
+        if let Some((term, start)) = self.term_mut(index).zip(start) {
+            term.starts.insert(request, start);
+        }
+        self.give_docker(index, Input::Command { request, command });
+    }
+
+    fn run_container(&mut self, index: SchedulerIndex) {
+        let placement = Placement {
+            owner: "ann".to_owned(),
+            image: "busybox".to_owned(),
+            amounts: Amounts { millicpus: 200, mem: 64, gpus: 0 },
+            has_restart_policy: !self.kernel.rngs.users.once_in(3),
+            ..Placement::default()
+        };
+        self.ask_docker(index, Command::Place(Box::new(placement)), None);
+    }
+
+    fn ask_to_start(&mut self, index: SchedulerIndex, container: &docker_front_core::Container) {
+        let start = Start { key: container.key.clone(), agent: container.agent.clone() };
+        self.ask_docker(index, Command::Start(container.key.clone()), Some(start));
+    }
+
+    fn stop_as_owner(&mut self, index: SchedulerIndex, machine: AgentIndex, container: &docker_front_core::Container) {
+        let key = &container.key;
+        let engine = &self.agent(machine).machine.engine;
+        let runs = engine.containers.get(&key.0).is_some_and(|found| found.reported.state.runs());
+        // A stop that meets a drain may lose against it.
+        let is_certain = runs && !engine.is_interrupted(&key.0) && !container.resumes;
+        self.checker.container_wanted(&key.0, is_certain.then_some(Wish::Stopped));
+        if container.resumes {
+            self.ask_docker(index, Command::StayStopped(key.clone()), None);
+        }
+        self.stop_container(machine, &key.0);
+    }
+
+    pub(crate) fn on_docker_answer(
+        &mut self,
+        index: SchedulerIndex,
+        request: RequestId,
+        answer: Result<Answer, Refusal>,
+    ) {
+        let start = self.term_mut(index).and_then(|term| term.starts.remove(&request));
+        match (answer, start) {
+            (Ok(Answer::Placed(placed)), _) => self.create_placed(index, &placed),
+            (Ok(_), Some(Start { key, agent })) => match self.reachable_engine(index, &agent) {
+                Some(machine) => {
+                    self.checker.container_wanted(&key.0, Some(Wish::Running));
+                    self.set_container_state(machine, &key.0, ContainerState::Running);
+                }
+                None => self.ask_docker(index, Command::StartFailed(key), None),
+            },
+            (Ok(_), None) => {}
+            (Err(refusal), _) => self.kernel.note(format_args!("request {} is refused: {refusal}", request.0)),
+        }
+    }
+
+    fn create_placed(&mut self, index: SchedulerIndex, Placed { container, labels, .. }: &Placed) {
+        let key = container.key.clone();
+        let Some(machine) = self.reachable_engine(index, &container.agent) else {
+            return self.ask_docker(index, Command::Abandon(key), None);
+        };
+        let id = format!("{:f<64}", key.0);
+        let reported = ReportedContainer {
+            id: id.clone(),
+            name: container.name.clone(),
+            image: container.image.clone(),
+            state: ContainerState::Created,
+            labels: labels.clone(),
+            is_interrupted: None,
+        };
+        self.create_container(machine, Container { reported, has_restart_policy: container.has_restart_policy });
+        self.checker.containers.created += 1;
+        self.ask_docker(index, Command::Created { key, id }, None);
+        self.ask_to_start(index, container);
+    }
+}
