@@ -58,7 +58,7 @@ impl Cluster {
     pub(crate) async fn rebalance(&mut self) -> Result<()> {
         self.scale(2).await?;
         if self.is_spread().await? {
-            self.empty_agents(false).await?;
+            self.empty_agents().await?;
         }
         ensure!(!self.is_spread().await?, "the site should be on the one agent that was not drained");
         // The request ends without a move while jobs fill the other agents.

@@ -39,7 +39,7 @@ pub(crate) const PROGRAMS: &str = "/home/operations";
 const CERTIFICATE: &str = "/etc/ssl/web.pem";
 
 /// Returns the test's path to [`PROGRAMS`].
-fn install_programs(site: &Site) -> Result<PathBuf> {
+pub(super) fn install_programs(site: &Site) -> Result<PathBuf> {
     let directory = site.directory().join(PROGRAMS.trim_start_matches('/'));
     fs::create_dir(&directory)?;
     fs::set_permissions(&directory, PermissionsExt::from_mode(0o777))?;
@@ -48,6 +48,13 @@ fn install_programs(site: &Site) -> Result<PathBuf> {
         fs::write(directory.join(source.file_name()), fs::read(source.path())?)?;
     }
     Ok(directory)
+}
+
+/// The thousandths of one resource in a text such as `cpus:1;cpus(services):0.1`. Reserved amounts are listed apart.
+pub(super) fn amount(resources: &Value, name: &str) -> u64 {
+    let of_part = |part: &str| part.strip_prefix(name)?.rsplit_once(':')?.1.parse::<f64>().ok();
+    let parts = resources.as_str().unwrap_or_default().split(';');
+    (parts.filter_map(of_part).sum::<f64>() * 1000.0).round() as u64
 }
 
 pub(crate) struct Cluster {
@@ -182,16 +189,7 @@ impl Cluster {
     /// Fails unless tasks have all CPUs of every agent.
     async fn expect_full(&self) -> Result<()> {
         let agents = self.json("agents").await?;
-        // The database's CPUs are reserved, and listed apart.
-        let cpus = |amount: &str| amount.strip_prefix("cpus")?.rsplit_once(':')?.1.parse::<f64>().ok();
-        let milli = |resources: &str| (resources.split(';').filter_map(cpus).sum::<f64>() * 1000.0).round();
-        let is_full = |agent: &&Value| {
-            agent["used"]
-                .as_str()
-                .map(milli)
-                .zip(agent["total"].as_str().map(milli))
-                .is_some_and(|(used, all)| used >= all)
-        };
+        let is_full = |agent: &&Value| amount(&agent["used"], "cpus") >= amount(&agent["total"], "cpus");
         let full = agents.as_array().into_iter().flatten().filter(is_full);
         let started = self.machines.iter().filter(|machine| machine.runs("agent"));
         ensure!(full.count() == started.count(), "the cluster is not full: {agents}");

@@ -73,12 +73,6 @@ impl Jobs {
         Ok(runs)
     }
 
-    /// Waits until three more elements have started.
-    pub(crate) async fn wait_for_progress(&self) -> Result<()> {
-        let goal = (self.runs()?.len() + 3).min(self.arrays * ELEMENTS);
-        eventually(async || (self.runs()?.len() >= goal).then_some(()).context("no element starts")).await
-    }
-
     pub(crate) async fn wait_for_all(&self) -> Result<()> {
         eventually(async || {
             let listed = self.user.run("proffer job list --json").await?;

@@ -46,11 +46,6 @@ impl Machine {
         self.shell.site.control(&format!("{command} {}", self.shell.machine)).await
     }
 
-    pub(crate) async fn set_address(&mut self, address: String) -> Result<()> {
-        self.address = address;
-        self.shell.site.control(&format!("readdress {} {}", self.shell.machine, self.address)).await
-    }
-
     pub(crate) async fn systemctl(&self, verb: &str) -> Result<()> {
         self.shell.run(&format!("systemctl {verb} proffer-{}", self.unit())).await.map(drop)
     }

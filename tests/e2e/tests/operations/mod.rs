@@ -1,13 +1,13 @@
 //! Operates a full, secured cluster of six separate machines under load, and checks what its users see.
 //!
-//! The cluster is set up with the manual's commands. Each round performs every kind of operation once, in a seeded
-//! random order. `PROFFER_OPERATIONS_SEED` chooses the seed, and `PROFFER_OPERATIONS_MINUTES` adds rounds until that
-//! time is over.
+//! The cluster is set up with the manual's commands. `histories` mixes operations and faults at random. The test in
+//! this file has the operations that need the manual's web application, and performs each once in a round.
+//! `PROFFER_OPERATIONS_SEED` chooses the seed, and `PROFFER_OPERATIONS_MINUTES` adds rounds until that time is over.
 
 mod changes;
 mod cluster;
 mod database;
-mod faults;
+mod histories;
 mod jobs;
 mod joining;
 mod long_run;
@@ -24,7 +24,6 @@ mod visitors;
 
 use anyhow::{Context, Result, bail};
 use cluster::Cluster;
-use faults::Failure;
 use rand::{RngExt, SeedableRng, rngs::StdRng, seq::SliceRandom};
 use shop::Shop;
 use std::{
@@ -41,42 +40,27 @@ enum Operation {
     Rebalance,
     ChangeConfiguration,
     AddOrRemoveApp,
-    Drain,
-    Maintenance,
     RenewCertificate,
     BreakCertificate,
-    RestartUnits,
-    Restore,
-    LoseMachine,
-    FreezeMachine,
-    ChangeAddress,
     BadReleaseAndReboot,
     LostDatabaseAndRestore,
 }
 
 impl Operation {
-    const ALL: [Self; 17] = [
+    const ALL: [Self; 10] = [
         Self::Deploy,
         Self::Scale,
         Self::Autoscale,
         Self::Rebalance,
         Self::ChangeConfiguration,
         Self::AddOrRemoveApp,
-        Self::Drain,
-        Self::Maintenance,
         Self::RenewCertificate,
         Self::BreakCertificate,
-        Self::RestartUnits,
-        Self::Restore,
-        Self::LoseMachine,
-        Self::FreezeMachine,
-        Self::ChangeAddress,
         Self::BadReleaseAndReboot,
         Self::LostDatabaseAndRestore,
     ];
 
     async fn perform(self, cluster: &mut Cluster, random: &mut StdRng) -> Result<()> {
-        let machine = random.random_range(0..cluster.machines.len());
         match self {
             Self::Deploy => cluster.deploy().await,
             Self::Scale => cluster.scale((cluster.instances + random.random_range(0..3)) % 4 + 1).await,
@@ -84,15 +68,8 @@ impl Operation {
             Self::Rebalance => cluster.rebalance().await,
             Self::ChangeConfiguration => cluster.change_configuration().await,
             Self::AddOrRemoveApp => cluster.add_or_remove_app().await,
-            Self::Drain => cluster.empty_agents(false).await,
-            Self::Maintenance => cluster.empty_agents(true).await,
             Self::RenewCertificate => cluster.renew_certificate().await,
             Self::BreakCertificate => cluster.break_certificate(random).await,
-            Self::RestartUnits => cluster.restart_units(random).await,
-            Self::Restore => cluster.restore().await,
-            Self::LoseMachine => cluster.fail_machine(machine, Failure::Lost).await,
-            Self::FreezeMachine => cluster.fail_machine(machine, Failure::Frozen).await,
-            Self::ChangeAddress => cluster.change_address().await,
             Self::BadReleaseAndReboot => cluster.release_badly_and_reboot().await,
             Self::LostDatabaseAndRestore => cluster.lose_database_and_restore().await,
         }
@@ -126,7 +103,7 @@ async fn operate(cluster: &mut Cluster) -> Result<()> {
     cluster.wait_for_recovery().await?;
     cluster.jobs.keep_busy().await?;
     // Every other machine and the user were given only this machine's address.
-    Box::pin(shop.serves_during("the first machine is replaced", cluster.fail_machine(0, Failure::Replaced))).await?;
+    Box::pin(shop.serves_during("the first machine is replaced", cluster.replace_first_machine())).await?;
     cluster.user.run("proffer group rm /shop --no-wait").await?;
     for round in 0.. {
         let mut operations = Operation::ALL;

@@ -4,7 +4,7 @@ use crate::operations::cluster::Cluster;
 use anyhow::{Context, Result, ensure};
 use harness::wait::eventually;
 use proffer_client::datetime::now;
-use rand::{RngExt, rngs::StdRng, seq::IndexedRandom};
+use rand::{RngExt, rngs::StdRng};
 use std::path::{Path, PathBuf};
 
 const CERTIFICATE_START: &str = "-----BEGIN CERTIFICATE";
@@ -30,19 +30,15 @@ impl Cluster {
         }
     }
 
-    /// Takes all agents of the site out of service at once, by a drain or by maintenance.
-    pub(crate) async fn empty_agents(&mut self, is_maintenance: bool) -> Result<()> {
+    /// Drains all agents of the site at once, and reactivates them.
+    pub(crate) async fn empty_agents(&mut self) -> Result<()> {
         // One of the three agents has to stay.
         self.scale(self.instances.min(2)).await?;
         let hosts: Vec<String> = self.site_instances().await?.into_iter().map(|[_, host]| host).collect();
         let agents = self.machines.iter().filter(|machine| hosts.contains(machine.host()));
         let (numbers, hosts): (Vec<u8>, Vec<&str>) = agents.map(|one| (one.number, one.host().as_str())).unzip();
-        let (start, end) = match is_maintenance {
-            true => ("maintenance schedule --in 5s --for 1h", "maintenance cancel"),
-            false => ("agent drain", "agent reactivate"),
-        };
         let began = now();
-        self.user.run(&format!("proffer {start} {}", hosts.join(" "))).await?;
+        self.user.run(&format!("proffer agent drain {}", hosts.join(" "))).await?;
         eventually(async || {
             let agents = self.json("agents").await?;
             let drained = agents.as_array().into_iter().flatten().filter(|agent| agent["duty"] == "DRAINED");
@@ -51,7 +47,7 @@ impl Cluster {
         })
         .await?;
         self.wait_for_site().await?;
-        self.user.run(&format!("proffer {end} {}", hosts.join(" "))).await?;
+        self.user.run(&format!("proffer agent reactivate {}", hosts.join(" "))).await?;
         self.record.borrow_mut().reruns.extend(numbers.into_iter().map(|number| (number, began..now())));
         Ok(())
     }
@@ -76,28 +72,16 @@ impl Cluster {
         self.renew_certificate().await
     }
 
-    /// Restarts the units of all control machines or of all agents, one after the other.
-    pub(crate) async fn restart_units(&self, random: &mut StdRng) -> Result<()> {
-        let unit = *["control", "agent"].choose(random).context("no unit")?;
-        println!("  {unit}");
-        for machine in self.machines.iter().filter(|machine| machine.unit() == unit) {
-            machine.systemctl("restart").await?;
-            self.wait_for_recovery().await?;
-        }
-        Ok(())
-    }
-
-    /// Takes a backup, lets work go on, and restores the backup as `docs/operate/backup-and-upgrades.md` says.
-    pub(crate) async fn restore(&mut self) -> Result<()> {
-        let file = self.back_up().await?;
-        self.jobs.submit("-- sleep 1000").await?;
+    /// Cuts the power of the first control machine, works without it, and lets a new machine take its place.
+    pub(crate) async fn replace_first_machine(&mut self) -> Result<()> {
+        self.machines[0].control("power-off").await?;
+        // Neither command is repeated: each has to wait for the failover by itself.
+        let (apps, job) = tokio::join!(self.user.run("proffer app list"), self.jobs.submit("-- true"));
+        apps.and(job)?;
         self.deploy().await?;
-        self.jobs.wait_for_progress().await?;
-        self.restore_from(&file).await?;
-        self.wait_for_problem("proffer backup release").await?;
-        eventually(async || self.expect_all_servers().await).await?;
-        self.user.run("proffer backup release").await?;
-        self.jobs.submit("-- true").await
+        self.wait_for_problem(self.machines[0].host()).await?;
+        self.replace_control_machine(0).await?;
+        self.wait_for_recovery().await
     }
 
     pub(crate) async fn back_up(&self) -> Result<PathBuf> {

@@ -1,0 +1,114 @@
+//! The values that the acknowledged changes of a history allow. Times are milliseconds since 1970.
+
+use crate::operations::record::Period;
+use anyhow::{Result, ensure};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A command without a clear answer has no effect later than this after its end.
+const LATE_MS: u64 = 45_000;
+
+/// The value of something that does not exist.
+pub(super) const ABSENT: &str = "absent";
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Outcome {
+    Done,
+    Refused,
+    Unknown,
+}
+
+/// A command's change of one named value.
+#[derive(Debug, Clone)]
+pub(super) struct Change {
+    pub(super) name: String,
+    /// None: the test cannot know it, as after a rollback.
+    pub(super) value: Option<String>,
+}
+
+#[derive(Debug, Clone)]
+struct Write {
+    value: Option<String>,
+    time: Period,
+    outcome: Outcome,
+}
+
+/// A job that the present round has submitted.
+#[derive(Debug, Clone)]
+pub(super) struct Job {
+    pub(super) name: String,
+    pub(super) elements: u64,
+    pub(super) outcome: Outcome,
+    pub(super) is_cancelled: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Model {
+    writes: BTreeMap<String, Vec<Write>>,
+    /// From each backup until its restore had ended. The changes in between may be lost.
+    restores: Vec<Period>,
+    pub(super) jobs: Vec<Job>,
+    /// The containers that were asked for.
+    pub(super) containers: BTreeSet<String>,
+    names: u64,
+}
+
+impl Model {
+    /// A name that no earlier change has used.
+    pub(super) fn unique(&mut self, prefix: &str) -> String {
+        self.names += 1;
+        format!("{prefix}{}", self.names)
+    }
+
+    pub(super) fn write(&mut self, change: Change, time: Period, outcome: Outcome) {
+        if outcome != Outcome::Refused {
+            self.writes.entry(change.name).or_default().push(Write { value: change.value, time, outcome });
+        }
+    }
+
+    pub(super) fn restore(&mut self, time: Period) {
+        self.restores.push(time);
+    }
+
+    /// Fails unless this value was written, and no acknowledged write has begun after that one had ended.
+    pub(super) fn check(&self, name: &str, value: &str) -> Result<()> {
+        let Some(writes) = self.writes.get(name) else { return Ok(()) };
+        let may_be_lost = |write: &Write| {
+            self.restores.iter().any(|restore| write.time.end > restore.start && write.time.start < restore.end)
+        };
+        let lasting = writes.iter().filter(|write| write.outcome == Outcome::Done && !may_be_lost(write));
+        let Some(latest) = lasting.map(|write| write.time.start).max() else { return Ok(()) };
+        let end = |write: &Write| write.time.end + if write.outcome == Outcome::Done { 0 } else { LATE_MS };
+        let allowed: Vec<_> = writes.iter().filter(|write| end(write) >= latest).map(|write| &write.value).collect();
+        let is_allowed = allowed.iter().any(|written| written.as_deref().is_none_or(|written| written == value));
+        ensure!(is_allowed, "{name} is {value}, but the history only allows {allowed:?}");
+        Ok(())
+    }
+
+    /// The next round begins with the value that this one has ended with.
+    pub(super) fn settle(&mut self, name: &str, value: &str, now: u64) {
+        let seen = Write { value: Some(value.to_owned()), time: now..now, outcome: Outcome::Done };
+        self.writes.insert(name.to_owned(), vec![seen]);
+    }
+}
+
+#[harness::test]
+fn a_value_is_allowed_until_a_later_write_is_acknowledged() {
+    let mut model = Model::default();
+    let write = |model: &mut Model, value: &str, second: u64, outcome| {
+        let change = Change { name: "x".to_owned(), value: Some(value.to_owned()) };
+        model.write(change, second * 1000..second * 1000 + 1500, outcome);
+    };
+    let allowed =
+        |model: &Model| -> String { "abcde".chars().filter(|x| model.check("x", &x.to_string()).is_ok()).collect() };
+    write(&mut model, "a", 0, Outcome::Done);
+    write(&mut model, "b", 1, Outcome::Done);
+    assert_eq!(allowed(&model), "ab", "they overlap");
+    write(&mut model, "c", 10, Outcome::Unknown);
+    write(&mut model, "d", 11, Outcome::Refused);
+    write(&mut model, "e", 20, Outcome::Done);
+    assert_eq!(allowed(&model), "ce", "an unanswered write may come late");
+    model.restore(15_000..30_000);
+    assert_eq!(allowed(&model), "abce");
+    model.settle("x", "b", 100_000);
+    assert_eq!(allowed(&model), "b");
+}

@@ -1,0 +1,188 @@
+//! Takes back what keeps work waiting after a round, and compares the cluster's lists with the model and the machines.
+
+use super::{
+    CONTROLS, History, NODES,
+    model::ABSENT,
+    operations::{App, DOCKER, Operation, Quality, SECRET},
+    plan::Round,
+};
+use crate::operations::{cluster::amount, visitors};
+use anyhow::{Context, Result, ensure};
+use proffer_client::datetime::now;
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The values of the model's names, as the cluster shows them.
+type Values = BTreeMap<String, String>;
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+/// Reads lines of a name and a state.
+fn states(listed: &str) -> Values {
+    let pairs = listed.lines().filter_map(|line| line.split_once(' '));
+    pairs.map(|(name, state)| (name.to_owned(), state.to_owned())).collect()
+}
+
+impl History {
+    pub(super) async fn recover(&self, round: &Round) -> Result<()> {
+        let run = async |line: &str| self.repeat(async || self.admin.run(line).await).await;
+        run(&format!("proffer agent reactivate {} && proffer role set jobs --no-limit", NODES.join(" "))).await?;
+        if round.has_restore() {
+            // The manual asks the operator to wait for the agents.
+            run(&format!("test $(proffer agents --json | grep -c '\"CONNECTED\"') = {}", NODES.len())).await?;
+            run("proffer backup release").await?;
+        }
+        for job in self.repeat(async || self.json("job list").await).await? {
+            self.admin.attempt(&format!("proffer job release {}", job["id"])).await?;
+        }
+        self.repeat(async || self.check_definitions().await).await?;
+        self.replace_bad_releases().await?;
+        let values = self.repeat(async || self.check_state(round).await).await?;
+        for (name, value) in values {
+            self.model.borrow_mut().settle(&name, &value, now());
+        }
+        Ok(())
+    }
+
+    async fn definitions(&self) -> Result<Vec<(App, Option<Value>)>> {
+        let listed = self.json("app list").await?;
+        Ok(App::ALL.map(|app| (app, listed.iter().find(|found| found["id"] == app.id()).cloned())).into())
+    }
+
+    /// No acknowledged change of an app is lost.
+    async fn check_definitions(&self) -> Result<Values> {
+        let mut values = Values::new();
+        for (app, found) in self.definitions().await? {
+            let release = found.as_ref().map_or(ABSENT, |found| text(&found["env"]["RELEASE"]));
+            let count = found.as_ref().map_or(ABSENT.to_owned(), |found| found["instances"].to_string());
+            values.insert(app.release_name(), release.to_owned());
+            values.insert(app.count_name(), count);
+        }
+        self.check_values(&values)?;
+        Ok(values)
+    }
+
+    fn check_values(&self, values: &Values) -> Result<()> {
+        for (name, value) in values {
+            self.model.borrow().check(name, value)?;
+        }
+        Ok(())
+    }
+
+    /// `proffer status` has to name each app with a bad release before the user repairs it.
+    async fn replace_bad_releases(&self) -> Result<()> {
+        for (app, found) in self.repeat(async || self.definitions().await).await? {
+            let Some(found) = found.filter(|found| !text(&found["env"]["RELEASE"]).starts_with(Quality::Good.prefix()))
+            else {
+                continue;
+            };
+            self.repeat(async || {
+                let problems = Value::from(visitors::problems(&self.admin).await?).to_string();
+                ensure!(problems.contains(&app.id()), "status does not name {}: {problems}", found["env"]["RELEASE"]);
+                Ok(())
+            })
+            .await?;
+            self.insist(&Operation::Update(app)).await?;
+        }
+        Ok(())
+    }
+
+    async fn check_state(&self, round: &Round) -> Result<Values> {
+        if round.has_agent_fault() {
+            self.repeat_failed_releases().await?;
+        }
+        let problems = visitors::problems(&self.admin).await?;
+        ensure!(problems.is_empty(), "status lists {}", Value::from(problems));
+        for list in ["deployment list", "job list"] {
+            let left = self.json(list).await?;
+            ensure!(left.is_empty(), "`proffer {list}` has {}", Value::from(left));
+        }
+        let mut values = self.check_definitions().await?;
+        let tasks = self.json("tasks --active").await?;
+        for app in App::ALL {
+            self.check_instances(app, &tasks, &mut values).await.with_context(|| app.id())?;
+        }
+        self.check_machines(&tasks).await?;
+        values.extend(self.check_containers().await?);
+        self.check_values(&values)?;
+        Ok(values)
+    }
+
+    /// A good release may fail because its machine has. The manual says to apply it again.
+    async fn repeat_failed_releases(&self) -> Result<()> {
+        let listed = self.admin.run("proffer app list").await?;
+        for app in App::ALL {
+            if listed.lines().any(|line| line.starts_with(&app.id()) && line.contains("RELEASE_FAILED")) {
+                self.insist(&Operation::Update(app)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The wanted instances run the defined release, and every load balancer uses exactly these.
+    async fn check_instances(&self, app: App, tasks: &[Value], values: &mut Values) -> Result<()> {
+        let own = tasks.iter().filter(|task| task["labels"]["proffer.path"] == app.id());
+        let ids: BTreeSet<String> = own.map(|task| text(&task["id"]).to_owned()).collect();
+        let wanted = values[&app.count_name()].parse().unwrap_or(0);
+        ensure!(ids.len() == wanted, "{wanted} instances should run, not {ids:?}");
+        for (balancer, control) in CONTROLS.iter().enumerate() {
+            let mut answering = BTreeSet::new();
+            for _ in 0..3 * wanted {
+                let answer = self.traffic.get(balancer, app.name()).await.with_context(|| (*control).to_owned())?;
+                ensure!(answer.release == values[&app.release_name()], "{answer:?} has another release");
+                let secret = values.entry(SECRET.to_owned()).or_insert_with(|| answer.secret.clone());
+                ensure!(answer.secret == *secret, "{answer:?} does not have the secret {secret}");
+                answering.insert(answer.task);
+            }
+            ensure!(answering == ids, "{control} uses {answering:?} instead of {ids:?}");
+            ensure!(wanted > 0 || self.traffic.get(balancer, app.name()).await.is_err(), "{control} still serves it");
+        }
+        Ok(())
+    }
+
+    /// Each agent runs exactly its listed tasks, and uses the sum of their resources.
+    async fn check_machines(&self, tasks: &[Value]) -> Result<()> {
+        const RUNNING: &str = r#"grep -saho 'PROFFER_TASK_ID=[[:graph:]]*' /proc/[0-9]*/environ | cut -d = -f 2
+            docker ps --filter label=proffer.pool --format '{{.Names}}'"#;
+        let agents = self.json("agents").await?;
+        ensure!(agents.len() == NODES.len(), "the agents are {}", Value::from(agents));
+        for agent in &agents {
+            let node = text(&agent["hostname"]);
+            let own: Vec<&Value> = tasks.iter().filter(|task| task["agent_id"] == agent["id"]).collect();
+            // The process of a claim is its container.
+            let is_claim = |task: &Value| text(&task["executor_id"]).starts_with("docker-node");
+            let listed: BTreeSet<&str> =
+                own.iter().map(|task| text(&task[if is_claim(task) { "name" } else { "id" }])).collect();
+            let running = self.site.shell("root", node).run(RUNNING).await?;
+            let running: BTreeSet<&str> = running.lines().collect();
+            ensure!(running == listed, "{node} runs {running:?}, but its tasks are {listed:?}");
+            for name in ["cpus", "mem"] {
+                let needed: u64 = own.iter().map(|task| amount(&task["resources"], name)).sum();
+                let is_right = amount(&agent["used"], name) == needed && needed <= amount(&agent["total"], name);
+                ensure!(is_right, "the tasks of {node} need {needed} thousandths of {name}: {agent}");
+            }
+        }
+        Ok(())
+    }
+
+    /// The Docker front lists what the engines have.
+    async fn check_containers(&self) -> Result<Values> {
+        const LIST: &str = "ps -a --filter name=container --format '{{.Names}} {{.State}}'";
+        let names = self.model.borrow().containers.clone();
+        if names.is_empty() {
+            return Ok(Values::new());
+        }
+        let mut existing = Values::new();
+        for node in NODES {
+            existing.extend(states(&self.site.shell("root", node).run(&format!("docker {LIST}")).await?));
+        }
+        let listed = states(&self.user.run(&format!("{DOCKER} {LIST}")).await?);
+        ensure!(listed == existing, "the front lists {listed:?}, but the engines have {existing:?}");
+        for name in names {
+            existing.entry(name).or_insert_with(|| ABSENT.to_owned());
+        }
+        Ok(existing)
+    }
+}
