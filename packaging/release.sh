@@ -11,8 +11,8 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 
 steps=(
-    lint tests packages oldest_python mixed_versions docker_engines soak sequences operations long_run systemd slurm
-    crates cargo_install fresh_debian
+    lint tests packages oldest_python mixed_versions upgrade docker_engines soak sequences operations long_run systemd
+    slurm crates cargo_install fresh_debian
 )
 target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 logs=$target/release-checks
@@ -42,9 +42,20 @@ step_tests() { tests/run.sh && tests/run.sh --all; }
 step_packages() { packaging/build.sh && echo "$commit" >target/packages/.commit && tests/packaging/run.sh; }
 step_oldest_python() { binary=$(packaged) && PROFFER_TEST_BINARY=$binary tests/python.sh oldest; }
 step_mixed_versions() { suite faults::versions --features e2e/past-releases; }
+# The previous release builds its own package, because its units differ.
+step_upgrade() {
+    local previous source
+    packaged >/dev/null
+    previous=$(sed -n 's/^const RELEASE: &str = "\(.*\)";/\1/p' tests/e2e/tests/faults/versions.rs)
+    source=$target/releases/package-$previous
+    git worktree prune
+    [ -d "$source" ] || git worktree add --detach "$source" "$previous"
+    [ -d "$source/target/packages" ] || env -u CARGO_TARGET_DIR "$source/packaging/build.sh"
+    tests/packaging/upgrade.sh "$source"/target/packages/*.deb target/packages/*.deb
+}
 step_docker_engines() { PROFFER_TEST_DOCKER_ENGINES=containerd,classic tests/run.sh --all docker::images; }
 step_soak() { cargo run --locked --release -p sim -- soak --minutes 10; }
-step_operations() { PROFFER_OPERATIONS_MINUTES=30 PROFFER_OPERATIONS_SEED=2 suite operations::services; }
+step_operations() { PROFFER_OPERATIONS_MINUTES=120 PROFFER_OPERATIONS_SEED=2 suite operations::histories::random; }
 step_long_run() { PROFFER_OPERATIONS_MINUTES=90 suite long_run; }
 step_sequences() {
     PROFFER_TEST_SEQUENCE_STEPS=3 PROFFER_TEST_SEQUENCES=1000 \
