@@ -45,13 +45,13 @@ impl LocalEngine {
         UnixStream::connect(&self.0).await.map_err(failed)
     }
 
-    async fn send(&self, method: Method, path: &str) -> io::Result<Response<Body>> {
-        exchange(self.connect().await?, json_request(method, path, None)?).await
+    async fn send(&self, method: Method, path: &str, body: Option<&Value>) -> io::Result<Response<Body>> {
+        exchange(self.connect().await?, json_request(method, path, body)?).await
     }
 
     /// The answer, or null if the engine has no such object.
-    async fn call(&self, method: Method, path: &str, limit: Duration) -> io::Result<Value> {
-        let reply = timeout(limit, async { Reply::read(self.send(method, path).await?).await }).await;
+    async fn call(&self, method: Method, path: &str, body: Option<&Value>, limit: Duration) -> io::Result<Value> {
+        let reply = timeout(limit, async { Reply::read(self.send(method, path, body).await?).await }).await;
         match reply.map_err(|_| silent(limit))?? {
             Reply { status: StatusCode::NOT_FOUND | StatusCode::NOT_MODIFIED, .. } => Ok(Value::Null),
             reply if reply.status.is_success() => Ok(reply.body),
@@ -60,14 +60,15 @@ impl LocalEngine {
     }
 
     pub(super) async fn get(&self, path: &str) -> io::Result<Value> {
-        self.call(Method::GET, path, ANSWER_TIMEOUT).await
+        self.call(Method::GET, path, None, ANSWER_TIMEOUT).await
     }
 
     /// The stream of these events, from this time since 1970 on.
     pub(super) async fn events(&self, since: Duration, filters: &Value) -> io::Result<Body> {
         let path = format!("/events?since={}.{:09}&{}", since.as_secs(), since.subsec_nanos(), query(filters));
-        let response =
-            timeout(ANSWER_TIMEOUT, self.send(Method::GET, &path)).await.map_err(|_| silent(ANSWER_TIMEOUT))??;
+        let response = timeout(ANSWER_TIMEOUT, self.send(Method::GET, &path, None))
+            .await
+            .map_err(|_| silent(ANSWER_TIMEOUT))??;
         if !response.status().is_success() {
             return Err(io::Error::other(Reply::read(response).await?.message()));
         }
@@ -95,13 +96,23 @@ impl LocalEngine {
         self.get(&format!("/containers/{id}/json")).await
     }
 
+    /// Null if the container is gone.
+    pub(super) async fn restart_policy(&self, id: &str) -> io::Result<Value> {
+        Ok(self.inspect(id).await?["HostConfig"]["RestartPolicy"].clone())
+    }
+
+    pub(super) async fn set_restart_policy(&self, id: &str, policy: &Value) -> io::Result<()> {
+        let body = json!({ "RestartPolicy": policy });
+        self.call(Method::POST, &format!("/containers/{id}/update"), Some(&body), ANSWER_TIMEOUT).await.map(drop)
+    }
+
     pub(super) async fn stop(&self, id: &str, grace: Duration) -> io::Result<()> {
         let path = format!("/containers/{id}/stop?t={}", grace.as_millis().div_ceil(1000));
-        self.call(Method::POST, &path, grace.saturating_add(ANSWER_TIMEOUT)).await.map(drop)
+        self.call(Method::POST, &path, None, grace.saturating_add(ANSWER_TIMEOUT)).await.map(drop)
     }
 
     pub(super) async fn remove(&self, id: &str) -> io::Result<()> {
-        self.call(Method::DELETE, &format!("/containers/{id}?force=1&v=1"), ANSWER_TIMEOUT).await.map(drop)
+        self.call(Method::DELETE, &format!("/containers/{id}?force=1&v=1"), None, ANSWER_TIMEOUT).await.map(drop)
     }
 }
 

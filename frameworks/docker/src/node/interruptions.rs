@@ -6,7 +6,7 @@ use std::{
     fs::{self, DirBuilder, File},
     io::{self, ErrorKind},
     os::unix::fs::DirBuilderExt,
-    path::PathBuf,
+    path::{Path, PathBuf},
 };
 
 /// A directory that outlives the executor, with an empty file for the key of each such container.
@@ -15,8 +15,7 @@ pub(super) struct Interruptions(pub(super) PathBuf);
 
 impl Interruptions {
     pub(super) fn read(&self) -> BTreeSet<String> {
-        let files = fs::read_dir(&self.0).into_iter().flatten().flatten();
-        files.filter_map(|file| String::from_utf8(hex::decode(file.file_name().to_str()?).ok()?).ok()).collect()
+        keys_in(&self.0)
     }
 
     /// A failure is only logged, because a container must also stop on a full disk.
@@ -35,4 +34,10 @@ impl Interruptions {
             tracing::warn!(%error, path = %path.display(), "cannot record whether a container was interrupted");
         }
     }
+}
+
+/// The keys of the containers that have a file in this directory.
+pub(super) fn keys_in(directory: &Path) -> BTreeSet<String> {
+    let files = fs::read_dir(directory).into_iter().flatten().flatten();
+    files.filter_map(|file| String::from_utf8(hex::decode(file.file_name().to_str()?).ok()?).ok()).collect()
 }

@@ -7,6 +7,7 @@ mod copies;
 mod engine;
 mod interruptions;
 mod link;
+mod restart_policies;
 mod sockets;
 #[cfg(test)]
 mod tests;
@@ -19,6 +20,7 @@ use futures::StreamExt;
 use interruptions::Interruptions;
 use proffer_framework::executor::{self, Context, Environment, Executor, InvalidEnvironment, Reporter, TaskLaunch};
 use proto_types::{AgentId, GpuDevice, KillPolicy, Labels, TaskId, TaskStatus};
+use restart_policies::SuspendedPolicies;
 use sockets::Sockets;
 use std::{
     path::PathBuf,
@@ -64,6 +66,7 @@ struct Node {
     engine: LocalEngine,
     sockets: Sockets,
     interruptions: Interruptions,
+    suspended_policies: SuspendedPolicies,
     state: Mutex<State>,
     reports: broadcast::Sender<Arc<NodeReport>>,
     has_updates: Notify,
@@ -77,6 +80,7 @@ impl Node {
             engine: LocalEngine(engine),
             sockets: Sockets::new(sockets),
             state: Mutex::new(State::new(interruptions.read())),
+            suspended_policies: SuspendedPolicies::new(interruptions.0.join("restart-policies")),
             interruptions,
             reports: broadcast::Sender::new(REPORTS_MAX),
             has_updates: Notify::new(),
@@ -89,7 +93,11 @@ impl Node {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let result = change(&mut state);
         for key in std::mem::take(&mut state.unsaved) {
-            self.interruptions.write(&key, state.is_interrupted(&key));
+            let is_interrupted = state.is_interrupted(&key);
+            self.interruptions.write(&key, is_interrupted);
+            if !is_interrupted {
+                self.suspended_policies.interruption_ended.notify_one();
+            }
         }
         for report in state.reports.drain(..) {
             // Without a tunnel nobody listens, and the next one begins with the whole state.
@@ -115,8 +123,9 @@ impl Node {
 
     async fn stop_container(self: Arc<Self>, task: TaskId, id: String, drain: Duration, grace: Duration) {
         sleep(drain).await;
-        if !self.change(|state| state.has(&task)) {
-            return;
+        let Some(key) = self.change(|state| state.key_of_task(&task).cloned()) else { return };
+        if let Err(error) = self.suspend_restart_policy(&key, &id).await {
+            tracing::warn!(container = id, %error, "cannot suspend a restart policy, so a reboot may start the container");
         }
         let message = match self.engine.stop(&id, grace).await {
             Ok(()) => {

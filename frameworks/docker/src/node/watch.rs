@@ -68,6 +68,7 @@ impl Node {
             ended = self.follow_events(events, scope, &images_changed) => ended,
             ended = self.follow_images(&images_changed) => ended,
             ended = self.follow_info() => ended,
+            ended = self.follow_interruptions() => ended,
         }
     }
 

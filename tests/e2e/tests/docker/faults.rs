@@ -121,6 +121,28 @@ async fn containers_outlive_their_agent_and_an_engine_with_live_restore() -> Res
 }
 
 #[harness::test]
+async fn a_drained_agent_starts_no_container_at_a_boot() -> Result<()> {
+    const POLICIES: &str = "docker inspect --format '{{json .HostConfig.RestartPolicy}}' always on-failure";
+    e2e::require_pool!();
+    let mut pool = PoolPlan { agents: 1, ..PoolPlan::default() }.start().await?;
+    let run = "docker run -d --stop-signal KILL --name";
+    pool.docker.run(&format!("{run} always --restart always $IMAGE sleep 600")).await?;
+    pool.docker.run(&format!("{run} on-failure --restart on-failure:3 $IMAGE sleep 600")).await?;
+    pool.claims_are(&["always", "on-failure"]).await?;
+    let policies = pool.docker.run(POLICIES).await?;
+
+    pool.docker.run("proffer agent drain node1").await?;
+    pool.claims_are(&[]).await?;
+    pool.kill_node_executor(0).await?;
+    pool.engines[0].restart(Signal::SIGTERM).await?;
+    pool.engine(0).prints("docker ps --quiet | wc -l", "0").await?;
+
+    pool.docker.run("proffer agent reactivate node1").await?;
+    pool.docker.eventually("docker ps --quiet | wc -l", "2").await?;
+    pool.docker.eventually(POLICIES, &policies).await
+}
+
+#[harness::test]
 async fn claims_follow_what_the_engine_the_network_and_operators_do() -> Result<()> {
     e2e::require_pool!();
     let mut pool = PoolPlan::default().start().await?;

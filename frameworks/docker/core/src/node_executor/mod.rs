@@ -147,8 +147,9 @@ impl State {
         Some(stop)
     }
 
-    pub fn has(&self, task: &TaskId) -> bool {
-        self.keys.contains_key(task)
+    /// The key of the container that a task claims. None: the task has ended.
+    pub fn key_of_task(&self, task: &TaskId) -> Option<&String> {
+        self.keys.get(task)
     }
 
     /// Ends a task, unless it has ended.

@@ -81,7 +81,7 @@ fn claims_outlast_the_engine_and_then_follow_its_list() {
     assert_eq!((state.told().len(), state.snapshot()), (0, vec![NodeReport::EngineDown("gone".to_owned())]));
     state.engine_up(Engine::default(), vec![seen("a", Running, None), seen("b", Exited, Some(255))]);
     assert_eq!(state.told(), ["b1 Failed", "c1 Killed"]);
-    assert!(state.has(&task("a1")) && state.has(&task("d1")));
+    assert!(state.key_of_task(&task("a1")).is_some() && state.key_of_task(&task("d1")).is_some());
 }
 
 #[test]

@@ -160,7 +160,7 @@ impl World {
 
     /// The engine has stopped the container of a claim that is being killed.
     pub(super) fn stop_claimed_container(&mut self, index: AgentIndex, id: ProcessId, task: &TaskId) {
-        if self.change_node(index, id, |state| state.has(task)) == Some(true) {
+        if self.change_node(index, id, |state| state.key_of_task(task).is_some()) == Some(true) {
             self.stop_container(index, task.as_str().split('.').next().unwrap_or_default());
             self.change_node(index, id, |state| state.killed(task, "the container was stopped"));
             self.end_if_done(index, id);
