@@ -1,6 +1,6 @@
 //! Reports a restore, and the running tasks that marathon-lite killed because its store lacks them.
 
-use crate::{app::PathId, reservations::Status, scheduler::View};
+use crate::{app::PathId, scheduler::View};
 use imbl::OrdSet;
 use proto_types::{
     TaskId,
@@ -31,8 +31,7 @@ pub struct Restore {
 impl View {
     pub(super) fn restore_problem(&self, now: Wall) -> Option<Problem> {
         let mut problem = self.restore.problem(now)?;
-        let has_later_release =
-            |app: &&PathId| self.reservations.having(app, Status::Attached).any(|volume| volume.has_later_release);
+        let has_later_release = |app: &&PathId| self.reservations.later_release(app).is_some();
         let apps: Vec<&str> = self.reservations.apps().filter(has_later_release).map(PathId::as_str).collect();
         if !apps.is_empty() {
             problem.reason = format!(

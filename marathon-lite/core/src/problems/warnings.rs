@@ -23,6 +23,7 @@ impl View {
             self.image_volumes(spec).filter(|(_, is_mounted)| !is_mounted).map(|(path, _)| lost_data(spec, path));
         lost.chain(engine_volumes(spec))
             .chain(spec.app().into_iter().flat_map(|app| shared_volumes(app)))
+            .chain(self.reservations.later_release(spec.id()).map(str::to_owned))
             .chain(unserved_pod(spec))
             .chain(self.unserved_warning(spec, now))
             .chain(spec.app().into_iter().flat_map(|app| crate::group::balancer_labels::warnings(app)))

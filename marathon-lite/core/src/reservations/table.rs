@@ -52,12 +52,15 @@ impl Reservations {
         if self.are_unchecked || self.awaits_agents && self.having(app, Status::Attached).next().is_none() {
             return Some("the agents have not all reported their volumes yet");
         }
-        if self.having(app, Status::Attached).any(|volume| volume.has_later_release) {
-            return Some(
-                "a later release than the backup's has used its volume; deploy that, or run `proffer backup release`",
-            );
-        }
-        self.having(app, Status::Found).next().map(|_| "its found volumes wait for `proffer volume attach`")
+        let found = || self.having(app, Status::Found).next();
+        self.later_release(app).or_else(|| found().map(|_| "its found volumes wait for `proffer volume attach`"))
+    }
+
+    /// What to do, if a release that a restore has lost has used an app's volumes.
+    pub(crate) fn later_release(&self, app: &PathId) -> Option<&'static str> {
+        self.having(app, Status::Attached).any(|volume| volume.has_later_release).then_some(
+            "a later release than the backup's has used its volume; deploy that, or run `proffer backup release`",
+        )
     }
 
     /// Whether a definition may start on its app's data. If a restore has lost the release that used it, only that may.

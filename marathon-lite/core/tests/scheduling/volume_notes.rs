@@ -107,13 +107,22 @@ fn the_release_of_the_backup_only_starts_on_later_data_when_the_operator_says_so
 fn only_the_lost_release_can_be_deployed_on_its_data() {
     let (mut world, ..) = running(1);
     let backup = world.store.clone();
-    world.update("/db", json!({"cmd": "later"}));
+    world.update("/db", json!({"cmd": "later", "instances": 2}));
     world.pass(60);
     restore(&mut world, backup);
-    let refused = world.edit(Edit::RestartApp(path("/db"))).unwrap_err();
-    assert!(format!("{refused:?}").contains("a later release than the backup's"), "{refused:?}");
+    let update = |body| Edit::UpdateApp { id: path("/db"), body, partial: true, create: false };
+    for edit in [Edit::RestartApp(path("/db")), update(database(1)), update(json!({"instances": 2}))] {
+        let refused = world.edit(edit).unwrap_err();
+        assert!(format!("{refused:?}").contains("a later release than the backup's"), "{refused:?}");
+    }
     world.pass(60);
     assert_eq!(world.running(), ["later"]);
+    let view = world.view();
+    let warnings = view.warnings(&view.specs().next().unwrap(), Timestamp::from_millis(world.now.wall.0));
+    assert!(warnings.iter().any(|warning| warning.contains("a later release")), "{warnings:?}");
+    world.update("/db", json!({"cmd": "later", "instances": 2}));
+    world.pass(60);
+    assert_eq!((world.running(), world.cluster.reservations().len()), (vec!["later".to_owned(); 2], 2));
 }
 
 #[test]

@@ -40,6 +40,7 @@ impl Marathon {
         // Only now, so that a refusal does not tell which secrets others have.
         crate::secrets::check(&self.view.root, &change.target, &self.view.secrets).map_err(Refused::Request)?;
         self.check_volume_agents(&change.target).map_err(Refused::Request)?;
+        self.check_later_releases(&change).map_err(Refused::Request)?;
         self.check_migrations(&change)?;
         if dry_run {
             return Ok(Answer::Planned(Box::new(self.plan_alone(&change, DeploymentId::none()))));

@@ -89,7 +89,6 @@ impl Marathon {
             let Some((old, new)) = RunSpec::find(&self.view.root, id).zip(RunSpec::find(target, id)) else { continue };
             if new.instances() > 0 && new.config_version() != old.config_version() {
                 self.check_conditions(&new)?;
-                self.check_later_release(&new)?;
             }
             if new.instances() > 0 && !new.runs_the_same_as(&old) {
                 self.check_change(&old, &new, target, &mut total)?;
@@ -113,19 +112,6 @@ impl Marathon {
             "/",
             format!("{id} could not start on {host}, where its volume is: the agent {title}. {why}"),
         ))
-    }
-
-    /// After a restore, only the release that has used the data may start on it.
-    fn check_later_release(&self, spec: &RunSpec) -> Result<(), Refusal> {
-        if self.view.reservations.may_start(spec) {
-            return Ok(());
-        }
-        let why = format!(
-            "a later release than the backup's has used the volumes of {}; deploy that one, or first run `proffer backup \
-             release`, which starts the backup's release on its data",
-            spec.id()
-        );
-        Err(Refusal::invalid("/", why))
     }
 
     fn check_change(&self, old: &RunSpec, new: &RunSpec, target: &Root, total: &mut Growth) -> Result<(), Refusal> {

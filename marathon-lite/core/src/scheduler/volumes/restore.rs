@@ -6,10 +6,11 @@
 use crate::{
     app::PathId,
     instances::{Condition, ContainerTask, Instance, app_of, container_task_id},
+    json::Refusal,
     launch::NewInstance,
     reservations::{Reservation, Status, VolumeNote},
     run_spec::RunSpec,
-    scheduler::{Marathon, instances::transitions::rules},
+    scheduler::{Marathon, deployments::change::Change, instances::transitions::rules},
 };
 use proto_types::{TaskId, TaskState, TaskStatus, VolumeInfo};
 use std::{collections::BTreeSet, sync::Arc};
@@ -163,6 +164,24 @@ impl Marathon {
             Some(spec) if !note.has_images(&self.image_ids(&spec)) => self.forget_pins(&spec),
             Some(_) => {}
         }
+    }
+
+    /// After a restore, only the release that has used the data may start on it. A change that asks for another one is
+    /// refused even if it changes nothing, because its success would claim that this release runs.
+    pub(crate) fn check_later_releases(&self, change: &Change) -> Result<(), Refusal> {
+        for id in self.view.reservations.apps() {
+            let Some(old) = RunSpec::find(&self.view.root, id) else { continue };
+            let Some(new) = RunSpec::find(&change.target, id) else { continue };
+            let is_asked_for = change.named.contains(id) || new.version() != old.version();
+            if is_asked_for && new.instances() > 0 && !self.view.reservations.may_start(&new) {
+                let why = format!(
+                    "a later release than the backup's has used the volumes of {id}; deploy that one, or first run \
+                     `proffer backup release`, which starts the backup's release on its data"
+                );
+                return Err(Refusal::invalid("/", why));
+            }
+        }
+        Ok(())
     }
 
     /// Whether an instance may run a later release than the definition that the store has for it.
