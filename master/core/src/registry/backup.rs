@@ -32,6 +32,12 @@ impl RestoredRegistry {
                     .push(RegistryChange { principal: Principal::anonymous(), fact: Fact::AgentDeactivated { agent } });
             }
         }
+        // The list of servers describes the machines, which a restore does not change. A new log has no such list.
+        let is_of_server = |change: &RegistryChange| matches!(change.fact, Fact::ServerChanged(_));
+        if present.iter().any(is_of_server) {
+            changes.retain(|change| !is_of_server(change));
+            changes.extend(present.iter().filter(|change| is_of_server(change)).cloned());
+        }
         let later = later_frameworks(&changes, present);
         let later_ids = later.iter().filter_map(service_of).collect();
         let successors = successors(&changes, present, &later_ids);
@@ -221,6 +227,24 @@ mod tests {
         present.push(change(Fact::AgentReactivated { agent: id("back") }));
         let restored = RestoredRegistry::new(backup, &present, Wall(5));
         assert_eq!(restored.changes[2..], [change(Fact::AgentDeactivated { agent: id("drained") })]);
+    }
+
+    #[test]
+    fn a_server_that_was_removed_since_the_backup_stays_removed() {
+        let server = |machine: &str| {
+            let key = proto_types::server::ServerKey {
+                role: "marathon".to_owned(),
+                address: format!("{machine}:8080"),
+                principal: String::new(),
+                machine: machine.to_owned(),
+            };
+            let fact = Fact::ServerChanged(Box::new((key, Some(Default::default()))));
+            RegistryChange { principal: Principal::anonymous(), fact }
+        };
+        let backup = vec![server("kept"), server("removed")];
+        let present = [server("kept"), server("added")];
+        assert_eq!(RestoredRegistry::new(backup.clone(), &present, Wall(5)).changes, present);
+        assert_eq!(RestoredRegistry::new(backup.clone(), &[], Wall(5)).changes, backup);
     }
 
     #[test]
