@@ -109,10 +109,16 @@ impl Registry {
         self.applied = entries.len();
     }
 
-    /// The log is replaced by a backup.
+    /// The log is replaced by a backup. Its agents that an operator has taken out of use since must stay so.
     pub(super) fn restore(&mut self, changes: &[RegistryChange]) {
-        *self = Self::default();
+        let before = std::mem::take(self).stored;
         self.settle(changes);
+        for (agent, ends_with_maintenance) in before.withdrawn {
+            if !ends_with_maintenance && self.stored.agents.contains(&agent) {
+                self.stored.withdrawn.entry(agent).or_insert(false);
+            }
+        }
+        self.settled();
     }
 
     /// Agents that are gone, whether that is stored yet or not.

@@ -1,8 +1,13 @@
 //! What a restore makes the checker forget, and what it must leave running.
 
 use super::{Checker, apps::running_by_app, invariants::Invariant};
-use crate::{faults::FaultKind, world::World};
-use marathon_lite_core::{instances::Instance, run_spec::RunSpec, scheduler::View};
+use crate::{durable::users::stack::DATABASE, faults::FaultKind, world::World};
+use marathon_lite_core::{
+    app::PathId,
+    instances::{Instance, app_of},
+    run_spec::RunSpec,
+    scheduler::View,
+};
 use proto_types::{TaskId, registry::RegistryChange};
 use std::collections::BTreeSet;
 
@@ -24,6 +29,18 @@ impl Checker {
     pub(crate) fn apps_released(&mut self, request: u64) {
         self.apps.protected.clear();
         self.releases.restore_released(request);
+    }
+
+    /// A new secret restarts the database if that runs a release of the backup. A later release must keep running.
+    pub(crate) fn secret_may_restart(&mut self, view: &View) {
+        let Ok(database) = PathId::parse(DATABASE) else { return };
+        let known: Vec<String> = view.versions_of(&database).filter_map(|spec| spec.app()?.cmd.clone()).collect();
+        for task in self.apps.protected.clone() {
+            let runs_known = self.apps.command_of(&task).is_some_and(|command| known.iter().any(|own| own == command));
+            if runs_known && app_of(&task).as_ref() == Some(&database) {
+                self.apps.protected.remove(&task);
+            }
+        }
     }
 
     pub(crate) fn marathon_kills(&mut self, task: &TaskId) {

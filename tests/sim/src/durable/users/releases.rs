@@ -29,7 +29,9 @@ struct Choice<'a> {
 impl World {
     pub(crate) fn on_release_user_acts(&mut self) {
         self.plan_request(Event::ReleaseUserActs);
-        if self.awaits_release_of_apps() {
+        // After a restore, the manual asks for the secrets first.
+        let awaits_release = self.awaits_release_of_apps();
+        if awaits_release && (self.faults_over || !self.kernel.rngs.users.once_in(4)) {
             return;
         }
         let Some(view) = self.marathon().map(|(_, view)| view.clone()) else { return };
@@ -38,7 +40,7 @@ impl World {
         let force = [Force::Never, Force::IfFailing, Force::Always][rng.index(3)];
         let stack = self.stack.get_or_insert_with(|| Stack::good(request));
         let mut choice = Choice { rng, view: &view, stack, request, force };
-        let command = if password().is_none_or(|name| view.secrets.entry(&name).is_err()) {
+        let command = if awaits_release || password().is_none_or(|name| view.secrets.entry(&name).is_err()) {
             choice.set_secret()
         } else if self.faults_over {
             choice.repair()
@@ -48,6 +50,7 @@ impl World {
         let Some(command) = command else { return };
         self.kernel.note(format_args!("request {request}: {}", describe(&command, self.stack.as_ref())));
         self.checker.stack_requested(request, &command);
+        self.checker.secret_may_restart(&view);
         self.ask_marathon(RequestId(request), command);
     }
 }

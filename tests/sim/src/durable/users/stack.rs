@@ -135,6 +135,7 @@ impl Stack {
         let volume = json!({"containerPath": "data", "mode": "RW", "persistent": {"size": 10}});
         app["container"] = json!({"type": "MESOS", "volumes": [volume]});
         app["unreachableStrategy"] = "disabled".into();
+        add_password(&mut app);
         app
     }
 
