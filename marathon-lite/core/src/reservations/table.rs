@@ -58,15 +58,21 @@ impl Reservations {
 
     /// What to do, if a release that a restore has lost has used an app's volumes.
     pub(crate) fn later_release(&self, app: &PathId) -> Option<&'static str> {
-        self.having(app, Status::Attached).any(|volume| volume.has_later_release).then_some(
+        self.used_by_later_release(app).next().is_some().then_some(
             "a later release than the backup's has used its volume; deploy that, or run `proffer backup release`",
         )
     }
 
     /// Whether a definition may start on its app's data. If a restore has lost the release that used it, only that may.
-    pub(crate) fn may_start(&self, spec: &RunSpec) -> bool {
-        let mut used = self.having(spec.id(), Status::Attached).filter(|volume| volume.has_later_release);
+    pub(crate) fn fits_data(&self, spec: &RunSpec) -> bool {
+        let mut used = self.used_by_later_release(spec.id());
         used.all(|volume| volume.note.as_ref().is_some_and(|note| note.runs(spec)))
+    }
+
+    /// Spare volumes count too, because the app gets them back when it grows.
+    fn used_by_later_release(&self, app: &PathId) -> impl Iterator<Item = &Reservation> + use<'_> {
+        let volumes = self.of_app(app).filter(|volume| matches!(volume.status, Status::Attached | Status::Spare));
+        volumes.filter(|volume| volume.has_later_release)
     }
 
     pub(crate) fn put(&mut self, reservation: Reservation) {

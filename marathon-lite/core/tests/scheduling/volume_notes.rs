@@ -104,6 +104,20 @@ fn the_release_of_the_backup_only_starts_on_later_data_when_the_operator_says_so
 }
 
 #[test]
+fn scaling_to_zero_does_not_free_the_data_of_a_lost_release() {
+    let (mut world, ..) = running(1);
+    let backup = world.store.clone();
+    world.update("/db", json!({"cmd": "later"}));
+    world.pass(60);
+    restore(&mut world, backup);
+    world.update("/db", json!({"instances": 0}));
+    world.pass(60);
+    let grow = Edit::UpdateApp { id: path("/db"), body: json!({"instances": 1}), partial: true, create: false };
+    let refused = world.edit(grow).unwrap_err();
+    assert!(format!("{refused:?}").contains("a later release than the backup's"), "{refused:?}");
+}
+
+#[test]
 fn only_the_lost_release_can_be_deployed_on_its_data() {
     let (mut world, ..) = running(1);
     let backup = world.store.clone();

@@ -63,7 +63,12 @@ impl Marathon {
             let note = match rollback {
                 Rollback::Automatic => view.automatic_rollback_note(&current, &restored, is_of_secret),
                 Rollback::OfDeployment => view.taken_over_volume_note(&current, &restored),
-                Rollback::OfSecret => None,
+                Rollback::OfSecret if view.reservations.fits_data(&restored) => None,
+                Rollback::OfSecret => {
+                    let text =
+                        format!("{} is not restarted, because a later release has used its volumes", current.id());
+                    Some(Note::new(current.id(), text))
+                }
             };
             if let Some(note) = note {
                 root.put_spec(current, version);

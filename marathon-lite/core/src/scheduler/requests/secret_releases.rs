@@ -99,7 +99,7 @@ impl View {
 
     /// After a restore, an instance of a lost release would stop, and the backup's could not start on its data.
     fn leave_out_later_releases(&self, change: &mut Change, name: &Name, version: Timestamp) {
-        for spec in change.released(&self.root).iter().filter(|spec| !self.reservations.may_start(spec)) {
+        for spec in change.released(&self.root).iter().filter(|spec| !self.reservations.fits_data(spec)) {
             let id = spec.id();
             let Some(current) = RunSpec::find(&self.root, id) else { continue };
             let text = format!(

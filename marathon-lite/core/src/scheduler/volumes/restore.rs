@@ -98,10 +98,13 @@ impl Marathon {
         }
         // An app that has grown since the backup may still need all its old volumes.
         let has_grown = volume.note.as_ref().is_some_and(|note| note.instances > spec.instances());
-        let mut attached = self.reservations.having(app, Status::Attached);
-        match attached.find(|other| !other.is_in_use).filter(|_| volume.status != Status::Attached && !has_grown) {
-            Some(left) => Verdict::AdoptInstead { instance: Box::new(instance), left: Box::new(left.clone()) },
-            None => Verdict::Kill,
+        let unused: Vec<_> = self.reservations.having(app, Status::Attached).filter(|other| !other.is_in_use).collect();
+        // Among several unused volumes, only the operator knows which one the app has left.
+        match unused[..] {
+            [left] if volume.status != Status::Attached && !has_grown => {
+                Verdict::AdoptInstead { instance: Box::new(instance), left: Box::new(left.clone()) }
+            }
+            _ => Verdict::Kill,
         }
     }
 
@@ -173,7 +176,7 @@ impl Marathon {
             let Some(old) = RunSpec::find(&self.view.root, id) else { continue };
             let Some(new) = RunSpec::find(&change.target, id) else { continue };
             let is_asked_for = change.named.contains(id) || new.version() != old.version();
-            if is_asked_for && new.instances() > 0 && !self.view.reservations.may_start(&new) {
+            if is_asked_for && new.instances() > 0 && !self.view.reservations.fits_data(&new) {
                 let why = format!(
                     "a later release than the backup's has used the volumes of {id}; deploy that one, or first run \
                      `proffer backup release`, which starts the backup's release on its data"
