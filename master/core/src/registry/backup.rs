@@ -26,11 +26,12 @@ impl RestoredRegistry {
         let (mut changes, mut deactivated) = without_deadlines(backup, now);
         // Somebody may be working on a machine that was taken out of service since the backup.
         for agent in &out_of_service(present, now) - &out_of_service(&changes, now) {
-            if is_member(&changes, &agent) {
-                deactivated.insert(agent.clone());
-                changes
-                    .push(RegistryChange { principal: Principal::anonymous(), fact: Fact::AgentDeactivated { agent } });
+            let Some(admitted) = admission(present, &agent) else { continue };
+            if admission(&changes, &agent).is_none() {
+                changes.push(admitted.clone());
             }
+            deactivated.insert(agent.clone());
+            changes.push(RegistryChange { principal: Principal::anonymous(), fact: Fact::AgentDeactivated { agent } });
         }
         // The list of servers describes the machines, which a restore does not change. A new log has no such list.
         let is_of_server = |change: &RegistryChange| matches!(change.fact, Fact::ServerChanged(_));
@@ -60,7 +61,9 @@ fn out_of_service(changes: &[RegistryChange], now: Wall) -> BTreeSet<AgentId> {
             {
                 in_maintenance.insert(agent.clone())
             }
-            Fact::AgentMaintenanceEnded { agent } => in_maintenance.remove(agent),
+            Fact::AgentMaintenanceScheduled { agent, .. } | Fact::AgentMaintenanceEnded { agent } => {
+                in_maintenance.remove(agent)
+            }
             Fact::AgentDeactivated { agent } | Fact::AgentDrainBegun { agent, .. } => agents.insert(agent.clone()),
             Fact::AgentReactivated { agent } => agents.remove(agent) | in_maintenance.remove(agent),
             _ => continue,
@@ -69,16 +72,17 @@ fn out_of_service(changes: &[RegistryChange], now: Wall) -> BTreeSet<AgentId> {
     &agents | &in_maintenance
 }
 
-fn is_member(changes: &[RegistryChange], id: &AgentId) -> bool {
-    let mut is_member = false;
+/// The change that has admitted an agent, unless it has left since.
+fn admission<'a>(changes: &'a [RegistryChange], id: &AgentId) -> Option<&'a RegistryChange> {
+    let mut admission = None;
     for change in changes {
         match &change.fact {
-            Fact::AgentAdmitted { agent, .. } if agent == id => is_member = true,
-            Fact::AgentMarkedGone { agent, .. } | Fact::AgentForgotten { agent } if agent == id => is_member = false,
+            Fact::AgentAdmitted { agent, .. } if agent == id => admission = Some(change),
+            Fact::AgentMarkedGone { agent, .. } | Fact::AgentForgotten { agent } if agent == id => admission = None,
             _ => {}
         }
     }
-    is_member
+    admission
 }
 
 fn registered(change: &RegistryChange) -> Option<FrameworkId> {
@@ -221,12 +225,17 @@ mod tests {
         let admit =
             |name| change(Fact::AgentAdmitted { agent: id(name), info: proto_types::AgentInfo::default().into() });
         let drain = |name| change(Fact::AgentDrainBegun { agent: id(name), drain: Drain::default() });
-        let backup = vec![admit("drained"), admit("back")];
+        let plan = |start| {
+            let unavailability = Unavailability { start: Wall(start), end: None };
+            change(Fact::AgentMaintenanceScheduled { agent: id("postponed"), unavailability })
+        };
+        let backup = vec![admit("drained"), admit("back"), admit("postponed")];
         let mut present = backup.clone();
-        present.extend([drain("drained"), drain("back"), admit("later"), drain("later")]);
+        present.extend([drain("drained"), drain("back"), admit("later"), drain("later"), plan(4), plan(9)]);
         present.push(change(Fact::AgentReactivated { agent: id("back") }));
         let restored = RestoredRegistry::new(backup, &present, Wall(5));
-        assert_eq!(restored.changes[2..], [change(Fact::AgentDeactivated { agent: id("drained") })]);
+        let deactivate = |name| change(Fact::AgentDeactivated { agent: id(name) });
+        assert_eq!(restored.changes[3..], [deactivate("drained"), admit("later"), deactivate("later")]);
     }
 
     #[test]
