@@ -68,7 +68,7 @@ impl Engine {
         let source = by_digest(image);
         let of_agent = self.shared.settings.credentials.clone();
         let login = credentials::search_of_agent(&self.shared.searches, image.name.clone(), of_agent).await;
-        let lacks_login = image.had_login && login.is_err();
+        let lacks_login = image.had_login && login.as_ref().is_err_and(credentials::Error::is_absence);
         let answer = match engine_kind {
             EngineKind::Docker => fetch_manifest(docker, &source, login.ok()).await,
             // Podman has no call that only asks a registry, but its pulls always do.

@@ -38,6 +38,18 @@ pub(crate) enum Error {
     NotFound { server: String, source: Box<SourceError> },
 }
 
+impl Error {
+    /// Whether the lookup has worked, and found that there is no login.
+    pub(crate) fn is_absence(&self) -> bool {
+        let Self::NotFound { source, .. } = self else { return false };
+        match source.as_ref() {
+            SourceError::NotConfigured | SourceError::AgentHasNone(_) => true,
+            SourceError::AgentUnreadable(_, error) => error.kind() == io::ErrorKind::NotFound,
+            SourceError::Task(_) | SourceError::Sandbox(..) | SourceError::AgentInvalid(..) => false,
+        }
+    }
+}
+
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SourceError {
     #[error("neither the task nor the agent has any")]
