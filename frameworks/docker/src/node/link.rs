@@ -76,6 +76,9 @@ impl Node {
             Target::Restart(key) => self.keep_claim(key, wanted.accept()?).await,
             Target::Interruption(key, is_interrupted) => {
                 self.change(|state| state.correct_interruption(key, *is_interrupted));
+                if *is_interrupted {
+                    self.suspend_restart_policy(key).await;
+                }
                 wanted.accept()?.shutdown().await?;
             }
             Target::Delete(volume) => self.delete_files(volume, wanted.accept()?).await?,

@@ -124,9 +124,7 @@ impl Node {
     async fn stop_container(self: Arc<Self>, task: TaskId, id: String, drain: Duration, grace: Duration) {
         sleep(drain).await;
         let Some(key) = self.change(|state| state.key_of_task(&task).cloned()) else { return };
-        if let Err(error) = self.suspend_restart_policy(&key, &id).await {
-            tracing::warn!(container = id, %error, "cannot suspend a restart policy, so a reboot may start the container");
-        }
+        self.suspend_restart_policy(&key).await;
         let message = match self.engine.stop(&id, grace).await {
             Ok(()) => {
                 sleep(EVENT_TIMEOUT).await;

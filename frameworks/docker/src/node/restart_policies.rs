@@ -5,8 +5,16 @@
 
 use super::Node;
 use serde_json::{Value, json};
-use std::{convert::Infallible, fs, io, path::PathBuf};
-use tokio::sync::{Mutex, Notify};
+use std::{convert::Infallible, fs, io, path::PathBuf, time::Duration};
+use tokio::{
+    sync::{Mutex, Notify},
+    time::{sleep, timeout},
+};
+
+/// A stop waits only so long for a suspension, because the agent soon kills the executor of a drained machine.
+const SUSPEND_TIMEOUT: Duration = Duration::from_secs(10);
+
+const RETRY: Duration = Duration::from_secs(5);
 
 const START_AT_BOOT: [&str; 2] = ["always", "on-failure"];
 
@@ -27,7 +35,16 @@ impl SuspendedPolicies {
 }
 
 impl Node {
-    pub(super) async fn suspend_restart_policy(&self, key: &str, id: &str) -> io::Result<()> {
+    /// A failure is only logged, because the container must stop anyway.
+    pub(super) async fn suspend_restart_policy(&self, key: &str) {
+        let suspended = timeout(SUSPEND_TIMEOUT, self.substitute_restart_policy(key)).await;
+        if let Err(error) = suspended.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
+            tracing::warn!(key, %error, "cannot suspend a restart policy, so a reboot may start the container");
+        }
+    }
+
+    async fn substitute_restart_policy(&self, key: &str) -> io::Result<()> {
+        let Some(id) = &self.container_id(key) else { return Ok(()) };
         let directory = self.suspended_policies.directory.lock().await;
         let policy = self.engine.restart_policy(id).await?;
         if !START_AT_BOOT.iter().any(|name| policy["Name"] == *name) {
@@ -40,30 +57,39 @@ impl Node {
     /// Gives each container its owner's policy back once its interruption has ended.
     pub(super) async fn follow_interruptions(&self) -> io::Result<Infallible> {
         loop {
-            if let Err(error) = self.restore_restart_policies().await {
-                tracing::warn!(%error, "cannot give a container its restart policy back");
+            let keys = super::interruptions::keys_in(&self.suspended_policies.directory.lock().await);
+            let mut has_failed = false;
+            for key in keys {
+                if let Err(error) = self.restore_restart_policy(&key).await {
+                    tracing::warn!(key, %error, "cannot give a container its restart policy back");
+                    has_failed = true;
+                }
             }
-            self.suspended_policies.interruption_ended.notified().await;
+            if has_failed {
+                sleep(RETRY).await;
+            } else {
+                self.suspended_policies.interruption_ended.notified().await;
+            }
         }
     }
 
-    async fn restore_restart_policies(&self) -> io::Result<()> {
+    async fn restore_restart_policy(&self, key: &str) -> io::Result<()> {
         let directory = self.suspended_policies.directory.lock().await;
-        for key in super::interruptions::keys_in(&directory) {
-            if self.change(|state| state.is_interrupted(&key)) {
-                continue;
-            }
-            let file = directory.join(hex::encode(&key));
-            let id = self.change(|state| state.container(&key).map(|container| container.id.clone()));
-            // The owner may have chosen another policy meanwhile.
-            if let Some(id) = id
-                && self.engine.restart_policy(&id).await?["Name"] == SUBSTITUTE
-            {
-                let policy: Value = serde_json::from_slice(&fs::read(&file)?)?;
-                self.engine.set_restart_policy(&id, &policy).await?;
-            }
-            fs::remove_file(file)?;
+        if self.change(|state| state.is_interrupted(key)) {
+            return Ok(());
         }
-        Ok(())
+        let file = directory.join(hex::encode(key));
+        // The owner may have chosen another policy meanwhile.
+        if let Some(id) = self.container_id(key)
+            && self.engine.restart_policy(&id).await?["Name"] == SUBSTITUTE
+        {
+            let policy: Value = serde_json::from_slice(&fs::read(&file)?)?;
+            self.engine.set_restart_policy(&id, &policy).await?;
+        }
+        fs::remove_file(file)
+    }
+
+    fn container_id(&self, key: &str) -> Option<String> {
+        self.change(|state| state.container(key).map(|container| container.id.clone()))
     }
 }
