@@ -178,12 +178,13 @@ fn an_output_has_no_old_form_and_keeps_every_byte_up_to_the_limit() {
     let every_byte: Vec<u8> = (0..=u8::MAX).collect();
     let rest = TaskOutput::BYTES_MAX - every_byte.len();
     for (stdout, stderr) in [(Vec::new(), Vec::new()), (every_byte.clone(), vec![255; rest])] {
-        let wire = status(Some(v1::TaskOutput { stdout: stdout.clone(), stderr: stderr.clone() }));
+        let has_files = !stdout.is_empty();
+        let wire = status(Some(v1::TaskOutput { stdout: stdout.clone(), stderr: stderr.clone(), has_files }));
         let read = TaskStatus::try_from(wire.clone()).unwrap();
-        assert_eq!(read.output(), Some(TaskOutput::new(stdout, stderr)));
+        assert_eq!(read.output(), Some(TaskOutput::new(stdout, stderr).with_files(has_files)));
         assert_eq!(v1::TaskStatus::from(read), wire);
     }
-    let large = status(Some(v1::TaskOutput { stdout: every_byte, stderr: vec![0; rest + 1] }));
+    let large = status(Some(v1::TaskOutput { stdout: every_byte, stderr: vec![0; rest + 1], has_files: false }));
     assert_eq!(v1::TaskStatus::from(TaskStatus::try_from(large).unwrap()), status(None));
 }
 

@@ -22,6 +22,7 @@ pub async fn read(operator: &mut Operator, filter: &TaskFilter, file: &FileWante
     let _: [Explanation; 2] = [operator.explain_framework("f").await?, operator.explain_task("t").await?];
     let _: [Explanation; 2] = [operator.explain_role("r").await?, operator.explain_agent("a").await?];
     let _: Vec<v1::FileEntry> = operator.list_files(file).await?;
+    let _: bool = operator.has_files(file).await?;
     let _: [Files; 2] = [operator.read_file(file).await?, operator.follow_file(file).await?];
     let [mut output, _] = [operator.read_output(file).await?, operator.follow_output(file).await?];
     let _: bool = output.next().await.is_err_and(|error: OperatorError| error.is_passing());

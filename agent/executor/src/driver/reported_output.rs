@@ -2,7 +2,10 @@
 
 use crate::output::segments::read_small;
 use executor_core::Executor;
-use proto_types::{executor_messages::FromExecutor, reported_output::TaskOutput};
+use proto_types::{
+    executor_messages::FromExecutor,
+    reported_output::{TaskOutput, is_file_of_task},
+};
 use std::path::Path;
 
 /// Only new updates get their output. The core keeps them without it, and sends them so after a reconnection.
@@ -22,7 +25,9 @@ pub(super) fn add(core: &Executor, message: &mut FromExecutor) {
 fn read(sandbox: &Path) -> Option<TaskOutput> {
     let stdout = read_small(&sandbox.join("stdout"), TaskOutput::BYTES_MAX).ok()??;
     let stderr = read_small(&sandbox.join("stderr"), TaskOutput::BYTES_MAX - stdout.len()).ok()??;
-    Some(TaskOutput::new(stdout, stderr))
+    let mut entries = sandbox.read_dir().ok()?.flatten();
+    let has_files = entries.any(|entry| is_file_of_task(&entry.file_name().to_string_lossy()));
+    Some(TaskOutput::new(stdout, stderr).with_files(has_files))
 }
 
 #[cfg(test)]
@@ -50,6 +55,14 @@ mod tests {
     fn the_short_end_of_a_rotated_output_is_not_reported() {
         let rotated = sandbox(&[("stdout", b"end"), ("stderr", b""), (".stdout.parts", b"262144 0\n")]);
         assert_eq!(read(rotated.path()), None);
+    }
+
+    #[test]
+    fn only_the_files_of_the_task_count() {
+        for (name, counts) in [("result.txt", true), ("stdout.csv", true), ("stderr.2", false), (".input", false)] {
+            let directory = sandbox(&[("stdout", b""), ("stderr", b""), (name, b"")]);
+            assert_eq!(read(directory.path()).unwrap().has_files, counts, "{name}");
+        }
     }
 
     #[test]

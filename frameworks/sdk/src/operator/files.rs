@@ -2,6 +2,7 @@
 
 use super::{Operator, OperatorError, v1};
 use proffer_client::discovery::Leader;
+use proto_types::reported_output::is_file_of_task;
 use tonic::Streaming;
 
 /// Selects a file or directory in a task's sandbox.
@@ -56,6 +57,14 @@ impl Operator {
             entries.extend(chunk.entries);
         }
         Ok(entries)
+    }
+
+    /// Whether a sandbox has other files than the task's output and hidden ones. `sandbox` has an empty path.
+    ///
+    /// # Errors
+    /// There is no such task, or the call failed.
+    pub async fn has_files(&mut self, sandbox: &FileWanted) -> Result<bool, OperatorError> {
+        Ok(self.list_files(sandbox).await?.iter().any(|entry| is_file_of_task(&entry.path)))
     }
 
     /// Reads a file to its current end.

@@ -77,7 +77,7 @@ fn task_status(mut wire: v1::TaskStatus, unsaid: Source, at: &FieldPath<'_>) -> 
         status.set_permission_error();
     }
     if let Some(output) = wire.output {
-        status.set_output(&TaskOutput::new(output.stdout, output.stderr));
+        status.set_output(&TaskOutput::new(output.stdout, output.stderr).with_files(output.has_files));
     }
     Ok(status)
 }
@@ -186,7 +186,11 @@ impl From<TaskStatus> for v1::TaskStatus {
             image,
             machine_fault,
             permission_error: status.take_permission_error(),
-            output: status.take_output().map(|output| v1::TaskOutput { stdout: output.stdout, stderr: output.stderr }),
+            output: status.take_output().map(|output| v1::TaskOutput {
+                stdout: output.stdout,
+                stderr: output.stderr,
+                has_files: output.has_files,
+            }),
             usage: status.usage().map(usage_to_wire),
             node_failure: status.node_failure().unwrap_or_default().to_owned(),
             task_id: status.task.to_string(),

@@ -12,6 +12,17 @@ const OUTPUT: &str = "";
 /// In that label, each byte is the character of the same number, and this one separates the two outputs.
 const SEPARATOR: char = '\u{100}';
 
+/// That label ends with this character if [`TaskOutput::has_files`] is set.
+const HAS_FILES: char = '\u{101}';
+
+/// Whether this entry of a sandbox counts for [`TaskOutput::has_files`]. Proffer's own entries do not.
+#[must_use]
+pub fn is_file_of_task(name: &str) -> bool {
+    let rotated = name.rsplit_once('.').filter(|(_, number)| number.parse::<u32>().is_ok());
+    let base = rotated.map_or(name, |(base, _)| base);
+    !name.starts_with('.') && base != "stdout" && base != "stderr"
+}
+
 /// Everything that a task wrote to standard output and standard error.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -20,6 +31,8 @@ pub struct TaskOutput {
     pub stdout: Vec<u8>,
     /// Its standard error.
     pub stderr: Vec<u8>,
+    /// Whether its sandbox has other files than its output and hidden ones.
+    pub has_files: bool,
 }
 
 impl TaskOutput {
@@ -29,18 +42,25 @@ impl TaskOutput {
     /// Creates an output from its two parts.
     #[must_use]
     pub const fn new(stdout: Vec<u8>, stderr: Vec<u8>) -> Self {
-        Self { stdout, stderr }
+        Self { stdout, stderr, has_files: false }
+    }
+
+    /// Sets [`Self::has_files`].
+    #[must_use]
+    pub const fn with_files(mut self, has_files: bool) -> Self {
+        self.has_files = has_files;
+        self
     }
 
     fn from_label(text: &str) -> Option<Self> {
         let bytes = |text: &str| text.chars().map(|char| u8::try_from(char).ok()).collect::<Option<Vec<u8>>>();
-        let (stdout, stderr) = text.split_once(SEPARATOR)?;
-        Some(Self::new(bytes(stdout)?, bytes(stderr)?))
+        let (stdout, stderr) = text.trim_end_matches(HAS_FILES).split_once(SEPARATOR)?;
+        Some(Self::new(bytes(stdout)?, bytes(stderr)?).with_files(text.ends_with(HAS_FILES)))
     }
 
     fn to_label(&self) -> String {
         let [stdout, stderr] = [&self.stdout, &self.stderr].map(|bytes| bytes.iter().copied().map(char::from));
-        stdout.chain([SEPARATOR]).chain(stderr).collect()
+        stdout.chain([SEPARATOR]).chain(stderr).chain(self.has_files.then_some(HAS_FILES)).collect()
     }
 }
 

@@ -24,7 +24,7 @@ async fn the_small_output_of_a_container_comes_with_its_end() -> Result<()> {
 async fn run_small_and_large(container: Option<Container>) -> Result<()> {
     let cluster = Plan::agents(1, "cpus:2;mem:512").start().await?;
     let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
-    let small = TaskOutput { stdout: b"a\nb".to_vec(), stderr: b"c\n".to_vec() };
+    let small = TaskOutput { stdout: b"a\nb".to_vec(), stderr: b"c\n".to_vec(), has_files: false };
     for (id, line, expected) in [("small", r"printf 'a\nb'; echo c >&2", Some(small)), ("large", "seq 10000", None)] {
         scheduler.run(TaskInfo { report_output: Some(true), container: container.clone(), ..shell(id, line) }).await?;
         let status = scheduler.reaches(id, TaskState::TaskFinished).await?;

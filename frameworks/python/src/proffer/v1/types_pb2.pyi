@@ -793,12 +793,14 @@ class TaskInfo(_message.Message):
     def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., command: _Optional[_Union[Command, _Mapping]] = ..., container: _Optional[_Union[Container, _Mapping]] = ..., health_check: _Optional[_Union[HealthCheck, _Mapping]] = ..., kill_grace_ms: _Optional[int] = ..., max_completion_time_ms: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., data: _Optional[bytes] = ..., discovery: _Optional[_Union[Discovery, _Mapping]] = ..., kill_drain_ms: _Optional[int] = ..., successor_of: _Optional[str] = ..., exclusive_cores: bool = ..., report_usage: bool = ..., private_ipc: _Optional[_Union[PrivateIpc, _Mapping]] = ..., keep_output_mib: _Optional[int] = ..., owner: _Optional[str] = ..., app_id: _Optional[str] = ..., job_id: _Optional[int] = ..., report_output: bool = ..., limits: _Optional[_Union[ResourceLimits, _Mapping]] = ..., job_details: _Optional[_Union[JobDetails, _Mapping]] = ..., job_start: _Optional[_Union[JobStart, str]] = ..., keep_place_ms: _Optional[int] = ..., pinned_image: _Optional[_Union[ResolvedImage, _Mapping]] = ..., pinned_gpus: _Optional[_Iterable[str]] = ..., avoided_gpus: _Optional[_Union[AvoidedGpus, _Mapping]] = ..., stop_without_agent_ms: _Optional[int] = ..., kept_image_digests: _Optional[_Iterable[str]] = ..., volume_paths: _Optional[_Mapping[str, str]] = ..., volume_owners: _Optional[_Mapping[str, str]] = ..., demand_id: _Optional[str] = ..., on_every_agent: bool = ..., login: _Optional[_Union[Login, _Mapping]] = ..., health_check_host: _Optional[str] = ..., volume_frameworks: _Optional[_Mapping[str, str]] = ..., volume_note: _Optional[str] = ...) -> None: ...
 
 class TaskOutput(_message.Message):
-    __slots__ = ["stderr", "stdout"]
+    __slots__ = ["has_files", "stderr", "stdout"]
+    HAS_FILES_FIELD_NUMBER: _ClassVar[int]
     STDERR_FIELD_NUMBER: _ClassVar[int]
     STDOUT_FIELD_NUMBER: _ClassVar[int]
+    has_files: bool
     stderr: bytes
     stdout: bytes
-    def __init__(self, stdout: _Optional[bytes] = ..., stderr: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, stdout: _Optional[bytes] = ..., stderr: _Optional[bytes] = ..., has_files: bool = ...) -> None: ...
 
 class TaskStatus(_message.Message):
     __slots__ = ["agent_id", "container", "data", "executor_id", "exit_code", "healthy", "image", "labels", "machine_fault", "message", "node_failure", "output", "permission_error", "reason", "sequence", "signal", "source", "state", "task_id", "timestamp_ms", "unreachable_since_ms", "usage"]
