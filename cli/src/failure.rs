@@ -1,6 +1,7 @@
 //! How commands fail: one line on standard error, and the exit code.
 
 use crate::{job, services::refusal::Refusal};
+use clap::error::{ContextKind, ContextValue};
 use proffer_client::exit::{Usage, chain, one_line};
 use proffer_framework::{
     Error,
@@ -12,8 +13,7 @@ use std::process::ExitCode;
 const MESSAGE_CHARACTERS_MAX: usize = 16_000;
 
 /// The commands and subcommands that change nothing.
-const PRINTING: &str =
-    "agents audit files frameworks generate history list logs offers roles show status tasks top versions whoami why";
+const PRINTING: &str = "agents audit files frameworks generate history list logs ls offers roles show status tasks top version versions whoami why";
 
 /// The exit code of a program that SIGPIPE has ended.
 const BROKEN_PIPE: u8 = 141;
@@ -31,9 +31,24 @@ pub(crate) fn of_arguments(error: &clap::Error) -> ExitCode {
         return ExitCode::from(proffer_client::exit::USAGE);
     }
     let is_unknown = error.kind() == clap::error::ErrorKind::InvalidSubcommand;
-    let advice = if is_unknown { "; --help lists the commands" } else { "" };
+    let advice = match suggestion(error) {
+        Some(word) => format!("; did you mean '{word}'?"),
+        None if is_unknown => "; --help lists the commands".to_owned(),
+        None => String::new(),
+    };
     eprintln!("proffer: {}{advice}", proffer_client::passwords::hide(&one_line(&rendered)));
     ExitCode::from(proffer_client::exit::USAGE)
+}
+
+/// The command, flag or value that is most like the wrong one.
+fn suggestion(error: &clap::Error) -> Option<&String> {
+    let kinds = [ContextKind::SuggestedSubcommand, ContextKind::SuggestedArg, ContextKind::SuggestedValue];
+    match kinds.into_iter().find_map(|kind| error.get(kind))? {
+        ContextValue::String(word) => Some(word),
+        // clap puts the best one last.
+        ContextValue::Strings(words) => words.last(),
+        _ => None,
+    }
 }
 
 /// Whether printing is the command's whole work, so that its reader may stop early.

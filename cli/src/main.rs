@@ -53,6 +53,7 @@ fn main() -> ExitCode {
         // SAFETY: no other thread has been started yet.
         unsafe { generate::forget_settings() };
     }
+    generate::completions::answer_shell();
     let is_role = arguments.get(1).is_some_and(|command| arguments::ROLES.iter().any(|(role, _)| command == role));
     if is_role && let Some(socket) = std::env::var_os(readiness::VARIABLE) {
         readiness::report_to(&socket);
@@ -191,7 +192,9 @@ async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Frameworks(Lazy(options)) | Command::Framework(Lazy(frameworks::Action::List(options))) => {
             frameworks::run(options).await
         }
-        Command::Tasks(Lazy(options)) | Command::Task(Lazy(tasks::Action::List(options))) => tasks::run(options).await,
+        Command::Tasks(Lazy(options))
+        | Command::Ls(Lazy(options))
+        | Command::Task(Lazy(tasks::Action::List(options))) => tasks::run(options).await,
         Command::Offers(Lazy(options)) | Command::Offer(Lazy(offers::Action::List(options))) => {
             offers::run(options).await
         }
@@ -216,7 +219,11 @@ async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::TaskUsers(Lazy(options)) => Box::pin(security::task_users::run(*options)).await,
         Command::Ca(Lazy(action)) => security::ca::run(action).await,
         Command::Audit(Lazy(options)) => security::audit::run(options).await,
-        Command::Completions(Lazy(options)) => Ok(generate::completions::run(&options)),
+        Command::Completions(Lazy(options)) => generate::completions::run(&options),
+        Command::Version => {
+            output::text(concat!("proffer ", env!("CARGO_PKG_VERSION")))?;
+            Ok(ExitCode::SUCCESS)
+        }
         Command::Generate(Lazy(action)) => generate::run(action),
     }
 }

@@ -15,7 +15,7 @@ const HEADINGS: [(&str, &str); 7] = [
 ];
 
 const FOOTER: &str = "`proffer help COMMAND` shows a command's flags and examples.
-`agents`, `frameworks`, `offers`, `roles` and `tasks` are short for `agent list` and so on.";
+`agents`, `frameworks`, `offers`, `roles` and `tasks` are short for `agent list` and so on. `ls` is short for `list`.";
 
 /// One command line on each line. An example belongs to the command that it calls, and to the commands above that one.
 const EXAMPLES: &str = include_str!("examples.txt");

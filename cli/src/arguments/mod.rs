@@ -91,6 +91,12 @@ pub(crate) enum Command {
     Frameworks(Lazy<lists::frameworks::Options>),
     /// The same as `task list`.
     Tasks(Lazy<lists::tasks::Options>),
+    /// The same as `task list`.
+    #[command(hide = true)]
+    Ls(Lazy<lists::tasks::Options>),
+    /// The same as `--version`.
+    #[command(hide = true)]
+    Version,
     /// The same as `offer list`.
     Offers(Lazy<lists::ListOptions>),
     /// The same as `role list`.
@@ -227,12 +233,17 @@ pub(crate) const ROLES: [(&str, &str); 9] = [
 
 /// The whole command line. Every option of a role can be set by a variable too.
 pub(crate) fn command() -> clap::Command {
-    let mut command = help::add_to(Cli::command());
+    let mut command = help::add_to(with_ls(Cli::command()));
     for (role, prefix) in ROLES {
         command = command.mut_subcommand(role, settings_check::add_flag);
         command = proffer_server::configuration::with_variables(command, role, prefix);
     }
     command
+}
+
+/// Lets `ls` stand for every `list`, as it does in Docker's commands.
+fn with_ls(command: clap::Command) -> clap::Command {
+    if command.get_name() == "list" { command.alias("ls") } else { command.mut_subcommands(with_ls) }
 }
 
 /// As much of [`command`] as it takes to read these arguments, and to explain what is wrong with them.
@@ -261,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn rm_and_remove_both_work_on_every_noun() {
+    fn rm_and_ls_work_on_every_noun() {
         let calls = calls(&command(), &[]);
         let nouns = |verb: &str| -> Vec<_> {
             calls
@@ -273,6 +284,7 @@ mod tests {
         };
         assert_eq!(nouns("rm"), nouns("remove"));
         assert!(nouns("rm").len() > 10, "{:?}", nouns("rm"));
+        assert!(nouns("list").iter().all(|noun| nouns("ls").contains(noun)), "{:?}", nouns("ls"));
     }
 
     #[test]

@@ -32,7 +32,7 @@ enum Action {
     /// Submit a command or script, and print the job's number.
     Submit(Lazy<Box<submit::Options>>),
     /// List waiting and running jobs.
-    List(Lazy<list::Options>),
+    List(list::Options),
     /// Show a job's state, location and reason for waiting.
     Show(Lazy<show::Options>),
     /// Print a job's output.
@@ -68,7 +68,7 @@ struct StepOptions {
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     match options.action {
         Action::Submit(Lazy(options)) => submit::run(*options).await,
-        Action::List(Lazy(options)) => list::run(options).await,
+        Action::List(options) => list::run(options).await,
         Action::Show(Lazy(options)) => show::run(options).await,
         Action::Logs(Lazy(options)) => logs::run(options).await,
         Action::Wait(Lazy(options)) => wait::run(options).await,

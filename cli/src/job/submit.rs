@@ -18,6 +18,9 @@ pub(crate) struct Options {
     /// User whose fair share the job counts against. Default: you.
     #[arg(long)]
     user: Option<String>,
+    /// Print the job's number as JSON.
+    #[arg(long)]
+    json: bool,
     #[command(flatten)]
     job: JobOptions,
     /// Script or program, followed by its arguments. A local script that begins with #! is sent with the job. Any other
@@ -47,7 +50,11 @@ pub(super) async fn run(options: Options) -> Result<ExitCode> {
         }
         submitted => submitted?,
     };
-    output::text(&id.to_string())?;
+    if options.json {
+        output::raw(&serde_json::json!({ "id": id }).to_string())?;
+    } else {
+        output::text(&id.to_string())?;
+    }
     if job.options.has(OptionName::Wait) { wait::until_over(&client, id).await } else { Ok(ExitCode::SUCCESS) }
 }
 

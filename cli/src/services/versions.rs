@@ -35,6 +35,7 @@ pub(super) struct Options {
     #[arg(long)]
     json: bool,
     /// The app or group.
+    #[arg(value_name = "APP")]
     id: Id,
 }
 
@@ -47,6 +48,7 @@ pub(super) struct Rollback {
     #[arg(long)]
     dry_run: bool,
     /// The app, pod or group.
+    #[arg(value_name = "APP")]
     id: Id,
     /// Version from the output of `versions`. Default: the last version that worked, and differs in more than the number
     /// of instances and the values of secrets. Those two never change.

@@ -20,7 +20,6 @@ use std::process::ExitCode;
 #[derive(Debug, Subcommand)]
 pub(crate) enum Action {
     /// List the volumes with their agents, sizes, apps and states.
-    #[command(visible_alias = "ls")]
     List(list::Options),
     /// Give a volume to an app, for example after a rename. A volume that it replaces is detached.
     Attach(attach::Options),

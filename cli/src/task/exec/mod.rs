@@ -24,6 +24,9 @@ pub(crate) struct Options {
     /// Run the command in a terminal. This is the default if standard input and output are terminals.
     #[arg(short = 't', long, overrides_with = "no_tty")]
     tty: bool,
+    /// Has no effect, because the command always gets the standard input. Users of Docker write -it.
+    #[arg(short = 'i', long = "interactive")]
+    _interactive: bool,
     /// Run the command without a terminal.
     #[arg(short = 'T', long)]
     no_tty: bool,
