@@ -196,6 +196,28 @@ fn shells_complete_commands() {
     for shell in ["bash", "zsh", "fish"] {
         let assert = proffer(&["completions", shell]).success();
         let script = String::from_utf8_lossy(&assert.get_output().stdout).into_owned();
-        assert!(script.contains("frameworks"), "{shell}");
+        assert!(script.contains("PROFFER_COMPLETE"), "{shell}");
     }
+    let mut command = Command::new(env!("CARGO_BIN_EXE_proffer"));
+    let assert = command.env("PROFFER_COMPLETE", "fish").args(["--", "proffer", "frameworks", "--js"]).assert();
+    assert!(assert.success().get_output().stdout.starts_with(b"--json\t"));
+}
+
+#[test]
+fn a_typo_gets_a_suggestion() {
+    misused(&["stauts"], "did you mean 'status'?");
+    misused(&["app", "lsit"], "did you mean 'list'?");
+    misused(&["run", "--instnces", "2", "true"], "did you mean '--instances'?");
+}
+
+#[test]
+fn version_is_a_command_too() {
+    assert_eq!(proffer(&["version"]).success().get_output().stdout, proffer(&["--version"]).get_output().stdout);
+}
+
+#[test]
+fn input_needs_one_instance_with_a_command() {
+    misused(&["run", "-i", "--instances", "2", "cat"], "only one instance");
+    misused(&["run", "-i", "--docker", "busybox"], "name the command");
+    misused(&["run", "--mem", "2X", "true"], "such as 512, 512M or 4G");
 }

@@ -30,6 +30,8 @@ pub(super) async fn run(master: &MasterAddress, files: &[File], image: Option<&s
         mem: MEM,
         retries: 1,
         environment: Environment::new(),
+        directory: None,
+        parallel: None,
     };
     let mut part = Part::begin(name, files.len());
     let mut checker = Checker { files, right: 0, mismatches: 0 };

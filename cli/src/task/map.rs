@@ -1,8 +1,12 @@
 //! `proffer map`.
 
 use super::{
+    directory,
     logs::reader::{Screen, Sink},
-    run::{environment::Variable, tasks::wrong},
+    run::{
+        environment::Variable,
+        tasks::{mebibytes, wrong},
+    },
 };
 use crate::{inspect::why, interrupts::Interrupts, master_option::MasterOption, usage};
 use anyhow::Result;
@@ -13,6 +17,7 @@ use proffer_framework::Explanation;
 use proffer_server::shutdown::CancellationToken;
 use std::{
     io::{self, IsTerminal},
+    num::NonZeroUsize,
     path::PathBuf,
     process::ExitCode,
 };
@@ -35,9 +40,18 @@ pub(crate) struct Options {
     /// CPUs per task.
     #[arg(long, default_value_t = 0.5, allow_negative_numbers = true)]
     cpus: f64,
-    /// Memory per task, in MiB.
-    #[arg(long, default_value_t = 64.0, allow_negative_numbers = true)]
+    /// Memory per task, in MiB or with a unit, as in 2G.
+    #[arg(long, default_value_t = 64.0, allow_negative_numbers = true, value_parser = mebibytes)]
     mem: f64,
+    /// Run at most so many inputs at once. 0: as many as fit.
+    #[arg(short, long, value_name = "COUNT", default_value_t = 0)]
+    jobs: usize,
+    /// Run in the current directory, which the agents must have on a shared disk. Inputs then stay as they are.
+    #[arg(long)]
+    here: bool,
+    /// Pass inputs as they are, even if they are the names of files.
+    #[arg(long)]
+    literal: bool,
     /// Number of retries per input after a failure.
     #[arg(long, default_value_t = 1)]
     retries: u32,
@@ -54,16 +68,19 @@ pub(crate) struct Options {
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let (command, inputs) = split(options.words)?;
+    let is_literal = options.literal || options.here;
     let mut job = Job {
         name: format!("map {}", command.join(" ").chars().take(60).collect::<String>()),
         role: None,
         command,
-        inputs: inputs.into_iter().map(input).collect(),
+        inputs: if is_literal { inputs.into_iter().map(Input::text).collect() } else { with_paths(inputs) },
         docker: options.docker,
         cpus: options.cpus,
         mem: options.mem,
         retries: options.retries,
         environment: options.environment.into_iter().map(|variable| (variable.name, variable.value)).collect(),
+        directory: options.here.then(directory::current).transpose()?,
+        parallel: NonZeroUsize::new(options.jobs),
     };
     job.check().map_err(|error| wrong(&error))?;
     if !job.inputs.is_empty() {
@@ -113,19 +130,35 @@ fn split(words: Vec<String>) -> Result<(Vec<String>, Vec<String>)> {
     Ok((command, inputs))
 }
 
-/// An input; a file by the path under which agents see it.
-fn input(text: String) -> Input {
-    let path = PathBuf::from(&text);
-    match std::path::absolute(&path) {
-        Ok(absolute) if !text.is_empty() && path.exists() => Input::file(absolute),
-        _ => Input::text(text),
+/// Replaces the names of files with absolute paths, because tasks run in their sandboxes. It reports the first one.
+fn with_paths(texts: Vec<String>) -> Vec<Input> {
+    let mut inputs = Vec::with_capacity(texts.len());
+    let mut is_reported = false;
+    for text in texts {
+        let path = PathBuf::from(&text);
+        let Some(absolute) = std::path::absolute(&path).ok().filter(|_| path.exists()) else {
+            inputs.push(Input::text(text));
+            continue;
+        };
+        if path.is_relative() && !is_reported {
+            is_reported = true;
+            eprintln!(
+                "proffer: inputs that name files become absolute paths, such as {:?} for {text:?}; --literal \
+                 turns that off",
+                absolute.to_string_lossy()
+            );
+        }
+        inputs.push(Input::file(absolute));
     }
+    inputs
 }
 
 /// What people see of it: a bar on a terminal, outputs, and failures at the end.
 struct ProgressDisplay {
     bar: ProgressBar,
     failures: Vec<String>,
+    /// The tasks that have left files in their sandboxes.
+    tasks_with_files: Vec<String>,
     write_error: Option<io::Error>,
     /// Stops the remaining inputs, for example behind `head`.
     unwritable: CancellationToken,
@@ -139,7 +172,13 @@ impl ProgressDisplay {
         if let Ok(style) = ProgressStyle::with_template("{bar:30} {pos}/{len} {per_sec} {msg}") {
             bar.set_style(style);
         }
-        Self { bar, failures: Vec::new(), write_error: None, unwritable: CancellationToken::new() }
+        Self {
+            bar,
+            failures: Vec::new(),
+            tasks_with_files: Vec::new(),
+            write_error: None,
+            unwritable: CancellationToken::new(),
+        }
     }
 
     fn show(&self, outcome: &Outcome) -> io::Result<()> {
@@ -156,6 +195,14 @@ impl ProgressDisplay {
         self.bar.finish_and_clear();
         if let Some(error) = self.write_error {
             return Err(error.into());
+        }
+        if let [first, others @ ..] = self.tasks_with_files.as_slice() {
+            directory::note_left_files(first);
+            if !others.is_empty() {
+                let framework = first.split('/').next().unwrap_or_default();
+                let count = proto_types::wording::count(others.len() as u64, "more task");
+                eprintln!("proffer: {count} left files too; `proffer tasks --framework {framework}` lists the tasks");
+            }
         }
         for failure in &self.failures {
             eprintln!("proffer: {failure}");
@@ -183,6 +230,7 @@ impl Observer for ProgressDisplay {
             self.write_error.get_or_insert(error);
             self.unwritable.cancel();
         }
+        self.tasks_with_files.extend(outcome.task_with_files);
         if !outcome.ok {
             let attempts = if outcome.attempts == 1 { "attempt" } else { "attempts" };
             let line = format!("{}: {} ({} {attempts})", outcome.input, outcome.message, outcome.attempts);

@@ -1,6 +1,7 @@
 //! The commands that start tasks or work on a running one.
 
 pub(crate) mod cp;
+mod directory;
 pub(crate) mod exec;
 pub(crate) mod files;
 pub(crate) mod kill;

@@ -1,8 +1,8 @@
 //! The definition of a job, and the tasks made from it.
 
-use crate::Environment;
+use crate::{Environment, command::run_in};
 use proffer_framework::{InvalidTask, TaskInfo, own_login, task};
-use std::path::PathBuf;
+use std::{num::NonZeroUsize, path::PathBuf};
 
 /// Maximum length of a task's name, which is derived from its input.
 const NAME_CHARS_MAX: usize = 60;
@@ -22,6 +22,10 @@ pub struct Job {
     pub mem: f64,
     pub retries: u32,
     pub environment: Environment,
+    /// The directory on a shared disk in which the tasks run. Default: their sandboxes.
+    pub directory: Option<String>,
+    /// The most inputs that run at once. Default: as many as fit.
+    pub parallel: Option<NonZeroUsize>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -75,7 +79,11 @@ impl Job {
                 built = built.volume(&*path, &*path, true);
             }
         }
-        built.build()
+        let mut task = built.build()?;
+        if let Some(directory) = &self.directory {
+            run_in(&mut task, directory);
+        }
+        Ok(task)
     }
 }
 

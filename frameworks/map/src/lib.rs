@@ -4,6 +4,7 @@
 //! `scheduler` retries them. Small outputs come with each task's last update, and the module `outputs` fetches the others.
 
 mod attempts;
+pub mod command;
 mod job;
 mod outputs;
 mod scheduler;
@@ -39,6 +40,8 @@ pub struct Outcome {
     pub duration: Duration,
     /// Where the last attempt ran: the agent's hostname.
     pub agent: String,
+    /// The task of the last attempt, as FRAMEWORK/TASK, if it has left files in its sandbox.
+    pub task_with_files: Option<String>,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

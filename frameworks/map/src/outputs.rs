@@ -116,7 +116,9 @@ async fn read_both(
     };
     let stdout = read(operator, &wanted("stdout")).await?;
     let stderr = read(operator, &wanted("stderr")).await?;
-    Ok(TaskOutput::new(stdout, stderr))
+    // The files only cause a note, so a failed listing does not repeat the input.
+    let has_files = operator.has_files(&wanted("")).await.unwrap_or(false);
+    Ok(TaskOutput::new(stdout, stderr).with_files(has_files))
 }
 
 /// The failures of one file's fetch.

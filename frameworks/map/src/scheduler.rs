@@ -112,8 +112,14 @@ impl<'a> MapScheduler<'a> {
         self.progress
     }
 
+    /// How many inputs have been queued, and have no outcome yet.
+    fn inputs_under_way(&self) -> usize {
+        self.unqueued.start - self.progress.succeeded - self.progress.failed
+    }
+
     fn fill_queue(&mut self) {
         while self.queue.waiting() < QUEUED_MAX
+            && self.job.parallel.is_none_or(|most| self.inputs_under_way() < most.get())
             && let Some(index) = self.unqueued.next()
         {
             self.push(Attempt { index, ..Attempt::default() });
@@ -176,7 +182,7 @@ impl<'a> MapScheduler<'a> {
         let Ended { mut attempt, status } = ended;
         let succeeded = status.state == TaskState::Finished;
         match output {
-            Ok(output) if succeeded => self.finish(&attempt, &status, true, String::new(), output),
+            Ok(output) if succeeded => self.finish(&attempt, Some(&status), true, String::new(), output),
             Err(error @ FetchError::Read(..)) if succeeded => self.lost(attempt, &ErrorChain(&error).to_string()),
             // Too much output is a failure of the command, because it would happen in each attempt.
             output => {
@@ -195,41 +201,35 @@ impl<'a> MapScheduler<'a> {
     }
 
     fn fail(&mut self, attempt: Attempt, status: Option<&TaskStatus>, message: String, output: Option<TaskOutput>) {
-        let output = output.unwrap_or_default();
-        match status {
-            Some(status) => self.finish(&attempt, status, false, message, output),
-            None => self.push_outcome(&attempt, None, Duration::ZERO, false, message, output),
-        }
+        self.finish(&attempt, status, false, message, output.unwrap_or_default());
     }
 
-    fn finish(&mut self, attempt: &Attempt, status: &TaskStatus, ok: bool, message: String, output: TaskOutput) {
-        let since = attempt.running_since.unwrap_or(status.timestamp.0);
-        let duration = Duration::from_millis(status.timestamp.0.saturating_sub(since));
-        self.push_outcome(attempt, status.exit_code, duration, ok, message, output);
-    }
-
-    fn push_outcome(
+    /// Records an input's outcome. `status` is the last update of its task, if it had one.
+    fn finish(
         &mut self,
         attempt: &Attempt,
-        exit_code: Option<i32>,
-        duration: Duration,
+        status: Option<&TaskStatus>,
         ok: bool,
         message: String,
         output: TaskOutput,
     ) {
+        let period = attempt.running_since.zip(status);
+        let milliseconds = period.map_or(0, |(since, status)| status.timestamp.0.saturating_sub(since));
+        let task = self.framework.as_ref().zip(status).filter(|_| output.has_files);
         let counted = if ok { &mut self.progress.succeeded } else { &mut self.progress.failed };
         *counted += 1;
         let outcome = Outcome {
             index: attempt.index,
             input: self.job.inputs[attempt.index].argument.clone(),
             ok,
-            exit_code,
+            exit_code: status.and_then(|status| status.exit_code),
             message,
             stdout: output.stdout,
             stderr: output.stderr,
             attempts: attempt.failures + attempt.losses + 1,
-            duration,
+            duration: Duration::from_millis(milliseconds),
             agent: attempt.agent.clone(),
+            task_with_files: task.map(|(framework, status)| format!("{framework}/{}", status.task)),
         };
         self.waiting.insert(attempt.index, outcome);
         while let Some(outcome) = self.waiting.remove(&self.next_outcome) {
@@ -359,6 +359,8 @@ mod tests {
             mem: 64.0,
             retries: 1,
             environment: Environment::new(),
+            directory: None,
+            parallel: None,
         }
     }
 
@@ -397,6 +399,17 @@ mod tests {
         world.advance(Duration::from_secs(1));
         let hosts: Vec<_> = world.running().iter().map(|task| world.task(task).hostname.clone()).collect();
         assert_eq!((first.len(), hosts), (2, vec!["b".to_owned(); 2]));
+    }
+
+    #[tokio::test]
+    async fn no_more_inputs_run_at_once_than_the_job_allows() {
+        let mut outcomes = Vec::<Outcome>::new();
+        let mut world = World::new();
+        world.add_agent("a", "cpus:2;mem:1024");
+        let job = Job { parallel: std::num::NonZeroUsize::new(1), ..two_inputs() };
+        world.start(Framework::builder("map"), MapScheduler::new(job, &[], &mut outcomes).unwrap().0);
+        world.advance(Duration::from_secs(10));
+        assert_eq!(world.running().len(), 1);
     }
 
     #[tokio::test]

@@ -2,18 +2,24 @@
 
 pub(crate) mod environment;
 mod follow;
+mod input;
+mod left_files;
 mod placement;
 mod scheduler;
 pub(crate) mod tasks;
 
-use crate::{interrupts::Interrupts, master_option::MasterOption};
+use crate::{interrupts::Interrupts, lookup::find_agents, master_option::MasterOption, task::directory};
 use anyhow::Result;
 use clap::Args;
 use environment::{DockerOption, Network, Variable, Volume};
 use placement::Placement;
-use proffer_framework::{Framework, Handle, placement::Strategy};
+use proffer_framework::{
+    AgentId, Framework, Handle,
+    constraints::{Constraint, OfferConstraints, Predicate, Selector},
+    placement::Strategy,
+};
 use scheduler::RunScheduler;
-use std::{process::ExitCode, time::Duration};
+use std::{os::fd::AsFd, process::ExitCode, time::Duration};
 use tokio::{sync::mpsc, task::LocalSet};
 
 /// How long the tasks outlive a lost scheduler. A laptop may need that long to change its network.
@@ -29,6 +35,15 @@ pub(crate) struct Options {
     /// Task name for `logs` and `kill`. Default: derived from the command.
     #[arg(long)]
     pub(crate) name: Option<String>,
+    /// Pass the standard input to the command. A container needs sh, mkfifo and cat for that.
+    #[arg(short, long)]
+    pub(crate) interactive: bool,
+    /// Run in the current directory, which the agent must have on a shared disk. Default: in the task's sandbox.
+    #[arg(long)]
+    pub(crate) here: bool,
+    /// Run on this agent, given by hostname or id.
+    #[arg(long)]
+    pub(crate) agent: Option<String>,
     /// Number of instances.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub(crate) instances: u32,
@@ -41,11 +56,11 @@ pub(crate) struct Options {
     /// CPUs.
     #[arg(long, default_value_t = 0.1, allow_negative_numbers = true)]
     pub(crate) cpus: f64,
-    /// Memory in MiB.
-    #[arg(long, default_value_t = 32.0, allow_negative_numbers = true)]
+    /// Memory, in MiB or with a unit, as in 2G.
+    #[arg(long, default_value_t = 32.0, allow_negative_numbers = true, value_parser = tasks::mebibytes)]
     pub(crate) mem: f64,
-    /// Disk space in MiB.
-    #[arg(long, default_value_t = 0.0, allow_negative_numbers = true)]
+    /// Disk space, in MiB or with a unit.
+    #[arg(long, default_value_t = 0.0, allow_negative_numbers = true, value_parser = tasks::mebibytes)]
     pub(crate) disk: f64,
     /// GPUs.
     #[arg(long, default_value_t = 0.0, allow_negative_numbers = true)]
@@ -99,21 +114,26 @@ pub(crate) async fn run(options: Box<Options>) -> Result<ExitCode> {
     if let Some(image) = &options.docker {
         crate::docker::api::warn_of_own_image(&options.master.operator(), image).await;
     }
-    if let Some(role) = crate::security::role_or_own(options.role.clone(), &options.master).await {
+    let role = crate::security::role_or_own(options.role.clone(), &options.master).await;
+    if let Some(role) = &role {
         builder = builder.roles([role]);
+    }
+    let mut placement = Placement::new(options.strategy, uuid::Uuid::new_v4().as_u64_pair().0);
+    if let Some(name) = &options.agent {
+        let agent = find_agents(&mut options.master.operator(), std::slice::from_ref(name)).await?.remove(0);
+        builder =
+            builder.constraints(role.as_deref().unwrap_or("*"), only_host(agent.info.unwrap_or_default().hostname));
+        placement.only_agent = Some(AgentId::new(agent.id)?);
+    }
+    if !options.interactive && input::is_provided(std::io::stdin().as_fd()) {
+        eprintln!("proffer: the command does not get your standard input; add -i to pass it on");
     }
     let framework = builder.build()?;
     let handle = framework.handle();
     let signals = Interrupts::listen()?;
     let (interrupts, interrupted) = mpsc::channel(4);
-    let mut scheduler = RunScheduler::new(
-        tasks,
-        Placement::new(options.strategy, uuid::Uuid::new_v4().as_u64_pair().0),
-        options.master.operator(),
-        handle.clone(),
-        interrupted,
-        options.instances > 1,
-    );
+    let mut scheduler =
+        RunScheduler::new(tasks, placement, options.master.operator(), handle.clone(), interrupted, &options);
     let listening = tokio::spawn(interrupt(handle, signals, interrupts));
     let ended = LocalSet::new().run_until(framework.run(&mut scheduler)).await;
     listening.abort();
@@ -122,7 +142,16 @@ pub(crate) async fn run(options: Box<Options>) -> Result<ExitCode> {
         Err(error @ proffer_framework::Error::TeardownUnconfirmed(_)) => eprintln!("proffer: warning: {error}"),
         ended => drop(ended?),
     }
+    if let Some(task) = left_files::first_task(options.master.operator(), scheduler.sandboxes()).await {
+        directory::note_left_files(&task);
+    }
     scheduler.exit_code()
+}
+
+/// With these constraints, the master offers no other machine, and explains a wait with this one.
+fn only_host(hostname: String) -> OfferConstraints {
+    let constraint = Constraint { selector: Selector::Hostname, predicate: Predicate::Equals(hostname) };
+    OfferConstraints { groups: vec![vec![constraint]], ..OfferConstraints::default() }
 }
 
 /// The first Ctrl-C, or another request to end, kills the tasks and waits for them; after the second nobody waits.

@@ -12,11 +12,17 @@ pub(super) struct Placement {
     seed: u64,
     /// How many instances each agent got so far.
     counts: BTreeMap<AgentId, usize>,
+    /// The agent that the user has chosen. Others may have the same hostname.
+    pub(super) only_agent: Option<AgentId>,
 }
 
 impl Placement {
     pub(super) const fn new(strategy: Option<Strategy>, seed: u64) -> Self {
-        Self { strategy, seed, counts: BTreeMap::new() }
+        Self { strategy, seed, counts: BTreeMap::new(), only_agent: None }
+    }
+
+    pub(super) fn admits(&self, offer: &Offer) -> bool {
+        self.only_agent.as_ref().is_none_or(|agent| *agent == offer.agent)
     }
 
     /// Places up to `count` equal instances. Returns, for each offer, the resources of each instance on it.

@@ -1,18 +1,20 @@
 //! The scheduler of `proffer run`.
 
 use super::{
+    Options,
     follow::{Follower, Progress},
+    input,
     placement::Placement,
 };
 use crate::{inspect::why, task::logs::reader::Sink};
-use anyhow::Result;
+use anyhow::{Context as _, Result};
 use proffer_framework::{
     Context, Demand, Explanation, FrameworkId, Handle, KillPolicy, Offer, Reason, Rejection, RejectionKind, Resources,
-    Scheduler, Subject, TaskId, TaskInfo, TaskState, TaskStatus, operator::Operator,
+    Scheduler, Subject, TaskId, TaskInfo, TaskState, TaskStatus,
+    operator::{FileWanted, Operator},
 };
 use std::{
     collections::{BTreeMap, VecDeque},
-    io,
     process::ExitCode,
     time::Duration,
 };
@@ -56,9 +58,13 @@ pub(super) struct RunScheduler {
     relaunches: u32,
     prefixes: bool,
     framework: Option<FrameworkId>,
-    followers: JoinSet<io::Result<bool>>,
-    /// Why what tasks write cannot be shown any more.
-    output_error: Option<io::Error>,
+    passes_input: bool,
+    /// They carry the tasks' output and input. Each says whether it has carried everything.
+    streams: JoinSet<Result<bool>>,
+    /// Why the output cannot be shown, or the input cannot be passed on.
+    stream_error: Option<anyhow::Error>,
+    /// The sandboxes of the tasks that have exited.
+    sandboxes: Vec<FileWanted>,
     /// Whether some of what tasks wrote is missing.
     incomplete: bool,
     explanations: (mpsc::Sender<Explanation>, mpsc::Receiver<Explanation>),
@@ -73,7 +79,7 @@ impl RunScheduler {
         operator: Operator,
         handle: Handle,
         interrupts: mpsc::Receiver<()>,
-        prefixes: bool,
+        options: &Options,
     ) -> Self {
         Self {
             waiting: tasks.into(),
@@ -84,10 +90,12 @@ impl RunScheduler {
             interrupts,
             interrupted: 0,
             relaunches: 0,
-            prefixes,
+            prefixes: options.instances > 1,
             framework: None,
-            followers: JoinSet::new(),
-            output_error: None,
+            passes_input: options.interactive,
+            streams: JoinSet::new(),
+            stream_error: None,
+            sandboxes: Vec::new(),
             incomplete: false,
             explanations: mpsc::channel(1),
             explained: String::new(),
@@ -95,13 +103,17 @@ impl RunScheduler {
         }
     }
 
+    pub(super) fn sandboxes(&self) -> &[FileWanted] {
+        &self.sandboxes
+    }
+
     /// The exit code.
     ///
     /// # Errors
-    /// What tasks wrote could not be shown.
+    /// The output could not be shown, or the input could not be passed on.
     pub(super) fn exit_code(self) -> Result<ExitCode> {
-        if let Some(error) = self.output_error {
-            return Err(anyhow::Error::new(error).context("cannot show the task's output"));
+        if let Some(error) = self.stream_error {
+            return Err(error);
         }
         if self.interrupted > 0 {
             return Ok(ExitCode::from(INTERRUPTED));
@@ -146,12 +158,42 @@ impl RunScheduler {
             };
             let handle = self.handle.clone();
             // Printing may block, so it stays off the thread that keeps the connections alive.
-            self.followers.spawn_local(async move {
+            self.streams.spawn_local(async move {
                 let shown = follower.run().await;
                 handle.wake();
-                shown
+                shown.context("cannot show the task's output")
             });
         }
+    }
+
+    fn on_running(&mut self, status: &TaskStatus) {
+        let Some(launched) = self.launched.get(&status.task).filter(|launched| !launched.progress.borrow().ran) else {
+            return;
+        };
+        launched.progress.send_modify(|progress| progress.ran = true);
+        if !status.message.is_empty() {
+            eprintln!("proffer: {}: {}", status.task, proffer_client::printable::lines(&status.message));
+        }
+        if !self.passes_input {
+            return;
+        }
+        let writer = input::Writer {
+            operator: self.operator.clone(),
+            framework: self.framework_id(),
+            task: status.task.to_string(),
+            is_container: launched.info.container.is_some(),
+            progress: launched.progress.subscribe(),
+        };
+        let handle = self.handle.clone();
+        self.streams.spawn(async move {
+            let sent = writer.run().await;
+            handle.wake();
+            sent.map(|()| true)
+        });
+    }
+
+    fn framework_id(&self) -> String {
+        self.framework.as_ref().map(ToString::to_string).unwrap_or_default()
     }
 
     fn end(&mut self, task: &TaskId, code: i32) {
@@ -186,10 +228,10 @@ impl RunScheduler {
         }
     }
 
-    /// Nobody sees what the tasks write: they end, as a program does whose output nobody reads.
-    fn on_output_error(&mut self, context: &mut Context<'_>, error: io::Error) {
-        if self.output_error.is_none() {
-            self.output_error = Some(error);
+    /// The tasks cannot do their work without their input or output, so they end.
+    fn on_stream_error(&mut self, context: &mut Context<'_>, error: anyhow::Error) {
+        if self.stream_error.is_none() {
+            self.stream_error = Some(error);
             self.kill_all(context);
         }
     }
@@ -223,21 +265,25 @@ impl RunScheduler {
     }
 
     fn end_if_done(&mut self, context: &mut Context<'_>) {
-        while let Some(followed) = self.followers.try_join_next() {
+        while let Some(followed) = self.streams.try_join_next() {
             match followed {
                 Ok(Ok(complete)) => self.incomplete |= !complete,
-                Ok(Err(error)) => self.on_output_error(context, error),
+                Ok(Err(error)) => self.on_stream_error(context, error),
                 Err(_) => self.incomplete = true,
             }
         }
-        if self.waiting.is_empty() && self.running().next().is_none() && self.followers.is_empty() {
+        if self.waiting.is_empty() && self.running().next().is_none() && self.streams.is_empty() {
             // Before the first subscription there is nothing to remove, and no master that could confirm it.
             if self.framework.is_some() { context.teardown() } else { context.stop() }
         }
     }
 
     fn state_demand(&self, context: &mut Context<'_>) {
-        context.set_demands(self.waiting.front().map(|task| Demand::new("run", &task.resources, self.waiting.len())));
+        context.set_demands(self.waiting.front().map(|task| {
+            let mut demand = Demand::new("run", &task.resources, self.waiting.len());
+            demand.agents.extend(self.placement.only_agent.clone());
+            demand
+        }));
     }
 
     fn ask_why(&mut self) {
@@ -276,6 +322,10 @@ impl Scheduler for RunScheduler {
     }
 
     fn offers(&mut self, context: &mut Context<'_>, offers: Vec<Offer>) {
+        let (offers, others): (Vec<_>, Vec<_>) = offers.into_iter().partition(|offer| self.placement.admits(offer));
+        for offer in &others {
+            context.decline(offer);
+        }
         let needed = self.waiting.front().map(|task| task.resources.clone()).unwrap_or_default();
         let assigned = self.placement.assign(&offers, &needed, self.waiting.len());
         for (offer, amounts) in offers.iter().zip(assigned) {
@@ -284,19 +334,23 @@ impl Scheduler for RunScheduler {
     }
 
     fn update(&mut self, context: &mut Context<'_>, status: TaskStatus) {
-        if status.machine_fault().is_some() && self.interrupted == 0 && self.output_error.is_none() {
+        if status.machine_fault().is_some() && self.interrupted == 0 && self.stream_error.is_none() {
             return self.try_elsewhere(context, &status);
         }
         if status.agent.is_some() && !matches!(status.state, TaskState::Staging) {
             self.follow(&status.task, &status.agent.as_ref().map(ToString::to_string).unwrap_or_default());
         }
-        if status.state == TaskState::Running
-            && let Some(launched) = self.launched.get(&status.task)
-        {
-            if !launched.progress.borrow().ran && !status.message.is_empty() {
-                eprintln!("proffer: {}: {}", status.task, proffer_client::printable::lines(&status.message));
-            }
-            launched.progress.send_modify(|progress| progress.ran = true);
+        if status.state == TaskState::Running {
+            self.on_running(&status);
+        }
+        if let Some(agent) = status.agent.as_ref().filter(|_| status.exit_code.is_some() && self.interrupted == 0) {
+            self.sandboxes.push(FileWanted {
+                framework: self.framework_id(),
+                task: status.task.to_string(),
+                agent: agent.to_string(),
+                path: String::new(),
+                offset: 0,
+            });
         }
         if status.state == TaskState::Unreachable {
             eprintln!("proffer: {}: its agent does not answer; waiting for it", status.task);
@@ -315,7 +369,7 @@ impl Scheduler for RunScheduler {
     }
 
     fn rejected(&mut self, context: &mut Context<'_>, task: TaskId, rejection: Rejection) {
-        if is_passing(rejection.kind) && self.interrupted == 0 && self.output_error.is_none() {
+        if is_passing(rejection.kind) && self.interrupted == 0 && self.stream_error.is_none() {
             return self.retry(context, &task);
         }
         let field = if rejection.field.is_empty() { String::new() } else { format!("{}: ", rejection.field) };

@@ -1,8 +1,9 @@
 //! The tasks of `proffer run`.
 
-use super::Options;
-use crate::usage;
+use super::{Options, input};
+use crate::{task::directory, usage};
 use anyhow::Result;
+use batch_commands::Mebibytes;
 use proffer_framework::{InvalidTask, TaskInfo, own_login, task};
 
 /// Longest part of an id made from a command.
@@ -10,6 +11,12 @@ const TITLE_CHARS_MAX: usize = 32;
 
 /// The tasks, one for each instance.
 pub(super) fn describe(options: &Options) -> Result<Vec<TaskInfo>> {
+    if options.interactive && options.instances > 1 {
+        return Err(usage("-i: only one instance can read the input"));
+    }
+    if options.interactive && options.command.is_empty() {
+        return Err(usage("-i: name the command that reads the input, because the image's own command cannot get it"));
+    }
     let name = options.name.clone().unwrap_or_else(|| {
         let random = uuid::Uuid::new_v4().simple().to_string();
         format!("{}-{}", title(options), &random[..8])
@@ -50,7 +57,19 @@ fn describe_one(options: &Options, id: String, name: &str, instance: u32) -> Res
     if let Some(time) = options.timeout {
         built = built.max_completion_time(time);
     }
-    built.build().map_err(|error| wrong(&error))
+    let mut task = built.build().map_err(|error| wrong(&error))?;
+    if options.interactive {
+        input::prepare(&mut task.command);
+    }
+    if options.here {
+        framework_map::command::run_in(&mut task, &directory::current()?);
+    }
+    Ok(task)
+}
+
+/// Reads an amount of memory or disk space. The task's own check refuses negative numbers, and names their flag.
+pub(crate) fn mebibytes(text: &str) -> Result<f64, String> {
+    text.parse().or_else(|_| text.parse().map(|Mebibytes(amount)| amount))
 }
 
 /// Names the flag that is wrong.

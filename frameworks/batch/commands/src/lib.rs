@@ -22,7 +22,7 @@ mod submission;
 pub use client::{BatchClient, BatchOption, Refusal};
 pub use failure::Failure;
 pub use import::{Import, import};
-pub use options::{JobOptions, OptionName};
+pub use options::{JobOptions, OptionName, values::Mebibytes};
 pub use pending_reasons::with_reasons;
 pub use submission::Submission;
 

@@ -102,7 +102,14 @@ impl LocalCluster {
     /// Starts a command with pipes for its output. It runs in the test's directory, so it ends with the test.
     #[must_use]
     pub fn start(&self, arguments: &[&str]) -> Child {
+        self.start_with_input(arguments, Stdio::null())
+    }
+
+    /// The same, with this standard input.
+    #[must_use]
+    pub fn start_with_input(&self, arguments: &[&str], input: impl Into<Stdio>) -> Child {
         let mut command = self.client(&program());
+        command.stdin(input);
         command.args(arguments).current_dir(&self.home).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
     }
 

@@ -74,6 +74,8 @@ pub(super) fn layer(busybox: &Path) -> Result<Vec<u8>> {
         "hostname",
         "ping",
         "touch",
+        "rm",
+        "mkfifo",
         "tty",
         "wget",
     ] {

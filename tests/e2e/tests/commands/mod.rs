@@ -3,6 +3,7 @@
 mod basics;
 mod demo;
 mod jobs;
+mod like_local;
 mod map;
 mod names;
 mod placement;

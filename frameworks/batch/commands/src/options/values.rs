@@ -10,7 +10,7 @@ pub(crate) struct TimeLimit(pub(crate) Duration);
 
 /// MiB of memory: `512`, `512M`, `4G`.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(crate) struct Mebibytes(pub(crate) f64);
+pub struct Mebibytes(pub f64);
 
 /// A number of GPUs with an optional model: `2` or `a100:2`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
