@@ -2,7 +2,7 @@
 
 use crate::{
     Options,
-    api::{Copies, Execs, InFlight},
+    api::{Copies, CopyLocks, Execs, InFlight, collect_caches},
     driver::{DockerShell, Message},
     engines::{Engines, Setup},
     ports::Ports,
@@ -67,6 +67,7 @@ impl LeaderFactory for DockerLeaderFactory {
             engines,
             in_flight: InFlight::default(),
             copies: Copies::default(),
+            copy_locks: CopyLocks::default(),
             buildkit_claims: Default::default(),
             execs: Execs::default(),
             name: options.instance.framework_name.clone(),
@@ -79,6 +80,7 @@ impl LeaderFactory for DockerLeaderFactory {
         tokio::spawn(term.over().run_until_cancelled_owned(owners));
         tokio::spawn(term.over().run_until_cancelled_owned(Box::pin(crate::gone_agents::watch(Arc::clone(&term)))));
         tokio::spawn(term.over().run_until_cancelled_owned(Box::pin(crate::policies::watch(Arc::clone(&term)))));
+        tokio::spawn(term.over().run_until_cancelled_owned(Box::pin(collect_caches(Arc::clone(&term)))));
         Ok((NewTerm { shell: DockerShell::new(Arc::clone(&term)), durable, term, messages }, framework))
     }
 }

@@ -9,6 +9,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, sink, split}
 
 const BUFFER_BYTES: usize = 64 << 10;
 const HEADER_BYTES: usize = 8;
+const STDERR_FRAME: u8 = 2;
 /// The kinds of frames before it are standard output and standard error.
 const ERROR_FRAME: u8 = 3;
 const CUT: &str = "the connection to the container was lost, so its output is incomplete";
@@ -91,6 +92,12 @@ impl Expected {
             }
         }
     }
+}
+
+/// The frame that makes a client print this text on its standard error.
+#[must_use]
+pub fn error_output(text: &str) -> Vec<u8> {
+    frame(STDERR_FRAME, text.as_bytes())
 }
 
 fn frame(kind: u8, content: &[u8]) -> Vec<u8> {

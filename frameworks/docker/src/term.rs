@@ -1,7 +1,7 @@
 //! What the Docker front adds to a term of leadership.
 
 use crate::{
-    api::{BuildKitClaims, Copies, Execs, Failure, InFlight},
+    api::{BuildKitClaims, Copies, CopyLocks, Execs, Failure, InFlight},
     driver::Message,
     engines::{self, Engines, Reply},
     options::{MemLimit, Names},
@@ -34,6 +34,7 @@ pub(crate) struct Term {
     pub(crate) ports: Ports,
     pub(crate) in_flight: InFlight,
     pub(crate) copies: Copies,
+    pub(crate) copy_locks: CopyLocks,
     pub(crate) buildkit_claims: BuildKitClaims,
     pub(crate) execs: Execs,
     /// The framework's name.

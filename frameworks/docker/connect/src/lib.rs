@@ -3,6 +3,7 @@
 
 mod copies;
 mod early_answer;
+mod exec_warnings;
 mod front;
 mod proxy;
 mod push;

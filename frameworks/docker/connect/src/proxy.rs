@@ -1,7 +1,8 @@
 //! Passes a client's requests on to the front. It takes part in those that need this machine: copies of files, and pushes.
 
 use super::{
-    copies::Copies,
+    copies::{Copies, Start},
+    exec_warnings::ExecWarnings,
     front::{Front, Refusal},
     push,
 };
@@ -34,14 +35,16 @@ use tokio::{io::AsyncWriteExt, net::UnixStream, sync::Mutex, task::JoinSet, time
 const DISCARD_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Serves one connection of a client.
-pub(super) async fn serve(client: UnixStream, front: Front, copies: Arc<Copies>) {
+pub(super) async fn serve(client: UnixStream, front: Front, copies: Arc<Copies>, warnings: Arc<ExecWarnings>) {
     // An upgraded connection ends with this task, so that closing the socket ends all of them.
     let state = Arc::new(Mutex::new((front, JoinSet::new())));
     let service = service_fn(|request: Request<Incoming>| {
-        let (state, copies) = (Arc::clone(&state), Arc::clone(&copies));
+        let state = Arc::clone(&state);
+        let copies = Arc::clone(&copies);
+        let warnings = Arc::clone(&warnings);
         async move {
             let (front, upgraded) = &mut *state.lock().await;
-            let answer = Box::pin(answer(front, &copies, upgraded, request.map(Body::new))).await;
+            let answer = Box::pin(answer(front, &copies, &warnings, upgraded, request.map(Body::new))).await;
             Ok::<_, Infallible>(answer.unwrap_or_else(|error| failure(&error)))
         }
     });
@@ -64,15 +67,30 @@ async fn discard_rest(client: OwnedFd) -> io::Result<u64> {
 async fn answer(
     front: &mut Front,
     copies: &Copies,
+    warnings: &ExecWarnings,
     upgraded: &mut JoinSet<()>,
     mut request: Request<Body>,
 ) -> Result<Response<Body>> {
     let path = request.uri().path().to_owned();
     let path = path.strip_prefix("/v1.").and_then(|rest| Some(&rest[rest.find('/')?..])).unwrap_or(&path);
+    if path == "/containers/json" {
+        copies.request_check();
+    }
+    let mut first_output = Vec::new();
     match path.rsplit_once('/').filter(|_| request.method() == Method::POST) {
         Some(("/containers", "create")) => return copies.create(front, request).await,
-        Some((container, "start" | "restart")) if container.starts_with("/containers/") => {
-            copies.update(front, container).await?;
+        Some((container, "start")) if container.starts_with("/containers/") => {
+            copies.before_start(front, container, Start::IfStopped).await?;
+        }
+        Some((container, "restart")) if container.starts_with("/containers/") => {
+            copies.before_start(front, container, Start::Again).await?;
+        }
+        Some((container, "exec")) if container.starts_with("/containers/") => {
+            let notes = copies.before_exec(front, container).await;
+            return warnings.create(front, request, notes).await;
+        }
+        Some((exec, "start")) if exec.starts_with("/exec/") => {
+            first_output = warnings.take(&exec["/exec/".len()..], &mut request).await?;
         }
         Some((image, "push")) if image.starts_with("/images/") && front.is_privileged().await? == Some(false) => {
             return push::answer(front.another(), &image["/images/".len()..], &request);
@@ -85,8 +103,9 @@ async fn answer(
         let (server, cause) = (hyper::upgrade::on(&mut response), Box::pin(report_cut(front.another())));
         upgraded.spawn(async move {
             if let Ok((client, server)) = tokio::try_join!(client, server) {
-                let (client, server) = (TokioIo::new(client), TokioIo::new(server));
-                let _ = Box::pin(relay(client, server, Expected::Frames, || (), cause)).await;
+                let mut client = TokioIo::new(client);
+                let _ = client.write_all(&first_output).await;
+                let _ = Box::pin(relay(client, TokioIo::new(server), Expected::Frames, || (), cause)).await;
             }
         });
     }

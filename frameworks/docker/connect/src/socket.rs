@@ -1,6 +1,6 @@
 //! A private Unix socket that leads to the Docker front with the user's login. Docker's clients cannot send a token.
 
-use super::{copies::Copies, front::Front, proxy};
+use super::{copies::Copies, exec_warnings::ExecWarnings, front::Front, proxy};
 use anyhow::{Context, Result};
 use nix::sys::stat::{Mode, fchmod};
 use proffer_client::discovery::Instances;
@@ -89,11 +89,17 @@ async fn listen(path: &Path) -> Result<UnixListener> {
 }
 
 async fn serve(listener: UnixListener, front: Instances, copies: Copies) {
-    let (mut connections, copies) = (JoinSet::new(), Arc::new(copies));
+    let mut connections = JoinSet::new();
+    let copies = Arc::new(copies);
+    let warnings = Arc::new(ExecWarnings::default());
+    connections.spawn(Arc::clone(&copies).report_outdated(Front::new(front.clone())));
     loop {
         tokio::select! {
             accepted = listener.accept() => match accepted {
-                Ok((client, _)) => drop(connections.spawn(proxy::serve(client, Front::new(front.clone()), Arc::clone(&copies)))),
+                Ok((client, _)) => {
+                    let front = Front::new(front.clone());
+                    connections.spawn(proxy::serve(client, front, Arc::clone(&copies), Arc::clone(&warnings)));
+                }
                 Err(_) => sleep(ACCEPT_PAUSE).await,
             },
             Some(_) = connections.join_next() => {}

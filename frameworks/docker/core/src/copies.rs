@@ -9,6 +9,12 @@ pub const DIRECTORY: &str = "proffer-directory";
 /// The type of a mount that copies a single file.
 pub const FILE: &str = "proffer-file";
 
+/// Both types begin like this, and so do the names of their volumes.
+pub const PREFIX: &str = "proffer-";
+
+/// Python writes this folder wherever it runs. It is neither sent, nor a change of a copy.
+pub const PYTHON_CACHE: &str = "__pycache__";
+
 /// The top directory in an archive for a copy.
 pub const ROOT: &str = "proffer-copy";
 

@@ -33,6 +33,9 @@ pub(super) const ROUTES: [Route; 5] = [
 pub struct Volumes {
     /// The caller's principal.
     pub caller: String,
+    /// Tells this cluster's front from those of other clusters. It is empty for a front that is older than 0.6.
+    #[serde(default)]
+    pub pool: String,
     pub volumes: Vec<ListedVolume>,
 }
 
@@ -50,6 +53,9 @@ pub struct ListedVolume {
     pub copy_of: String,
     /// Its Compose project, if it has one.
     pub project: String,
+    /// 0: the front is older than 0.6.
+    #[serde(default)]
+    pub created_ms: u64,
 }
 
 pub(super) fn router() -> Router<Api> {
@@ -79,10 +85,11 @@ async fn list(Extension(term): Extension<Arc<Term>>, extensions: Extensions) -> 
             is_lost: agent.is_some_and(|agent| view.gone.contains(agent)),
             copy_of: label(labels::COPY_OF).unwrap_or_default().to_owned(),
             project: label(labels::COPY_FOR).or(label("com.docker.compose.project")).unwrap_or_default().to_owned(),
+            created_ms: volume.created_ms,
         }
     };
     let volumes = view.volumes.values().filter(|volume| may_manage(&caller, volume)).map(describe).collect();
-    Json(Volumes { caller: caller.principal.to_string(), volumes })
+    Json(Volumes { caller: caller.principal.to_string(), pool: view.pool().to_owned(), volumes })
 }
 
 async fn remove(

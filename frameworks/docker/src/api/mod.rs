@@ -23,7 +23,10 @@ pub(crate) use images::{BuildKitClaims, Copies};
 pub(crate) use in_flight::InFlight;
 pub(crate) use records::is_id;
 pub use routes::routes;
-pub(crate) use volumes::is_shared as is_shared_volume;
+pub(crate) use volumes::{
+    caches::{CopyLocks, collect as collect_caches},
+    is_shared as is_shared_volume,
+};
 
 use crate::term::Term;
 use axum::{

@@ -13,7 +13,7 @@ pub(crate) use links::Setup;
 use crate::{
     api::Failure,
     relay::{Expected, relay},
-    tunnel::{Stream, Target},
+    tunnel::{CopyRequest, Stream, Target},
 };
 use axum::{
     body::Body,
@@ -209,6 +209,14 @@ impl Engines {
         stream.write_all(format!("{}\n", Value::from(paths)).as_bytes()).await.ok()?;
         stream.take(STATES_BYTES_MAX).read_to_end(&mut answer).await.ok()?;
         serde_json::from_slice::<Vec<_>>(&answer).ok().filter(|states| states.len() == paths.len())
+    }
+
+    /// The answer to a request about a copy. None: the node executor cannot tell.
+    pub(crate) async fn examine_copy(&self, agent: &AgentId, volume: &str, request: CopyRequest) -> Option<Value> {
+        let mut stream = self.stream(agent, &Target::Copy(volume.to_owned(), request)).ok()?.take(STATES_BYTES_MAX);
+        let mut answer = Vec::new();
+        tokio::time::timeout(MERGE_TIMEOUT, stream.read_to_end(&mut answer)).await.ok()?.ok()?;
+        serde_json::from_slice(&answer).ok()
     }
 
     /// Connects to a port that a container publishes. The stream fails unless the container runs and has the port.

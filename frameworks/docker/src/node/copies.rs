@@ -47,9 +47,13 @@ impl Node {
         let mut line = String::new();
         stream.read_line(&mut line).await?;
         let paths: Vec<PathBuf> = serde_json::from_str(&line)?;
-        let details = self.engine.get(&format!("/volumes/{volume}")).await?;
-        let root = PathBuf::from(details["Mountpoint"].as_str().ok_or(io::ErrorKind::NotFound)?);
+        let root = self.volume_directory(volume).await?;
         tokio::task::spawn_blocking(move || work(&root, &paths)).await?
+    }
+
+    pub(super) async fn volume_directory(&self, volume: &str) -> io::Result<PathBuf> {
+        let details = self.engine.get(&format!("/volumes/{volume}")).await?;
+        Ok(details["Mountpoint"].as_str().ok_or(io::ErrorKind::NotFound)?.into())
     }
 }
 

@@ -83,6 +83,7 @@ impl Node {
             }
             Target::Delete(volume) => self.delete_files(volume, wanted.accept()?).await?,
             Target::Describe(volume) => self.describe_files(volume, wanted.accept()?).await?,
+            Target::Copy(volume, request) => self.examine_copy(volume, *request, wanted.accept()?).await?,
             Target::Reports => self.send_reports(wanted.accept()?).await?,
         }
         Ok(())

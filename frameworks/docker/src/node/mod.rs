@@ -4,6 +4,7 @@
 //! Containers survive its death, and the next executor finds them by their labels.
 
 mod copies;
+mod copy_changes;
 mod engine;
 mod interruptions;
 mod link;

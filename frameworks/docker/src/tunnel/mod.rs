@@ -73,6 +73,30 @@ pub(crate) enum Target {
     Delete(String),
     /// Reads the same line, and answers with a list of what the volume has at these paths. It answers nothing if it cannot.
     Describe(String),
+    /// Answers a request about the copy in the volume of this name, with one value in JSON or with nothing.
+    Copy(String, CopyRequest),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum CopyRequest {
+    /// Whether the copy is as it was last recorded, or new and empty.
+    IsUnchanged,
+    /// Records that the copy only has what the user's machines have sent.
+    RecordAsSent,
+    /// The bytes in its files.
+    Size,
+}
+
+impl CopyRequest {
+    const ALL: [Self; 3] = [Self::IsUnchanged, Self::RecordAsSent, Self::Size];
+
+    const fn name(self) -> &'static str {
+        match self {
+            Self::IsUnchanged => "is-unchanged",
+            Self::RecordAsSent => "record-as-sent",
+            Self::Size => "size",
+        }
+    }
 }
 
 impl Target {
@@ -87,6 +111,9 @@ impl Target {
             ["", "interruption", key, value] => Some(Self::Interruption(text(key)?, value.parse().ok()?)),
             ["", "delete", volume] => Some(Self::Delete(text(volume)?)),
             ["", "describe", volume] => Some(Self::Describe(text(volume)?)),
+            ["", "copy", volume, name] => {
+                Some(Self::Copy(text(volume)?, CopyRequest::ALL.into_iter().find(|request| request.name() == name)?))
+            }
             _ => None,
         }
     }
@@ -103,6 +130,7 @@ impl fmt::Display for Target {
             Self::Interruption(key, value) => write!(f, "/interruption/{}/{value}", hex::encode(key)),
             Self::Delete(volume) => write!(f, "/delete/{}", hex::encode(volume)),
             Self::Describe(volume) => write!(f, "/describe/{}", hex::encode(volume)),
+            Self::Copy(volume, request) => write!(f, "/copy/{}/{}", hex::encode(volume), request.name()),
         }
     }
 }
@@ -124,6 +152,7 @@ mod tests {
             Target::Port(odd.clone(), 80),
             Target::Socket(odd.clone()),
             Target::Restart(odd.clone()),
+            Target::Copy(odd.clone(), CopyRequest::RecordAsSent),
             Target::Delete(odd),
         ];
         for target in [Target::Engine, Target::Reports].into_iter().chain(named) {

@@ -17,6 +17,17 @@ async fn compose_gives_the_same_data_as_with_a_plain_engine() -> Result<()> {
 }
 
 #[harness::test]
+async fn a_copy_follows_its_folder_and_is_a_cache_until_a_container_changes_it() -> Result<()> {
+    require_pool!();
+    let mut pool = PoolPlan { security: Security::Secured, agents: 1, ..PoolPlan::default() }.start().await?;
+    let client = pool.user("ann", "developer").await?;
+    for name in ["caches", "removed_folders", "outdated_copies_are_reported", "removed_checkout", "refused_start"] {
+        step(&client, "copies.sh", name).await?;
+    }
+    Ok(())
+}
+
+#[harness::test]
 async fn a_node_executor_without_root_protects_the_data_too() -> Result<()> {
     require_pool!();
     let plan = PoolPlan { security: Security::Secured, agents: 1, ..PoolPlan::default() };

@@ -18,7 +18,7 @@ const SMALL_BYTES_MAX: u64 = 64 << 10;
 const NANOSECONDS: i128 = 1_000_000_000;
 
 /// Tools on both sides would change these all the time.
-const NEVER_SENT: [&str; 2] = [".git", "__pycache__"];
+const NEVER_SENT: [&str; 2] = [".git", copies::PYTHON_CACHE];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(into = "(u64, i128, u32)")]

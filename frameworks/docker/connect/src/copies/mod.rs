@@ -1,13 +1,19 @@
-//! Sends copies of this machine's files for bind mounts, when a container is created and before each start.
+//! Sends copies of this machine's files for bind mounts, when a container is created, and before each start or exec.
 //!
 //! Only files that have changed here are sent again, and never over what a container has written.
 
+mod conflict;
+mod container;
 mod databases;
+mod existing;
 mod files;
 mod mounts;
 mod names;
+mod origin;
 mod plan;
 mod update;
+
+pub(super) use existing::Start;
 
 use super::front::{self, Front, Refusal};
 use anyhow::{Context, Result};
@@ -21,8 +27,9 @@ use docker_front::cluster::{ListedVolume, VOLUMES_PATH, Volumes};
 use docker_front_core::{copies, labels};
 use mounts::CopiedPath;
 use names::CopyFinder;
-use plan::Record;
+use origin::{Origin, Origins};
 use proffer_client::secrets;
+use serde::Deserialize;
 use serde_json::Value;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -31,7 +38,10 @@ use std::{
     os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
 };
-use tokio::{sync::Mutex, task::spawn_blocking};
+use tokio::{
+    sync::{Mutex, Notify},
+    task::spawn_blocking,
+};
 use update::{Expected, Update};
 
 /// The front reads no larger body.
@@ -44,6 +54,22 @@ pub(super) struct Copies {
     directory: Option<PathBuf>,
     /// Compose creates the containers that share a copy at the same time.
     turn: Mutex<()>,
+    check_requested: Notify,
+}
+
+/// A copy in the front's list of a container's copies.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+struct ListedCopy {
+    volume: String,
+    /// Its path on the machine that made it.
+    path: String,
+    /// It changes when the volume is created again.
+    id: String,
+    /// Tells the cluster from others. It is empty for a front that is older than 0.6.
+    pool: String,
+    /// None: it was not asked for, or the front cannot tell.
+    is_unchanged: Option<bool>,
 }
 
 /// The mounts of a container that this machine has just created.
@@ -57,7 +83,7 @@ struct NewMounts {
 impl Copies {
     pub(super) fn new(always: bool) -> Self {
         let directory = proffer_client::credentials::logins::configuration().map(|own| own.join("docker-copies"));
-        Self { always, directory, turn: Mutex::new(()) }
+        Self { always, directory, turn: Mutex::new(()), check_requested: Notify::new() }
     }
 
     pub(super) async fn create(&self, front: &mut Front, request: Request<Body>) -> Result<Response<Body>> {
@@ -73,11 +99,13 @@ impl Copies {
         }
         let (secret, directory, listed) = (self.secret()?, self.directory()?.to_owned(), volumes(front).await?);
         let replaced = spawn_blocking(move || {
+            let pool = listed.pool.clone();
+            let origins = Origins { directory: &directory, pool: &pool };
             let finder = CopyFinder::new(&body, listed, secret, &directory);
             let paths = mounts::replace(&mut body, &finder)?;
             // The client may go away once the container exists. Its next start must still know what to send.
             for (volume, CopiedPath { path, .. }) in &paths {
-                secrets::write(&names::path_file(&directory, volume), path.as_os_str().as_encoded_bytes())?;
+                origins.write(volume, &Origin::at(copies::kind_of(volume).unwrap_or_default(), path))?;
             }
             let unplaced = paths.keys().filter(|volume| !finder.exists(volume)).cloned().collect();
             anyhow::Ok((body, NewMounts { finder, paths, unplaced }))
@@ -95,7 +123,7 @@ impl Copies {
         {
             new.finder = CopyFinder::new(&body, listed, self.secret()?, self.directory()?);
         }
-        match self.update_all(front, &container, Some(&new)).await {
+        match self.fill(front, &container, &new).await {
             Ok(notes) => {
                 let own = created["Warnings"].as_array().into_iter().flatten().cloned();
                 created["Warnings"] = own.chain(notes.into_iter().map(Value::from)).collect();
@@ -108,77 +136,40 @@ impl Copies {
         }
     }
 
-    /// Updates the copies of the container at this path of the API, before it starts.
-    pub(super) async fn update(&self, front: &mut Front, container: &str) -> Result<()> {
-        if self.directory.as_ref().is_some_and(|directory| directory.exists()) {
-            self.update_all(front, container, None).await?;
-        }
-        Ok(())
-    }
-
-    /// Returns what the user should know.
-    async fn update_all(&self, front: &mut Front, container: &str, new: Option<&NewMounts>) -> Result<Vec<String>> {
-        let listed = match front.get(&format!("{container}/copies")).await {
-            // The start gives the reason.
-            Err(_) if new.is_none() => Value::Null,
-            listed => listed?,
-        };
-        let Some(listed) = listed.as_array().filter(|listed| !listed.is_empty()) else { return Ok(Vec::new()) };
-        let (_turn, mut notes, mut planned) = (self.turn.lock().await, Vec::new(), Vec::new());
-        // A conflict in one copy must leave the others as they are.
-        for copy in listed {
-            if let Some(update) = self.update_of(container, copy, new, &mut notes)? {
-                planned.push(Box::pin(update.plan(front, &mut notes)).await?);
+    /// Sends the files for a new container. Returns what the user should know.
+    async fn fill(&self, front: &mut Front, container: &str, new: &NewMounts) -> Result<Vec<String>> {
+        let listed = list(front, container).await?;
+        let _turn = self.turn.lock().await;
+        let mut notes = Vec::new();
+        let mut updates = Vec::new();
+        for copy in &listed {
+            let Some(CopiedPath { path, is_read_only }) = new.paths.get(&copy.volume).cloned() else { continue };
+            let mut update = Update::new(self.directory()?, container, copy, Expected::Anything { is_read_only });
+            let is_new = update.before.is_none();
+            if is_new && new.unplaced.contains(&copy.volume) {
+                update.expected = Expected::Empty;
+                notes.extend(new_folder_note(&new.finder, &copy.volume, &path));
+                if !is_read_only && Origin::at(copies::DIRECTORY, &path).may_miss_removal() {
+                    notes.push(removal_note(&copy.volume, &path));
+                }
             }
-        }
-        for update in planned {
-            Box::pin(update.apply(front, &mut notes)).await?;
-        }
-        notes.iter().for_each(|note| eprintln!("# {note}"));
-        Ok(notes)
-    }
-
-    /// None: the files of this copy are on another machine.
-    fn update_of(
-        &self,
-        container: &str,
-        copy: &Value,
-        new: Option<&NewMounts>,
-        notes: &mut Vec<String>,
-    ) -> Result<Option<Update>> {
-        let [volume, path, id] = ["Volume", "Path", "Id"].map(|field| copy[field].as_str().unwrap_or_default());
-        // Other clusters have volumes of the same name.
-        let file = self.directory()?.join(secrets::hash(format!("{volume} {id}")));
-        let before = fs::read(&file).ok().and_then(|bytes| serde_json::from_slice::<Record>(&bytes).ok());
-        let (root, expected) = if let Some(NewMounts { finder, paths, unplaced }) = new {
-            let Some(CopiedPath { path, is_read_only }) = paths.get(volume).cloned() else { return Ok(None) };
             // Each `docker run` that may write could be a backup whose file the user expects here.
-            let is_due = before.is_none() || !is_read_only && !finder.has_project();
-            notes.extend(creation_note(finder, volume, &path, is_due));
-            let earlier = before.as_ref().and_then(|before| before.root.as_ref()).filter(|earlier| **earlier != path);
-            notes.extend(earlier.map(|earlier| {
-                format!(
-                    "containers get the copy of {}, which seems to have moved to {}",
+            let is_due = is_new || !is_read_only && !new.finder.has_project();
+            notes.extend(creation_note(&new.finder, &copy.volume, &path, is_due));
+            let earlier = update.before.as_ref().and_then(|before| before.root.as_ref());
+            if let Some(earlier) = earlier.filter(|earlier| **earlier != path) {
+                notes.push(format!(
+                    "containers get the copy of {}, which has moved to {}",
                     earlier.display(),
                     path.display()
-                )
-            }));
-            let is_empty = before.is_none() && unplaced.contains(volume);
-            (path, if is_empty { Expected::Empty } else { Expected::Anything { is_read_only } })
-        } else {
-            // A container with docker.sock could name any path. So only paths that this machine has asked for are sent.
-            let own = names::local_path(self.directory()?, volume, path, &self.secret()?);
-            let Some(root) = before.as_ref().and_then(|before| before.root.clone()).or(own) else {
-                notes.push(format!(
-                    "the copy of {path} is from another machine; create the container again to send yours"
                 ));
-                return Ok(None);
-            };
-            (root, Expected::AsRecorded)
-        };
-        let (url, is_file) =
-            (format!("{container}/copies?volume={volume}"), copies::kind_of(volume) == Some(copies::FILE));
-        Ok(Some(Update { url, volume: volume.to_owned(), is_file, root, file, before, expected }))
+            }
+            update.root = path;
+            updates.push(update);
+        }
+        apply_all(front, updates, &mut notes).await?;
+        print(&notes);
+        Ok(notes)
     }
 
     fn directory(&self) -> Result<&Path> {
@@ -196,6 +187,28 @@ impl Copies {
             let _ = new.persist_noclobber(&path);
         }
         fs::read(&path).with_context(|| format!("cannot read {}", path.display()))
+    }
+}
+
+async fn list(front: &mut Front, container: &str) -> Result<Vec<ListedCopy>> {
+    Ok(serde_json::from_value(front.get(&format!("{container}/copies")).await?)?)
+}
+
+/// Plans all updates first, because a conflict in one copy must leave the others as they are.
+async fn apply_all(front: &mut Front, updates: Vec<Update>, notes: &mut Vec<String>) -> Result<()> {
+    let mut planned = Vec::new();
+    for update in updates {
+        planned.push(Box::pin(update.plan(front, notes)).await?);
+    }
+    for update in planned {
+        Box::pin(update.apply(front, notes)).await?;
+    }
+    Ok(())
+}
+
+fn print<'a>(notes: impl IntoIterator<Item = &'a String>) {
+    for note in notes {
+        eprintln!("# {note}");
     }
 }
 
@@ -224,7 +237,24 @@ fn volumes_of_version_04(listed: &Value) -> Volumes {
             ..ListedVolume::default()
         }
     };
-    Volumes { caller: String::new(), volumes: listed["Volumes"].as_array().into_iter().flatten().map(volume).collect() }
+    Volumes { volumes: listed["Volumes"].as_array().into_iter().flatten().map(volume).collect(), ..Volumes::default() }
+}
+
+fn new_folder_note(finder: &CopyFinder, volume: &str, root: &Path) -> Option<String> {
+    let earlier = finder.of_earlier_folder(volume, root)?;
+    let what = if root.is_dir() { "a new folder" } else { "in a new folder" };
+    Some(format!(
+        "{} is {what}, so it gets a fresh copy. What containers wrote to the earlier one is kept in the volume {earlier}",
+        root.display()
+    ))
+}
+
+fn removal_note(volume: &str, root: &Path) -> String {
+    format!(
+        "the file system of {} does not record when a folder was made. If you remove it to start afresh, also run \
+         `docker volume rm {volume}`",
+        root.display()
+    )
 }
 
 /// Two copies of the very same path are named every time, because the user takes them for one folder.

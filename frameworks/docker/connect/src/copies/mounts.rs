@@ -9,8 +9,9 @@ use docker_front_core::{
 use serde_json::{Value, json};
 use std::{
     collections::BTreeMap,
-    fs,
+    fs::{self, DirBuilder},
     io::ErrorKind,
+    os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
 };
 
@@ -68,6 +69,10 @@ impl Bind {
             Err(_) if finder.exists(&finder.volume(FILE, &source)?) => FILE,
             _ => DIRECTORY,
         };
+        if kind == DIRECTORY && !source.exists() {
+            // An engine creates the folder too. If the user may not, the copy belongs to its path alone.
+            let _ = DirBuilder::new().recursive(true).mode(0o755).create(&source);
+        }
         // A copy that is too large is refused before anything is created.
         files::list(&source, kind == FILE)?;
         if !self.is_read_only {

@@ -26,6 +26,9 @@ pub(super) struct Record {
     pub(super) kept: BTreeSet<String>,
     #[serde(default)]
     pub(super) versions: Versions,
+    /// The containers that ran when a single file was last sent. They have the old file until they start again.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(super) with_old_file: BTreeSet<String>,
 }
 
 /// What the copy has at the paths that were asked about.

@@ -1,6 +1,8 @@
 //! Brings one copy up to date with this machine's files.
 
 use super::{
+    ListedCopy,
+    conflict::{Conflict, some_paths},
     databases,
     files::{self, Listing, Versions},
     invalid,
@@ -12,7 +14,7 @@ use axum::{
     body::Body,
     http::{Method, StatusCode},
 };
-use docker_front_core::copies::FileState;
+use docker_front_core::copies::{self, FileState};
 use proffer_client::secrets;
 use std::{
     collections::BTreeSet,
@@ -24,7 +26,6 @@ use url::form_urlencoded;
 
 /// So many of the longest paths fit into a body.
 const PATHS_PER_REQUEST: usize = 500;
-const NAMED_MAX: usize = 5;
 
 /// What is known about a copy before its update.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -39,8 +40,12 @@ pub(super) enum Expected {
 }
 
 pub(super) struct Update {
+    /// The container's path in the API.
+    pub(super) container: String,
+    /// The container's id, if it starts after this update.
+    pub(super) starting: Option<String>,
     /// The copy's route at the front.
-    pub(super) url: String,
+    url: String,
     pub(super) volume: String,
     pub(super) is_file: bool,
     pub(super) root: PathBuf,
@@ -59,6 +64,41 @@ pub(super) struct PlannedUpdate {
 }
 
 impl Update {
+    /// `records` is the directory in which this machine notes its copies. The caller sets the root.
+    pub(super) fn new(records: &Path, container: &str, copy: &ListedCopy, expected: Expected) -> Self {
+        // Other clusters have volumes of the same name.
+        let file = records.join(secrets::hash(format!("{} {}", copy.volume, copy.id)));
+        Self {
+            container: container.to_owned(),
+            starting: None,
+            url: format!("{container}/copies?volume={}", copy.volume),
+            volume: copy.volume.clone(),
+            is_file: copies::kind_of(&copy.volume) == Some(copies::FILE),
+            root: PathBuf::new(),
+            before: std::fs::read(&file).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok()),
+            file,
+            expected,
+        }
+    }
+
+    pub(super) fn has_sent_files(&self) -> bool {
+        self.before.as_ref().is_some_and(|before| !before.files.is_empty())
+    }
+
+    /// Whether this machine has files that the running container with this id has not got. It does not ask the front.
+    pub(super) async fn is_outdated(&self, id: &str) -> Result<bool> {
+        let root = self.root.clone();
+        let is_file = self.is_file;
+        let listed = spawn_blocking(move || {
+            let (now, _) = files::list(&root, is_file)?;
+            anyhow::Ok((files::versions(&root, &now), now))
+        });
+        let (versions, now) = listed.await??;
+        let Some(before) = &self.before else { return Ok(!now.is_empty()) };
+        let has_edits = !now.is_empty() && (now != before.files || versions != before.versions);
+        Ok(has_edits || before.with_old_file.contains(id))
+    }
+
     /// It changes nothing. `notes` gets what the user should know.
     pub(super) async fn plan(self, front: &mut Front, notes: &mut Vec<String>) -> Result<PlannedUpdate> {
         let (root, is_file, before) = (self.root.clone(), self.is_file, self.before.clone().unwrap_or_default());
@@ -97,7 +137,7 @@ impl Update {
         let mut plan = Plan::new(&before, &now, &deleted, &states);
         plan.add_sent(before.with_new_access(&now, &versions, |name| files::is_opened_up(&self.root, name)));
         if !plan.conflicts.is_empty() {
-            return Err(Refusal(StatusCode::CONFLICT, self.conflict(&plan.conflicts)).into());
+            return Err(Refusal(StatusCode::CONFLICT, self.conflict(front, &plan.conflicts).await).into());
         }
         if let changed @ [_, ..] = &plan.add_replaced(&before, &replaced, &states)[..] {
             let paths = some_paths(&self.root, changed);
@@ -114,21 +154,17 @@ impl Update {
         Ok(PlannedUpdate { update: self, now, versions, plan })
     }
 
-    /// The remedies also work after `compose down`, when there is no container for `docker cp`.
-    fn conflict(&self, names: &[String]) -> String {
-        let (paths, volume) = (some_paths(&self.root, names), &self.volume);
-        let remedy = match self.is_file {
-            true => format!("To replace it, remove the containers that use it, and run `docker volume rm {volume}`"),
-            false => format!(
-                "Instead of moving it, you can list it in {}. To replace it, take one of these steps, start the container, \
-                 and send yours with `docker cp`",
-                self.root.join(".profferignore").display()
-            ),
+    async fn conflict(&self, front: &mut Front, names: &[String]) -> String {
+        let details = front.get(&format!("{}/json", self.container)).await.unwrap_or_default();
+        let conflict = Conflict {
+            root: &self.root,
+            volume: &self.volume,
+            is_file: self.is_file,
+            names,
+            container: self.container.rsplit('/').next().filter(|_| self.expected == Expected::AsRecorded),
+            image: details["Config"]["Image"].as_str().unwrap_or("IMAGE"),
         };
-        format!(
-            "nothing was sent, because a container has changed its copy of {paths}. To keep the container's data, move yours \
-             away. {remedy}"
-        )
+        conflict.message()
     }
 
     fn keeps_copy(&self, why: &str) -> String {
@@ -171,7 +207,7 @@ impl Update {
 
     /// A front of 0.4 only has Docker's own route, which describes one path of the container at a time.
     async fn describe_through_container(&self, front: &mut Front, paths: Vec<&String>) -> Result<States> {
-        let container = self.url.rsplit_once('/').map_or("", |(container, _)| container);
+        let container = &self.container;
         let (details, mut states) = (front.get(&format!("{container}/json")).await?, States::new());
         let mut mounts = details["Mounts"].as_array().into_iter().flatten();
         let mount = mounts.find(|mount| mount["Source"].as_str().is_some_and(|source| source.contains(&self.volume)));
@@ -223,7 +259,11 @@ impl PlannedUpdate {
             let earlier = |name: &String| Some((name.clone(), *update.before.as_ref()?.files.get(name)?));
             now.extend(plan.delete.iter().filter_map(earlier));
         }
+        let mut with_old_file = update.before.as_ref().map(|before| before.with_old_file.clone()).unwrap_or_default();
         if !plan.send.is_empty() {
+            if update.is_file && update.expected != Expected::Empty {
+                with_old_file = running_with(front, &update.volume).await?;
+            }
             let root = update.root.clone();
             let mut begun = Record { root: Some(root.clone()), ..update.before.clone().unwrap_or_default() };
             begun.unfinished.extend(plan.send.iter().cloned());
@@ -234,6 +274,9 @@ impl PlannedUpdate {
             let sent = front.ask(Method::PUT, &update.url, body).await;
             sent.with_context(|| format!("cannot send {}", update.root.display()))?;
         }
+        if let Some(id) = &update.starting {
+            with_old_file.remove(id);
+        }
         let after = Record {
             files: now,
             not_sent: plan.not_sent,
@@ -241,6 +284,7 @@ impl PlannedUpdate {
             root: Some(update.root),
             unfinished: BTreeSet::new(),
             versions,
+            with_old_file,
         };
         if update.before.as_ref() != Some(&after) {
             secrets::write(&update.file, &serde_json::to_vec(&after)?)?;
@@ -249,17 +293,22 @@ impl PlannedUpdate {
     }
 }
 
+/// The ids of the running containers that have mounted the volume.
+async fn running_with(front: &mut Front, volume: &str) -> Result<BTreeSet<String>> {
+    let mut ids = BTreeSet::new();
+    for container in front.get("/containers/json").await?.as_array().into_iter().flatten() {
+        if container["Mounts"].to_string().contains(volume) {
+            ids.extend(container["Id"].as_str().map(str::to_owned));
+        }
+    }
+    Ok(ids)
+}
+
 async fn delete(front: &mut Front, url: &str, paths: Vec<&String>) -> Result<()> {
     for paths in paths.chunks(PATHS_PER_REQUEST) {
         front.ask(Method::PATCH, url, serde_json::to_vec(paths)?.into()).await?;
     }
     Ok(())
-}
-
-fn some_paths(root: &Path, names: &[String]) -> String {
-    let first = names.iter().take(NAMED_MAX).map(|name| files::path_of(root, name).display().to_string());
-    let more = (names.len() > NAMED_MAX).then(|| format!("{} more", names.len() - NAMED_MAX));
-    first.chain(more).collect::<Vec<_>>().join(", ")
 }
 
 fn cannot_replace(path: &Path, why: &str) -> String {

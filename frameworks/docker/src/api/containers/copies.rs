@@ -4,13 +4,14 @@
 //! volume of a file as a whole, and only one regular file is ever written to it.
 
 use super::{
-    describe, find, items, privileged, success,
+    describe, find, items, mounts, privileged, success,
     temporary::{self, Temporary},
     text,
 };
 use crate::{
     api::{Call, Failure, body, images::archive, records, volumes},
     engines::Reply,
+    tunnel::CopyRequest,
 };
 use axum::{
     Json,
@@ -29,6 +30,7 @@ use std::{
     io::{self, Read, Write},
     sync::Arc,
 };
+use tokio::sync::OwnedRwLockReadGuard;
 
 /// The name of a single file in its volume.
 pub(super) const FILE_NAME: &str = "file";
@@ -43,6 +45,20 @@ fn copy_of(mount: &Value) -> Result<Option<(String, &str)>, Failure> {
         )));
     }
     Ok(Some((copies::volume_name(kind, key), path)))
+}
+
+/// Keeps the copies of a new container from being removed as caches, until the result is dropped.
+pub(super) async fn lock(call: &Call, body: &Value) -> Result<Vec<OwnedRwLockReadGuard<()>>, Failure> {
+    let mut names: Vec<String> = mounts::volumes(&body["HostConfig"]).into_iter().map(|(name, _)| name).collect();
+    for mount in items(&body["HostConfig"]["Mounts"]) {
+        names.extend(copy_of(mount)?.map(|(name, _)| name));
+    }
+    names.retain(|name| copies::kind_of(name).is_some());
+    let mut guards = Vec::new();
+    for name in names {
+        guards.push(call.term.copy_locks.of(&name).read_owned().await);
+    }
+    Ok(guards)
 }
 
 /// Records the volumes of a new container's copies, and returns their names.
@@ -104,12 +120,18 @@ pub(super) async fn own_volume(call: &Call, agent: &AgentId, name: &str) -> Resu
     details.filter(is_copy).ok_or_else(|| records::name_is_taken(call, "volume", name, agent))
 }
 
-/// Lists a container's copies.
+/// Lists a container's copies. With the parameter `changes`, it also says whether containers have changed them.
 pub(crate) async fn list_copies(call: Call, _: Request) -> Result<Response, Failure> {
     let (container, mut listed) = (find(&call, &call.name)?, Vec::new());
     for name in container.volumes.iter().filter(|name| copies::kind_of(name).is_some()) {
         let found = &own_volume(&call, &container.agent, name).await?["Labels"];
-        listed.push(json!({"Volume": name, "Path": found[labels::COPY_OF], "Id": found[labels::COPY_ID]}));
+        let mut copy = json!({
+            "Volume": name, "Path": found[labels::COPY_OF], "Id": found[labels::COPY_ID], "Pool": call.term.view().pool(),
+        });
+        if let Some(volume) = call.term.view().volumes.get(name).filter(|_| call.flag("changes")) {
+            copy["IsUnchanged"] = volumes::caches::is_cache(&call.term, volume).await.into();
+        }
+        listed.push(copy);
     }
     Ok(Json(listed).into_response())
 }
@@ -146,9 +168,27 @@ pub(crate) async fn fill_copy(call: Call, request: Request) -> Result<Response, 
     let url = format!("/containers/{}/archive?path=/&noOverwriteDirNonDir=true", through.id);
     let upload = Request::builder().method(Method::PUT).uri(url);
     let upload = upload.body(body).map_err(|error| Failure::internal(error.to_string()))?;
-    let reply = Reply::read(call.term.engines.send(agent, upload).await?).await;
-    through.remove().await;
-    success(reply.map_err(|error| Failure::unavailable(error.to_string()))?)?;
+    let unpack = async {
+        let reply = Reply::read(call.term.engines.send(agent, upload).await?).await;
+        through.remove().await;
+        success(reply.map_err(|error| Failure::unavailable(error.to_string()))?).map(drop)
+    };
+    write_as_user(&call, agent, name, Box::pin(unpack)).await
+}
+
+/// Runs a change that comes from the user's machine. A copy that no container had changed still counts as unchanged.
+async fn write_as_user(
+    call: &Call,
+    agent: &AgentId,
+    volume: &str,
+    write: impl Future<Output = Result<(), Failure>>,
+) -> Result<Response, Failure> {
+    let engines = &call.term.engines;
+    let was_unchanged = engines.examine_copy(agent, volume, CopyRequest::IsUnchanged).await == Some(Value::Bool(true));
+    write.await?;
+    if was_unchanged {
+        engines.examine_copy(agent, volume, CopyRequest::RecordAsSent).await;
+    }
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
@@ -159,8 +199,8 @@ pub(crate) async fn delete_copied(call: Call, request: Request) -> Result<Respon
     };
     let paths = paths_in(request).await?;
     own_volume(&call, &container.agent, name).await?;
-    call.term.engines.delete_files(&container.agent, name, &paths).await?;
-    Ok(StatusCode::NO_CONTENT.into_response())
+    let delete = async { Ok(call.term.engines.delete_files(&container.agent, name, &paths).await?) };
+    write_as_user(&call, &container.agent, name, delete).await
 }
 
 fn only_first_file(input: &mut dyn Read, output: &mut dyn Write) -> io::Result<()> {

@@ -34,6 +34,7 @@ pub(crate) async fn create(mut call: Call, request: Request) -> Result<Response,
     } else {
         Amounts::of(&body["HostConfig"], call.term.defaults)?
     };
+    let _copies = copies::lock(&call, &body).await?;
     let placed = place(&call, &body, &image, conditions, amounts).await.map_err(without_404)?;
 
     let key = placed.container.key.clone();

@@ -87,12 +87,13 @@ pub(super) async fn disk_usage(call: Call, _: Request) -> Result<Response, Failu
     let query = ["all", "size"].map(|name| (name.to_owned(), "1".to_owned())).to_vec();
     let with_sizes = Call { query, ..call.clone() };
     let (containers, images) = tokio::try_join!(containers::listed(&with_sizes), images::usage(&call))?;
-    Ok(Json(usage(&images, &containers, &volumes::usage(&call))).into_response())
+    Ok(Json(usage(&images, &containers, &volumes::usage(&call).await)).into_response())
 }
 
 /// From version 1.52 of the API, clients only read the fields that end in `Usage`.
 fn usage(images: &[Value], containers: &[Value], volumes: &[Value]) -> Value {
-    let bytes = |items: &[Value], field: &str| items.iter().filter_map(|item| item[field].as_u64()).sum::<u64>();
+    let bytes =
+        |items: &[Value], field: &str| items.iter().filter_map(|item| item.pointer(field)?.as_u64()).sum::<u64>();
     let summary = |items: &[Value], size: &str, is_active: &dyn Fn(&Value) -> bool| {
         let unused: Vec<Value> = items.iter().filter(|item| !is_active(item)).cloned().collect();
         json!({
@@ -102,11 +103,11 @@ fn usage(images: &[Value], containers: &[Value], volumes: &[Value]) -> Value {
     };
     let runs = |one: &Value| ["running", "paused", "restarting"].iter().any(|state| one["State"] == *state);
     json!({
-        "LayersSize": bytes(images, "Size"), "Images": images, "Containers": containers, "Volumes": volumes,
+        "LayersSize": bytes(images, "/Size"), "Images": images, "Containers": containers, "Volumes": volumes,
         "BuildCache": [],
-        "ImageUsage": summary(images, "Size", &|image| containers.iter().any(|one| one["ImageID"] == image["Id"])),
-        "ContainerUsage": summary(containers, "SizeRw", &runs),
-        "VolumeUsage": summary(volumes, "Size", &|volume| volume["UsageData"]["RefCount"] != 0),
+        "ImageUsage": summary(images, "/Size", &|image| containers.iter().any(|one| one["ImageID"] == image["Id"])),
+        "ContainerUsage": summary(containers, "/SizeRw", &runs),
+        "VolumeUsage": summary(volumes, "/UsageData/Size", &|volume| volume["UsageData"]["RefCount"] != 0),
     })
 }
 

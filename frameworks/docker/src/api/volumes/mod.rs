@@ -1,6 +1,7 @@
 //! Named volumes. A volume is only a record until its first container, and stays on that container's agent.
 
 mod anonymous;
+pub(super) mod caches;
 pub(crate) mod remove;
 
 use super::{
@@ -96,14 +97,17 @@ pub(crate) async fn list(call: Call, _: Request) -> Result<Response, Failure> {
     Ok(Json(json!({"Volumes": volumes, "Warnings": warnings})).into_response())
 }
 
-/// The caller's volumes for `docker system df`. Their sizes are unknown.
-pub(crate) fn usage(call: &Call) -> Vec<Value> {
-    let with_usage = |Listed { mut details, .. }| {
-        let is_used = call.term.view().volume_user(text(&details, "Name").unwrap_or_default()).is_some();
-        details["UsageData"] = json!({"Size": -1, "RefCount": u8::from(is_used)});
-        details
-    };
-    listed(call).into_iter().map(with_usage).collect()
+/// The caller's volumes for `docker system df`. Only the sizes of copies are known.
+pub(crate) async fn usage(call: &Call) -> Vec<Value> {
+    let view = call.term.view();
+    let mut all = Vec::new();
+    for volume in view.volumes_of(call.owner().as_str()) {
+        let size = caches::size(&call.term, volume).await.map_or_else(|| json!(-1), Value::from);
+        let mut details = describe(call, volume);
+        details["UsageData"] = json!({"Size": size, "RefCount": u8::from(view.volume_user(&volume.name).is_some())});
+        all.push(details);
+    }
+    all
 }
 
 pub(crate) async fn inspect(call: Call, _: Request) -> Result<Response, Failure> {

@@ -1,6 +1,6 @@
 //! Removes and prunes volumes.
 
-use super::{PRUNE_FILTERS, anonymous, listed};
+use super::{PRUNE_FILTERS, anonymous, caches, listed};
 use crate::{
     api::{
         Call, Failure,
@@ -34,16 +34,22 @@ pub(crate) async fn prune(call: Call, _: Request) -> Result<Response, Failure> {
     // Since version 1.42 of the API, named volumes stay unless the client asks for all.
     let minor = call.version.strip_prefix("/v1.").and_then(|minor| minor.parse().ok());
     let all = all || minor.or(call.term.view().api_version().map(|(_, minor)| minor)).is_some_and(|minor| minor < 42);
-    let unused = listed(&call).into_iter().filter(|volume| !volume.is_used).collect();
     let mut deleted = Vec::new();
-    for volume in records::filter(&call, &PRUNE_FILTERS, unused)? {
+    let mut bytes = 0;
+    for volume in records::filter(&call, &PRUNE_FILTERS, listed(&call))? {
         let name = text(&volume, "Name").unwrap_or_default();
-        if (all || records::is_id(name)) && delete_own(&call, name, false).await.is_ok() {
+        // An engine never prunes the folder of a bind mount, so a copy stays if containers have changed it.
+        if copies::kind_of(name).is_some() {
+            if let Some(size) = caches::remove_if_cache(&call.term, name).await {
+                bytes += size;
+                deleted.push(name.to_owned());
+            }
+        } else if (all || records::is_id(name)) && delete_own(&call, name, false).await.is_ok() {
             deleted.push(name.to_owned());
         }
     }
     deleted.extend(anonymous::prune(&call).await?);
-    Ok(Json(json!({"VolumesDeleted": deleted, "SpaceReclaimed": 0})).into_response())
+    Ok(Json(json!({"VolumesDeleted": deleted, "SpaceReclaimed": bytes})).into_response())
 }
 
 async fn delete_own(call: &Call, reference: &str, even_if_unowned: bool) -> Result<(), Failure> {

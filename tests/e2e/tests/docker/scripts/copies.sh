@@ -1,7 +1,7 @@
 # The same seeded Compose commands and edits, on a plain engine and on the front. Both print what the container has.
 source "$(dirname "$0")/checks.sh"
 
-steps=(edit add add delete insert insert recreate prune fetch move other_laptop backup)
+steps=(edit add add delete insert insert recreate prune fetch move other_laptop backup live_edit reset checkout)
 
 create_project() {
     mkdir -p shop/site && cd shop
@@ -29,6 +29,7 @@ restart() { or_follow_message docker compose restart; }
 up() { or_follow_message docker compose up -d "$@"; }
 
 edit() { echo "version $1" >site/page && restart; }
+live_edit() { echo "live version $1" >site/page && rm -rf site/new; }
 add() { mkdir -p site/new && echo "added $1" >"site/new/$1" && restart; }
 delete() { rm -rf site/new && restart; }
 insert() { docker compose exec -T db sh -c "echo row $1 >>/data/rows"; }
@@ -36,6 +37,25 @@ recreate() { up --force-recreate; }
 backup() { prints "$(docker compose exec -T db cat /data/rows)" or_fetched docker run --rm -v "$PWD/data:/data:ro" "$IMAGE" cat /data/rows; }
 or_fetched() { "$@" 2>/dev/null || { rm data/rows && "$@"; }; }
 move() { mv "$PWD" "../moved-$1" && cd "../moved-$1" && up; }
+
+# A plain engine's container would keep the removed folder, so the project stops first.
+reset() {
+    docker compose down --volumes
+    rm -rf data
+    up
+    insert "$1"
+}
+
+# The next job of a CI runner has the same project, without the files that the last one has left.
+checkout() {
+    docker compose down
+    local earlier=$PWD
+    mkdir -p "../checkout-$1/site" && cp compose.yaml "../checkout-$1" && cp site/.gitignore "../checkout-$1/site"
+    cd "../checkout-$1"
+    rm -rf "$earlier"
+    up
+    insert "$1"
+}
 
 prune() {
     docker compose down --volumes
@@ -124,7 +144,7 @@ conflicts() {
     echo again >single
     echo again >settings/size
     exits 1 'changed its copy of .*/single\. ' docker restart app
-    prints outer docker exec app cat /settings/size
+    prints outer eval 'docker cp app:/settings/size - | tar -xO'
     docker cp app:/single single
     docker restart app
 
@@ -150,12 +170,109 @@ conflicts() {
     mv single moved
     prints inner docker run --rm -v "$PWD/single:/single" "$IMAGE" cat /single
 
-    # Only a copy that no container could write to is pruned.
+    # No prune removes what containers have written.
     docker run --rm -v "$PWD:/work:ro" "$IMAGE" true
     docker rm -f app
     docker volume prune -f --filter all=true 2>/dev/null || docker volume prune -f
-    prints 0 count docker volume ls -q --filter "label=proffer.copy-of=$PWD"
+    prints 0 count copies_of "$PWD"
     prints inner docker run --rm -v "$PWD/settings:/settings" "$IMAGE" cat /settings/colour
+
+    # On a conflict, exec warns and runs. The message has the command that lets the user's version win.
+    docker run -d --name app --stop-signal KILL -v "$PWD/settings:/settings" "$IMAGE" sleep 600
+    echo mine >settings/colour
+    prints inner docker exec app cat /settings/colour 2>warning
+    eval "$(sed -n 's/.*To discard it for yours: `\(.*\)`/\1/p' warning)"
+    prints mine docker exec app cat /settings/colour
+    docker rm -f app
+}
+
+copies_of() { docker volume ls -q --filter "label=proffer.copy-of=$1"; }
+
+caches() {
+    enter_laptop
+    local folder
+    for folder in read edited written deleted; do
+        mkdir $folder && echo 12345 >$folder/file
+        docker run --rm -v "$PWD/$folder:/src" "$IMAGE" cat /src/file
+    done
+    echo second >edited/file
+    docker run --rm -v "$PWD/edited:/src" "$IMAGE" cat /src/file
+    docker run --rm -v "$PWD/written:/src" "$IMAGE" touch /src/result
+    docker run --rm -v "$PWD/deleted:/src" "$IMAGE" rm /src/file
+    echo later >deleted/other
+    docker run --rm -v "$PWD/deleted:/src" "$IMAGE" true
+    exits 0 "$(copies_of "$PWD/read") +0 +6B" docker system df -v
+    exits 0 'reclaimed space: 13B' docker volume prune -f
+    prints '0 0 1 1' echo $(for folder in read edited written deleted; do count copies_of "$PWD/$folder"; done)
+}
+
+removed_folders() {
+    enter_laptop
+    mkdir built data && echo first >built/page
+    local options=(--stop-signal KILL -v "$PWD/built:/built" -v "$PWD/data:/data") earlier
+    docker run -d --name site "${options[@]}" "$IMAGE" sleep 600
+    docker exec site touch /data/row
+    earlier=$(copies_of "$PWD/data")
+
+    rm -r built && mkdir built && echo second >built/page
+    docker restart site
+    prints second docker exec site cat /built/page
+
+    rm -r data && mkdir data
+    exits 1 'data was removed or replaced' docker restart site
+    exits 0 'data was removed or replaced.*row' docker exec site ls /data
+    docker rm -f site
+    exits 0 "data is a new folder.* $earlier" docker run --rm "${options[@]}" "$IMAGE" busybox test ! -e /data/row
+    prints row docker run --rm -v "$earlier:/old" "$IMAGE" ls /old
+}
+
+outdated_copies_are_reported() {
+    enter_laptop
+    mkdir code && echo first >code/main && echo first >single
+    proffer docker connect --socket "$PWD/socket" >/dev/null 2>messages &
+    trap "kill $!; rm -rf $directory" EXIT
+    eventually socket sh -c 'test -S socket && echo socket'
+    export DOCKER_HOST=unix://$PWD/socket
+    docker run -d --name one --stop-signal KILL -v "$PWD/code:/code" -v "$PWD/single:/single" "$IMAGE" sleep 600
+    echo second >code/main
+    docker ps
+    eventually 1 grep -c "one runs with an outdated copy of $PWD/code;" messages
+
+    # The file arrives with another container's start, but the running one has mounted the old version.
+    echo second >single
+    prints second docker run --rm -v "$PWD/single:/single" "$IMAGE" cat /single
+    docker start one
+    exits 0 'outdated copy of .*/single; restart' docker exec one true
+    docker restart one
+    exits 0 '^second$' docker exec one cat /single
+    mv code moved
+    exits 0 'code has moved or gone' docker exec one true
+    docker rm -f one
+}
+
+# A job deploys a project that mounts its own folder, and then removes its checkout.
+removed_checkout() {
+    enter_laptop
+    mkdir shop && echo page >shop/page
+    local label=com.docker.compose.project
+    docker run -d --name shop --stop-signal KILL -l $label=shop -l "$label.working_dir=$PWD/shop" -v "$PWD/shop:/app" \
+        "$IMAGE" sleep 600
+    docker exec shop touch /app/row
+    rm -r shop
+    docker restart shop
+    prints 'page row' sorted docker exec shop ls /app
+    docker rm -f shop
+}
+
+# The client of `docker run --rm` waits for the removal, also after a refused start.
+refused_start() {
+    enter_laptop
+    mkdir data
+    docker run --rm -v "$PWD/data:/data" "$IMAGE" touch /data/row
+    docker create --rm --name once -v "$PWD/data:/data" "$IMAGE" true
+    rmdir data && mkdir data
+    exits 1 'data was removed or replaced' docker start once
+    prints 0 count docker ps --all --quiet --filter name=once
 }
 
 "$@"

@@ -11,7 +11,7 @@ up() {
     eventually 'home|red|hunter2|start|queue' page
     exits 0 '^(node1 node1 node1|node2 node2 node2)$' agents_of $(docker compose ps -q)
     exits 1 'Read-only' docker compose exec -T web touch /site/new
-    exits 1 '' test -e data
+    prints '' ls data
 
     # Another project goes to the other agent, and has its own copies.
     docker compose -p other up -d queue db
@@ -26,6 +26,7 @@ edit() {
     cd blog
     echo edited >site/index
     echo blue >colour
+    exits 0 'outdated copy of .*/colour; restart.*edited' docker compose exec -T web cat /site/index
     prints page docker compose exec -T web ls /site/old
     rm -r site/old
     docker compose restart -t 0 web

@@ -1,15 +1,23 @@
 //! Finds the volume that holds the copy of a path, so that the same folder always leads to the same data.
+//!
+//! On one machine, a copy belongs to the folder that [`Origin`] has recorded. A machine that has no record finds a
+//! project's copy by its name, which begins with a hash of the owner, the project and the relative path.
 
-use anyhow::{Result, bail};
+mod earlier_releases;
+
+use super::origin::{Origin, Origins};
+use anyhow::Result;
 use docker_front::cluster::{ListedVolume, Volumes};
 use docker_front_core::copies;
 use proffer_client::secrets;
 use serde_json::Value;
 use std::{
     collections::BTreeMap,
-    fs,
     path::{Component, Path, PathBuf},
 };
+
+/// The characters in each half of a key.
+const HALF_KEY: usize = 32;
 
 /// Chooses the copies of one new container.
 pub(super) struct CopyFinder {
@@ -17,8 +25,8 @@ pub(super) struct CopyFinder {
     /// Empty: the front is older than 0.5.
     owner: String,
     copies: Vec<ListedVolume>,
-    /// The paths that this machine has sent to those copies, by volume.
-    local_paths: BTreeMap<String, PathBuf>,
+    /// What this machine has sent to those copies, by volume.
+    origins: BTreeMap<String, Origin>,
     project: Option<String>,
     /// The folder of the Compose project.
     directory: Option<PathBuf>,
@@ -33,13 +41,14 @@ impl CopyFinder {
         let project = label("com.docker.compose.project");
         let scope = project.or(body["HostConfig"]["NetworkMode"].as_str());
         let scope = scope.filter(|scope| !["default", "bridge"].contains(scope)).unwrap_or_default().to_owned();
-        let Volumes { caller: owner, volumes: mut copies } = listed;
+        let Volumes { caller: owner, pool, volumes: mut copies } = listed;
+        let records = Origins { directory: records, pool: &pool };
         copies.retain(|one| owner == one.owner && copies::kind_of(&one.name).is_some());
-        let path_here =
-            |one: &ListedVolume| Some((one.name.clone(), local_path(records, &one.name, &one.copy_of, &secret)?));
-        let local_paths = copies.iter().filter_map(path_here).collect();
+        let origin_here =
+            |copy: &ListedVolume| Some((copy.name.clone(), local_origin(records, &copy.name, &copy.copy_of, &secret)?));
+        let origins = copies.iter().filter_map(origin_here).collect();
         let directory = label("com.docker.compose.project.working_dir").map(PathBuf::from);
-        Self { secret, owner, copies, local_paths, project: project.map(str::to_owned), directory, scope }
+        Self { secret, owner, copies, origins, project: project.map(str::to_owned), directory, scope }
     }
 
     pub(super) const fn has_project(&self) -> bool {
@@ -47,55 +56,93 @@ impl CopyFinder {
     }
 
     pub(super) fn volume(&self, kind: &str, path: &Path) -> Result<String> {
-        let machine_volume =
-            || copies::volume_name(kind, &signed_key(&self.scope, &path.to_string_lossy(), &self.secret));
-        let (owner, Some(project)) = (&self.owner, &self.project) else {
-            return Ok(self.only_project_volume(kind, path).unwrap_or_else(machine_volume));
+        let present = Origin::at(kind, path);
+        if let Some(own) = self.of_folder(kind, &present) {
+            return Ok(own.to_owned());
+        }
+        let usual = self.usual_volume(kind, path)?;
+        let is_of_other_folder = |(copy, origin): (&ListedVolume, &Origin)| {
+            origin.folder.is_some()
+                && !origin.is(kind, &present)
+                && (copy.name == usual || self.is_at(copy, origin, path))
         };
+        if !self.recorded(kind).any(is_of_other_folder) {
+            return Ok(usual);
+        }
+        // Other machines must not take the copy of a second checkout for that of the project.
+        let is_second = self.has_project() && self.origins.get(&usual).is_some_and(|origin| !origin.is_gone(kind));
+        let usual = if is_second { self.name_of(kind, path) } else { usual };
+        let folder = secrets::hash(secrets::derive(&self.secret, format!("{present:?}")));
+        Ok(format!("{}{}", first_half(&usual), &folder[..HALF_KEY]))
+    }
+
+    /// The copy that this machine has recorded for the folder.
+    fn of_folder(&self, kind: &str, present: &Origin) -> Option<&str> {
+        if let Some(of_project) = self.only_project_volume(kind, present) {
+            return Some(of_project);
+        }
+        let usual = self.name_of(kind, &self.relative(&present.path));
+        let own = self.recorded(kind).filter(|(copy, origin)| self.is_in_scope(copy) && origin.is(kind, present));
+        let best = own.max_by_key(|(copy, origin)| match origin.folder {
+            Some(_) => (2, copy.created_ms),
+            None => (u8::from(copy.name == usual), copy.created_ms),
+        });
+        best.map(|(copy, _)| copy.name.as_str())
+    }
+
+    /// The volume for a folder that this machine has no record of, unless it belongs to another one of its folders.
+    fn usual_volume(&self, kind: &str, path: &Path) -> Result<String> {
+        if self.project.is_none() {
+            return Ok(self.machine_volume(kind, path));
+        }
+        if let Some(name) = self.volume_of_version_05(kind, path) {
+            return Ok(name);
+        }
+        if self.owner.is_empty() {
+            return Ok(self.machine_volume(kind, path));
+        }
         let name = self.name_of(kind, &self.relative(path));
-        // What this machine has used for the path comes first, whatever its name is.
-        let mut used: Vec<_> = self.sent_from(kind, path).filter(|one| one.project == *project).collect();
-        used.sort_by_key(|one| one.name != name);
-        let moved = self.of_moved_folders(kind, path);
-        match used.first() {
-            Some(one) => Ok(one.name.clone()),
-            None if moved.len() == 1 => Ok(moved[0].0.to_owned()),
-            None if moved.len() > 1 => Ok(self.name_of(kind, path)),
-            None if owner.is_empty() => Ok(machine_volume()),
-            None if self.local_paths.get(&name).is_some_and(|other| self.is_of_other_folder(other, path)) => {
-                Ok(self.name_of(kind, path))
-            }
-            None if self.exists(&name) => Ok(name),
+        let of_path = self.placed(kind).filter(|copy| first_half(&copy.name) == first_half(&name));
+        match of_path.max_by_key(|copy| copy.created_ms) {
+            Some(newest) => Ok(newest.name.clone()),
             None => Ok(self.volume_of_version_04(kind, path)?.unwrap_or(name)),
         }
     }
 
-    /// Refuses to guess which of several folders has moved here.
-    pub(super) fn require_one_origin(&self, kind: &str, path: &Path) -> Result<()> {
-        let moved = self.of_moved_folders(kind, path);
-        if moved.len() < 2 || self.sent_from(kind, path).any(|one| Some(&one.project) == self.project.as_ref()) {
-            return Ok(());
-        }
-        let named: Vec<_> = moved.iter().map(|(name, earlier)| format!("{} in {name}", earlier.display())).collect();
-        bail!(
-            "{} may be one of several folders that have gone, each with its own copy: {}. Move it back, or remove all \
-             copies but its own with `docker volume rm`",
-            path.display(),
-            named.join(", ")
-        )
+    /// The newest copy of a folder that has gone, and in whose place the new copy `volume` is.
+    pub(super) fn of_earlier_folder(&self, volume: &str, path: &Path) -> Option<&str> {
+        let kind = copies::kind_of(volume)?;
+        let earlier = self.recorded(kind).filter(|(copy, origin)| {
+            let is_namesake = self.has_project() && first_half(&copy.name) == first_half(volume);
+            copy.name != volume && (is_namesake || self.is_at(copy, origin, path)) && origin.is_gone(kind)
+        });
+        earlier.max_by_key(|(copy, _)| copy.created_ms).map(|(copy, _)| copy.name.as_str())
     }
 
-    /// The project's copies of the same path in folders that no longer exist, with their paths.
-    fn of_moved_folders(&self, kind: &str, path: &Path) -> Vec<(&str, &Path)> {
-        let own =
-            self.copies.iter().filter(|one| Some(&one.project) == self.project.as_ref() && !one.agent_id.is_empty());
-        let own = own.filter(|one| copies::kind_of(&one.name) == Some(kind));
-        // The copy of a second folder is named after its first absolute path. Other names stand for other relative paths.
-        let own = own.filter(|one| {
-            [&self.relative(path), Path::new(&one.copy_of)].iter().any(|named| one.name == self.name_of(kind, named))
-        });
-        let known = own.filter_map(|one| Some((one.name.as_str(), self.local_paths.get(&one.name)?.as_path())));
-        known.filter(|(_, other)| self.other_folder_exists(other, path) == Some(false)).collect()
+    /// Whether this container would get the copy, if its folder were still the one at `path`.
+    fn is_at(&self, copy: &ListedVolume, origin: &Origin, path: &Path) -> bool {
+        origin.path == path && self.is_in_scope(copy)
+    }
+
+    fn is_in_scope(&self, copy: &ListedVolume) -> bool {
+        match &self.project {
+            Some(project) => copy.project == *project,
+            None => copy.project.is_empty() && first_half(&copy.name).ends_with(&scope_key(&self.scope)),
+        }
+    }
+
+    /// The copies of this kind that an agent has.
+    fn placed(&self, kind: &str) -> impl Iterator<Item = &ListedVolume> {
+        self.copies.iter().filter(move |copy| copies::kind_of(&copy.name) == Some(kind) && !copy.agent_id.is_empty())
+    }
+
+    /// Those of them to which this machine has sent files.
+    fn recorded(&self, kind: &str) -> impl Iterator<Item = (&ListedVolume, &Origin)> {
+        self.placed(kind).filter_map(|copy| Some((copy, self.origins.get(&copy.name)?)))
+    }
+
+    fn machine_volume(&self, kind: &str, path: &Path) -> String {
+        copies::volume_name(kind, &signed_key(&self.scope, &path.to_string_lossy(), &self.secret))
     }
 
     fn name_of(&self, kind: &str, path: &Path) -> String {
@@ -128,8 +175,9 @@ impl CopyFinder {
     /// Another copy that may have the same files. Containers do not see each other's changes in the two.
     pub(super) fn overlapping(&self, volume: &str, path: &Path) -> Option<(&str, &Path)> {
         let others = self.copies.iter().filter(|one| one.name != volume && !one.agent_id.is_empty());
-        let found = others.filter_map(|one| match self.local_paths.get(&one.name) {
-            Some(other) => {
+        let found = others.filter_map(|one| match self.origins.get(&one.name) {
+            Some(origin) if origin.is_gone(copies::kind_of(&one.name)?) => None,
+            Some(Origin { path: other, .. }) => {
                 let is_namesake = self.project.as_ref() == Some(&one.project) && self.is_of_other_folder(other, path);
                 (path.starts_with(other) || other.starts_with(path) || is_namesake).then_some((one, other.as_path()))
             }
@@ -141,17 +189,6 @@ impl CopyFinder {
         found.min_by_key(|(_, other)| *other != path).map(|(one, other)| (one.name.as_str(), other))
     }
 
-    fn sent_from(&self, kind: &str, path: &Path) -> impl Iterator<Item = &ListedVolume> {
-        let is_of_path = move |one: &&ListedVolume| self.local_paths.get(&one.name).is_some_and(|own| own == path);
-        let of_kind = self.copies.iter().filter(move |one| copies::kind_of(&one.name) == Some(kind));
-        of_kind.filter(is_of_path).filter(|one| !one.agent_id.is_empty())
-    }
-
-    fn is_of_version_04(&self, copy: &ListedVolume) -> bool {
-        let start = copies::kind_of(&copy.name).map(|kind| copies::volume_name(kind, &scope_key(&self.scope)));
-        self.project.is_some() && start.is_some_and(|start| copy.name.starts_with(&start))
-    }
-
     /// A path in or beside the project's folder stays the same when that moves.
     fn relative(&self, path: &Path) -> PathBuf {
         let Some(directory) = &self.directory else { return path.to_owned() };
@@ -161,49 +198,27 @@ impl CopyFinder {
     }
 
     /// A container outside of Compose, such as one that makes a backup, gets the copy of the folder's only project.
-    fn only_project_volume(&self, kind: &str, path: &Path) -> Option<String> {
+    fn only_project_volume(&self, kind: &str, present: &Origin) -> Option<&str> {
         let may_join = |project: &str| self.scope.is_empty() || self.scope.starts_with(&format!("{project}_"));
-        let mut found = self.sent_from(kind, path).filter(|one| !one.project.is_empty() && may_join(&one.project));
-        found.next().filter(|_| found.next().is_none()).map(|one| one.name.clone())
-    }
-
-    /// Version 0.4 made a copy for each machine and absolute path.
-    fn volume_of_version_04(&self, kind: &str, path: &Path) -> Result<Option<String>> {
-        let relative = self.relative(path);
-        let folders = [self.directory.as_deref().and_then(Path::file_name), Some(self.scope.as_ref())];
-        let has_moved = |earlier: &Path| {
-            let is_there = |folder| relative.is_relative() && earlier.ends_with(Path::new(folder).join(&relative));
-            let is_inside = self.directory.as_ref().is_some_and(|directory| earlier.starts_with(directory));
-            folders.into_iter().flatten().any(is_there) && !is_inside
-        };
-        let of_project = self.copies.iter().filter(|one| self.is_of_version_04(one) && !one.agent_id.is_empty());
-        let is_meant = |one: &&ListedVolume| {
-            let earlier = Path::new(&one.copy_of);
-            copies::kind_of(&one.name) == Some(kind) && (earlier == path || has_moved(earlier))
-        };
-        let found: Vec<&str> = of_project.filter(is_meant).map(|one| one.name.as_str()).collect();
-        // Single files are mostly settings, which a new copy gets from this machine.
-        if found.len() > 1 && kind == copies::DIRECTORY {
-            bail!(
-                "version 0.4 has made several copies of {}: {}. Look at them with `docker run -v VOLUME:/copy`, and remove \
-                 all but one with `docker volume rm`",
-                path.display(),
-                found.join(", ")
-            );
-        }
-        Ok(found.first().filter(|_| found.len() == 1).map(|name| (*name).to_owned()))
+        let found = self.recorded(kind).filter(|(copy, origin)| {
+            self.project.is_none() && origin.is(kind, present) && !copy.project.is_empty() && may_join(&copy.project)
+        });
+        let found: Vec<&ListedVolume> = found.map(|(copy, _)| copy).collect();
+        // Like the project's own new containers, it gets the newest of several copies.
+        let newest = found.iter().max_by_key(|copy| copy.created_ms)?;
+        found.iter().all(|copy| copy.project == newest.project).then_some(newest.name.as_str())
     }
 }
 
-/// The file with the path that this machine has last sent to a volume of this name.
-pub(super) fn path_file(records: &Path, volume: &str) -> PathBuf {
-    records.join(format!("{}.path", secrets::hash(volume)))
+/// What this machine has asked a volume for. `copy_of` is the path that the front names.
+pub(super) fn local_origin(records: Origins<'_>, volume: &str, copy_of: &str, secret: &[u8]) -> Option<Origin> {
+    let signed = || is_signed(volume, copy_of, secret).then(|| Origin { path: copy_of.into(), folder: None });
+    records.read(volume).or_else(signed)
 }
 
-/// The path for which this machine has asked for a volume. `copy_of` is the one that the front names.
-pub(super) fn local_path(records: &Path, volume: &str, copy_of: &str, secret: &[u8]) -> Option<PathBuf> {
-    let signed = || is_signed(volume, copy_of, secret).then(|| copy_of.to_owned());
-    fs::read_to_string(path_file(records, volume)).ok().or_else(signed).map(PathBuf::from)
+/// A volume's name without the second half of its key. The copies of one path in a project share it.
+fn first_half(volume: &str) -> &str {
+    volume.get(..volume.len().saturating_sub(HALF_KEY)).unwrap_or_default()
 }
 
 /// The first half stands for the scope. The second shows that this machine has asked for the path.
@@ -213,16 +228,16 @@ fn signed_key(scope: &str, path: &str, secret: &[u8]) -> String {
 }
 
 fn scope_key(scope: &str) -> String {
-    secrets::hash(scope)[..32].to_owned()
+    secrets::hash(scope)[..HALF_KEY].to_owned()
 }
 
 fn signature(scope: &str, path: &str, secret: &[u8]) -> String {
-    secrets::hash(secrets::derive(secret, format!("{scope}{path}")))[..32].to_owned()
+    secrets::hash(secrets::derive(secret, format!("{scope}{path}")))[..HALF_KEY].to_owned()
 }
 
 /// Whether this machine has made the volume's name for this path.
 fn is_signed(volume: &str, path: &str, secret: &[u8]) -> bool {
-    let key = copies::kind_of(volume).and_then(|kind| volume.get(kind.len() + 1..)?.split_at_checked(32));
+    let key = copies::kind_of(volume).and_then(|kind| volume.get(kind.len() + 1..)?.split_at_checked(HALF_KEY));
     key.is_some_and(|(scope, signed)| signed == signature(scope, path, secret))
 }
 
@@ -231,13 +246,14 @@ mod tests {
     use super::*;
     use copies::DIRECTORY;
     use serde_json::json;
+    use std::fs;
 
     /// A machine is its secret.
     fn names(machine: &str, folder: Option<&str>, caller: &str, existing: &[ListedVolume]) -> CopyFinder {
         let labels = folder.map(
             |folder| json!({"com.docker.compose.project": "shop", "com.docker.compose.project.working_dir": folder}),
         );
-        let listed = Volumes { caller: caller.to_owned(), volumes: existing.to_vec() };
+        let listed = Volumes { caller: caller.to_owned(), volumes: existing.to_vec(), ..Volumes::default() };
         CopyFinder::new(&json!({"Labels": labels}), listed, machine.into(), Path::new("/nonexistent"))
     }
 
@@ -276,7 +292,7 @@ mod tests {
             let name = names("laptop", first.to_str(), "ann", &[]).volume(DIRECTORY, &earlier).unwrap();
             let existing = [ListedVolume { name: name.clone(), ..of_version_04("laptop", "") }];
             let mut finder = names("laptop", second.to_str(), "ann", &existing);
-            finder.local_paths.insert(name.clone(), earlier);
+            finder.origins.insert(name.clone(), Origin { path: earlier, folder: None });
             let own = finder.volume(DIRECTORY, &path).unwrap();
             assert_eq!(finder.overlapping(&own, &path).map(|(other, _)| other), Some(name.as_str()));
             fs::remove_dir(&first).unwrap();
@@ -293,13 +309,59 @@ mod tests {
         for (name, folder) in [(finder.name_of(DIRECTORY, Path::new("data")), &first), (own.clone(), &second)] {
             let copied = of_version_04("laptop", folder.join("data").to_str().unwrap());
             finder.copies.push(ListedVolume { name: name.clone(), ..copied });
-            finder.local_paths.insert(name, folder.join("data"));
+            finder.origins.insert(name, Origin { path: folder.join("data"), folder: None });
         }
         let refusal = finder.require_one_origin(DIRECTORY, &moved.join("data")).unwrap_err();
         assert!(refusal.to_string().contains(&own), "{refusal}");
         fs::create_dir_all(&first).unwrap();
         finder.require_one_origin(DIRECTORY, &moved.join("data")).unwrap();
         assert_eq!(finder.volume(DIRECTORY, &moved.join("data")).unwrap(), own);
+    }
+
+    /// Creates a container of the project in this folder, with `./data`, and returns its copy and the earlier one.
+    fn create(machine: &str, folder: &Path, existing: &mut Vec<ListedVolume>) -> (String, Option<String>) {
+        let data = folder.join("data");
+        fs::create_dir_all(&data).unwrap();
+        let records = folder.ancestors().nth(2).unwrap().join(machine);
+        fs::create_dir_all(&records).unwrap();
+        let labels = json!({"com.docker.compose.project": "shop", "com.docker.compose.project.working_dir": folder});
+        let listed = Volumes { caller: "ann".to_owned(), volumes: existing.clone(), ..Volumes::default() };
+        let finder = CopyFinder::new(&json!({"Labels": labels}), listed, machine.into(), &records);
+        let name = finder.volume(DIRECTORY, &data).unwrap();
+        Origins { directory: &records, pool: "" }.write(&name, &Origin::at(DIRECTORY, &data)).unwrap();
+        if finder.exists(&name) {
+            return (name, None);
+        }
+        let created_ms = existing.len() as u64;
+        existing.push(ListedVolume { name: name.clone(), created_ms, ..of_version_04(machine, "") });
+        let earlier = finder.of_earlier_folder(&name, &data).map(str::to_owned);
+        (name, earlier)
+    }
+
+    #[test]
+    fn a_copy_belongs_to_one_folder_on_each_machine() {
+        let top = tempfile::tempdir().unwrap();
+        let [first, moved, second, elsewhere] = ["a", "b", "c", "d"].map(|parent| top.path().join(parent).join("shop"));
+        let existing = &mut Vec::new();
+        let (original, _) = create("laptop", &first, existing);
+        fs::rename(first.parent().unwrap(), moved.parent().unwrap()).unwrap();
+        assert_eq!(create("laptop", &moved, existing), (original.clone(), None));
+
+        fs::rename(moved.join("data"), top.path().join("removed")).unwrap();
+        let (fresh, earlier) = create("laptop", &moved, existing);
+        assert_ne!(fresh, original);
+        assert_eq!(earlier.as_ref(), Some(&original));
+        assert_eq!(create("laptop", &moved, existing), (fresh.clone(), None));
+
+        let (of_second, earlier) = create("laptop", &second, existing);
+        assert!(of_second != fresh && of_second != original && earlier.is_none());
+        assert_eq!(create("runner", &elsewhere, existing).0, fresh);
+
+        // A fresh checkout in another place does not inherit the files of one that has gone.
+        fs::rename(&elsewhere, top.path().join("cleaned")).unwrap();
+        let (of_checkout, earlier) = create("runner", &first, existing);
+        assert_ne!(of_checkout, fresh);
+        assert_eq!(earlier, Some(fresh));
     }
 
     #[test]
@@ -331,7 +393,7 @@ mod tests {
         let listed = super::super::volumes_of_version_04(&json!({"Volumes": [{"Name": name, "Labels": labels}]}));
         let mut finder = names("laptop", Some("/home/ann/shop"), &listed.caller, &listed.volumes);
         assert!(is_signed(&finder.volume(DIRECTORY, path).unwrap(), "/home/ann/shop/data", b"laptop"));
-        finder.local_paths.insert(name.clone(), path.to_owned());
+        finder.origins.insert(name.clone(), Origin { path: path.to_owned(), folder: None });
         assert_eq!(finder.volume(DIRECTORY, path).unwrap(), name);
     }
 
