@@ -75,6 +75,12 @@ def test_a_refused_password_neither_leads_to_the_public_index_nor_is_shown(root,
     assert "expired" not in caplog.text
 
 
+def test_another_missing_version_does_not_lead_past_an_index_that_refuses(root, index, tmp_path):
+    write_wheel(tmp_path / "indexes/extra/six", "six", "0.1")
+    extra = [f"--extra-index-url http://{place}" for place in (f"{index}/extra", f"ann:expired@{index}/company")]
+    assert not Project(root, [*extra, "six==1.0", "prices"]).requirements.is_resolved
+
+
 def test_a_package_that_came_from_a_repository_is_named(root, caplog):
     install(root, "prices", "1.0")
     origin = json.dumps({"url": "https://token@example.invalid/prices", "vcs_info": {"commit_id": "12ab"}})

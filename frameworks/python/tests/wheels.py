@@ -42,9 +42,11 @@ class _Index(http.server.SimpleHTTPRequestHandler):
 
 
 @contextlib.contextmanager
-def serve(directory):
+def serve(directory, tls=None):
     """Yields host:port. Each subdirectory is an index, and `company` wants the login ann:secret."""
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(_Index, directory=directory)) as server:
+        if tls:
+            server.socket = tls.wrap_socket(server.socket, server_side=True)
         threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
         try:
             yield f"127.0.0.1:{server.server_port}"

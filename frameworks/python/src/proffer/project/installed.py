@@ -24,6 +24,7 @@ def versions() -> dict[str, str]:
 class Origin(NamedTuple):
     url: str
     commit: str | None
+    sha256: str | None
 
 
 def origin(name: str) -> Origin | None:
@@ -33,7 +34,8 @@ def origin(name: str) -> Origin | None:
         found = json.loads(package.read_text("direct_url.json") or "{}")
         # Packages of conda name the folder in which they were built.
         if (package.read_text("INSTALLER") or "").strip() != "conda":
-            return Origin(found["url"], found.get("vcs_info", {}).get("commit_id"))
+            sha256 = found.get("archive_info", {}).get("hash", "").partition("sha256=")[2]
+            return Origin(found["url"], found.get("vcs_info", {}).get("commit_id"), sha256 or None)
     return None
 
 

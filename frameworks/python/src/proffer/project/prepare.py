@@ -32,6 +32,8 @@ VARIABLE = "PROFFER_PROJECT_"
 CACHE_LINK = ".cache-of-user"
 PACKAGES = ".proffer-packages/"
 PYPI = "https://pypi.org/simple"
+ALL_INDEXES = "unsafe-first-match"
+SOURCE_OPTION = r"(?<!\S)(-i|--index-url|--extra-index-url|--trusted-host)[ \t=]*(\S+)"
 
 WRONG_VERSION = 78
 INSTALLATION_FAILED = 79
@@ -167,13 +169,17 @@ def install(
         *(["--no-deps"] if requirements["is_resolved"] else ["-c", "constraints.txt"]),
     ]
     variables = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
+    settings = with_options_of_file(pip_settings(os.environ), lines, variables)
     # Arguments would show the index's password to everybody.
     if index and requirements["is_resolved"]:
         # Other indexes may have another package of the same name. uv only asks them for what this one lacks.
         variables.update(PIP_INDEX_URL=index, PIP_EXTRA_INDEX_URL=index, PIP_NO_INDEX="0", UV_INDEX=index)
     elif index:
         variables.update(PIP_INDEX_URL=index, UV_DEFAULT_INDEX=index)
-    variables.update(write_uv_settings(pip_settings(os.environ), variables, path))
+    if any("--hash" in line for line in lines):
+        # A hash rules out another package of the same name, so uv may look in all indexes, as pip does.
+        variables.setdefault("UV_INDEX_STRATEGY", ALL_INDEXES)
+    variables.update(uv_variables(settings, variables, path))
     for command in installer(os.path.join(path, "bin", "python"), arguments):
         if code := subprocess.call(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=variables, cwd=path):
             log.write("The installer was killed. It may need more memory\n" if code < 0 else "")
@@ -220,8 +226,30 @@ def pip_settings(variables: "Mapping[str, str]") -> "dict[str, str]":
     return {name.lower().replace("_", "-"): value for name, value in found if value}
 
 
-def write_uv_settings(pip: "Mapping[str, str]", variables: "Mapping[str, str]", directory: str) -> "dict[str, str]":
-    """Adds pip's sources to uv's system settings, which all its other settings override. Returns uv's variables."""
+def with_options_of_file(
+    pip: "Mapping[str, str]", lines: "list[str]", variables: "Mapping[str, str]"
+) -> "dict[str, str]":
+    """pip's settings while it installs these lines. The key `file-index-url` says that they name the index."""
+    import re
+
+    expanded = re.sub(r"\$\{(\w+)\}", lambda found: variables.get(found[1], found[0]), "\n".join(lines))
+    options = re.findall(SOURCE_OPTION, expanded)
+    settings = dict(pip)
+    for option, value in options:
+        if option in ("-i", "--index-url"):
+            # For pip, a file's index replaces all those of the settings.
+            settings.update({"index-url": value, "file-index-url": value, "extra-index-url": ""})
+    for option, value in options:
+        if option in ("--extra-index-url", "--trusted-host"):
+            settings[option[2:]] = settings.get(option[2:], "") + " " + value
+    return settings
+
+
+def uv_variables(pip: "Mapping[str, str]", variables: "Mapping[str, str]", directory: str) -> "dict[str, str]":
+    """The variables with which uv uses pip's sources. The client and the agents both run uv with these.
+
+    The sources go into uv's system settings, which all its others override. Only a file's index overrides those.
+    """
     own = []
     for place in reversed([*(variables.get("XDG_CONFIG_DIRS") or "/etc/xdg").split(":"), "/etc"]):
         with contextlib.suppress(OSError), open(place + "/uv/uv.toml", encoding="utf-8") as file:
@@ -241,8 +269,12 @@ def write_uv_settings(pip: "Mapping[str, str]", variables: "Mapping[str, str]", 
     free = [name for name in settings if name not in taken and not ("index" in name and "index" in taken)]
     lines = [name + " = " + json.dumps(settings[name]) for name in free if settings[name] and settings[name] != PYPI]
     write_files({"uv/uv.toml": "\n".join([*lines, *own])}, directory)
-    certificates = variables.get("SSL_CERT_FILE") or pip.get("cert")
-    return {"XDG_CONFIG_DIRS": directory, **({"SSL_CERT_FILE": certificates} if certificates else {})}
+    added = {
+        "XDG_CONFIG_DIRS": directory,
+        "SSL_CERT_FILE": variables.get("SSL_CERT_FILE") or pip.get("cert"),
+        "UV_DEFAULT_INDEX": pip.get("file-index-url"),
+    }
+    return {name: value for name, value in added.items() if value}
 
 
 def remove_unused_environments(directory: str) -> None:

@@ -40,7 +40,8 @@ class Requirements:
     packages: dict[str, bytes] = field(default_factory=dict)
     """Files of this machine that the steps name."""
     versions: dict[str, str] = field(default_factory=dict)
-    """This program's versions of unresolved packages. After an upgrade here, agents install again."""
+    """What the steps leave open, by package: this program's version, or the hash of a file at a URL. When one changes,
+    agents install again."""
 
 
 class RequirementsInput:
@@ -68,6 +69,7 @@ class RequirementsInput:
             raise ValueError(f"requirements: have {size:,} bytes, but at most {BYTES_MAX:,} are allowed")
         self.lines = [line for line, is_constraint in found if not is_constraint]
         self.constraints = [line for line, is_constraint in found if is_constraint]
+        self.has_hashes = any("--hash" in line for line in self.lines)
         has_own_project = any(map(_OWN_PROJECT.fullmatch, self.lines)) and (directory / "pyproject.toml").exists()
         table = self.text if self.is_project else _read(directory / "pyproject.toml") if has_own_project else ""
         if re.search(r"^\[\[tool\.poetry\.source\]\]|^package-mode\s*=\s*false", table, re.MULTILINE):
@@ -83,7 +85,9 @@ class RequirementsInput:
         lines: list[str] = []
         for line in self.lines:
             if own := _OWN_PROJECT.fullmatch(line):
-                lines += _dependencies(self.directory / "pyproject.toml", re.findall(r"[\w.-]+", own[1] or ""))
+                # A file with hashes lists the project's dependencies already.
+                if not self.has_hashes:
+                    lines += _dependencies(self.directory / "pyproject.toml", re.findall(r"[\w.-]+", own[1] or ""))
             elif _LOCAL_PATH.fullmatch(line):
                 raise ValueError(f"requirements: agents do not have the path in {line!r}")
             else:

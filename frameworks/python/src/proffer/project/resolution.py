@@ -24,6 +24,8 @@ _EMIT = [
 
 _ENTRY = re.compile(r"^([^\s#].*?)(?:\n +# from (.*))?$", re.MULTILINE)
 _PACKAGE = re.compile(r"(?:-e )?(?:(?P<name>[\w.-]+)(?:==(?P<version>[^\s;]+)| @ ))?(?P<place>.*?)(?: +; .*)?")
+_AT_URL = re.compile(r"(?:^(?:-e +)?|@ *)(?:\w+\+\w+|https?)://")
+_HASH_OR_COMMIT = re.compile(r"sha256[=:]|@[0-9a-f]{40}")
 # `pip freeze` writes this for an editable package in a repository.
 _FROZEN_EDITABLE = re.compile(r"-e +\w+\+\S+[#&]egg=([\w.-]+)\S*")
 
@@ -58,8 +60,26 @@ def compile_requirements(given: RequirementsInput, further: Sequence[str], uv: U
         constraints.write_text("\n".join(given.constraints), "utf-8")
         inputs, lines = ["--constraint", constraints, "-"], [*map(_without_repository, given.lines)]
     platform = [] if sys.platform == "linux" else ["--python-platform", "linux"]
-    uv.run([*_COMPILE, *_EMIT, *platform, "--output-file", output, *inputs], "\n".join([*lines, *further]))
+    # uv would trust its cached description of a file that the server has replaced.
+    refresh = ["--refresh"] if any(map(is_changeable_url, [*given.lines, *given.text.splitlines()])) else []
+    uv.run([*_COMPILE, *_EMIT, *platform, *refresh, "--output-file", output, *inputs], "\n".join([*lines, *further]))
     return _read(output.read_text("utf-8"), given, uv)
+
+
+def is_changeable_url(line: str) -> bool:
+    """Whether the line names a package at a URL, and neither its hash nor its commit."""
+    return _AT_URL.search(line) is not None and _HASH_OR_COMMIT.search(line) is None
+
+
+def hashes_at_urls(resolution: Resolution, uv: Uv) -> dict[str, str]:
+    """What the servers have now for the packages at such URLs, by name."""
+    lines = [package.line for package in resolution.packages if is_changeable_url(package.line)]
+    if not lines:
+        return {}
+    output = uv.scratch / "hashes.txt"
+    options = ["--no-header", "--no-annotate", "--no-deps", "--generate-hashes", "--refresh"]
+    uv.run(["pip", "compile", *options, "--output-file", output, "-"], "\n".join(lines))
+    return dict(re.findall(r"^([\w.-]+) @ .*\n +--hash=sha256:(\w+)", output.read_text("utf-8"), re.MULTILINE))
 
 
 def _without_repository(line: str) -> str:
@@ -93,7 +113,7 @@ def _read(output: str, given: RequirementsInput, uv: Uv) -> Resolution:
         [complete(line.partition(" ")[2]) for line in options if line.startswith("--find-links")],
         # uv writes an index unless it was told to use none.
         any(line.startswith("--index-url") for line in options),
-        [*kept, *trusted, *(line for line in given.lines if line.startswith("--trusted-host"))],
+        [*kept, *trusted],
     )
 
 

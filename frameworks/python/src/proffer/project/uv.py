@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import os
 import re
+import secrets
 import shutil
 import subprocess
 import sys
@@ -15,8 +16,8 @@ from urllib.parse import quote
 from proffer.project import prepare
 from proffer.project.requirements import RequirementsInput
 
-_INDEX_OPTION = re.compile(r"-i|--index-url")
 _SOURCE_VARIABLE = re.compile(r"(PIP|UV)_.*(INDEX|FIND_LINKS|_HOST).*")
+_REFUSED_LOGIN = re.compile(r"\b40[13]\b")
 _PASSWORD = re.compile(r"(?<=://)[^/\s\"']+@")
 _URL = re.compile(r"https?://[^\s\"']+")
 _INDEX_TABLE = re.compile(r"^\[\[tool\.uv\.index\]\]((?:\n(?!\[).*)*)", re.MULTILINE)
@@ -36,11 +37,10 @@ class Uv:
         used = {name for name in env if _SOURCE_VARIABLE.fullmatch(name) or f"${{{name}}}" in "".join(given.lines)}
         self.tasks_name_index = any("INDEX" in name and _SOURCE_VARIABLE.fullmatch(name) for name in used)
         self.variables = {"UV_HTTP_RETRIES": "1", **os.environ, **{name: env[name] for name in used}}
-        self.pip_settings = prepare.pip_settings(self.variables)
-        # For pip, a file's index replaces that of the settings. For uv, it is the other way round.
-        if any(map(_INDEX_OPTION.match, given.lines)):
-            self.pip_settings.pop("index-url", None)
-        self.variables |= prepare.write_uv_settings(self.pip_settings, self.variables, str(scratch))
+        self.pip_settings = prepare.with_options_of_file(
+            prepare.pip_settings(self.variables), given.lines, self.variables
+        )
+        self.variables |= prepare.uv_variables(self.pip_settings, self.variables, str(scratch))
         # Equal sources then give equal wheels, so that agents keep their environment.
         self.variables.setdefault("SOURCE_DATE_EPOCH", "315532800")
 
@@ -63,6 +63,14 @@ class Uv:
                 is_separate = any(login) and "@" not in url[0]
                 urls.append(url[0].replace("://", f"://{':'.join(login)}@", 1) if is_separate else url[0])
         return urls
+
+    def require_logins(self) -> None:
+        """Raises UvError if an index refuses the login. uv asks all of them for a package that none has."""
+        try:
+            self.run(["pip", "compile", "--no-deps", "-"], f"absent-{secrets.token_hex(8)}")
+        except UvError as error:
+            if _REFUSED_LOGIN.search(str(error)):
+                raise UvError(str(error).rpartition("hint: ")[2]) from None
 
     def run(self, arguments: Iterable[str | Path], stdin: str = "", **variables: str) -> None:
         command = [
