@@ -17,6 +17,7 @@ cd frameworks/python
 
 # The python3 in PATH may be in a home directory, where the users of tasks cannot reach it.
 python=/usr/bin/python3
+versions=(3.10 3.15)
 # Without stored byte code, each worker of each pass would compile the tests and the package again.
 unset PYTHONPATH PYTHONDONTWRITEBYTECODE
 export PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_ONLY_BINARY=grpcio,grpcio-tools
@@ -41,6 +42,20 @@ create_environment() {
 
 download_wheels() {
     "$cache/tests/bin/pip" download --quiet --no-deps --requirement "$1" --dest "$2"
+}
+
+# Provides the oldest and the newest supported Python for test_pool_versions.py, which needs micromamba.
+fetch_versions() {
+    local version directory=$cache/versions key
+    command -v micromamba >/dev/null || return 0
+    key=$(cat requirements/newest.txt <(echo "${versions[*]}") | sha256sum)
+    [ "$(cat "$directory/key" 2>/dev/null)" != "$key" ] || return 0
+    rm -rf "$directory"
+    for version in "${versions[@]}"; do
+        micromamba create --yes --quiet --channel conda-forge --prefix "$directory/$version" "python=$version" pip >/dev/null
+        "$directory/$version/bin/python" -m pip install --quiet --root-user-action ignore -r requirements/newest.txt
+    done
+    echo "$key" >"$directory/key"
 }
 
 # Provides the packages of a file in requirements/. If that fails, `lacking` has the reason.
@@ -73,7 +88,9 @@ install_package() {
     trap 'rm -rf "$venv"; rmdir --ignore-fail-on-non-empty "$scratch"' EXIT
     chmod 755 "$scratch"
     cp -alT "$cache/tests" "$venv" 2>/dev/null || { rm -rf "${venv:?}"/* && cp -aT "$cache/tests" "$venv"; }
-    export PATH=$venv/bin:$PATH
+    fetch_versions
+    export PATH=$venv/bin:$PATH PROFFER_TEST_PYTHONS=$venv/versions
+    [ ! -d "$cache/versions" ] || cp -al "$cache/versions" "$venv" 2>/dev/null || cp -a "$cache/versions" "$venv"
     python -m pip install --quiet --no-index --no-build-isolation .
 }
 
@@ -125,6 +142,7 @@ newest | oldest) run_pass "$@" ;;
 fetch)
     # The steps that lack their packages add themselves to the list of skips.
     { fetch tests && fetch newest && fetch oldest && fetch generator; } || PROFFER_TEST_SKIP_LIST='' skip "a later step"
+    fetch_versions
     ;;
 lint) lint ;;
 generate)

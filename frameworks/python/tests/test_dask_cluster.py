@@ -52,6 +52,17 @@ def test_a_developer_joins_tables_over_tls_on_two_agents(secured_cluster, tmp_pa
     assert cluster.framework_id not in secured_cluster.run("frameworks")
 
 
+def test_an_edit_is_named_as_soon_as_workers_restart(open_cluster, tmp_path, monkeypatch, caplog):
+    # The periodic check must not be the one that finds the edit.
+    monkeypatch.setattr(proffer.dask.cluster, "EXPLAIN_SECONDS", 3600)
+    settings = {"master": open_cluster.master, "project": write_files(tmp_path, {"rate": "19"})}
+    with proffer.dask.Cluster(1, **SMALL, **settings) as cluster, cluster.get_client() as client:
+        cluster.wait_for_workers(1)
+        write_files(tmp_path, {"rate": "20"})
+        client.restart()
+        until("the edit is named", lambda: "but this has changed: rate" in caplog.text)
+
+
 def test_workers_shuffle_on_an_agent_with_a_host_name(open_cluster, monkeypatch):
     # A cluster on loopback would use the agent's address.
     monkeypatch.setattr("proffer.dask.tasks.Tasks._hosts", lambda *_: ("127.0.0.1", "localhost"))

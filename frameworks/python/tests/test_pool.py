@@ -48,13 +48,15 @@ def wait_for(path):
     return os.environ["PROFFER_TASK_ID"]
 
 
-def test_calls_run_in_tasks_without_grpcio(pool):
+def test_calls_run_in_tasks_without_grpcio(pool, open_cluster):
     offset = 5
     assert pool.submit(lambda fn, *, self: fn + self + offset, 1, self=2).result() == 8
     variables = pool.submit(lambda: dict(os.environ)).result()
     assert variables["PROFFER_FRAMEWORK_ID"] == pool.framework_id
     assert (variables["GREETING"], variables["OMP_NUM_THREADS"]) == ("hello", "1")
-    assert not pool.submit(lambda: "grpc" in sys.modules).result()
+    # The helpers of these tests import grpcio, and workers would import them too.
+    with start(open_cluster, 1, modules=False) as plain:
+        assert not plain.submit(lambda: "grpc" in sys.modules).result()
 
 
 def test_many_futures_get_their_own_results(pool):

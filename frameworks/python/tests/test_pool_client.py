@@ -5,6 +5,7 @@ import sys
 import time
 import tracemalloc
 
+import cloudpickle
 import joblib
 import numpy
 import pytest
@@ -12,6 +13,7 @@ import pytest
 import proffer
 from pools import start_pool
 from processes import until
+from proffer.pool.cloudpickle_hooks import require_hooks
 from proffer.pool.imports import modules_of
 
 FORKS = """
@@ -64,6 +66,48 @@ def test_a_fork_beside_a_busy_pool_neither_aborts_nor_hangs(open_cluster):
 def test_workers_log_what_the_client_would(open_cluster):
     _, lines = run(open_cluster, LOGS)
     assert [line for line in lines if " in proffer." not in line] == ["INFO in shop: shown"]
+
+
+def test_records_of_workers_reach_the_clients_own_handlers(open_cluster, tmp_path):
+    script = f"""
+import logging, proffer
+logging.basicConfig(filename={str(tmp_path / "log")!r}, format="%(name)s %(order)s: %(message)s")
+def work():
+    logging.warning("%d%%", 5, extra={{"order": 1}})
+    try:
+        1 / 0
+    except Exception:
+        logging.getLogger("shop").exception("failed", extra={{"order": 2}})
+with proffer.Pool(max_workers=1, mem=128) as pool:
+    pool.submit(work).result()
+"""
+    assert run(open_cluster, script) == ("", [])
+    lines = (tmp_path / "log").read_text().splitlines()
+    assert [*lines[:2], lines[-1]] == ["root 1: 5%", "shop 2: failed", "ZeroDivisionError: division by zero"]
+
+
+@pytest.mark.parametrize(
+    "setup", ["basicConfig(filename='app.log')", "getLogger('shop').addHandler(logging.FileHandler('app.log'))"]
+)
+def test_records_reach_the_file_that_a_module_opens_at_its_import(open_cluster, tmp_path, setup):
+    (tmp_path / "shop.py").write_text(f"import logging\nlogging.{setup}\nwork = logging.getLogger('shop').warning")
+    script = f"""
+import os, sys, proffer
+os.chdir({str(tmp_path)!r}); sys.path.append(os.getcwd())
+import shop
+with proffer.Pool(max_workers=1, mem=128) as pool:
+    pool.submit(shop.work, "sold out").result()
+"""
+    run(open_cluster, script)
+    assert (tmp_path / "app.log").read_text().count("sold out") == 1
+
+
+def test_a_cloudpickle_without_the_hooked_functions_is_refused(monkeypatch):
+    require_hooks.cache_clear()
+    monkeypatch.setattr(cloudpickle.cloudpickle._class_setstate, "__qualname__", "_renamed")
+    monkeypatch.setattr(cloudpickle.cloudpickle, "_renamed", cloudpickle.cloudpickle._class_setstate, raising=False)
+    with pytest.raises(proffer.PoolError, match="lacks _class_setstate"):
+        proffer.Pool(1)
 
 
 def test_the_failover_timeout_is_a_setting(open_cluster):

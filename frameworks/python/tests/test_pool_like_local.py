@@ -73,6 +73,55 @@ PROJECTS = {
     ),
 }
 
+AUDIT = {
+    "audit/__init__.py": "",
+    "audit/core.py": "import pathlib\nHERE = pathlib.Path(__file__).parent\nCHECKS = []\nLIMIT = 1\n"
+    "class Settings: strict = False\ndef configure(limit): global LIMIT; LIMIT = limit\n"
+    "def state(): return [check.__name__ for check in CHECKS], LIMIT, Settings.strict",
+    "audit/rules.py": "from . import core\ndef positive(): pass\ncore.CHECKS.append(positive)",
+    "audit/local.py": "from . import core\nassert '/sandboxes/' not in __file__\ncore.CHECKS.append(abs)",
+}
+STATE = "print(pool.submit(audit.core.state).result())"
+PROJECTS |= {
+    "import with a side effect": (AUDIT, f"import audit.rules; {STATE}", None),
+    "module that prepares its imports": (
+        {
+            "settings.py": "LIMIT = 1",
+            "rules.py": "import settings\ndef limit(value=settings.LIMIT): return value",
+            "app.py": "import settings; settings.LIMIT = 19\nfrom rules import (\n    limit,\n)",
+        },
+        "import app; print(pool.submit(app.limit).result())",
+        None,
+    ),
+    "import that fails on workers": (AUDIT, f"import audit.local; {STATE}", "cannot import your module audit.local"),
+    "variable of a module": (AUDIT, f"import audit.core; audit.core.configure(5); {STATE}", "in: audit.core.LIMIT."),
+    "attribute of a module's class": (
+        AUDIT,
+        f"import audit.core; audit.core.Settings.strict = True; {STATE}",
+        "in: audit.core.Settings.strict.",
+    ),
+    "global that is read by name": (
+        {},
+        "RATE = 1; pool.submit(lambda: RATE).result(); RATE = 19\n"
+        "    print(pool.submit(lambda: eval('RATE')).exception() if sys.argv[1] == 'pool' else RATE)",
+        "did not get your script's variable RATE",
+    ),
+}
+
+OUTDATED_PARTS = {
+    "closure": ("def make(rates): return lambda: rates[0]\n    rates = [1]; RATE = make(rates)", "rates[0] = 19", "()"),
+    "default": ("def RATE(rates=[1]): return rates[0]", "RATE.__defaults__[0][0] = 19", "()"),
+    "private attribute": ("class RATE: _value = 1", "RATE._value = 19", "._value"),
+    "nested class": ("class RATE:\n        class Inner: value = 1", "RATE.Inner.value = 19", ".Inner.value"),
+}
+for part, (definition, change, use) in OUTDATED_PARTS.items():
+    PROJECTS[f"{part} of a global that is read by name"] = (
+        {},
+        f"{definition}\n    pool.submit(lambda: RATE{use}).result(); {change}\n"
+        f"    print(pool.submit(lambda: eval('RATE{use}')).exception() if sys.argv[1] == 'pool' else RATE{use})",
+        "did not get your script's variable RATE",
+    )
+
 # The standard executor cannot pickle a lambda.
 WITH_LAMBDAS = """
 import cloudpickle
@@ -102,6 +151,45 @@ def test_files_give_the_local_result_or_a_message(open_cluster, tmp_path, name):
     else:
         assert pool.stdout != local.stdout
         assert message.format(root=tmp_path / "pool") in pool.stderr
+
+
+LATER = """
+import audit.core, sys, types
+SCALE, ROWS = 2, [1]
+class Model:
+    __slots__ = ("size",)
+    def predict(self): return os.sep * SCALE
+def keep():
+    audit.core.model = Model()
+    return len(ROWS)
+def load(): audit.core.configure(7)
+def sized():
+    model = Model()
+    model.size = 3
+    return model
+with start(initializer=load) as pool:
+    pool.submit(keep).result()
+    import audit.rules
+    print(*pool.submit(audit.core.state).result(), pool.submit(lambda: audit.core.model.predict()).result())
+    ROWS.append(2)
+    print(type(pool.submit(lambda: eval("ROWS")).exception()).__name__, pool.submit(sized).result().size)
+    audit.core.Settings.strict = True
+    pool.submit(audit.core.state).result()
+"""
+
+
+def test_workers_follow_later_imports_and_keep_their_own_state(open_cluster, tmp_path):
+    done = run(open_cluster, write_files(tmp_path, AUDIT | {"main.py": START + LATER}), "pool")
+    assert done.stdout == "['positive'] 7 False //\nNameError 3\n"
+    (differs,) = [line for line in done.stderr.splitlines() if "other values" in line]
+    assert "in: audit.core.Settings.strict." in differs
+
+
+def test_workers_follow_an_import_that_began_while_a_call_was_sent(open_cluster, tmp_path):
+    slow = "import __main__, audit.core\nif hasattr(__main__, 'pool'): __main__.pool.submit(abs, 1).result()\n"
+    main = f"{START}import audit.core\nwith start() as pool:\n    import slow; {STATE}\n"
+    files = AUDIT | {"slow.py": f"{slow}audit.core.CHECKS.append(abs)", "main.py": main}
+    assert run(open_cluster, write_files(tmp_path, files), "pool").stdout == "(['abs'], 1, False)\n"
 
 
 PACKAGES = """

@@ -242,6 +242,9 @@ class Cluster(DaskCluster):  # type: ignore[misc]
         if op == "add":
             for worker in msg["workers"].values():
                 self._framework.on_joined(worker["name"])
+            # After `Client.restart`, users expect workers to have their edits, and may compute at once.
+            if self._copies:
+                self._copies.check_edits()
         # Dask's `wait_for_workers` replaces the list, which may then lack a worker before its removal is reported.
         if op != "remove" or msg in self.scheduler_info["workers"]:
             super()._update_worker_status(op, msg)

@@ -21,14 +21,17 @@ from proffer.pool.job import Call, Outcome, PoolJob, load_exception, with_traceb
 from proffer.pool.large_result import LargeResult
 from proffer.pool.launch import bridge_command, worker_code
 from proffer.pool.map import Map
+from proffer.pool.module_variables import ModuleVariables
 from proffer.pool.modules import Modules
 from proffer.pool.packages import Packages
 from proffer.pool.progress import Progress
 from proffer.pool.project_copies import ProjectCopies
+from proffer.pool.remote import log_records
 from proffer.pool.remote.chunks import Chunks
 from proffer.pool.remote.protocol import Header
 from proffer.pool.role import own_roles
 from proffer.pool.sender import Sender
+from proffer.pool.sent_globals import missing_global
 from proffer.pool.settings import Settings
 from proffer.pool.stats import PoolStats
 from proffer.pool.transport import Transport
@@ -51,6 +54,7 @@ class Dispatcher:
         self.assignments: Assignments[PoolJob] = Assignments(settings.max_calls_per_worker)
         self.transport = Transport(cluster, self.events, bridge_command(settings), self)
         self._modules = Modules(settings.named_modules, settings.ships_imported_modules)
+        self._variables = ModuleVariables(self._modules.imports, self.say)
         self._warned: set[str] = set()
         self.copies: ProjectCopies | None = None
         if (project := settings.project) and project.root:
@@ -125,6 +129,7 @@ class Dispatcher:
         )
 
     def add(self, job: Call | Map) -> None:
+        self._variables.note_call()
         if self.error is not None:
             job.abort(copy.copy(self.error))
         elif isinstance(job, Call):
@@ -207,6 +212,7 @@ class Dispatcher:
 
     def refresh_modules(self) -> None:
         if self._modules.refresh(lambda file: bool(self.copies and self.copies.is_outdated(file))):
+            self._variables.forget()
             self._workers.replace_all()
 
     def on_output(self, text: str, is_error: bool) -> None:
@@ -231,7 +237,9 @@ class Dispatcher:
             case ("exception", batch, count, seconds, summary, traceback) if isinstance(body, Chunks):
                 job, start = self.assignments.finish(worker, batch, count)
                 job.estimate.record_results(count, seconds, body.size + len(traceback))
-                self.deliver(job, start, count, load_exception(job.name, body, summary, traceback))
+                error = load_exception(job.name, body, summary, traceback)
+                self._explain(job, error)
+                self.deliver(job, start, count, error)
             case ("failure", batch, count, _, message, traceback):
                 job, start = self.assignments.finish(worker, batch, count)
                 self.deliver(job, start, count, with_traceback(SerializationError(f"{job.name} {message}"), traceback))
@@ -245,6 +253,12 @@ class Dispatcher:
                 advice = "These changes never arrive here, so return the data or use shared storage"
                 message = f"calls have written into a worker's {place}: {summarize_names(names)}. {advice}"
                 self.warn_once(message, topic="written")
+            case ("imported", count, variables, failures):
+                self._variables.on_report(count, variables, failures)
+            case ("log", fields, is_printed):
+                # The user's handlers and filters must not stop the pool.
+                with contextlib.suppress(Exception):
+                    log_records.handle(fields, is_printed)
             case ("leaking",):
                 self._workers.stop(worker)
             case ("inventory", versions, modules) if self.settings.compares_packages:
@@ -256,6 +270,14 @@ class Dispatcher:
             case ("failed", traceback):
                 self._workers.on_initializer_failed(worker, traceback)
         self._workers.check(worker)
+
+    def _explain(self, job: PoolJob, error: BaseException) -> None:
+        if (name := missing_global(error)) and (topic := f"global {name}") not in self._warned:
+            self._warned.add(topic)
+            self.say(
+                f"{job.name} did not get your script's variable {name}, because a call only brings the globals that "
+                "its code names, and not those in a text for eval or query. Pass the value as an argument"
+            )
 
     def _run(self) -> None:
         try:
@@ -287,8 +309,10 @@ class Dispatcher:
                 self.refresh_modules()
                 for batch in self.assignments.assign():
                     self._send(batch)
+            self._variables.check()
             self.transport.flush()
             self._workers.scale()
+        self._variables.check(is_last=True)
 
     def _send(self, batch: Batch[PoolJob]) -> None:
         job, start, count = batch.calls.job, batch.calls.start, batch.calls.stop - batch.calls.start

@@ -16,12 +16,14 @@ from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 from proffer.arguments import seconds, text_map
 from proffer.fork import start_grpc_without_fork_handlers
 from proffer.pool import settings as check
+from proffer.pool.cloudpickle_hooks import require_hooks
 from proffer.pool.dask import DaskBatch, is_dask_batch
 from proffer.pool.errors import PoolError, SerializationError
 from proffer.pool.job import Call, CallOptions
 from proffer.pool.map import Map, MapResults
 from proffer.pool.map_input import Input
 from proffer.pool.pickling import Functions, Shared, name_of, pickle_arguments, pickle_function, pickle_value
+from proffer.pool.sent_globals import sent_globals
 from proffer.pool.stats import PoolStats
 
 if TYPE_CHECKING:
@@ -82,8 +84,8 @@ class Pool(Executor):
             the versions that this program has.
         compare_packages: Without `requirements`, a worker takes no calls that need a package that it lacks, or has
             in another version.
-        modules: Workers get the source of the imported modules that are not installed. Name further modules or
-            packages here, or pass False to send none.
+        modules: Workers get and import your imported modules that are not installed. Name further modules or
+            packages to send here, or pass False to send and import none.
         initializer, initargs: Each worker makes this call first.
         max_calls_per_worker: Replaces a worker after so many calls.
         retries: How often a call runs again if its worker is lost. With 0, calls are not batched, and none
@@ -128,6 +130,7 @@ class Pool(Executor):
         failover_timeout: float = 60.0,
         progress: bool | None = None,
     ) -> None:
+        require_hooks()
         start_grpc_without_fork_handlers()
         # Workers import this module with their users' modules, and must not import grpcio.
         from proffer.connection import Cluster
@@ -300,6 +303,7 @@ class Pool(Executor):
             )
 
     def _add(self, job: Call | Map) -> None:
+        sent_globals.check()
         if copies := self._dispatcher.copies:
             copies.check_edits()
         with self._dispatcher.submit_lock:

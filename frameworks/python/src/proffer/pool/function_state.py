@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import builtins
-import functools
 import operator
 import sys
-from types import CodeType, FunctionType, ModuleType
+from types import FunctionType, ModuleType
 from typing import NamedTuple
 
 import cloudpickle
 
+from proffer.pool.remote.pickler import names_in
 from proffer.pool.remote.results import IMMUTABLE
 
 
@@ -40,7 +40,7 @@ def _read_state(function: FunctionType) -> FunctionState | None:
     if function.__closure__ or function.__dict__ or function.__kwdefaults__:
         return None
     code, variables, defaults = function.__code__, function.__globals__, function.__defaults__ or ()
-    names = [name for name in _names(code) if name in variables]
+    names = [name for name in names_in(code) if name in variables]
     annotations = function.__annotations__
     values = [function.__doc__, *defaults, *map(variables.__getitem__, names), *annotations.values()]
     if not all(type(value) in IMMUTABLE or _is_pickled_by_name(value) for value in values):
@@ -55,10 +55,3 @@ def _is_pickled_by_name(value: object) -> bool:
         by_value = tuple(f"{name}." for name in cloudpickle.list_registry_pickle_by_value())
         return value.__name__ in sys.modules and not f"{value.__name__}.".startswith(by_value)
     return type(value) is type and getattr(builtins, value.__name__, None) is value
-
-
-@functools.lru_cache(1024)
-def _names(code: CodeType) -> tuple[str, ...]:
-    """The names that may be global variables, also in nested functions."""
-    nested = (name for constant in code.co_consts if type(constant) is CodeType for name in _names(constant))
-    return (*code.co_names, *nested)

@@ -10,11 +10,12 @@ import os
 import sys
 import sysconfig
 import zlib
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from types import ModuleType
 from typing import Any
 
+from proffer.pool.import_order import in_import_order
 from proffer.pool.loaded_code import autoreload_times, earlier_bytecode
 
 Files = dict[str, bytes]
@@ -56,6 +57,12 @@ class Modules:
 
     def __init__(self, named: Files, finds_imported: bool) -> None:
         self.archives: list[tuple[str, bytes]] = []
+        self.imports: list[str] = []
+        """The user's own modules that workers import, in that order."""
+        self._starting = {name for name in sys.modules.copy() if _is_being_imported(name)}
+        """These modules start the pool, which workers must not do again."""
+        self._unfinished: list[str] = []
+        """The user's own modules that another thread was still importing at the last refresh."""
         self._finds_imported = finds_imported
         self._files: Files = {}
         self._seen: set[str] = set()
@@ -81,11 +88,24 @@ class Modules:
         if self._count != len(sys.modules):
             current = sys.modules.copy()
             self._count = len(current)
-            new = current.keys() - self._seen
-            self._seen |= new
-            names += self._of_project(new)
-        if not names:
-            return False
+            new = [name for name in current if name not in self._seen]
+            self._seen.update(new)
+            own = self._of_project(new)
+            names += own
+            self._unfinished += (name for name in own if name not in self._starting and _is_imported_plainly(name))
+        has_changed = self._add_sources(names, times, is_outdated) if names else False
+        if self._unfinished:
+            self._add_finished_imports()
+        return has_changed
+
+    def _add_finished_imports(self) -> None:
+        finished = [name for name in self._unfinished if not _is_being_imported(name)]
+        # A module whose import has failed has left `sys.modules`.
+        sources = {name: self._files.get(_path_of(name), b"") for name in finished if name in sys.modules}
+        self.imports += in_import_order(sources)
+        self._unfinished = [name for name in self._unfinished if name not in sources and name in sys.modules]
+
+    def _add_sources(self, names: list[str], times: Mapping[str, float], is_outdated: Callable[[str], bool]) -> bool:
         self._loads.update({name: (attributes_of(name).get("__spec__"), times.get(name)) for name in names})
         files = {path: source for path, source in self._read_loaded(names) if self._files.get(path) != source}
         added = (attributes_of(name).get("__file__") for name in names if _path_of(name) in files)
@@ -140,6 +160,21 @@ def attributes_of(name: str) -> dict[str, Any]:
     """Does not load a lazy module."""
     module = sys.modules.get(name)
     return object.__getattribute__(module, "__dict__") if issubclass(type(module), ModuleType) else {}
+
+
+def _is_being_imported(name: str) -> bool:
+    return bool(getattr(attributes_of(name).get("__spec__"), "_initializing", False))
+
+
+def _is_imported_plainly(name: str) -> bool:
+    """Workers leave out lazy modules, pytest's tests and a debugger's helpers."""
+    attributes = attributes_of(name)
+    package = name.partition(".")[0]
+    return (
+        type(sys.modules.get(name)) is ModuleType
+        and type(attributes.get("__loader__")) is importlib.machinery.SourceFileLoader
+        and not package.lstrip("_").startswith(("pydev", "debugpy"))
+    )
 
 
 def _path_of(name: str) -> str:

@@ -19,15 +19,15 @@ from pathlib import PosixPath
 from types import CodeType, FunctionType
 from typing import Any, Generic, NamedTuple, TypeVar
 
-import cloudpickle
-
 from proffer.pool.errors import SerializationError
 from proffer.pool.estimate import Estimate
 from proffer.pool.function_state import FunctionState, state_of
 from proffer.pool.imports import modules_of
 from proffer.pool.remote.chunks import Piece, dump
 from proffer.pool.remote.dask_tasks import is_temporary_partd
+from proffer.pool.remote.pickler import Pickler
 from proffer.pool.remote.protocol import OWN_GLOBALS
+from proffer.pool.sent_globals import sent_globals
 from proffer.pool.unpickling import sent_classes
 
 T = TypeVar("T")
@@ -125,7 +125,7 @@ class _WorkersObjects:
         return importlib.import_module, ("_proffer_worker.objects",)
 
 
-class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
+class _Pickler(Pickler):
     uses: list[Shared[Any]]
     modules: set[str]
     paths: set[str]
@@ -157,11 +157,17 @@ class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
             reduced = super().reducer_override(value)
             if isinstance(value, type) and reduced is not NotImplemented:
                 sent_classes.add(value)
+            if type(value) is FunctionType and reduced is not NotImplemented and _is_script(value.__globals__):
+                sent_globals.record(value.__globals__, reduced[2][1]["__globals__"])
             return reduced
         method, shared = ("copy", value.original) if isinstance(value, Copied) else ("get", value)
         self.uses.append(shared)
         self.modules |= shared.pickled.modules
         return operator.methodcaller(method, shared.key), (_WorkersObjects(),)
+
+
+def _is_script(variables: dict[str, Any]) -> bool:
+    return variables.get("__name__") == "__main__" and not _is_unpickled_script(variables)
 
 
 def _is_unpickled_script(variables: dict[str, Any]) -> bool:

@@ -13,13 +13,16 @@ from proffer.pool.job import PoolJob
 from proffer.pool.modules import Modules
 from proffer.pool.pickling import Pickled, Shared
 from proffer.pool.project_copies import ProjectCopies
-from proffer.pool.remote.log_levels import clients_levels
+from proffer.pool.remote.log_records import clients_levels
+from proffer.pool.sent_globals import sent_globals
 from proffer.pool.transport import Transport
 
 
 @dataclass
 class _Sent:
     archives: int = 0
+    imports: int = 0
+    changing_globals: int = 0
     objects: set[int] = field(default_factory=set)
     recalls: int = 0
     """The worker ignores the batches that were sent before its latest recall arrived."""
@@ -71,6 +74,12 @@ class Sender:
         for directory, archive in self._modules.archives[sent.archives :]:
             self._transport.send(worker, ("modules", batch, directory), [archive])
             sent.archives += 1
+        if imports := self._modules.imports[sent.imports :]:
+            self._transport.send(worker, ("import", batch, imports))
+            sent.imports += len(imports)
+        if changing := sent_globals.changing[sent.changing_globals :]:
+            self._transport.send(worker, ("changing", batch, changing))
+            sent.changing_globals += len(changing)
         for shared in objects:
             if shared.key in sent.objects:
                 continue

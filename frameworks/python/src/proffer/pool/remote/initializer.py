@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
-import dataclasses
-import enum
 import operator
 from collections.abc import Callable
-from types import FunctionType, ModuleType
+from types import FunctionType
 from typing import Any
 
 from . import objects
 from .chunks import Chunks
-from .results import IMMUTABLE, client_classes
+from .constants import is_constant
+from .results import client_classes
 from .script_globals import ScriptVariables, Variable, assigned_names, begin_batch, read, shared_globals, workers_own
-
-_MODULES_OF_CONSTANTS = frozenset({"datetime", "decimal", "fractions", "pathlib", "re", "uuid"})
 
 
 class InitialVariables(ScriptVariables):
@@ -53,7 +50,7 @@ class InitialVariables(ScriptVariables):
 
 def _may_follow(variable: Variable) -> bool:
     """Whether it follows the client, unless the initializer changes it."""
-    return variable[0] is not None or _is_constant(read(variable))
+    return variable[0] is not None or is_constant(read(variable))
 
 
 def _is_same(earlier: list[object], later: list[object]) -> bool:
@@ -65,19 +62,3 @@ def _contents(value: object) -> list[object]:
     if isinstance(value, dict):
         return [value, *value, *value.values()]
     return [value, *value] if isinstance(value, list | set) else [value]
-
-
-def _is_constant(value: object) -> bool:
-    """Whether the initializer cannot have changed it in place."""
-    kind = type(value)
-    if isinstance(value, tuple | frozenset):
-        return all(map(_is_constant, value))
-    if isinstance(value, FunctionType):
-        return not value.__closure__ and not vars(value)
-    if kind in IMMUTABLE or kind is object or isinstance(value, type | ModuleType | enum.Enum | complex | range):
-        return True
-    if dataclasses.is_dataclass(value):
-        fields = (getattr(value, field.name, None) for field in dataclasses.fields(value))
-        return getattr(kind, "__dataclass_params__").frozen and all(map(_is_constant, fields))  # noqa: B009
-    is_numpy_number = any((base.__module__, base.__name__) == ("numpy", "number") for base in kind.__mro__)
-    return is_numpy_number or kind.__module__.partition(".")[0] in _MODULES_OF_CONSTANTS

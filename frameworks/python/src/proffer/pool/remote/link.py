@@ -44,6 +44,10 @@ class Link:
             self._write([self._channel.frame(kind, text)])
             return self._is_open
 
+    def unconfirmed_bytes(self) -> int:
+        """Confirmations are only read between batches."""
+        return self._channel.kept
+
     def header(self) -> Header:
         while (header := self._channel.header()) is None:
             self._receive()

@@ -11,10 +11,9 @@ import traceback
 import weakref
 from typing import Any, NamedTuple
 
-import cloudpickle
-
 from .chunks import Chunks, Piece, dump, load
 from .link import Link
+from .pickler import Pickler
 from .protocol import LARGE_BYTES
 
 IMMUTABLE = frozenset({type(None), bool, int, float, str, bytes})
@@ -23,7 +22,7 @@ client_classes: weakref.WeakSet[type] = weakref.WeakSet()
 """Classes from the client whose methods have the initializer's globals, which may be large or impossible to pickle."""
 
 
-class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
+class _Pickler(Pickler):
     def reducer_override(self, value: object) -> Any:
         reduced = super().reducer_override(value)
         # Without its state, such a class only says which one the client should use.

@@ -13,7 +13,7 @@ import math
 import pickle
 import weakref
 from collections.abc import Callable, Iterator
-from types import CodeType, FunctionType, ModuleType
+from types import CodeType, FunctionType
 from typing import Any
 
 from .protocol import OWN_GLOBALS
@@ -29,6 +29,8 @@ _STORE_GLOBAL = dis.opmap["STORE_GLOBAL"]
 shared_globals: dict[str, Any] = {"__name__": "__main__"}
 workers_own: set[Variable] = set()
 """The variables that no pickle changes."""
+changing: set[str] = set()
+"""The globals that only batches whose pickles have them may see. The client may have other values by now."""
 
 _sources: dict[Variable, ScriptVariables] = {}
 """Where the present batch has each value from."""
@@ -69,10 +71,10 @@ class ScriptVariables:
         return self in _applied
 
     def release(self) -> None:
-        """Frees its data. Objects that outlast it may still use its code and its numbers."""
+        """Frees its data before the next batch would."""
         for (kind, name), value in self.values.items():
-            is_small = callable(value) or value is None or isinstance(value, ModuleType | int | float)
-            if kind is None and not is_small and shared_globals.get(name, MISSING) is value:
+            is_data = name in changing or isinstance(value, bytes | str | tuple | frozenset)
+            if kind is None and is_data and shared_globals.get(name, MISSING) is value:
                 del shared_globals[name]
         self.values.clear()
 
@@ -80,6 +82,7 @@ class ScriptVariables:
         if function.__globals__ is shared_globals:
             # What the client lacks must not come from the calls of another pickle.
             absent = dict.fromkeys(assigned_names(function.__code__), MISSING)
+            changing.update(absent)
             for name, value in self._add(None, absent | state[1]["__globals__"]).items():
                 _write((None, name), value)
             state[1]["__globals__"] = {}
@@ -139,6 +142,13 @@ def begin_batch() -> None:
             source.values[variable] = value
     _sources.clear()
     _applied.clear()
+
+
+def drop_outdated() -> None:
+    """Runs when a batch has put its own values in place."""
+    for name in changing & shared_globals.keys():
+        if (None, name) not in _sources and (None, name) not in workers_own:
+            del shared_globals[name]
 
 
 def read(variable: Variable) -> Any:

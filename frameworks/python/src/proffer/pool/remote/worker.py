@@ -4,13 +4,17 @@ Messages from the client, with the fields that follow the kind and the batch's n
     modules     directory                                   body: an archive of source files
     object      key                                         body: a pickle
     forget      keys
-    logging     levels, lowest level, format, date format
+    import      names                                       the user's own modules
+    changing    names                                       the script's globals that must not outlast their batch
+    logging     levels, lowest level
     initialize                                              body: the initializer with its arguments
     calls       recalls, function, shape, count, timeout,   body: lists of arguments
                 expected seconds, seconds for which results may wait for later ones
 
 Messages to the client:
     inventory   versions, modules                           what the agent has, before the initializer runs
+    imported    count, variables, failures                  the state of the user's own modules
+    log         fields, whether a handler has had it        a log record
     ready
     failed      traceback                                   the initializer has failed
     values      batch, count, seconds                       body: one or more lists
@@ -45,14 +49,16 @@ from .inventory import take_inventory
 from .link import Link
 from .memory import MemoryWatch, raise_oom_score
 from .output import Output
+from .own_modules import ImportedModules
 from .protocol import NO_CALL, POSITION, SLOW
 from .results import IMMUTABLE, Results, format_traceback, snapshot, summarize
-from .script_globals import ScriptVariables, begin_batch
+from .script_globals import ScriptVariables, begin_batch, changing, drop_outdated
 from .shipped import ShippedModules
 from .written import WrittenFiles
 
 WATCH_INTERVAL = 0.1
 TIMEOUT_MAX = 1e9
+LOG_BYTES_MAX = 16 << 20
 
 
 @dataclass
@@ -82,6 +88,7 @@ class Worker:
         self._recalls = 0
         self._is_leaking = False
         self._initial = InitialVariables()
+        self._imported = ImportedModules()
 
     def run(self) -> None:
         threading.Thread(target=self._watch, name="proffer-watch", daemon=True).start()
@@ -89,7 +96,9 @@ class Worker:
             "modules": lambda body, _, name: self._add_modules(body, name),
             "object": lambda body, _, key: objects.add(key, body),
             "forget": lambda body, _, keys: objects.forget(keys),
-            "logging": lambda body, _, *levels: importlib.import_module(".log_levels", __package__).apply(*levels),
+            "import": lambda body, batch, names: self._import(batch, names),
+            "changing": lambda body, _, names: changing.update(names),
+            "logging": lambda body, _, *levels: self._forward_logs(*levels),
             "initialize": lambda body, _: self._initialize(body),
             "calls": self._run_batch,
         }
@@ -112,6 +121,24 @@ class Worker:
             sys.path.append(f"{self._directory}/{name}")
         importlib.invalidate_caches()
 
+    def _import(self, batch: int, names: list[str]) -> None:
+        self._imported.add(names)
+        # The first report waits for the initializer, which may set variables.
+        if batch:
+            self._link.send(("imported", *self._imported.report()))
+
+    def _forward_logs(self, levels: dict[str, int], lowest: int) -> None:
+        from .log_records import forward
+
+        forward(self._send_record, levels, lowest)
+
+    def _send_record(self, fields: dict[str, Any], is_printed: bool) -> bool:
+        """A worker keeps each message until the client confirms it, so a flood of records could fill its memory."""
+        has_room = self._link.unconfirmed_bytes() < LOG_BYTES_MAX
+        if has_room:
+            self._link.send(("log", fields, is_printed))
+        return has_room
+
     def _initialize(self, body: Chunks) -> None:
         try:
             self._initial.run(body)
@@ -120,6 +147,7 @@ class Worker:
             self._link.send(("failed", format_traceback(error)))
         else:
             self._output.finish()
+            self._link.send(("imported", *self._imported.report()))
             self._link.send(("ready",))
 
     def _run_batch(
@@ -150,6 +178,7 @@ class Worker:
             message = f"has an argument that cannot be unpickled on the worker: {summarize(error)}"
             return Results(self._link, batch).send_failure(count, message, error)
         self._initial.apply()
+        drop_outdated()
         results = Results(self._link, batch)
         due = time.monotonic() + 2 * expected - self._delay
         self._running = _Running(batch, count, unstarted, results, due)
