@@ -22,7 +22,7 @@ use std::{
 use unresponsive::Unresponsive;
 
 /// How long servers may fail before that counts. A reload or the end of a task takes less.
-const GRACE_PERIOD: Duration = Duration::from_secs(6);
+pub(crate) const GRACE_PERIOD: Duration = Duration::from_secs(6);
 
 /// The same for an app without a healthy instance, which may be starting.
 const START_GRACE_PERIOD: Duration = Duration::from_secs(10);
@@ -58,6 +58,8 @@ pub struct Availability {
     unresponsive: Unresponsive,
     servers_since: BTreeMap<ServerKey, Monotonic>,
     services_since: BTreeMap<String, Monotonic>,
+    /// When the source's apps first arrived, and the services among them. Nothing was watched before that.
+    first_update: Option<(Monotonic, BTreeSet<String>)>,
 }
 
 impl Availability {
@@ -69,6 +71,7 @@ impl Availability {
         unreachable: &Unreachable,
         now: Monotonic,
     ) -> Vec<Outage> {
+        self.first_update.get_or_insert_with(|| (now, built.model.services.keys().cloned().collect()));
         self.count_failures(running, now);
         self.unresponsive.update(running, now);
         let servers_before = std::mem::take(&mut self.servers_since);
@@ -99,7 +102,8 @@ impl Availability {
                 let grace_period = if known.is_some() { GRACE_PERIOD } else { START_GRACE_PERIOD };
                 let Some(why) = known.or_else(|| self.unanswered(service, apps)) else { continue };
                 // Counted for the service, because instances that keep crashing never fail for long.
-                let since = services_before.get(&service.name).copied().unwrap_or(now);
+                let since =
+                    services_before.get(&service.name).copied().unwrap_or_else(|| self.failure_start(service, now));
                 self.services_since.insert(service.name.clone(), since);
                 lasting = lasting.or((now.since(since) >= grace_period).then_some(why));
             }
@@ -107,6 +111,16 @@ impl Availability {
             outages.extend(lasting.map(outage));
         }
         outages
+    }
+
+    /// After a power cut, the source answers late. A service that is then found failing has failed since the start.
+    fn failure_start(&self, service: &Service, now: Monotonic) -> Monotonic {
+        match &self.first_update {
+            Some((first, services)) if now.since(*first) < GRACE_PERIOD && services.contains(&service.name) => {
+                Monotonic::default()
+            }
+            _ => now,
+        }
     }
 
     /// Whether something fails, also if it is not an outage yet.
@@ -137,6 +151,10 @@ impl Availability {
 
     fn count_failures(&mut self, running: &Running, now: Monotonic) {
         self.failed_at.retain(|_, failed| now.since(*failed) < RECENT);
+        // The first counters may be old. After a long wait for the source, they are all that tells of that time.
+        if self.counted.is_none() && now.0 >= GRACE_PERIOD {
+            self.counted = Some((running.pid, BTreeMap::new()));
+        }
         if let Some((pid, counted)) = &self.counted {
             // A new worker counts from zero.
             let before = |backend: &String| counted.get(backend).filter(|_| *pid == running.pid).copied().unwrap_or(0);

@@ -126,6 +126,18 @@ fn an_app_without_instances_is_an_outage_only_while_requests_fail() {
 }
 
 #[test]
+fn the_wait_for_the_source_counts_towards_the_grace_period() {
+    let mut without_instances = World::new(&[], 1, json!({}));
+    without_instances.fail_request();
+    assert!(without_instances.at(17).is_some());
+
+    let mut probed = World::site(&["10.0.0.1"]);
+    assert_eq!(probed.at(17), None);
+    probed.unreachable.insert(place(1), "refused".into());
+    assert!(probed.at(18).is_some());
+}
+
+#[test]
 fn a_port_that_may_be_unused_is_probed_only_after_a_failure() {
     assert_eq!(World::site(&["10.0.0.1"]).probed(), [place(1)]);
     let mut world = World::new(&["10.0.0.1", "10.0.0.2"], 2, json!({}));

@@ -9,7 +9,7 @@ pub use dns::{Unnamed, UpstreamFault};
 
 use crate::{
     apply::Process,
-    availability::Outage,
+    availability::{self, Outage},
     certificates::Certificate,
     labels::Effect,
     model::Report,
@@ -90,8 +90,10 @@ enum Cause {
 
 impl Cause {
     /// How long it must last to be a problem.
-    fn grace_period(&self) -> Duration {
+    fn grace_period(&self, findings: Findings<'_>) -> Duration {
         match self {
+            // Without any answer of the source, no server is watched, so an outage would go unreported.
+            Self::Source if findings.apps.is_none() => availability::GRACE_PERIOD,
             Self::Source | Self::SilentUpstreams => SOURCE_GRACE_PERIOD,
             Self::CertificateFile(_) => FILE_GRACE_PERIOD,
             _ => Duration::ZERO,
@@ -132,7 +134,7 @@ impl Problems {
         let mut problems: Vec<Problem> = drafts
             .into_iter()
             .map(|draft| (self.since[&draft.cause], draft))
-            .filter(|(since, draft)| age(*since) >= draft.cause.grace_period())
+            .filter(|(since, draft)| age(*since) >= draft.cause.grace_period(findings))
             .map(|(since, draft)| self.reporter.problem(draft, since, findings.outages))
             .collect();
         problems.sort_by_key(|problem| problem.severity);
@@ -330,6 +332,14 @@ mod tests {
         let found = problems.update(away, Wall(26_000));
         assert_eq!((found[0].since, found[0].severity), (Wall(11_000), Severity::Warning));
         assert!(found[0].reason.ends_with("connection refused. It serves the last known state of 3 apps."));
+    }
+
+    #[test]
+    fn a_source_that_has_never_answered_is_a_problem_as_early_as_an_outage() {
+        let mut problems = problems();
+        let away = Findings { away: Some("connection refused"), ..Findings::default() };
+        assert_eq!(problems.update(away, Wall(0)), []);
+        assert_eq!(problems.update(away, Wall(6000)).len(), 1);
     }
 
     /// The severities and titles of the problems after the findings have lasted for a minute.
