@@ -5,6 +5,7 @@ use crate::{
     volumes::{DAY, attach, exists, pass_minutes, problem, restore, run, running, scale},
     world::{World, path},
 };
+use durable_core::RESTORED_KEY;
 use marathon_lite_core::{
     app::Timestamp,
     scheduler::{Answer, Command, Edit, Force, Input, SecretChange, VolumeCommand},
@@ -101,6 +102,23 @@ fn the_release_of_the_backup_only_starts_on_later_data_when_the_operator_says_so
         world.pass(30);
         assert_eq!(world.running(), if deploys_again { vec!["later".to_owned()] } else { old });
     }
+}
+
+#[test]
+fn an_early_confirmation_replaces_the_later_release_without_a_new_problem() {
+    let (mut world, ..) = running(1);
+    let backup = world.store.clone();
+    let old = world.running();
+    world.update("/db", json!({"cmd": "later"}));
+    world.pass(60);
+    world.store = backup;
+    world.store.insert(RESTORED_KEY.to_owned(), world.now.wall.0.to_string().into_bytes());
+    world.crash_without_master();
+    world.input(Input::ConfirmRestore);
+    world.subscribe();
+    world.pass(130);
+    assert_eq!(world.running(), old);
+    assert_eq!(world.view().problems(Timestamp::from_millis(world.now.wall.0)), []);
 }
 
 #[test]

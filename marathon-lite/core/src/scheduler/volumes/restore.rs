@@ -12,7 +12,7 @@ use crate::{
     run_spec::RunSpec,
     scheduler::{Marathon, deployments::change::Change, instances::transitions::rules},
 };
-use proto_types::{TaskId, TaskState, TaskStatus, VolumeInfo};
+use proto_types::{KillPolicy, TaskId, TaskState, TaskStatus, VolumeInfo};
 use std::{collections::BTreeSet, sync::Arc};
 
 /// What becomes of a task that the backup lacks.
@@ -25,6 +25,8 @@ enum Verdict {
     },
     /// The master has not reported on all of the app's instances and volumes yet.
     Wait,
+    /// The task runs a later release, and the operator has already accepted that the backup's replaces it.
+    Replace,
     Kill,
 }
 
@@ -74,6 +76,11 @@ impl Marathon {
                     self.adopt(*instance);
                 }
                 Verdict::Wait => {}
+                Verdict::Replace => {
+                    self.volumes.unknown_tasks.remove(task);
+                    let kills = self.instances.kill_unknown(task, KillPolicy::UNDRAINED, self.wall());
+                    self.kill(kills);
+                }
                 Verdict::Kill => self.take_held_update(task),
             }
         }
@@ -86,8 +93,10 @@ impl Marathon {
         let Some((volume, instance)) = noted.find(|(_, instance)| instance.tasks().any(|own| own == task)) else {
             return Verdict::Kill;
         };
-        let is_outdated = self.view.restore.restored.is_none() && self.is_used_by_unknown_release(volume, &spec);
-        if is_outdated || matches!(volume.status, Status::Detached | Status::Removing) {
+        if self.view.restore.restored.is_none() && self.is_used_by_unknown_release(volume, &spec) {
+            return Verdict::Replace;
+        }
+        if matches!(volume.status, Status::Detached | Status::Removing) {
             return Verdict::Kill;
         }
         if volume.status == Status::Attached && !self.instances.occupy(&volume.id) {
