@@ -80,7 +80,7 @@ pub struct Master {
     last_tick: Option<Monotonic>,
     last_round: RoundReport,
     allocator: Allocator,
-    demands: demands::Demands,
+    planner: demands::Planner,
     budgets: budgets::Accounts,
     history: History,
     shared_resources: SharedResources,
@@ -167,7 +167,7 @@ impl Master {
     pub fn wants_allocation(&self) -> bool {
         !self.agents.dirty.is_empty()
             || !self.frameworks.dirty.is_empty()
-            || !self.demands.to_offer.is_empty()
+            || self.planner.has_room_to_offer()
             || self.roles.has_relaxed_limits()
             || self.allocator.may_have_more_headroom(self)
     }

@@ -38,7 +38,7 @@ impl Master {
             OperatorCall::ReadOtherWork(after) => {
                 Ok(OperatorReply::OtherWork(self.budgets.meter.read(after, self.now.wall)))
             }
-            OperatorCall::ListShares => Ok(OperatorReply::Shares(self.role_shares())),
+            OperatorCall::ListShares => Ok(OperatorReply::Shares(self.planner.role_shares(self.as_cluster()))),
             OperatorCall::UpdateRole { role, change } => {
                 let written = self.update_role(principal, &role, *change);
                 return self.answer_written(call, written);
@@ -225,10 +225,10 @@ impl Master {
         }
         let written = self.out.append(principal, settings.clone().fact(role));
         self.roles.configure(role, settings, principal.clone());
-        self.review_demands_in(role);
-        self.mark_guarantees_outdated();
+        self.plan(|planner, _| planner.review_demands_in(role));
+        self.planner.mark_guarantees_outdated();
         if reclaimable.is_some() {
-            self.offer_guarantees_again();
+            self.plan(|planner, _| planner.offer_guarantees_again());
         }
         Ok(Some(written))
     }

@@ -3,7 +3,7 @@
 use super::{conditions::Conditions, copies::Copies, unused, volumes::Borrowed};
 use crate::{
     allocator::Refusals,
-    demands::{earmarks::EarmarkId, guarantees::GuaranteePart},
+    demands::guarantees::GuaranteePart,
     effect::{AgentState, AgentView, LogIndex, VolumeDetails},
     input::LinkId,
     state::{collections::Map, timers::TimerKey},
@@ -80,7 +80,8 @@ pub(crate) struct Agent {
     /// What its earmarks keep. It is not free.
     pub(crate) kept: Resources,
     pub(crate) free: Resources,
-    pub(crate) earmarks: BTreeSet<EarmarkId>,
+    /// Whether the planner has earmarks here, which must be filled after each change.
+    pub(crate) has_earmarks: bool,
     /// The parts of its free resources in which unused guarantees are kept.
     pub(crate) guarantees: Vec<GuaranteePart>,
     /// The framework that has reserved it for a period, and the id of that demand.
@@ -164,7 +165,7 @@ impl Agent {
             offered: Resources::default(),
             kept: Resources::default(),
             free: Resources::default(),
-            earmarks: BTreeSet::new(),
+            has_earmarks: false,
             guarantees: Vec::new(),
             reserved_for: None,
             is_listed: false,

@@ -61,7 +61,7 @@ impl Master {
         self.agents.account(id);
         self.rescind(offers);
         self.clear_agent_filters(id);
-        self.mark_guarantees_outdated();
+        self.planner.mark_guarantees_outdated();
     }
 
     /// If the whole cluster lacks what a task names, the task is at fault, and waiting would not help it.

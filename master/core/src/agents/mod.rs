@@ -196,7 +196,7 @@ impl Agents {
         change(agent);
         self.free.subtract_unreserved(&agent.free);
         agent.free = agent.free_and_kept();
-        if !agent.earmarks.is_empty() {
+        if agent.has_earmarks {
             agent.free.saturating_subtract(&agent.kept);
             self.to_keep.insert(id.clone());
         }
@@ -210,6 +210,14 @@ impl Agents {
             self.offerable.insert(id.clone());
         }
         self.mark_for_allocation(id);
+    }
+
+    pub(crate) fn set_has_earmarks(&mut self, id: &AgentId, has_earmarks: bool) {
+        let Some(agent) = self.by_id.get_mut(id) else { return };
+        agent.has_earmarks = has_earmarks;
+        if has_earmarks {
+            self.to_keep.insert(id.clone());
+        }
     }
 
     pub(crate) fn mark_for_allocation(&mut self, id: &AgentId) {

@@ -84,9 +84,11 @@ impl Master {
         self.take_executors(&id, registration.executors);
         self.take_tasks(&id, registration.tasks, state_before == Some(AgentState::Unreachable));
         // The master may have freed the older places long ago, so they must not displace the newer ones.
-        registration.places.into_iter().rev().for_each(|place| self.keep_reported_place(&id, place));
-        self.apply_periods_to(&id);
-        self.mark_guarantees_outdated();
+        for place in registration.places.into_iter().rev() {
+            self.plan(|planner, cluster| planner.keep_reported_place(cluster, &id, place));
+        }
+        self.plan(|planner, cluster| planner.reserve_agent(cluster, &id));
+        self.planner.mark_guarantees_outdated();
         self.resend_kills(&id, link);
         self.drain_again(&id);
         self.take_volumes(&id, registration.volumes);
@@ -373,7 +375,7 @@ impl Master {
         let Some(agent) = self.agents.get(id) else { return };
         let mut kills: BTreeMap<(FrameworkId, KillPolicy, bool), Vec<_>> = BTreeMap::new();
         for (key, policy) in &agent.kills {
-            let reclaims = self.demands.reclaimed.contains_key(key);
+            let reclaims = self.planner.is_reclaimed(key);
             kills.entry((key.framework.clone(), *policy, reclaims)).or_default().push(key.task.clone());
         }
         for ((framework, policy, reclaims), tasks) in kills {

@@ -12,6 +12,7 @@ use crate::{
         accept::reject,
         plan::{FieldPath, Plan},
     },
+    state::cluster::Cluster,
 };
 use proto_types::{
     AgentId, FrameworkId, Principal, Rejection, RejectionKind, ReservationId, ReservationInfo, Resource, Resources,
@@ -121,15 +122,17 @@ pub(crate) fn named_by(tasks: &[Arc<TaskInfo>]) -> BTreeSet<ReservationId> {
     all.filter(|one| one.kind.volume.is_some()).filter_map(reservation_id).cloned().collect()
 }
 
-impl Master {
+impl Cluster<'_> {
     /// [`Agent::usable`] for a framework's id.
-    pub(crate) fn usable_on(&self, agent: &Agent, resources: &Resources, id: &FrameworkId, role: &Role) -> Resources {
+    pub(crate) fn usable_on(self, agent: &Agent, resources: &Resources, id: &FrameworkId, role: &Role) -> Resources {
         match self.frameworks.get(id) {
-            Some(framework) => agent.usable(resources, framework, role, &self.frameworks),
+            Some(framework) => agent.usable(resources, framework, role, self.frameworks),
             None => resources.usable_by(role),
         }
     }
+}
 
+impl Master {
     /// Checks that these resources of a task or an executor are of no reservation that is meant for other work.
     pub(crate) fn check_reservations(
         &self,

@@ -285,7 +285,7 @@ impl Master {
             offers.for_each(|offer| held.add_unreserved(&offer.resources));
             held
         };
-        let room = self.room(role);
+        let room = self.as_cluster().room(role);
         let wanted = more.minus(&held(taken_back));
         if !room.limit.admit(&wanted) {
             let of_role = self.offers.iter().filter(|offer| offer.role.is_within(role));

@@ -5,23 +5,13 @@ use crate::{
     Master,
     agents::Agent,
     demands::{
-        earmarks::{Earmark, EarmarkId, KeptOffer, State},
+        earmark::{Earmark, EarmarkId, State},
+        launches::KeptParts,
         placement::need_on,
         timing::{ANSWER_TIME, REPEAT_EVERY},
     },
 };
-use proto_types::{
-    AgentId, FrameworkId, Resources, Role,
-    demand::{KeptRoom, OfferDetails},
-    time::Wall,
-};
-
-/// The earmarks whose room goes into an offer.
-pub(super) struct KeptParts {
-    earmarks: Vec<EarmarkId>,
-    /// For backfill: when the tasks must have ended.
-    until: Option<Wall>,
-}
+use proto_types::{AgentId, FrameworkId, Resources, Role};
 
 impl Master {
     pub(super) fn next_kept_offer(&self, id: &AgentId) -> Option<(Candidate, KeptParts)> {
@@ -30,7 +20,7 @@ impl Master {
             .get(id)
             .filter(|agent| !agent.kept.is_empty() || (agent.reserved_for.is_some() && !agent.free.is_empty()))?;
         let idle: Vec<_> =
-            self.earmarks_on(id).filter(|(_, one)| !one.kept.is_empty() && one.offer.is_none()).collect();
+            self.planner.earmarks().on(id).filter(|(_, one)| !one.kept.is_empty() && one.offer.is_none()).collect();
         let mut own: Vec<_> = idle.iter().copied().filter(|(_, earmark)| self.goes_to_owner(earmark)).collect();
         while let Some(&(_, first)) = own.first() {
             let same: Vec<_> =
@@ -39,15 +29,15 @@ impl Master {
                 return Some(offer);
             }
         }
-        self.demands
-            .timed
+        self.planner
+            .borrowers()
             .iter()
             .find_map(|(framework, demand)| self.backfill_offer((id, agent), &idle, framework, demand))
     }
 
     /// A gang's room only leaves together. Until it is enough, a scheduler can ask for its parts.
     fn goes_to_owner(&self, earmark: &Earmark) -> bool {
-        let Some(waiting) = self.demands.demand_of(earmark) else { return true };
+        let Some(waiting) = self.planner.demand_of(earmark) else { return true };
         match earmark.is_ready() {
             true => earmark.state == State::Ready || !waiting.demand.all_at_once,
             false => {
@@ -59,9 +49,9 @@ impl Master {
     fn offer_to_owner(&self, agent: &Agent, earmarks: &[(EarmarkId, &Earmark)]) -> Option<(Candidate, KeptParts)> {
         let Earmark { framework, role, .. } = earmarks[0].1;
         // The free rest has the ports, and lets a task be larger than its demand said.
-        let room = self.room(role);
+        let room = self.as_cluster().room(role);
         let mut resources = room
-            .beside_guarantees(agent, role, self.usable_on(agent, &agent.free, framework, role))
+            .beside_guarantees(agent, role, self.as_cluster().usable_on(agent, &agent.free, framework, role))
             .shrunk_to(&room.limit);
         earmarks.iter().for_each(|(_, earmark)| resources.add(&earmark.kept));
         let is_due = earmarks.iter().any(|(_, earmark)| earmark.state == State::Ready);
@@ -78,7 +68,7 @@ impl Master {
         framework: &FrameworkId,
         demand: &str,
     ) -> Option<(Candidate, KeptParts)> {
-        let waiting = self.demands.get(framework, demand).filter(|waiting| {
+        let waiting = self.planner.demand(framework, demand).filter(|waiting| {
             waiting.demand.admits(id, &agent.info) && self.budgets.closed_partition(framework, agent).is_none()
         })?;
         let (role, time) = (&waiting.role, waiting.demand.time_limit?.saturating_add(ANSWER_TIME));
@@ -86,14 +76,14 @@ impl Master {
             !waiting.earmarks.contains(id)
                 // A framework has one filter for each agent, so its own room and lent room could alternate without pause.
                 && (earmark.framework != *framework || self.now.monotonic.since(earmark.offered_at) >= REPEAT_EVERY)
-                && self.demands.demand_of(earmark).is_none_or(|lender| !lender.delayed_by.contains(framework))
+                && self.planner.demand_of(earmark).is_none_or(|lender| !lender.delayed_by.contains(framework))
                 && (self.roles.reclaimable(role).is_some() || self.roles.reclaimable(&earmark.role).is_none())
                 && !earmark.is_ready()
-                && earmark.start.is_some_and(|start| self.time_until(start) >= time)
+                && earmark.start.is_some_and(|start| self.as_cluster().time_until(start) >= time)
         };
         let lenders: Vec<_> = idle.iter().filter(can_wait).collect();
-        let period = self.reserved_from(id, framework);
-        if period.is_some() && self.demands.delaying_periods.contains(framework) {
+        let period = self.planner.reserved_from(self.as_cluster(), id, framework);
+        if period.is_some() && self.planner.delays_periods(framework) {
             return None;
         }
         let until = lenders
@@ -101,9 +91,10 @@ impl Master {
             .filter_map(|(_, earmark)| earmark.start)
             .chain(period)
             .min()
-            .filter(|until| self.time_until(*until) >= time)?;
-        let (room, need) = (self.room(role), need_on(&waiting.demand, id, agent));
-        let mut resources = room.beside_guarantees(agent, role, self.usable_on(agent, &agent.free, framework, role));
+            .filter(|until| self.as_cluster().time_until(*until) >= time)?;
+        let (room, need) = (self.as_cluster().room(role), need_on(&waiting.demand, id, agent));
+        let mut resources =
+            room.beside_guarantees(agent, role, self.as_cluster().usable_on(agent, &agent.free, framework, role));
         let fits_anyway = period.is_none() && need.fits_in(&resources.quantities());
         let own = idle.iter().filter(|(id, _)| waiting.earmarks.contains(id));
         let earmarks: Vec<_> = lenders.into_iter().chain(own).collect();
@@ -135,23 +126,5 @@ impl Master {
                 .is_none_or(|wanted| wanted.admits_agent(&agent.info) && wanted.admits_amounts(&resources))
             && (ignores_filter || agent.filtered(id, role, &resources).is_none());
         is_wanted.then(|| Candidate { role: role.clone(), framework: id.clone(), slot, resources })
-    }
-
-    /// Moves kept room into an offer of these resources.
-    pub(super) fn hand_out(&mut self, parts: KeptParts, resources: &Resources, details: &mut OfferDetails) {
-        details.time_limit = parts.until.map(|until| self.time_until(until).saturating_sub(ANSWER_TIME));
-        let mut left = resources.clone();
-        for id in parts.earmarks {
-            let earmark = &mut self.demands.earmarks[&id];
-            let is_ready = parts.until.is_none() && earmark.is_ready();
-            let (offered, rest) = (earmark.kept.common(&left), earmark.kept.minus(&left));
-            left.saturating_subtract(&offered);
-            let amounts = offered.quantities();
-            details.kept.extend(parts.until.is_none().then(|| KeptRoom::new(earmark.purpose.clone(), amounts.clone())));
-            earmark.offer = Some(KeptOffer { id: details.offer.clone(), amounts, is_ready, until: parts.until });
-            (earmark.state, earmark.offered_at) =
-                (if is_ready { State::Offered } else { earmark.state }, self.now.monotonic);
-            self.set_kept(id, rest);
-        }
     }
 }

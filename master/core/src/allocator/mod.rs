@@ -19,6 +19,7 @@ pub(crate) use skipped_frameworks::Refusals;
 
 use crate::{
     Master,
+    demands::Planner,
     roles::slots::{Slot, Slots},
 };
 use proto_types::{AgentId, FrameworkId, OfferId, Role, resources::Quantities, time::Monotonic};
@@ -57,7 +58,7 @@ impl Allocator {
     fn take_unblocked(&mut self, master: &Master, roles: &BTreeSet<Role>) -> Vec<(FrameworkId, Slot)> {
         let mut woken = Vec::new();
         for role in roles {
-            let room = master.room(role);
+            let room = master.as_cluster().room(role);
             self.waiting.review(role, &room, |id| {
                 let starved = master.frameworks.get(id).is_some_and(|found| master.is_starved(found, role, &room));
                 if !starved {
@@ -84,7 +85,7 @@ impl Allocator {
 
 impl Master {
     pub(crate) fn on_allocate(&mut self) {
-        self.place_outdated_guarantees();
+        self.plan(Planner::place_outdated_guarantees);
         let mut allocator = std::mem::take(&mut self.allocator);
         self.last_round = Round::run(self, &mut allocator);
         self.allocator = allocator;
@@ -98,7 +99,7 @@ impl Master {
     }
 
     pub(crate) fn leave_role(&mut self, role: &Role, framework: &FrameworkId) {
-        self.forget_demands_in(role, framework);
+        self.plan(|planner, _| planner.forget_demands_in(role, framework));
         self.roles.unsubscribe(role, framework);
         self.allocator.waiting.remove_framework(role, framework);
         if self.roles.get(role).is_none_or(|node| node.frameworks().next().is_none()) {

@@ -1,6 +1,7 @@
 //! Which agents a round looks at, and in which order.
 
-use super::{Allocator, RoundReport, kept::KeptParts, search::Candidate};
+use super::{Allocator, RoundReport, search::Candidate};
+use crate::demands::launches::KeptParts;
 use crate::{Body, Change, LogIndex, Master, roles::slots::Slot, state::collections::Handle};
 use proto_types::{AgentId, FrameworkId, Offer, Role, demand::OfferDetails};
 use std::{
@@ -32,7 +33,7 @@ impl<'a> Round<'a> {
         round.offer_changed(&changed);
         round.serve_wanting(&changed);
         for role in &roles {
-            while let Some(agent) = round.allocator.waiting.pop_agent(role, &round.master.room(role)) {
+            while let Some(agent) = round.allocator.waiting.pop_agent(role, &round.master.as_cluster().room(role)) {
                 round.offer_agent(&agent);
             }
         }
@@ -147,7 +148,7 @@ impl<'a> Round<'a> {
     }
 
     fn offer_kept_room(&mut self) {
-        for id in std::mem::take(&mut self.master.demands.to_offer) {
+        for id in self.master.planner.take_agents_to_offer() {
             while let Some((candidate, kept)) = self.master.next_kept_offer(&id) {
                 self.offer(&id, candidate, Some(kept));
             }
@@ -176,7 +177,7 @@ impl<'a> Round<'a> {
         details.conditions.extend(agent.conditions.failing().cloned());
         details.used_on_every_agent.clone_from(&agent.services.on_every_agent);
         if let Some(kept) = kept {
-            self.master.hand_out(kept, &offer.resources, &mut details);
+            self.master.plan(|planner, cluster| planner.hand_out(cluster, kept, &offer.resources, &mut details));
         }
         self.hold(&offer, slot);
         self.announce(offer, details, after);

@@ -4,6 +4,7 @@ use crate::{
     Master,
     agents::Agent,
     frameworks::{Framework, Frameworks},
+    state::cluster::Cluster,
 };
 use proto_types::{FrameworkId, ResourceName, Resources, Role, Scalar, resources::Limits, time::Monotonic};
 
@@ -75,9 +76,9 @@ impl Headroom {
     }
 }
 
-impl Master {
+impl Cluster<'_> {
     /// How much more of what is for everybody the role may be offered.
-    pub(crate) fn room(&self, role: &Role) -> Headroom {
+    pub(crate) fn room(self, role: &Role) -> Headroom {
         let borrows = self.roles.has_guarantees() && self.roles.reclaimable(role).is_some();
         if self.roles.has_no_bounds(role) {
             return Headroom { borrows, ..Headroom::default() };
@@ -91,7 +92,9 @@ impl Master {
             borrows,
         }
     }
+}
 
+impl Master {
     /// Whether the role's room is too small for an offer to the framework, whatever is free on an agent.
     pub(super) fn is_starved(&self, framework: &Framework, role: &Role, room: &Headroom) -> bool {
         !is_enough(framework, role, |name| room.get(name).unwrap_or(Scalar::MAX))

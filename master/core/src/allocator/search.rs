@@ -61,7 +61,7 @@ impl Search<'_> {
     fn below(&mut self, slot: Slot) -> Option<Candidate> {
         let candidate = match self.ranking.member(slot) {
             Member::FrameworksOf(role) => {
-                let room = self.master.room(role);
+                let room = self.master.as_cluster().room(role);
                 self.among_frameworks(role, slot, &room, &mut !room.cutting(&self.agent.free).is_empty())
             }
             _ => self.among_roles(slot),

@@ -48,7 +48,7 @@ impl Refusals {
         self.activations = ranking.activations();
         self.bounds.retain(|role, bounds| {
             let Some(node) = master.roles.get(role) else { return false };
-            let room = master.room(role);
+            let room = master.as_cluster().room(role);
             let grown = bounds.iter().any(|(name, bound)| room.exceeds(name, *bound));
             if grown {
                 waiting.remove_agent(role, agent, bounds);

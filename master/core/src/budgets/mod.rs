@@ -11,6 +11,7 @@ use crate::{
     agents::Agent,
     frameworks::Framework,
     offers::plan::{FieldPath, Plan},
+    state::cluster::Cluster,
 };
 use access::{Owner, budget::Budgets};
 use job_accounts::{AccountLimit, Holdings, JobAccounts, Work};
@@ -226,6 +227,13 @@ fn closed_to(partition: &str, user: &str) -> String {
     format!("the agent is in the partition {partition}, which the job policy closes to {user}")
 }
 
+impl Cluster<'_> {
+    /// Whether the framework may get room on the agent.
+    pub(crate) fn may_use(self, agent: &Agent, framework: &FrameworkId) -> bool {
+        agent.is_open_to(framework) && self.budgets.closed_partition(framework, agent).is_none()
+    }
+}
+
 impl Master {
     /// Replaces all budgets, each with the name of its framework. The shell stores them, and sets them again in each term.
     pub fn set_budgets(&mut self, by_framework: Vec<(String, Budgets)>) {
@@ -233,11 +241,6 @@ impl Master {
         self.budgets.job_accounts.set_policies(&policies, frameworks);
         self.budgets.policies = policies;
         self.budgets.relieved.extend(self.budgets.frameworks.values().map(|(user, _)| user.clone()));
-    }
-
-    /// Whether the framework may get room on the agent.
-    pub(crate) fn may_use(&self, agent: &Agent, framework: &FrameworkId) -> bool {
-        agent.is_open_to(framework) && self.budgets.closed_partition(framework, agent).is_none()
     }
 
     /// Has the next round look at the frameworks of users who have more room.

@@ -1,135 +1,130 @@
-//! When a demand can start at the latest. Tasks that end before then may use the room that is kept for it.
+//! Lends kept room to tasks that end before its demand can start.
 
 use super::{
-    Obstacle,
-    earmarks::{EarmarkId, Priority, State, need_of},
+    Planner,
+    change::ClusterChange,
+    earmark::Priority,
+    pending::{Obstacle, PendingDemand},
 };
 use crate::{
-    Master,
     offers::{
         accept::reject,
         plan::{FieldPath, Step},
     },
-    tasks::Task,
+    state::cluster::Cluster,
 };
 use proto_types::{
-    AgentId, FrameworkId, Rejection, RejectionKind, TaskInfo, TaskKey, resources::Quantities, time::Wall, wording::span,
+    AgentId, FrameworkId, Rejection, RejectionKind, TaskInfo,
+    time::{Monotonic, Wall},
+    wording::span,
 };
-use std::time::Duration;
 
 /// Each agent's kept room is tried for this many demands, the shortest first.
-const TIMED_MAX: usize = 32;
+const BACKFILL_MAX: usize = 32;
 
-impl Master {
-    pub(super) fn plan_backfill(&mut self) {
-        let now = self.now;
-        self.demands.period_starts.retain(|_, start| *start > now.wall);
-        let has_periods = !self.demands.period_starts.is_empty();
-        self.demands.delaying_periods.retain(|_| has_periods);
-        let waiting = self.demands.iter().filter(|(_, one)| {
-            one.demand.time_limit.is_some()
-                && one.is_overdue(now.monotonic)
-                && (one.can_use_room() || (has_periods && one.obstacle == Some(Obstacle::NoAgents)))
-                && !one.demand.all_at_once
-        });
-        let mut timed: Vec<_> =
-            waiting.filter_map(|(id, one)| Some((one.demand.time_limit?, id, &one.demand.id))).collect();
-        if timed.is_empty() && self.demands.timed.is_empty() {
-            return;
+impl Planner {
+    /// Chooses the demands that may borrow kept room, and records until when each earmark can lend its room.
+    pub(super) fn plan_backfill(&mut self, cluster: Cluster<'_>) -> Vec<ClusterChange> {
+        self.period_starts.retain(|_, start| *start > cluster.now.wall);
+        if self.period_starts.is_empty() {
+            self.delaying_periods.clear();
         }
-        timed.sort_unstable_by_key(|(time, framework, id)| (*framework, *time, *id));
-        // Each framework's shortest demand goes before anybody's second.
-        let mut turns: Vec<_> =
-            timed.chunk_by(|a, b| a.1 == b.1).flat_map(|own| own.iter().copied().enumerate()).collect();
-        turns.sort_unstable();
-        self.demands.timed =
-            turns.into_iter().take(TIMED_MAX).map(|(_, (_, framework, id))| (framework.clone(), id.clone())).collect();
-        self.demands.to_offer.extend(self.demands.period_starts.keys().cloned());
-        for group in self.demands.iter().flat_map(|(_, waiting)| waiting.groups()).collect::<Vec<_>>() {
-            let may_lend = !self.demands.timed.is_empty()
-                && group.iter().any(|id| !self.demands.earmarks[id].collected().is_empty())
+        let borrowers = self.choose_borrowers(cluster.now.monotonic);
+        if borrowers.is_empty() && self.backfill.is_empty() {
+            return Vec::new();
+        }
+        self.backfill = borrowers;
+        self.to_offer.extend(self.period_starts.keys().cloned());
+        for group in self.demands().flat_map(|(_, waiting)| waiting.groups()).collect::<Vec<_>>() {
+            let may_lend = !self.backfill.is_empty()
+                && self.earmarks.in_group(&group).any(|earmark| !earmark.collected().is_empty())
                 && group[0].priority > Priority::Guarantee;
-            let start = may_lend.then(|| self.latest_start(&group)).flatten();
-            group.iter().for_each(|id| self.demands.earmarks[id].start = start);
+            let start = if may_lend { self.latest_start(cluster, &group) } else { None };
+            for id in group {
+                self.earmarks[id].start = start;
+            }
         }
+        Vec::new()
     }
 
-    /// When all these earmarks are full at the latest. None if they wait for a task without a known end.
-    pub(crate) fn latest_start(&self, group: &[EarmarkId]) -> Option<Wall> {
-        group.iter().try_fold(self.now.wall, |latest, id| Some(latest.max(self.full_at(*id)?)))
-    }
-
-    /// What the earmark lacks if the earlier ones on its agent fill first.
-    pub(super) fn lack_of(&self, id: EarmarkId) -> Option<Quantities> {
-        let earmark = &self.demands.earmarks[&id];
-        let agent = self.agents.get(&earmark.agent)?;
-        let earlier = self.earmarks_on(&earmark.agent).take_while(|(other, _)| *other <= id);
-        let mut lack = earmark.relevant(&need_of(earlier.map(|(_, one)| one)));
-        lack.subtract(&agent.keepable(&agent.unused, &earmark.role));
-        Some(lack)
-    }
-
-    fn full_at(&self, id: EarmarkId) -> Option<Wall> {
-        let earmark = &self.demands.earmarks[&id];
-        let (agent, mut lack) = (self.agents.get(&earmark.agent)?, self.lack_of(id)?);
-        if lack.is_empty() || earmark.state >= State::Full {
-            return Some(self.now.wall);
+    /// Each framework's shortest demand goes before anybody's second.
+    fn choose_borrowers(&self, now: Monotonic) -> Vec<(FrameworkId, String)> {
+        let mut ranked = Vec::new();
+        for (framework, list) in &self.lists {
+            let may_borrow = list.waiting.values().filter(|waiting| self.may_borrow(waiting, now));
+            let mut own: Vec<_> = may_borrow.map(|waiting| (waiting.demand.time_limit, &waiting.demand.id)).collect();
+            own.sort_unstable();
+            for (turn, (time_limit, id)) in own.into_iter().enumerate() {
+                ranked.push((turn, time_limit, framework, id));
+            }
         }
-        let mut ends: Vec<_> =
-            self.charged_tasks(agent).filter_map(|(key, task)| Some((self.latest_end(key, task)?, task))).collect();
-        ends.sort_by_key(|(end, _)| *end);
-        ends.into_iter().find_map(|(end, task)| {
-            lack.subtract(&agent.keepable(&task.resources(), &earmark.role));
-            lack.is_empty().then_some(end)
-        })
+        ranked.sort_unstable();
+        ranked.into_iter().take(BACKFILL_MAX).map(|(.., framework, id)| (framework.clone(), id.clone())).collect()
     }
 
-    /// The task started no later than its latest update.
-    pub(crate) fn latest_end(&self, key: &TaskKey, task: &Task) -> Option<Wall> {
-        let after = |start: Wall, time: Duration| {
-            Wall(start.0.saturating_add(u64::try_from(time.as_millis()).unwrap_or(u64::MAX)))
-        };
-        match self.demands.reclaimed.get(key).copied().or_else(|| *self.demands.victims.get(key)?) {
-            Some(kill) => Some(after(self.now.wall, kill.since(self.now.monotonic))),
-            None if task.keep_place().is_some() => None,
-            None => Some(after(task.latest.timestamp, task.info.as_ref()?.max_completion_time?)),
+    fn may_borrow(&self, waiting: &PendingDemand, now: Monotonic) -> bool {
+        // Agents that are reserved for a period count as missing, although they can be borrowed until it begins.
+        let may_lack_reserved_agents = !self.period_starts.is_empty() && waiting.obstacle == Some(Obstacle::NoAgents);
+        waiting.demand.time_limit.is_some()
+            && !waiting.demand.all_at_once
+            && waiting.is_overdue(now)
+            && (waiting.can_use_room() || may_lack_reserved_agents)
+    }
+
+    /// The demands that may borrow kept room, in the order in which they get it.
+    pub(crate) fn borrowers(&self) -> &[(FrameworkId, String)] {
+        &self.backfill
+    }
+
+    /// When another framework's period begins on the agent. Returns `None` if the agent is not reserved yet.
+    pub(crate) fn reserved_from(&self, cluster: Cluster<'_>, agent: &AgentId, framework: &FrameworkId) -> Option<Wall> {
+        let (owner, _) = cluster.agents.get(agent)?.reserved_for.as_ref()?;
+        if owner == framework {
+            return None;
         }
+        Some(self.period_starts.get(agent).copied().unwrap_or(cluster.now.wall))
     }
 
-    pub(crate) fn time_until(&self, time: Wall) -> Duration {
-        Duration::from_millis(time.0.saturating_sub(self.now.wall.0))
+    /// Whether the framework has raised a time limit on a reserved agent. It then borrows no more of these agents.
+    pub(crate) fn delays_periods(&self, framework: &FrameworkId) -> bool {
+        self.delaying_periods.contains(framework)
     }
 
-    /// When another framework's period begins on the agent. None if the agent is not reserved yet.
-    pub(crate) fn reserved_from(&self, agent: &AgentId, framework: &FrameworkId) -> Option<Wall> {
-        let (owner, _) = self.agents.get(agent)?.reserved_for.as_ref()?;
-        (owner != framework).then(|| self.demands.period_starts.get(agent).copied().unwrap_or(self.now.wall))
-    }
-
-    /// A framework could otherwise take lent room with a short limit and keep it, again and again.
-    pub(crate) fn note_longer_time_limit(&mut self, framework: &FrameworkId, agent: &AgentId) {
-        self.demands.delaying_periods.extend(self.reserved_from(agent, framework).map(|_| framework.clone()));
-        let others = self.earmarks_on(agent).map(|(_, one)| one).filter(|one| one.framework != *framework);
-        let delayed = others.filter_map(|one| Some((one.framework.clone(), one.purpose.demand()?.to_owned())));
-        for (owner, id) in delayed.collect::<Vec<_>>() {
-            self.demands.get_mut(&owner, &id).into_iter().for_each(|one| _ = one.delayed_by.insert(framework.clone()));
+    /// Records whom the framework has delayed. It could otherwise borrow room with a short limit and keep it, again and
+    /// again.
+    pub(crate) fn note_longer_time_limit(
+        &mut self,
+        cluster: Cluster<'_>,
+        framework: &FrameworkId,
+        agent: &AgentId,
+    ) -> Vec<ClusterChange> {
+        if self.reserved_from(cluster, agent, framework).is_some() {
+            self.delaying_periods.insert(framework.clone());
         }
+        for (_, earmark) in self.earmarks.on(agent).filter(|(_, earmark)| earmark.framework != *framework) {
+            let list = self.lists.get_mut(&earmark.framework);
+            if let Some(waiting) = list.and_then(|list| list.waiting.get_mut(earmark.purpose.demand()?)) {
+                waiting.delayed_by.insert(framework.clone());
+            }
+        }
+        Vec::new()
     }
 
     /// Refuses a task that could still run when the demand for which its room is kept can start.
     pub(crate) fn check_backfill(
         &self,
+        cluster: Cluster<'_>,
         framework: &FrameworkId,
         at: FieldPath<'_>,
         step: &Step,
         task: &TaskInfo,
     ) -> Result<(), Rejection> {
-        let offers = self.earmarks_on(&step.agent).filter_map(|(_, earmark)| earmark.offer.as_ref());
+        let offers = self.earmarks.on(&step.agent).filter_map(|(_, earmark)| earmark.offer.as_ref());
         let lent = offers.filter(|offer| step.offers.contains(&offer.id)).filter_map(|offer| offer.until);
-        let Some(until) = lent.chain(self.reserved_from(&step.agent, framework)).min() else {
+        let Some(until) = lent.chain(self.reserved_from(cluster, &step.agent, framework)).min() else {
             return Ok(());
         };
-        let left = self.time_until(until);
+        let left = cluster.time_until(until);
         if task.successor_of().is_none() && task.max_completion_time.is_some_and(|time| time <= left) {
             return Ok(());
         }

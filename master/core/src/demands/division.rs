@@ -55,13 +55,17 @@ impl<'a> Division<'a> {
         index
     }
 
-    /// Adds somebody who wants these amounts in all. None: the whole cluster.
+    /// Adds somebody who wants these amounts in all, or the whole cluster for `None`.
     pub(super) fn add_leaf(&mut self, parent: usize, wanted: Option<Quantities>) -> usize {
         let amounts = wanted.unwrap_or_else(|| self.total.clone());
-        let (branch, share) = (self.add_branch(parent, WEIGHT_DEFAULT_MILLI, None), dominant(&amounts, self.total));
+        let branch = self.add_branch(parent, WEIGHT_DEFAULT_MILLI, None);
+        let share = dominant(&amounts, self.total);
+        self.branches[branch].wanted = share.min(WHOLE);
         // Whoever has nothing stays below the fair share, even if the others keep the whole cluster.
-        (self.branches[branch].wanted, self.branches[branch].least) = (share.min(WHOLE), 2 * ROUNDING);
-        self.leaves.extend((share > 0).then_some(Leaf { branch, amounts, share }));
+        self.branches[branch].least = 2 * ROUNDING;
+        if share > 0 {
+            self.leaves.push(Leaf { branch, amounts, share });
+        }
         branch
     }
 
@@ -87,8 +91,11 @@ impl<'a> Division<'a> {
         self.sum_and_sort();
         self.branches[Self::ROOT].fair = WHOLE.max(self.branches[Self::ROOT].least);
         for _ in 0..DIVISIONS_MAX {
-            (0..self.branches.len()).for_each(|parent| self.divide_among_children(parent));
-            let (left, root) = (WHOLE.saturating_sub(self.share_given()), &mut self.branches[Self::ROOT]);
+            for parent in 0..self.branches.len() {
+                self.divide_among_children(parent);
+            }
+            let left = WHOLE.saturating_sub(self.share_given());
+            let root = &mut self.branches[Self::ROOT];
             if left < LEFT_MIN || root.wanted <= root.fair {
                 break;
             }
@@ -102,8 +109,10 @@ impl<'a> Division<'a> {
         for index in (0..tree.len()).rev() {
             let mut children = std::mem::take(&mut tree[index].children);
             children.sort_by_cached_key(|child| tree[*child].wanted * WHOLE / tree[*child].weight);
-            let (below, branch) = (children.iter().map(|child| tree[*child].least).sum(), &mut tree[index]);
-            (branch.children, branch.wanted) = (children, branch.wanted.min(branch.most.unwrap_or(branch.wanted)));
+            let below = children.iter().map(|child| tree[*child].least).sum();
+            let branch = &mut tree[index];
+            branch.children = children;
+            branch.wanted = branch.wanted.min(branch.most.unwrap_or(branch.wanted));
             branch.least = branch.least.max(below).min(branch.wanted);
             let parent = branch.parent;
             if index != Self::ROOT {
@@ -114,14 +123,17 @@ impl<'a> Division<'a> {
 
     /// Children that keep more than their part get that, and the others divide the rest again.
     fn divide_among_children(&mut self, parent: usize) {
-        let (mut open, mut rest) = (self.branches[parent].children.clone(), self.branches[parent].fair);
+        let mut open = self.branches[parent].children.clone();
+        let mut rest = self.branches[parent].fair;
         while !open.is_empty() {
             self.divide_by_weight(&open, rest);
-            let (tree, before) = (&mut self.branches, open.len());
+            let tree = &mut self.branches;
+            let before = open.len();
             open.retain(|child| {
                 let Branch { fair, least, .. } = tree[*child];
                 if fair < least {
-                    (tree[*child].fair, rest) = (least, rest.saturating_sub(least));
+                    tree[*child].fair = least;
+                    rest = rest.saturating_sub(least);
                 }
                 fair >= least
             });
@@ -136,17 +148,18 @@ impl<'a> Division<'a> {
         for child in children {
             let child = &mut self.branches[*child];
             child.fair = child.wanted.min(left * child.weight / weights);
-            (left, weights) = (left - child.fair, weights - child.weight);
+            left -= child.fair;
+            weights -= child.weight;
         }
     }
 
     /// How much of the scarcest resource the fair shares take together.
     fn share_given(&self) -> u128 {
-        let given = |(name, all): &(ResourceName, Scalar)| {
+        let given = |(name, total): &(ResourceName, Scalar)| {
             // The amounts are in millionths, so that many small shares lose little to rounding.
             let part =
                 |leaf: &Leaf| u128::from(leaf.amounts.get(name).milli()) * 1000 * self.fair(leaf.branch) / leaf.share;
-            self.leaves.iter().map(part).sum::<u128>() * (WHOLE / 1000) / u128::from(all.milli())
+            self.leaves.iter().map(part).sum::<u128>() * (WHOLE / 1000) / u128::from(total.milli())
         };
         self.total.iter().map(given).max().unwrap_or(WHOLE)
     }

@@ -5,30 +5,31 @@
 //! own policy decides whose tasks use the sum. In a role without frameworks of users, a service has one share.
 
 use super::{
-    PendingDemand,
+    Planner,
     division::{Division, ROUNDING},
-    earmarks::{Earmark, Priority},
+    earmark::{Earmark, Priority},
+    members::{Member, Members, Owner, owners},
+    pending::PendingDemand,
 };
 use crate::{
-    Master,
     roles::{
         WEIGHT_DEFAULT_MILLI, ancestors,
         shares::{ByScope, WHOLE, dominant, scope, without_gpus},
         slots::Slot,
     },
+    state::cluster::Cluster,
 };
 use proto_types::{FrameworkId, ResourceName, Role, resources::Quantities};
-use std::collections::{BTreeMap, BTreeSet};
-
-type Members = BTreeMap<(FrameworkId, Role), Member>;
+use std::collections::BTreeMap;
 
 #[derive(Debug, Default)]
 pub(super) struct FairShares {
     /// The cluster without its GPUs, and with them. GPUs only count if the room in question has some.
     totals: ByScope<Quantities>,
     members: Members,
-    /// What the tasks of each role and the roles below it use, and what their earmarks need.
+    /// What the tasks of each role and the roles below it use.
     used: BTreeMap<Role, Quantities>,
+    /// What the earmarks of each role and the roles below it need.
     claimed: BTreeMap<Role, Quantities>,
     /// The part of these claims that counts towards guarantees.
     guaranteed: BTreeMap<Role, Quantities>,
@@ -39,100 +40,61 @@ pub(super) struct FairShares {
     pub(super) weights: Vec<(Slot, ByScope<u64>)>,
 }
 
-#[derive(Debug, Default)]
-struct Member {
-    slot: Slot,
-    used: Quantities,
-    claimed: Quantities,
-    /// None: unlimited.
-    wanted: Option<Quantities>,
-    fair: ByScope<u128>,
-    /// For the framework of a user: an index into the owners.
-    owner: Option<usize>,
-    /// For a service: its work for each user.
-    parts: BTreeMap<String, Part>,
-}
-
-#[derive(Debug, Default)]
-struct Part {
-    owner: usize,
-    used: Quantities,
-    claimed: Quantities,
-    wanted: Quantities,
-}
-
-/// A user in one role.
-#[derive(Debug, Default)]
-struct Owner {
-    /// What the user's tasks use and the user's earmarks need.
-    taken: Quantities,
-    /// The fair share, and what the user's pools would release to the user's other frameworks.
-    allowed: ByScope<u128>,
-    /// Whether somebody else in the role waits for room.
-    has_rival: bool,
-}
-
-impl Member {
-    /// The user for whom the demand counts.
-    fn owner_of(&self, waiting: &PendingDemand) -> Option<usize> {
-        self.owner.or_else(|| Some(self.parts.get(waiting.demand.owner.as_ref()?)?.owner))
-    }
-
-    /// What it wants beyond its work for users.
-    fn own_wanted(&self) -> Option<Quantities> {
-        Some(self.parts.values().fold(self.wanted.clone()?, |rest, part| rest.minus(&part.wanted)))
-    }
-
-    fn own_used(&self) -> Quantities {
-        self.parts.values().fold(self.used.clone(), |rest, part| rest.minus(&part.used))
-    }
+/// Where a role is in the division's tree.
+#[derive(Clone, Copy)]
+struct RoleBranches {
+    whole: usize,
+    /// The role's own frameworks compete with the roles below it as one child.
+    frameworks: usize,
 }
 
 impl FairShares {
-    pub(super) fn new(master: &Master) -> Self {
-        let capacity = master.roles.capacity();
-        let mut members = members(master, &capacity);
-        split_services(master, &mut members, &capacity);
-        let owners = owners(master, &mut members);
+    pub(super) fn new(planner: &Planner, cluster: Cluster<'_>) -> Self {
+        let capacity = cluster.roles.capacity();
+        let mut members = planner.members(cluster, &capacity);
+        let owners = owners(cluster, &mut members);
+        let last_scope = scope(capacity.get(&ResourceName::Gpus));
         let mut shares = Self { totals: [without_gpus(&capacity), capacity], members, owners, ..Self::default() };
         for ((_, role), member) in &shares.members {
             for above in ancestors(role) {
                 shares.used.entry(above.clone()).or_default().join(&member.used);
                 shares.claimed.entry(above).or_default().join(&member.claimed);
             }
-            shares.weights.extend((!member.parts.is_empty()).then_some((member.slot, [WEIGHT_DEFAULT_MILLI; 2])));
+            if !member.parts.is_empty() {
+                shares.weights.push((member.slot, [WEIGHT_DEFAULT_MILLI; 2]));
+            }
         }
-        for (_, earmark) in master.demands.earmarks.iter().filter(|(id, _)| id.priority <= Priority::Guarantee) {
-            ancestors(&earmark.role).for_each(|role| shares.guaranteed.entry(role).or_default().join(&earmark.need));
+        for (_, earmark) in planner.earmarks.iter().filter(|(id, _)| id.priority <= Priority::Guarantee) {
+            for above in ancestors(&earmark.role) {
+                shares.guaranteed.entry(above).or_default().join(&earmark.need);
+            }
         }
-        (0..=scope(shares.totals[1].get(&ResourceName::Gpus))).for_each(|table| shares.divide(master, table));
+        for table in 0..=last_scope {
+            shares.divide(planner, cluster, table);
+        }
         let undeclared = shares.members.iter().filter(|(_, member)| member.wanted.is_none());
         shares.undeclared_rank = undeclared.map(|((framework, role), _)| shares.rank(framework, role)).min();
         shares
     }
 
     /// Sets the shares of this scope and the next, so that a cluster without GPUs is divided only once.
-    fn divide(&mut self, master: &Master, table: usize) {
+    fn divide(&mut self, planner: &Planner, cluster: Cluster<'_>, table: usize) {
         let total = &self.totals[table];
         let mut tree = Division::new(total);
-        let roles = add_roles(&mut tree, master, &self.used, total);
-        // The owners were numbered in the same order.
-        let (mut owners, mut leaves) = (Vec::new(), Vec::new());
+        let roles = add_roles(&mut tree, cluster, &self.used, total);
+        let mut owners = Vec::new();
+        let mut leaves = Vec::new();
         for ((framework, role), member) in &self.members {
-            let own = (member.owner, member.own_wanted().map(|more| more.plus(&member.own_used())));
-            let parts = member.parts.values().map(|part| (Some(part.owner), Some(part.used.plus(&part.wanted))));
-            for (owner, wanted) in std::iter::once(own).chain(parts) {
-                if owner == Some(owners.len()) {
-                    owners.push(tree.add_branch(roles[role].1, WEIGHT_DEFAULT_MILLI, None));
-                }
-                leaves.push(tree.add_leaf(owner.map_or_else(|| roles[role].1, |owner| owners[owner]), wanted));
+            let own_leaf = leaves.len();
+            add_member(&mut tree, roles[role].frameworks, member, &mut owners, &mut leaves);
+            if let Some(services) = cluster.frameworks.get(framework).and_then(|found| found.services.get(role)) {
+                tree.keep(leaves[own_leaf], services);
             }
-            let services = master.frameworks.get(framework).and_then(|one| one.services.get(role));
-            services.into_iter().for_each(|amounts| tree.keep(leaves[leaves.len() - 1 - member.parts.len()], amounts));
         }
         tree.divide();
         let mut allowed: Vec<_> = owners.iter().map(|branch| tree.fair(*branch)).collect();
-        let (mut leaves, mut weights) = (leaves.into_iter().map(|leaf| tree.fair(leaf)), self.weights.iter_mut());
+        let mut leaves = leaves.into_iter().map(|leaf| tree.fair(leaf));
+        let mut weights = self.weights.iter_mut();
         for ((framework, role), member) in &mut self.members {
             let mut fair = leaves.next().unwrap_or(0);
             let has_several = member.parts.len() > 1;
@@ -145,14 +107,17 @@ impl FairShares {
             if !member.parts.is_empty()
                 && let Some((_, weights)) = weights.next()
             {
-                let weight = fair * u128::from(WEIGHT_DEFAULT_MILLI) / tree.largest_below(roles[role].1).max(1);
+                let weight =
+                    fair * u128::from(WEIGHT_DEFAULT_MILLI) / tree.largest_below(roles[role].frameworks).max(1);
                 weights[table..].fill(u64::try_from(weight).unwrap_or(u64::MAX));
             }
-            if let Some(owner) = member.owner.filter(|_| master.demands.releases_tasks(framework)) {
+            if let Some(owner) = member.owner.filter(|_| planner.releases_tasks(framework)) {
                 allowed[owner] += dominant(&member.used, total).saturating_sub(fair);
             }
         }
-        self.owners.iter_mut().zip(allowed).for_each(|(owner, allowed)| owner.allowed[table..].fill(allowed));
+        for (owner, allowed) in self.owners.iter_mut().zip(allowed) {
+            owner.allowed[table..].fill(allowed);
+        }
     }
 
     /// The share of some amounts of a member, and its fair share, as they count for room like `about`.
@@ -182,7 +147,7 @@ impl FairShares {
             || self.compare(framework, role, need, |member| before(member).plus(need)).0 <= fair + ROUNDING
     }
 
-    /// The same for a demand, whose user must have a share left too. A user who has exactly the fair share gets one more
+    /// Whether the framework may claim that room, and the demand's user has a share left too. A user who has exactly the fair share gets one more
     /// earmark for a framework that is behind, so that the user's small tasks cannot starve the user's large ones.
     pub(super) fn may_earmark(
         &self,
@@ -196,7 +161,8 @@ impl FairShares {
             let Some(owner) = owner.filter(|owner| owner.has_rival) else { return true };
             let table = scope(need.get(&ResourceName::Gpus));
             let share = |amounts: &Quantities| dominant(&amounts.plus(earlier), &self.totals[table]);
-            let (own, taken) = (member.used.plus(&member.claimed), share(&owner.taken));
+            let own = member.used.plus(&member.claimed);
+            let taken = share(&owner.taken);
             let is_behind = || share(&own) == 0 || share(&own.plus(need)) <= member.fair[table] + ROUNDING;
             taken + ROUNDING < owner.allowed[table] || (taken <= owner.allowed[table] + ROUNDING && is_behind())
         };
@@ -273,7 +239,11 @@ impl FairShares {
     }
 
     pub(super) fn guarantee_used_by(&self, role: &Role) -> Quantities {
-        self.guaranteed.get(role).into_iter().fold(self.used_by(role), |used, claimed| used.plus(claimed))
+        let mut used = self.used_by(role);
+        if let Some(claimed) = self.guaranteed.get(role) {
+            used.join(claimed);
+        }
+        used
     }
 
     pub(super) fn claim(
@@ -285,128 +255,54 @@ impl FairShares {
     ) {
         let role = &waiting.role;
         if priority <= Priority::Guarantee {
-            ancestors(role).for_each(|above| self.guaranteed.entry(above).or_default().join(need));
+            for above in ancestors(role) {
+                self.guaranteed.entry(above).or_default().join(need);
+            }
         }
         let Some(member) = self.members.get_mut(&(framework.clone(), role.clone())) else { return };
         member.claimed.join(need);
         if let Some(owner) = member.owner_of(waiting) {
             self.owners[owner].taken.join(need);
         }
-        ancestors(role).for_each(|above| self.claimed.entry(above).or_default().join(need));
-    }
-}
-
-fn members(master: &Master, capacity: &Quantities) -> Members {
-    let mut members = BTreeMap::new();
-    for (role, framework, slot, allocated) in master.roles.clients() {
-        let is_bounded =
-            master.demands.are_declared_by(framework) || master.roles.active_slot(role, framework).is_none();
-        let member =
-            Member { slot, used: allocated.clone(), wanted: is_bounded.then(Quantities::default), ..Member::default() };
-        members.insert((framework.clone(), role.clone()), member);
-    }
-    let mut change = |framework: &FrameworkId, role: &Role, change: &dyn Fn(&mut Member)| {
-        members.get_mut(&(framework.clone(), role.clone())).into_iter().for_each(change);
-    };
-    for offer in master.offers.iter() {
-        change(&offer.framework, &offer.role, &|member| member.used.subtract(&offer.resources));
-    }
-    for earmark in master.demands.earmarks.values() {
-        change(&earmark.framework, &earmark.role, &|member| {
-            member.used.subtract(&earmark.kept);
-            member.claimed.join(&earmark.need);
-        });
-    }
-    for (framework, waiting) in master.demands.iter() {
-        let Some(more) = wanted_by(master, framework, waiting, capacity) else { continue };
-        change(framework, &waiting.role, &|member| member.wanted.iter_mut().for_each(|wanted| wanted.join(&more)));
-    }
-    members
-}
-
-/// None if more room would not help the demand now.
-fn wanted_by(
-    master: &Master,
-    framework: &FrameworkId,
-    waiting: &PendingDemand,
-    capacity: &Quantities,
-) -> Option<Quantities> {
-    let demand = &waiting.demand;
-    let counts = (waiting.can_use_room() || !waiting.earmarks.is_empty())
-        && !demand.delayed
-        && master.roles.active_slot(&waiting.role, framework).is_some();
-    counts.then(|| if demand.whole_agents { capacity.clone() } else { demand.resources.times(demand.count) })
-}
-
-/// Finds the work of services for users. A service without demands stays whole, because nobody knows for whom it waits.
-fn split_services(master: &Master, members: &mut Members, capacity: &Quantities) {
-    let of_users = members.iter().filter(|(_, member)| master.roles.owner_at(member.slot).is_some());
-    let roles: BTreeSet<Role> = of_users.map(|((_, role), _)| role.clone()).collect();
-    for ((id, role), member) in
-        members.iter_mut().filter(|((_, role), one)| one.wanted.is_some() && roles.contains(role))
-    {
-        if !master.frameworks.get(id).is_some_and(|framework| framework.principal.is_service()) {
-            continue;
-        }
-        for (owner, used) in master.roles.use_by_owner(member.slot) {
-            member.parts.insert(owner.to_owned(), Part { used: used.clone(), ..Part::default() });
-        }
-        let demands = master.demands.lists.get(id).into_iter().flat_map(|list| list.waiting.values());
-        for waiting in demands.filter(|waiting| waiting.role == *role) {
-            let Some(owner) = waiting.demand.owner.clone() else { continue };
-            let part = member.parts.entry(owner).or_default();
-            part.wanted.join(&wanted_by(master, id, waiting, capacity).unwrap_or_default());
-            waiting.earmarks.iter().for_each(|id| part.claimed.join(&master.demands.earmarks[id].need));
+        for above in ancestors(role) {
+            self.claimed.entry(above).or_default().join(need);
         }
     }
 }
 
-/// Numbers the users of all roles in the order of the members, and sums up what they have.
-fn owners(master: &Master, members: &mut Members) -> Vec<Owner> {
-    let (mut owners, mut numbers) = (Vec::<Owner>::new(), BTreeMap::new());
-    // Who waits in each role. None stands for all that are not users.
-    let mut waiting = BTreeMap::<&Role, BTreeSet<Option<usize>>>::new();
-    let mut count = |key, used: &Quantities, claimed: &Quantities| {
-        let number = *numbers.entry(key).or_insert(owners.len());
-        owners.resize_with(numbers.len(), Owner::default);
-        owners[number].taken.join(&used.plus(claimed));
-        number
-    };
-    for ((_, role), member) in members.iter_mut().filter(|((_, role), _)| master.roles.owners(role).next().is_some()) {
-        let waiting = waiting.entry(role).or_default();
-        member.owner =
-            master.roles.owner_at(member.slot).map(|name| count((role, name), &member.used, &member.claimed));
-        if !member.own_wanted().as_ref().unwrap_or(&member.used).is_empty() {
-            waiting.insert(member.owner);
+/// Adds a leaf for the member's own work, and then one for its work for each user.
+fn add_member(tree: &mut Division<'_>, role: usize, member: &Member, owners: &mut Vec<usize>, leaves: &mut Vec<usize>) {
+    let own = (member.owner, member.own_wanted().map(|more| more.plus(&member.own_used())));
+    let parts = member.parts.values().map(|part| (Some(part.owner), Some(part.used.plus(&part.wanted))));
+    for (owner, wanted) in std::iter::once(own).chain(parts) {
+        // The owners were numbered in the same order, so a new one always has the next number.
+        if owner == Some(owners.len()) {
+            owners.push(tree.add_branch(role, WEIGHT_DEFAULT_MILLI, None));
         }
-        for (name, part) in &mut member.parts {
-            part.owner = count((role, name.as_str()), &part.used, &part.claimed);
-            waiting.extend((!part.wanted.is_empty()).then_some(Some(part.owner)));
-        }
+        leaves.push(tree.add_leaf(owner.map_or(role, |owner| owners[owner]), wanted));
     }
-    for ((role, _), number) in numbers {
-        owners[number].has_rival = waiting[role].iter().any(|other| *other != Some(number));
-    }
-    owners
 }
 
-/// Returns for each role its branch, and that of its own frameworks.
 fn add_roles<'a>(
     tree: &mut Division<'_>,
-    master: &Master,
+    cluster: Cluster<'_>,
     used: &'a BTreeMap<Role, Quantities>,
     total: &Quantities,
-) -> BTreeMap<&'a Role, (usize, usize)> {
-    let mut roles: BTreeMap<&Role, (usize, usize)> = BTreeMap::new();
+) -> BTreeMap<&'a Role, RoleBranches> {
+    let mut roles: BTreeMap<&Role, RoleBranches> = BTreeMap::new();
     // A role sorts after its parent.
     for (role, used) in used {
-        let parent = role.parent().and_then(|parent| Some(roles.get(&parent)?.0)).unwrap_or(Division::ROOT);
-        let node = master.roles.get(role);
+        let parent = role.parent().and_then(|parent| Some(roles.get(&parent)?.whole)).unwrap_or(Division::ROOT);
+        let node = cluster.roles.get(role);
         let limit = node.map(|node| &node.limit).filter(|limit| limit.get(&ResourceName::Cpus).is_some());
         let most = limit.map(|limit| dominant(&limit.iter().cloned().collect(), total).max(dominant(used, total)));
-        let branch = tree.add_branch(parent, node.map_or(WEIGHT_DEFAULT_MILLI, |node| node.weight_milli), most);
-        node.into_iter().for_each(|node| tree.keep(branch, &used.minus(&used.minus(&node.guarantee))));
-        roles.insert(role, (branch, tree.add_branch(branch, WEIGHT_DEFAULT_MILLI, None)));
+        let whole = tree.add_branch(parent, node.map_or(WEIGHT_DEFAULT_MILLI, |node| node.weight_milli), most);
+        if let Some(node) = node {
+            // The role keeps what it uses of its guarantee.
+            tree.keep(whole, &used.minus(&used.minus(&node.guarantee)));
+        }
+        let frameworks = tree.add_branch(whole, WEIGHT_DEFAULT_MILLI, None);
+        roles.insert(role, RoleBranches { whole, frameworks });
     }
     roles
 }

@@ -1,13 +1,16 @@
-//! Fills the earmarks of changed agents. This follows every input, so no offer or launch can take the room first.
+//! Divides an agent's free room among its earmarks.
 
 use super::{
-    earmarks::{Earmark, EarmarkId, Priority, State},
+    Planner,
+    change::ClusterChange,
+    earmark::{Earmark, EarmarkId, Priority, State},
     timing::USE_WITHIN,
 };
-use crate::{Master, agents::Agent};
+use crate::{agents::Agent, roles::ancestors, state::cluster::Cluster};
 use proto_types::{
-    AgentId, Resource, ResourceName, Resources, Role,
+    AgentId, Resource, ResourceName, Resources, Role, Scalar,
     resources::{Quantities, Value},
+    time::Monotonic,
 };
 
 impl Agent {
@@ -18,135 +21,158 @@ impl Agent {
             return resources.clone();
         }
         let is_particular = |resource: &Resource| {
-            self.reservation_of(resource).is_some_and(|one| one.is_schedulers() || !one.info.volumes.is_empty())
+            self.reservation_of(resource).is_some_and(|held| held.is_schedulers() || !held.info.volumes.is_empty())
         };
-        resources.iter().filter(|one| one.kind.usable_by(role) && !is_particular(one)).cloned().collect()
+        resources.iter().filter(|resource| resource.kind.usable_by(role) && !is_particular(resource)).cloned().collect()
     }
 }
 
-impl Master {
-    pub(crate) fn keep_room(&mut self) {
-        while let Some(agent) = self.agents.to_keep.first().cloned() {
-            self.fill_earmarks(&agent);
-            self.agents.to_keep.remove(&agent);
+impl Planner {
+    /// Removes the earmarks of frameworks that may no longer use the agent.
+    pub(super) fn remove_closed_earmarks(&mut self, cluster: Cluster<'_>, id: &AgentId) -> Vec<ClusterChange> {
+        let mut closed = Vec::new();
+        for (earmark_id, earmark) in self.earmarks.on(id) {
+            if !cluster.agents.get(id).is_some_and(|agent| cluster.may_use(agent, &earmark.framework)) {
+                closed.push(earmark_id);
+            }
         }
+        let mut changes = Vec::new();
+        self.remove_earmarks(closed, &mut changes);
+        changes
     }
 
-    fn fill_earmarks(&mut self, id: &AgentId) {
-        let Some(agent) = self.agents.get(id) else { return };
-        let is_closed = |earmark: &Earmark| !self.may_use(agent, &earmark.framework);
-        let mut pool = agent.free_and_kept();
-        self.remove_earmarks(self.earmarks_on(id).filter(|(_, one)| is_closed(one)).map(|(id, _)| id).collect());
-        for earmark in self.earmarks_on(id).map(|(id, _)| id).collect::<Vec<_>>() {
-            self.fill(earmark, &mut pool);
-        }
-        if self.agents.get(id).is_some_and(|agent| !agent.kept.is_empty()) {
-            self.demands.to_offer.insert(id.clone());
-        }
-    }
-
-    fn fill(&mut self, id: EarmarkId, pool: &mut Resources) {
-        self.demands.earmarks[&id].offer.take_if(|offer| self.offers.get(&offer.id).is_none());
-        let earmark = &self.demands.earmarks[&id];
-        let Some(agent) = self.agents.get(&earmark.agent) else { return };
-        let wanted =
-            earmark.offer.as_ref().map_or_else(|| earmark.need.clone(), |offer| earmark.need.minus(&offer.amounts));
-        let mut usable = agent.keepable(pool, &earmark.role);
+    /// Gives the earmark its part of `room`, which is what the agent's earlier earmarks have left.
+    pub(super) fn fill(&mut self, cluster: Cluster<'_>, id: EarmarkId, room: &mut Resources) -> Vec<ClusterChange> {
+        let mut changes = Vec::new();
+        self.earmarks[id].offer.take_if(|offer| cluster.offers.get(&offer.id).is_none());
+        let earmark = &self.earmarks[id];
+        let Some(agent) = cluster.agents.get(&earmark.agent) else {
+            debug_assert!(false, "only the earmarks of known agents are filled");
+            return changes;
+        };
+        let wanted = match &earmark.offer {
+            Some(offer) => earmark.need.minus(&offer.amounts),
+            None => earmark.need.clone(),
+        };
+        let mut usable = agent.keepable(room, &earmark.role);
         if id.priority == Priority::Replacement {
-            usable.saturating_subtract(&take(&usable, &self.kept_for_other_guarantees(earmark)));
+            usable.saturating_subtract(&take(&usable, &self.kept_for_other_guarantees(cluster, earmark)));
         }
-        let allowed = self.within_bounds(id, agent, &usable);
+        let allowed = within_bounds(cluster, id.priority, earmark, agent, &usable);
         let kept = take(&allowed, &wanted);
-        let lack = wanted.minus(&kept.quantities());
-        if id.priority == Priority::Place && !lack.is_empty() {
+        let lacks_room = !wanted.minus(&kept.quantities()).is_empty();
+        if id.priority == Priority::Place && lacks_room {
             // A place must not collect the room of other tasks.
-            return self.remove_earmark(id);
+            self.remove_earmark(id, &mut changes);
+            return changes;
         }
-        pool.saturating_subtract(&kept);
-        self.set_kept(id, kept);
-        let state = match &self.demands.earmarks[&id].offer {
-            _ if !lack.is_empty() && allowed != usable => State::Bounded,
-            _ if !lack.is_empty() => State::Collecting,
-            Some(offer) if !offer.is_ready => State::Returning,
-            _ => State::Full,
+        let state = if lacks_room && allowed != usable {
+            State::Bounded
+        } else if lacks_room {
+            State::Collecting
+        } else if earmark.offer.as_ref().is_some_and(|offer| !offer.is_ready) {
+            State::Returning
+        } else {
+            State::Full
         };
-        self.set_state(id, state);
+        room.saturating_subtract(&kept);
+        self.set_kept(id, kept, &mut changes);
+        self.set_state(id, state, cluster.now.monotonic);
+        changes
     }
 
-    /// A replacement fills first, but must leave this much of the pool: tasks may have been killed for it.
-    fn kept_for_other_guarantees(&self, earmark: &Earmark) -> Quantities {
-        let all = self.earmarks_on(&earmark.agent);
-        let others = all.filter(|(id, one)| id.priority == Priority::Guarantee && one.framework != earmark.framework);
-        others.fold(Quantities::default(), |sum, (_, one)| {
-            let is_on_offer = one.offer.as_ref().is_some_and(|offer| self.offers.get(&offer.id).is_some());
-            sum.plus(&if is_on_offer { one.kept.quantities() } else { one.collected() })
-        })
-    }
-
-    /// The part of the resources that limits and guarantees let the earmark have.
-    fn within_bounds(&self, id: EarmarkId, agent: &Agent, usable: &Resources) -> Resources {
-        let earmark = &self.demands.earmarks[&id];
-        if id.priority == Priority::Place || self.roles.has_no_bounds(&earmark.role) {
-            return usable.clone();
+    /// A replacement fills first, but must leave this much room, because tasks may have been killed for it.
+    fn kept_for_other_guarantees(&self, cluster: Cluster<'_>, replacement: &Earmark) -> Quantities {
+        let mut kept = Quantities::default();
+        for (id, earmark) in self.earmarks.on(&replacement.agent) {
+            if id.priority == Priority::Guarantee && earmark.framework != replacement.framework {
+                let is_on_offer = earmark.offer.as_ref().is_some_and(|offer| cluster.offers.get(&offer.id).is_some());
+                kept.join(&if is_on_offer { earmark.kept.quantities() } else { earmark.collected() });
+            }
         }
-        let (room, has) = (self.room(&earmark.role), earmark.kept.unreserved());
-        let yields = id.priority > Priority::Guarantee;
-        // Only a guarantee of the same resource comes before the guarantees of other roles.
-        let is_guaranteed = |name: &ResourceName| {
-            let mut nodes = crate::roles::ancestors(&earmark.role).filter_map(|role| self.roles.get(&role));
-            id.priority == Priority::Guarantee && nodes.any(|node| node.guarantee.get(name).milli() > 0)
-        };
-        let limits = room.limit.iter().map(|(name, more)| (name.clone(), has.scalar(name) + *more));
-        let unlent = self.roles.unlent_to(&earmark.role);
-        let beside_unlent =
-            unlent.iter().map(|(name, amount)| (name, self.agents.free.get(name).saturating_sub(*amount)));
-        let spare = room.spare.iter().filter(|(name, _)| !is_guaranteed(name)).map(|(name, more)| (name, *more));
-        let spare = spare
-            .chain(beside_unlent.filter(|(name, _)| is_guaranteed(name)))
-            .map(|(name, more)| (name.clone(), (has.scalar(name) + more).max(earmark.inherited.get(name))));
-        let usable = match yields && !room.borrows && !earmark.moves_guarantees {
-            true => agent.without_guarantees(usable.clone(), &earmark.role),
-            false => usable.clone(),
-        };
-        usable.shrunk_to(&limits.chain(spare).collect())
+        kept
     }
 
-    /// Notes how full an earmark is. It is ready when its whole gang is full.
-    fn set_state(&mut self, id: EarmarkId, state: State) {
-        let earmark = &mut self.demands.earmarks[&id];
+    /// Records how full an earmark is. It is ready when its whole gang is full.
+    fn set_state(&mut self, id: EarmarkId, state: State, now: Monotonic) {
+        let earmark = &mut self.earmarks[id];
         if earmark.state.min(State::Full) == state {
             return;
         }
         let before = std::mem::replace(&mut earmark.state, state);
-        let list = self.demands.lists.get_mut(&earmark.framework);
+        let list = self.lists.get_mut(&earmark.framework);
         let Some(waiting) = list.and_then(|list| list.waiting.get_mut(earmark.purpose.demand()?)) else {
+            // A place has no demand, and so no gang to wait for.
             earmark.state = if state == State::Full { State::Ready } else { state };
             return;
         };
-        for (count, least) in [(&mut waiting.collected, State::Returning), (&mut waiting.full, State::Full)] {
-            *count = *count + usize::from(state >= least) - usize::from(before >= least);
-        }
+        waiting.collected += usize::from(state >= State::Returning);
+        waiting.collected -= usize::from(before >= State::Returning);
+        waiting.full += usize::from(state >= State::Full);
+        waiting.full -= usize::from(before >= State::Full);
         let is_ready = state == State::Full && (!waiting.demand.all_at_once || waiting.is_full());
         if is_ready || before >= State::Ready {
-            for id in self.demands.group_of(id) {
-                let earmark = &mut self.demands.earmarks[&id];
+            for member in self.group_of(id) {
+                let earmark = &mut self.earmarks[member];
                 earmark.state = if is_ready { State::Ready } else { earmark.state.min(State::Full) };
-                earmark.deadline = self.now.monotonic + USE_WITHIN;
-                self.demands.to_offer.insert(earmark.agent.clone());
+                earmark.deadline = now + USE_WITHIN;
+                self.to_offer.insert(earmark.agent.clone());
             }
         }
     }
 }
 
-/// Up to these amounts of the resources, the reserved ones first.
-fn take(resources: &Resources, wanted: &Quantities) -> Resources {
-    let mut wanted = wanted.clone();
-    let of_kind = |reserved: bool| resources.iter().filter(move |one| one.kind.reservation.is_some() == reserved);
-    let part = |resource: &Resource| {
-        let (Value::Scalar(has), name) = (&resource.value, &resource.kind.name) else { return None };
-        let taken = wanted.get(name).min(*has);
-        wanted.set(name, wanted.get(name).saturating_sub(taken));
-        Some(Resource { kind: resource.kind.clone(), value: Value::Scalar(taken) })
+/// The part of the resources that limits and guarantees let the earmark have.
+fn within_bounds(
+    cluster: Cluster<'_>,
+    priority: Priority,
+    earmark: &Earmark,
+    agent: &Agent,
+    usable: &Resources,
+) -> Resources {
+    let role = &earmark.role;
+    if priority == Priority::Place || cluster.roles.has_no_bounds(role) {
+        return usable.clone();
+    }
+    let headroom = cluster.room(role);
+    let has = earmark.kept.unreserved();
+    // Only a guarantee of the same resource comes before the guarantees of other roles.
+    let is_guaranteed = |name: &ResourceName| {
+        let mut nodes = ancestors(role).filter_map(|above| cluster.roles.get(&above));
+        priority == Priority::Guarantee && nodes.any(|node| node.guarantee.get(name) > Scalar::ZERO)
     };
-    of_kind(true).chain(of_kind(false)).filter_map(part).collect()
+    let beside_guarantees =
+        |name: &ResourceName, more: Scalar| (name.clone(), (has.scalar(name) + more).max(earmark.inherited.get(name)));
+    let mut bounds = Vec::new();
+    for (name, more) in headroom.limit.iter() {
+        bounds.push((name.clone(), has.scalar(name) + *more));
+    }
+    for (name, more) in headroom.spare.iter().filter(|(name, _)| !is_guaranteed(name)) {
+        bounds.push(beside_guarantees(name, *more));
+    }
+    for (name, unlent) in cluster.roles.unlent_to(role).iter().filter(|(name, _)| is_guaranteed(name)) {
+        bounds.push(beside_guarantees(name, cluster.agents.free.get(name).saturating_sub(*unlent)));
+    }
+    let mut usable = usable.clone();
+    if priority > Priority::Guarantee && !headroom.borrows && !earmark.moves_guarantees {
+        usable = agent.without_guarantees(usable, role);
+    }
+    usable.shrunk_to(&bounds.into_iter().collect())
+}
+
+/// Takes up to these amounts from the resources, the reserved ones first.
+fn take(resources: &Resources, wanted: &Quantities) -> Resources {
+    let reserved = resources.iter().filter(|resource| resource.kind.reservation.is_some());
+    let unreserved = resources.iter().filter(|resource| resource.kind.reservation.is_none());
+    let mut wanted = wanted.clone();
+    let mut taken = Vec::new();
+    for resource in reserved.chain(unreserved) {
+        if let Value::Scalar(has) = resource.value {
+            let name = &resource.kind.name;
+            let amount = wanted.get(name).min(has);
+            wanted.set(name, wanted.get(name).saturating_sub(amount));
+            taken.push(Resource { kind: resource.kind.clone(), value: Value::Scalar(amount) });
+        }
+    }
+    taken.into_iter().collect()
 }

@@ -1,8 +1,8 @@
 //! Keeps each unused guarantee on as few agents as possible. The allocator only leaves its sum free, which could
 //! otherwise end up as leftovers that no task can use.
 
-use super::{placement::wastes_gpus, timing::USE_WITHIN};
-use crate::{Master, agents::Agent, roles::ancestors};
+use super::{Planner, change::ClusterChange, placement::wastes_gpus, timing::USE_WITHIN};
+use crate::{agents::Agent, roles::ancestors, state::cluster::Cluster};
 use proto_types::{AgentId, Offer, Resource, Resources, Role, resources::Quantities, time::Monotonic};
 use std::{
     cmp::Reverse,
@@ -16,8 +16,11 @@ const STEPS_MAX: usize = 50_000;
 pub(super) struct Guarantees {
     /// What is placed for each role.
     placed: BTreeMap<Role, Quantities>,
-    /// What was to be placed, and what the cluster had free then.
-    tried: (BTreeMap<Role, Quantities>, Quantities),
+    /// What the last attempt had to place for each role.
+    tried: BTreeMap<Role, Quantities>,
+    /// What the cluster had free at the last attempt.
+    free_when_tried: Quantities,
+    /// The agents that keep parts.
     agents: BTreeSet<AgentId>,
     next_move: Monotonic,
     /// Whether a role or an agent has changed. The next round must not wait for a pass then.
@@ -42,10 +45,16 @@ pub(crate) fn count_offer(parts: &mut [GuaranteePart], offer: &Offer, change: fn
     }
 }
 
+type PartsByAgent = BTreeMap<AgentId, Vec<GuaranteePart>>;
+
 impl Agent {
+    /// The parts of guarantees that the role may not use.
+    fn parts_of_others(&self, role: &Role) -> impl Iterator<Item = &GuaranteePart> {
+        self.guarantees.iter().filter(|part| !role.is_within(&part.role))
+    }
+
     pub(super) fn guaranteed_to_others(&self, role: &Role) -> Quantities {
-        let others = self.guarantees.iter().filter(|part| !role.is_within(&part.role));
-        others.fold(Quantities::default(), |sum, part| sum.plus(&part.amounts))
+        self.parts_of_others(role).fold(Quantities::default(), |sum, part| sum.plus(&part.amounts))
     }
 
     /// What the role may have of these free resources.
@@ -53,150 +62,160 @@ impl Agent {
         if self.guarantees.is_empty() {
             return free;
         }
-        let others = self.guarantees.iter().filter(|part| !role.is_within(&part.role));
-        let kept = others.fold(Quantities::default(), |sum, part| sum.plus(&part.amounts.minus(&part.offered)));
+        let mut kept = Quantities::default();
+        for part in self.parts_of_others(role) {
+            kept.join(&part.amounts.minus(&part.offered));
+        }
         free.minus(&kept.iter().map(|(name, amount)| Resource::scalar(name.clone(), *amount)).collect())
     }
 }
 
-impl Master {
-    /// The agent's free room that the role must leave to guarantees which are not lent, because they have it nowhere else.
-    pub(super) fn unlent_on(&self, agent: &Agent, role: &Role) -> Quantities {
-        let unlent = self.roles.unlent_to(role);
-        if unlent.is_empty() {
-            return unlent;
-        }
-        let here = agent.free.unreserved().quantities();
-        let lack = unlent.minus(&self.agents.free.minus(&here));
-        lack.minus(&lack.minus(&here))
+/// The agent's free room that the role must leave to guarantees which are not lent, because they have it nowhere else.
+pub(super) fn unlent_on(cluster: Cluster<'_>, agent: &Agent, role: &Role) -> Quantities {
+    let unlent = cluster.roles.unlent_to(role);
+    if unlent.is_empty() {
+        return unlent;
     }
+    let here = agent.free.unreserved().quantities();
+    let lack = unlent.minus(&cluster.agents.free.minus(&here));
+    lack.minus(&lack.minus(&here))
+}
 
+impl Planner {
     pub(crate) fn mark_guarantees_outdated(&mut self) {
-        self.demands.guarantees.is_outdated = true;
+        self.guarantees.is_outdated = true;
     }
 
-    pub(crate) fn place_outdated_guarantees(&mut self) {
-        if std::mem::take(&mut self.demands.guarantees.is_outdated) {
-            self.place_guarantees();
+    pub(crate) fn place_outdated_guarantees(&mut self, cluster: Cluster<'_>) -> Vec<ClusterChange> {
+        if !std::mem::take(&mut self.guarantees.is_outdated) {
+            return Vec::new();
         }
+        self.place_guarantees(cluster)
     }
 
-    pub(super) fn place_guarantees(&mut self) {
-        let (unused, now) = (self.unused_guarantees(), self.now.monotonic);
-        let state = &self.demands.guarantees;
+    pub(super) fn place_guarantees(&mut self, cluster: Cluster<'_>) -> Vec<ClusterChange> {
+        let now = cluster.now.monotonic;
+        let unused = unused_guarantees(cluster);
+        let state = &mut self.guarantees;
         let moves = !unused.is_empty() && now >= state.next_move;
-        let is_done = unused == state.placed || (unused == state.tried.0 && self.agents.free.fits_in(&state.tried.1));
-        if !moves && is_done && state.agents.iter().all(|id| self.has_room_for_guarantees(id)) {
-            return;
+        let is_done =
+            unused == state.placed || (unused == state.tried && cluster.agents.free.fits_in(&state.free_when_tried));
+        if !moves && is_done && state.agents.iter().all(|id| has_room_for_parts(cluster, id)) {
+            return Vec::new();
         }
-        let state = &mut self.demands.guarantees;
-        state.tried = (unused.clone(), self.agents.free.clone());
         if moves {
-            // They move on to equally good agents, because a task may be bound to one of theirs.
-            (state.first, state.next_move) = (state.first.wrapping_add(state.agents.len()), now + USE_WITHIN);
+            // Guarantees move on to equally good agents, because a task may be bound to one of their present ones.
+            state.first = state.first.wrapping_add(state.agents.len());
+            state.next_move = now + USE_WITHIN;
         }
-        let mut parts = BTreeMap::new();
-        let placed =
-            unused.iter().map(|(role, amounts)| (role.clone(), self.place_guarantee(role, amounts, &mut parts)));
-        self.demands.guarantees.placed = placed.collect();
-        let before = std::mem::replace(&mut self.demands.guarantees.agents, parts.keys().cloned().collect());
-        for id in before {
-            parts.entry(id).or_default();
+        let mut parts = PartsByAgent::new();
+        state.placed.clear();
+        for (role, amounts) in &unused {
+            state.placed.insert(role.clone(), place_guarantee(cluster, state.first, role, amounts, &mut parts));
         }
-        for (id, mut parts) in parts {
-            parts.iter_mut().for_each(|part| part.offered = Quantities::default());
-            let offers = self.agents.get(&id).into_iter().flat_map(|agent| &agent.offers);
-            for offer in offers.filter_map(|offer| self.offers.get(offer)) {
-                count_offer(&mut parts, offer, Quantities::add_unreserved);
-            }
-            if let Some(agent) = self.agents.change_unseen(&id).filter(|agent| agent.guarantees != parts) {
-                agent.guarantees = parts;
-                self.forget_refusals(&id);
-                self.agents.account(&id);
-            }
+        state.tried = unused;
+        state.free_when_tried = cluster.agents.free.clone();
+        for earlier in std::mem::replace(&mut state.agents, parts.keys().cloned().collect()) {
+            parts.entry(earlier).or_default();
         }
+        parts.into_iter().filter_map(|(agent, parts)| change_parts(cluster, agent, parts)).collect()
     }
 
-    /// A role may have become reclaimable, and can use their room then.
-    pub(crate) fn offer_guarantees_again(&mut self) {
-        for id in self.demands.guarantees.agents.clone() {
-            self.forget_refusals(&id);
-            self.agents.account(&id);
+    /// A role may have become reclaimable, and can then use the room of guarantees.
+    pub(crate) fn offer_guarantees_again(&self) -> Vec<ClusterChange> {
+        self.guarantees.agents.iter().cloned().map(ClusterChange::OfferAgain).collect()
+    }
+}
+
+/// Returns `None` if the agent already has these parts, or has gone.
+fn change_parts(cluster: Cluster<'_>, id: AgentId, mut parts: Vec<GuaranteePart>) -> Option<ClusterChange> {
+    let agent = cluster.agents.get(&id)?;
+    // An offer counts for only one of the parts, even if its role is within several.
+    for part in &mut parts {
+        part.offered = Quantities::default();
+    }
+    for offer in agent.offers.iter().filter_map(|offer| cluster.offers.get(offer)) {
+        count_offer(&mut parts, offer, Quantities::add_unreserved);
+    }
+    (agent.guarantees != parts).then_some(ClusterChange::PlaceGuarantees { agent: id, parts })
+}
+
+/// Offers come and go, so they count as unused. What reclaimable roles have borrowed needs no place.
+fn unused_guarantees(cluster: Cluster<'_>) -> BTreeMap<Role, Quantities> {
+    let agents = cluster.agents.iter().len();
+    let mut guarantees = BTreeMap::new();
+    if !cluster.roles.has_guarantees() || agents < 2 {
+        return guarantees;
+    }
+    let mut offered = BTreeMap::<Role, Quantities>::new();
+    for offer in cluster.offers.iter() {
+        for role in ancestors(&offer.role) {
+            offered.entry(role).or_default().add_unreserved(&offer.resources);
         }
     }
-
-    /// Offers come and go, so they count as unused. What reclaimable roles have borrowed needs no place.
-    fn unused_guarantees(&self) -> BTreeMap<Role, Quantities> {
-        if !self.roles.has_guarantees() || self.agents.iter().len() < 2 {
-            return BTreeMap::new();
-        }
-        let mut offered = BTreeMap::<Role, Quantities>::new();
-        for offer in self.offers.iter() {
-            ancestors(&offer.role).for_each(|role| offered.entry(role).or_default().add_unreserved(&offer.resources));
-        }
-        let mut borrowed = self.roles.borrowed(&offered);
-        let unused = self.roles.iter().map(|(role, node)| {
-            let unused = node.unused_guarantee(&offered.remove(role).unwrap_or_default());
-            if !self.roles.lends(role) {
-                return (role.clone(), unused);
-            }
-            let idle = unused.minus(&borrowed);
+    let mut borrowed = cluster.roles.borrowed(&offered);
+    for (role, node) in cluster.roles.iter() {
+        let unused = node.unused_guarantee(&offered.remove(role).unwrap_or_default());
+        let mut idle = unused.clone();
+        if cluster.roles.lends(role) {
+            idle = unused.minus(&borrowed);
             borrowed = borrowed.minus(&unused);
-            (role.clone(), idle)
-        });
-        unused.filter(|(_, amounts)| !amounts.is_empty()).take(STEPS_MAX.div_ceil(self.agents.iter().len())).collect()
-    }
-
-    fn has_room_for_guarantees(&self, id: &AgentId) -> bool {
-        self.agents.get(id).is_some_and(|agent| {
-            let all = agent.guarantees.iter().fold(agent.kept.quantities(), |sum, part| sum.plus(&part.amounts));
-            agent.may_be_offered() && agent.reserved_for.is_none() && all.fits_in(&agent.unused.quantities())
-        })
-    }
-
-    /// Adds the role's parts, and returns their sum.
-    fn place_guarantee(
-        &self,
-        role: &Role,
-        unused: &Quantities,
-        parts: &mut BTreeMap<AgentId, Vec<GuaranteePart>>,
-    ) -> Quantities {
-        let mut candidates = Vec::new();
-        for (id, agent) in
-            self.agents.starting_at(self.demands.guarantees.first).filter(|(_, agent)| agent.reserved_for.is_none())
-        {
-            let mut offered = Quantities::default();
-            let offers = agent.offers.iter().filter_map(|offer| self.offers.get(offer));
-            offers
-                .filter(|offer| offer.role.is_within(role))
-                .for_each(|offer| offered.add_unreserved(&offer.resources));
-            let mut room = offered.clone();
-            room.add_unreserved(&agent.free);
-            let room = parts
-                .get(id)
-                .into_iter()
-                .flatten()
-                .fold(room, |room, part| room.minus(&part.amounts.minus(&part.offered)));
-            let covered = unused
-                .iter()
-                .map(|(name, amount)| room.get(name).min(*amount).milli().saturating_mul(1_000_000) / amount.milli());
-            let covered = covered.min().unwrap_or(0);
-            candidates
-                .extend((covered > 0).then(|| ((wastes_gpus(unused, agent), Reverse(covered)), id, room, offered)));
         }
-        candidates.sort_by_key(|(cost, ..)| *cost);
-        let mut missing = unused.clone();
-        for (_, id, room, offered) in candidates {
-            let rest = missing.minus(&room);
-            if rest != missing {
-                parts.entry(id.clone()).or_default().push(GuaranteePart {
-                    role: role.clone(),
-                    amounts: missing.minus(&rest),
-                    offered,
-                });
-                missing = rest;
+        if !idle.is_empty() {
+            guarantees.insert(role.clone(), idle);
+        }
+        if guarantees.len() == STEPS_MAX.div_ceil(agents) {
+            break;
+        }
+    }
+    guarantees
+}
+
+fn has_room_for_parts(cluster: Cluster<'_>, id: &AgentId) -> bool {
+    cluster.agents.get(id).is_some_and(|agent| {
+        let needed = agent.guarantees.iter().fold(agent.kept.quantities(), |sum, part| sum.plus(&part.amounts));
+        agent.may_be_offered() && agent.reserved_for.is_none() && needed.fits_in(&agent.unused.quantities())
+    })
+}
+
+/// Adds the role's parts, and returns their sum. The agents that cover most of the guarantee come first.
+fn place_guarantee(
+    cluster: Cluster<'_>,
+    first: usize,
+    role: &Role,
+    unused: &Quantities,
+    parts: &mut PartsByAgent,
+) -> Quantities {
+    let mut candidates = Vec::new();
+    for (id, agent) in cluster.agents.starting_at(first).filter(|(_, agent)| agent.reserved_for.is_none()) {
+        let mut offered = Quantities::default();
+        for offer in agent.offers.iter().filter_map(|offer| cluster.offers.get(offer)) {
+            if offer.role.is_within(role) {
+                offered.add_unreserved(&offer.resources);
             }
         }
-        unused.minus(&missing)
+        let mut room = offered.clone();
+        room.add_unreserved(&agent.free);
+        for part in parts.get(id).into_iter().flatten() {
+            room = room.minus(&part.amounts.minus(&part.offered));
+        }
+        let millionths = unused
+            .iter()
+            .map(|(name, amount)| room.get(name).min(*amount).milli().saturating_mul(1_000_000) / amount.milli());
+        let covered = millionths.min().unwrap_or(0);
+        if covered > 0 {
+            candidates.push(((wastes_gpus(unused, agent), Reverse(covered)), id, room, offered));
+        }
     }
+    candidates.sort_by_key(|(cost, ..)| *cost);
+    let mut missing = unused.clone();
+    for (_, id, room, offered) in candidates {
+        let rest = missing.minus(&room);
+        if rest != missing {
+            let part = GuaranteePart { role: role.clone(), amounts: missing.minus(&rest), offered };
+            parts.entry(id.clone()).or_default().push(part);
+            missing = rest;
+        }
+    }
+    unused.minus(&missing)
 }

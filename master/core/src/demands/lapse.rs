@@ -1,95 +1,132 @@
 //! Ends earmarks that their scheduler does not use. There is one deadline for that, and the penalty is a pause.
 
 use super::{
-    Obstacle,
-    earmarks::{Earmark, EarmarkId, Priority, State},
+    Planner,
+    change::ClusterChange,
+    earmark::{Earmark, EarmarkId, Priority, State},
+    pending::{Obstacle, PendingDemand},
     timing::{PAUSE, REPEAT_EVERY, RETURN_WITHIN, USE_WITHIN},
 };
-use crate::Master;
+use crate::state::cluster::Cluster;
+use proto_types::{FrameworkId, time::Monotonic};
 
 /// Unused room counts this often if tasks were killed for it, so that the second pause is the longest.
 const WEIGHT_OF_KILLS: u32 = 6;
 
-impl Master {
-    pub(super) fn lapse_earmarks(&mut self) {
-        let now = self.now.monotonic;
-        let has_deadline = |(id, one): &(&EarmarkId, &Earmark)| {
-            (one.is_ready() || id.priority == Priority::Replacement)
-                && self
-                    .demands
-                    .demand_of(one)
-                    .is_some_and(|of| !of.demand.all_at_once || of.earmarks.first() == Some(*id))
-        };
-        for id in self.demands.earmarks.iter().filter(has_deadline).map(|(id, _)| *id).collect::<Vec<_>>() {
-            let (group, first) = (self.demands.group_of(id), &self.demands.earmarks[&id]);
-            let is_declined = |one: &Earmark| one.offer.is_none() && now.since(one.offered_at) >= REPEAT_EVERY;
-            if !first.is_ready() && self.awaits_victims(&group) {
-                self.demands.earmarks[&id].deadline = now + USE_WITHIN;
-            } else if now >= first.deadline && (!self.awaits_scheduler(first) || now >= first.deadline + RETURN_WITHIN)
+impl Planner {
+    /// The earmarks that wait for their scheduler to launch a task, or to stop a replaced one. The first earmark of a
+    /// gang stands for all of them.
+    pub(super) fn earmarks_with_deadlines(&self) -> Vec<EarmarkId> {
+        let mut ids = Vec::new();
+        for (id, earmark) in self.earmarks.iter() {
+            if (earmark.is_ready() || id.priority == Priority::Replacement)
+                && let Some(waiting) = self.demand_of(earmark)
+                && (!waiting.demand.all_at_once || waiting.earmarks.first() == Some(&id))
             {
-                let expires = first.offered_at + self.config.offer_timeout;
-                let offers = group.iter().filter_map(|id| Some(self.demands.earmarks[id].offer.as_ref()?.id.clone()));
-                let unanswered: Vec<_> = offers.collect();
-                self.pause_demand(&group);
-                self.waste_earmark(id);
-                unanswered.iter().for_each(|offer| self.on_offer_expired(offer, expires));
-            } else if first.state == State::Offered
-                && self.demands.demand_of(first).is_some_and(|waiting| waiting.demand.all_at_once)
-                && group.iter().all(|id| is_declined(&self.demands.earmarks[id]))
-            {
-                // The gang's offers may have lacked ports that were on offer to others.
-                group.iter().for_each(|id| self.demands.earmarks[id].state = State::Ready);
+                ids.push(id);
             }
+        }
+        ids
+    }
+
+    /// Ends the earmark and its group if its deadline has passed.
+    pub(super) fn lapse(&mut self, cluster: Cluster<'_>, id: EarmarkId) -> Vec<ClusterChange> {
+        let now = cluster.now.monotonic;
+        let group = self.group_of(id);
+        let first = &self.earmarks[id];
+        let mut changes = Vec::new();
+        if !first.is_ready() && self.awaits_victims(cluster, &group) {
+            self.earmarks[id].deadline = now + USE_WITHIN;
+        } else if self.is_past_deadline(first, now) {
+            let at = first.offered_at + cluster.config.offer_timeout;
+            let offers = self.earmarks.in_group(&group).filter_map(|earmark| earmark.offer.as_ref());
+            let expiries: Vec<_> =
+                offers.map(|offer| ClusterChange::ExpireOffer { offer: offer.id.clone(), at }).collect();
+            self.pause_demand(&group, now);
+            self.waste_earmark(id, now, &mut changes);
+            changes.extend(expiries);
+        } else if self.is_declined_gang(&group, now) {
+            // The gang's offers may have lacked ports that were on offer to others, so it gets them again.
+            for member in group {
+                self.earmarks[member].state = State::Ready;
+            }
+        }
+        changes
+    }
+
+    fn is_past_deadline(&self, earmark: &Earmark, now: Monotonic) -> bool {
+        if self.awaits_scheduler(earmark, now) {
+            now >= earmark.deadline + RETURN_WITHIN
+        } else {
+            now >= earmark.deadline
         }
     }
 
     /// Whether the scheduler is away or has just come back. Where tasks were stopped, silence counts as that too.
-    fn awaits_scheduler(&self, earmark: &Earmark) -> bool {
-        let (now, list) = (self.now.monotonic, &self.demands.lists[&earmark.framework]);
+    fn awaits_scheduler(&self, earmark: &Earmark, now: Monotonic) -> bool {
+        let list = &self.lists[&earmark.framework];
         let is_silent = earmark.offer.is_some() && (earmark.has_killed || !earmark.inherited.is_empty());
         list.seen < now || now < list.declare_by || is_silent
     }
 
-    /// Whether a task or executor on their agents has been told to stop, or will be.
-    pub(super) fn awaits_victims(&self, group: &[EarmarkId]) -> bool {
-        let is_theirs = |agent: &proto_types::AgentId| group.iter().any(|id| self.demands.earmarks[id].agent == *agent);
-        if self.demands.reclaimed_executors.iter().any(|(agent, ..)| is_theirs(agent)) {
-            return true;
-        }
-        let mut agents = group.iter().filter_map(|id| self.agents.get(&self.demands.earmarks[id].agent));
-        let has_deadline = |key| self.demands.victims.get(key).is_some_and(Option::is_some);
-        agents
-            .any(|agent| self.charged_tasks(agent).any(|(key, task)| agent.is_stopping(key, task) || has_deadline(key)))
+    fn is_declined_gang(&self, group: &[EarmarkId], now: Monotonic) -> bool {
+        let first = &self.earmarks[group[0]];
+        let is_declined = |earmark: &Earmark| earmark.offer.is_none() && now.since(earmark.offered_at) >= REPEAT_EVERY;
+        first.state == State::Offered
+            && self.demand_of(first).is_some_and(|waiting| waiting.demand.all_at_once)
+            && self.earmarks.in_group(group).all(is_declined)
     }
 
-    /// From the second time on, others get the room for at least as long as the demand had it.
-    fn pause_demand(&mut self, group: &[EarmarkId]) {
-        let (now, first) = (self.now.monotonic, &self.demands.earmarks[&group[0]]);
-        let list = self.demands.lists.get_mut(&first.framework);
-        let Some(waiting) = list.and_then(|list| list.waiting.get_mut(first.purpose.demand()?)) else { return };
-        waiting.avoided.extend(group.iter().map(|id| self.demands.earmarks[id].agent.clone()));
+    /// Pauses the group's demand. From the second time on, others get the room for at least as long as the demand had it.
+    fn pause_demand(&mut self, group: &[EarmarkId], now: Monotonic) {
+        let first = &self.earmarks[group[0]];
+        let list = self.lists.get_mut(&first.framework);
+        let Some(waiting) = list.and_then(|list| list.waiting.get_mut(first.purpose.demand()?)) else {
+            debug_assert!(false, "only the earmarks of demands have deadlines");
+            return;
+        };
+        waiting.avoided.extend(self.earmarks.in_group(group).map(|earmark| earmark.agent.clone()));
         // Earmarks that lapse during the pause count with the first.
-        if waiting.obstacle != Some(Obstacle::Unused) {
-            let held = now.since(waiting.right.take().map_or(first.made, |right| right.since));
-            let pause = PAUSE.pause_after(waiting.refusals).max(held * waiting.refusals.min(1));
-            (waiting.obstacle, waiting.retry_at) = (Some(Obstacle::Unused), now + pause);
-            waiting.refusals += if first.has_killed { WEIGHT_OF_KILLS } else { 1 };
+        if waiting.obstacle == Some(Obstacle::Unused) {
+            return;
         }
+        let held = now.since(waiting.right.take().map_or(first.made, |right| right.since));
+        let mut pause = PAUSE.pause_after(waiting.refusals);
+        if waiting.refusals > 0 {
+            pause = pause.max(held);
+        }
+        waiting.obstacle = Some(Obstacle::Unused);
+        waiting.retry_at = now + pause;
+        waiting.refusals += if first.has_killed { WEIGHT_OF_KILLS } else { 1 };
     }
 
     /// Removes an earmark that its framework has not used. If the framework has launched nothing meanwhile, all its
     /// demands pause briefly. So neither new ids nor further demands keep others from launching.
-    pub(super) fn waste_earmark(&mut self, id: EarmarkId) {
-        self.begin_turn(id);
-        let Some(earmark) = self.demands.earmarks.get(&id) else { return };
-        let has_kept = self.demands.group_of(id).iter().any(|id| !self.demands.earmarks[id].collected().is_empty());
-        if let Some(list) = self.demands.lists.get_mut(&earmark.framework)
+    pub(super) fn waste_earmark(&mut self, id: EarmarkId, now: Monotonic, changes: &mut Vec<ClusterChange>) {
+        // The other earmarks of a gang have ended with its first one.
+        if self.earmarks.get(id).is_none() {
+            return;
+        }
+        self.begin_turn(id, now);
+        let earmark = &self.earmarks[id];
+        let has_kept = self.earmarks.in_group(&self.group_of(id)).any(|member| !member.collected().is_empty());
+        if let Some(list) = self.lists.get_mut(&earmark.framework)
             && list.last_launch < Some(earmark.made)
             && (has_kept || earmark.has_killed)
         {
-            let held = if earmark.has_killed { USE_WITHIN } else { self.now.monotonic.since(earmark.made) };
-            list.paused_until = list.paused_until.max(self.now.monotonic + held.min(USE_WITHIN));
+            let held = if earmark.has_killed { USE_WITHIN } else { now.since(earmark.made) };
+            list.paused_until = list.paused_until.max(now + held.min(USE_WITHIN));
         }
-        self.remove_earmark(id);
+        self.remove_earmark(id, changes);
+    }
+
+    /// When the demand can get an earmark again.
+    pub(crate) fn end_of_pause(&self, framework: &FrameworkId, waiting: &PendingDemand) -> Monotonic {
+        waiting.retry_at.max(self.lists[framework].paused_until)
+    }
+
+    #[cfg(test)]
+    pub(crate) fn pause_framework(&mut self, framework: &FrameworkId, until: Monotonic) {
+        self.lists.entry(framework.clone()).or_default().paused_until = until;
     }
 }

@@ -1,59 +1,75 @@
 //! Demands with a period, which reserve whole agents for one framework. The registry stores them, because other
 //! frameworks could fill these agents before their scheduler has found a new leader.
 
-use crate::Master;
+use super::{Planner, change::ClusterChange};
+use crate::state::cluster::Cluster;
 use proto_types::{AgentId, FrameworkId, agent::Unavailability, demand::Demand, time::Wall};
 
-/// Other frameworks only get offers for tasks that end in time from this many milliseconds before a period.
+/// From this many milliseconds before a period, other frameworks only get offers for tasks that end in time.
 const LEAD_MS: u64 = 600_000;
 
-impl Master {
-    pub(super) fn set_periods(&mut self, id: &FrameworkId, periods: Vec<Demand>) {
-        let Some(framework) = self.frameworks.change_unseen(id).filter(|one| one.periods != periods) else { return };
-        framework.periods = periods;
-        framework.written = Some(self.out.append(&framework.principal, framework.fact()));
-        self.frameworks.with_periods.insert(id.clone());
-        self.apply_periods();
+struct Period<'a> {
+    framework: &'a FrameworkId,
+    demand: &'a Demand,
+    times: Unavailability,
+}
+
+impl Period<'_> {
+    fn reserved_from(&self) -> Wall {
+        Wall(self.times.start.0.saturating_sub(LEAD_MS))
     }
 
-    fn periods(&self) -> impl Iterator<Item = (&FrameworkId, &Demand, Unavailability)> {
-        let frameworks = self.frameworks.with_periods.iter().filter_map(|id| Some((id, self.frameworks.get(id)?)));
-        let demands = frameworks.flat_map(|(id, framework)| framework.periods.iter().map(move |demand| (id, demand)));
-        demands.filter_map(|(id, demand)| {
-            let period = demand.period?;
-            Some((id, demand, Unavailability { start: Wall(period.start.0.saturating_sub(LEAD_MS)), ..period }))
-        })
+    fn reserves_at(&self, now: Wall) -> bool {
+        self.reserved_from() <= now && self.times.end.is_none_or(|end| now < end)
     }
+}
 
-    pub(crate) fn apply_periods(&mut self) {
-        let changes = self.periods().flat_map(|(.., period)| [Some(period.start), period.end]).flatten();
-        self.demands.next_period_change = changes.filter(|change| *change > self.now.wall).min();
-        for id in self.agents.iter().map(|(id, _)| id.clone()).collect::<Vec<_>>() {
-            self.apply_periods_to(&id);
+fn periods(cluster: Cluster<'_>) -> Vec<Period<'_>> {
+    let mut periods = Vec::new();
+    for framework in &cluster.frameworks.with_periods {
+        for demand in cluster.frameworks.get(framework).into_iter().flat_map(|found| &found.periods) {
+            if let Some(times) = demand.period {
+                periods.push(Period { framework, demand, times });
+            }
         }
     }
+    periods
+}
 
-    pub(crate) fn apply_periods_to(&mut self, id: &AgentId) {
-        let Some(agent) = self.agents.get(id) else { return };
-        let is_current =
-            |period: &Unavailability| period.start <= self.now.wall && period.end.is_none_or(|end| self.now.wall < end);
-        let current = self.periods().filter(|(_, demand, period)| is_current(period) && demand.admits(id, &agent.info));
-        let found = current.min_by_key(|(.., period)| period.start);
-        let start = found.and_then(|(_, demand, _)| demand.period).map(|period| period.start);
-        let reserved_for = found.map(|(framework, demand, _)| (framework.clone(), demand.id.clone()));
-        match start {
-            Some(start) => self.demands.period_starts.insert(id.clone(), start),
-            None => self.demands.period_starts.remove(id),
+pub(super) fn store_if_changed(cluster: Cluster<'_>, id: &FrameworkId, periods: Vec<Demand>) -> Option<ClusterChange> {
+    let has_changed = cluster.frameworks.get(id)?.periods != periods;
+    has_changed.then(|| ClusterChange::StorePeriods { framework: id.clone(), periods })
+}
+
+impl Planner {
+    /// Whether a period has begun or ended since the agents were last reserved.
+    pub(super) fn has_period_changed(&self, now: Wall) -> bool {
+        self.next_period_change.is_some_and(|change| change <= now)
+    }
+
+    pub(crate) fn reserve_agents(&mut self, cluster: Cluster<'_>) -> Vec<ClusterChange> {
+        let periods = periods(cluster);
+        let times = periods.iter().flat_map(|period| [Some(period.reserved_from()), period.times.end]).flatten();
+        self.next_period_change = times.filter(|time| *time > cluster.now.wall).min();
+        cluster.agents.iter().filter_map(|(id, _)| self.reserve(cluster, &periods, id)).collect()
+    }
+
+    /// The agent has registered, and may have other attributes than before.
+    pub(crate) fn reserve_agent(&mut self, cluster: Cluster<'_>, id: &AgentId) -> Vec<ClusterChange> {
+        self.reserve(cluster, &periods(cluster), id).into_iter().collect()
+    }
+
+    /// The earliest period that admits the agent gets it. Returns `None` if that changes nothing.
+    fn reserve(&mut self, cluster: Cluster<'_>, periods: &[Period<'_>], id: &AgentId) -> Option<ClusterChange> {
+        let agent = cluster.agents.get(id)?;
+        let current = periods.iter().filter(|period| period.reserves_at(cluster.now.wall));
+        let period =
+            current.filter(|period| period.demand.admits(id, &agent.info)).min_by_key(|period| period.reserved_from());
+        match period {
+            Some(period) => self.period_starts.insert(id.clone(), period.times.start),
+            None => self.period_starts.remove(id),
         };
-        let Some(agent) = self.agents.change_unseen(id).filter(|agent| agent.reserved_for != reserved_for) else {
-            return;
-        };
-        agent.reserved_for = reserved_for;
-        let offers = agent.offers.iter().filter_map(|offer| self.offers.get(offer));
-        let foreign: Vec<_> =
-            offers.filter(|offer| !agent.is_open_to(&offer.framework)).map(|offer| offer.id.clone()).collect();
-        self.rescind(foreign);
-        self.forget_refusals(id);
-        self.agents.account(id);
+        let reserved_for = period.map(|period| (period.framework.clone(), period.demand.id.clone()));
+        (agent.reserved_for != reserved_for).then(|| ClusterChange::Reserve { agent: id.clone(), reserved_for })
     }
 }

@@ -4,97 +4,118 @@
 //! react, and then for as long as one of its demands can use it.
 
 use super::{
-    PendingDemand,
-    earmarks::{Earmark, EarmarkId, Priority},
+    Planner,
+    change::ClusterChange,
+    earmark::{Earmark, EarmarkId, Priority},
+    pending::PendingDemand,
     timing::{ANSWER_TIME, USE_WITHIN},
 };
-use crate::Master;
-use proto_types::{
-    AgentId, FrameworkId, TaskKey, demand::KeptFor, link::KeptPlace, resources::Quantities, status::Reason,
-};
+use crate::state::cluster::Cluster;
+use proto_types::{AgentId, FrameworkId, TaskKey, demand::KeptFor, link::KeptPlace, status::Reason};
 use std::{cmp::Reverse, time::Duration};
 
 impl PendingDemand {
+    /// Whether the demand replaces the task that has left this place.
     pub(super) fn names(&self, place: &Earmark) -> bool {
         self.role == place.role && place.purpose.task().is_some_and(|task| self.demand.replaces.contains(task))
     }
-
-    pub(super) fn can_start_in(&self, room: &Quantities) -> bool {
-        !self.demand.all_at_once && !self.demand.whole_agents && self.demand.resources.fits_in(room)
-    }
 }
 
-impl Master {
-    /// The task's resources are about to be freed.
-    pub(crate) fn keep_place_of(&mut self, key: &TaskKey) {
-        let Some(task) = self.frameworks.task(key).filter(|task| task.state().is_terminal()) else { return };
-        let is_reclaimed =
-            self.demands.reclaimed.contains_key(key) || task.latest.reason == Some(Reason::ContainerPreempted);
-        let Some(remaining) = task.keep_place().filter(|_| !is_reclaimed) else { return };
-        let place = KeptPlace { key: key.clone(), role: task.role.clone(), resources: task.resources(), remaining };
-        self.keep_place(&task.agent.clone(), place, ANSWER_TIME);
+impl Planner {
+    /// The task's resources are about to be freed. A task that was reclaimed, or is only unreachable, keeps no place.
+    pub(crate) fn keep_place_of(&mut self, cluster: Cluster<'_>, key: &TaskKey) -> Vec<ClusterChange> {
+        if let Some(task) = cluster.frameworks.task(key)
+            && let Some(remaining) = task.keep_place()
+            && task.state().is_terminal()
+            && !self.is_reclaimed(key)
+            && task.latest.reason != Some(Reason::ContainerPreempted)
+        {
+            let place = KeptPlace { key: key.clone(), role: task.role.clone(), resources: task.resources(), remaining };
+            return self.keep_place(cluster, &task.agent, place, ANSWER_TIME);
+        }
+        Vec::new()
     }
 
     /// The replacement may have been lost on its way to the agent. Its scheduler needs time to find that out.
-    pub(crate) fn keep_reported_place(&mut self, agent: &AgentId, place: KeptPlace) {
-        self.keep_place(agent, place, USE_WITHIN);
+    pub(crate) fn keep_reported_place(
+        &mut self,
+        cluster: Cluster<'_>,
+        agent: &AgentId,
+        place: KeptPlace,
+    ) -> Vec<ClusterChange> {
+        self.keep_place(cluster, agent, place, USE_WITHIN)
     }
 
-    fn keep_place(&mut self, agent: &AgentId, place: KeptPlace, at_least: Duration) {
+    fn keep_place(
+        &mut self,
+        cluster: Cluster<'_>,
+        agent: &AgentId,
+        place: KeptPlace,
+        at_least: Duration,
+    ) -> Vec<ClusterChange> {
         let KeptPlace { key, role, resources, remaining } = place;
-        let is_kept = |(id, earmark): (EarmarkId, &Earmark)| {
-            let replaces = |waiting: &PendingDemand| {
-                id.priority == Priority::Replacement && waiting.demand.replaces.contains(&key.task)
-            };
-            earmark.framework == key.framework
-                && (earmark.purpose.task() == Some(&key.task) || self.demands.demand_of(earmark).is_some_and(replaces))
-        };
-        let has_role =
-            self.frameworks.get(&key.framework).is_some_and(|one| !one.removed && one.info.roles.contains(&role));
-        let need =
-            self.agents.get(agent).map(|agent| agent.keepable(&resources, &role).quantities()).unwrap_or_default();
-        if has_role && !need.is_empty() && !remaining.is_zero() && !self.earmarks_on(agent).any(is_kept) {
-            let now = self.now.monotonic;
-            let place = Earmark::new(&key.framework, &role, agent.clone(), KeptFor::PlaceOf(key.task), need, now);
-            self.add_earmark(Priority::Place, Earmark { expires: now + remaining, deadline: now + at_least, ..place });
+        let framework = cluster.frameworks.get(&key.framework);
+        let has_role = framework.is_some_and(|framework| !framework.removed && framework.info.roles.contains(&role));
+        let need = cluster.agents.get(agent).map(|agent| agent.keepable(&resources, &role).quantities());
+        let need = need.unwrap_or_default();
+        let mut changes = Vec::new();
+        if has_role && !need.is_empty() && !remaining.is_zero() && !self.keeps_room_of(&key, agent) {
+            let now = cluster.now.monotonic;
+            let mut place = Earmark::new(&key.framework, &role, agent.clone(), KeptFor::PlaceOf(key.task), need, now);
+            place.expires = now + remaining;
+            place.deadline = now + at_least;
+            self.add_earmark(Priority::Place, place, &mut changes);
         }
+        changes
     }
 
-    /// Assigns the framework's places to its demands, and frees the others.
-    pub(super) fn review_places(&mut self, framework: &FrameworkId) {
-        let Some(list) = self.demands.lists.get_mut(framework) else { return };
-        list.waiting.values_mut().for_each(|waiting| waiting.places = 0);
-        let now = self.now.monotonic;
-        let is_starting = now < list.declare_by;
+    /// Whether the task already has a place on the agent, or an earmark of its replacement.
+    fn keeps_room_of(&self, key: &TaskKey, agent: &AgentId) -> bool {
+        self.earmarks.on(agent).filter(|(_, earmark)| earmark.framework == key.framework).any(|(id, earmark)| {
+            let replaces = self.demand_of(earmark).is_some_and(|waiting| waiting.demand.replaces.contains(&key.task));
+            earmark.purpose.task() == Some(&key.task) || (id.priority == Priority::Replacement && replaces)
+        })
+    }
+
+    /// Takes the framework's places from its demands, and returns them in the order in which they are assigned again.
+    pub(super) fn unassign_places(&mut self, framework: &FrameworkId) -> Vec<EarmarkId> {
+        let Some(list) = self.lists.get_mut(framework) else { return Vec::new() };
+        for waiting in list.waiting.values_mut() {
+            waiting.places = 0;
+        }
         // A demand is more likely to be for the newer of two equal places.
         let mut places: Vec<_> = list.places.iter().copied().collect();
-        places.sort_by_cached_key(|id| Reverse(self.demands.earmarks[id].expires));
-        for id in places {
-            if self.assign_place(id) || self.is_unnoticed(&self.demands.earmarks[&id], is_starting) {
-                let place = &mut self.demands.earmarks[&id];
-                place.deadline = place.deadline.max(now + ANSWER_TIME);
-            }
-            let place = &self.demands.earmarks[&id];
-            if now >= place.expires.min(place.deadline) || !self.roles.excess(&place.role).is_empty() {
-                self.remove_earmark(id);
-            }
+        places.sort_by_cached_key(|id| Reverse(self.earmarks[*id].expires));
+        places
+    }
+
+    /// Assigns the place to a demand, or frees it once its time is over.
+    pub(super) fn review_place(&mut self, cluster: Cluster<'_>, id: EarmarkId) -> Vec<ClusterChange> {
+        let now = cluster.now.monotonic;
+        if self.assign_place(cluster, id) || self.is_unnoticed(cluster, &self.earmarks[id]) {
+            let place = &mut self.earmarks[id];
+            place.deadline = place.deadline.max(now + ANSWER_TIME);
         }
+        let place = &self.earmarks[id];
+        let mut changes = Vec::new();
+        if now >= place.expires.min(place.deadline) || !cluster.roles.excess(&place.role).is_empty() {
+            self.remove_earmark(id, &mut changes);
+        }
+        changes
     }
 
     /// Whether the scheduler may not know yet that it needs the place.
-    fn is_unnoticed(&self, place: &Earmark, is_starting: bool) -> bool {
-        let Some((framework, task)) = self.frameworks.get(&place.framework).zip(place.purpose.task()) else {
-            return false;
-        };
-        let is_undeclared = is_starting && !self.demands.are_declared_by(&place.framework);
-        !framework.is_connected() || framework.tasks.contains_key(task) || is_undeclared
+    fn is_unnoticed(&self, cluster: Cluster<'_>, place: &Earmark) -> bool {
+        let Some(framework) = cluster.frameworks.get(&place.framework) else { return false };
+        let is_starting = cluster.now.monotonic < self.lists[&place.framework].declare_by;
+        let is_unacknowledged = place.purpose.task().is_some_and(|task| framework.tasks.contains_key(task));
+        !framework.is_connected() || is_unacknowledged || (is_starting && !self.has_declared(&place.framework))
     }
 
     /// Counts the place for a demand that names its task or has its size. Returns whether there is one.
-    fn assign_place(&mut self, id: EarmarkId) -> bool {
-        let place = &self.demands.earmarks[&id];
-        let Some((list, agent)) = self.demands.lists.get_mut(&place.framework).zip(self.agents.get(&place.agent))
-        else {
+    fn assign_place(&mut self, cluster: Cluster<'_>, id: EarmarkId) -> bool {
+        let place = &self.earmarks[id];
+        let Some((list, agent)) = self.lists.get_mut(&place.framework).zip(cluster.agents.get(&place.agent)) else {
             return false;
         };
         let can_use = |waiting: &&mut PendingDemand| {

@@ -1,12 +1,14 @@
 //! Takes room back. A scheduler that releases tasks is asked. In a reclaimable role, the master also kills.
 
 use super::{
-    earmarks::Priority,
+    Planner,
+    change::ClusterChange,
+    earmark::{EarmarkId, Priority},
     fair_shares::FairShares,
     victims::{ExecutorKey, Victims},
 };
-use crate::Master;
-use proto_types::{AgentId, FrameworkId, KillPolicy, TaskKey, TaskStatus, demand::ReleaseRequest, scheduling::Event};
+use crate::state::cluster::Cluster;
+use proto_types::{AgentId, FrameworkId, TaskKey, demand::ReleaseRequest, time::Monotonic};
 use std::{collections::BTreeSet, time::Duration};
 
 /// The grace period of a task whose scheduler has let the deadline pass.
@@ -14,84 +16,118 @@ const LAST_GRACE: Duration = Duration::from_secs(1);
 /// The most requests in one event. The others follow when these tasks have ended.
 const REQUESTS_MAX: usize = 2000;
 
-impl Master {
-    pub(super) fn ask_for_room(&mut self, shares: &FairShares) {
-        let now = self.now.monotonic;
-        self.demands
-            .reclaimed
-            .retain(|key, _| self.frameworks.task(key).is_some_and(|task| !task.state().is_terminal()));
-        let has_sources = || self.roles.iter().any(|(_, node)| node.reclaimable.is_some()) || self.demands.has_pools();
-        let Victims { tasks: mut chosen, executors } = if !self.demands.earmarks.is_empty() && has_sources() {
-            self.choose_victims(shares)
+impl Planner {
+    /// Chooses all victims anew, so a request ends as soon as its room is no longer needed.
+    pub(super) fn take_room_back(&mut self, cluster: Cluster<'_>, shares: &FairShares) -> Vec<ClusterChange> {
+        let now = cluster.now.monotonic;
+        self.review_trials(cluster, shares);
+        self.reclaimed.retain(|key, _| cluster.frameworks.task(key).is_some_and(|task| !task.state().is_terminal()));
+        let has_sources = || cluster.roles.iter().any(|(_, node)| node.reclaimable.is_some()) || self.has_pools();
+        let Victims { mut tasks, executors } = if !self.earmarks.is_empty() && has_sources() {
+            self.choose_victims(cluster, shares)
         } else {
             Victims::default()
         };
-        self.reclaim_executors(executors);
-        for worker in self.demands.undeclared.values().flat_map(|one| &one.trial.workers) {
-            chosen.entry(worker.clone()).or_default();
+        let mut changes = Vec::new();
+        self.reclaim_executors(cluster, executors, &mut changes);
+        for worker in self.undeclared.values().flat_map(|scheduler| &scheduler.trial.workers) {
+            tasks.entry(worker.clone()).or_default();
         }
-        let before = std::mem::take(&mut self.demands.victims);
-        for (key, grace) in chosen {
-            match grace.map(|grace| before.get(&key).copied().flatten().unwrap_or(now + grace)) {
-                Some(deadline) if deadline <= now => self.reclaim(key, LAST_GRACE),
+        let before = std::mem::take(&mut self.victims);
+        for (key, grace) in tasks {
+            let earlier_deadline = before.get(&key).copied().flatten();
+            match grace.map(|grace| earlier_deadline.unwrap_or(now + grace)) {
+                Some(deadline) if deadline <= now => changes.push(self.reclaim(cluster, key, LAST_GRACE)),
                 // Its scheduler would not hear a warning, so the task gets one: SIGTERM.
-                Some(deadline) if !self.demands.releases_tasks(&key.framework) => {
-                    self.reclaim(key, deadline.since(now))
+                Some(deadline) if !self.releases_tasks(&key.framework) => {
+                    changes.push(self.reclaim(cluster, key, deadline.since(now)));
                 }
-                deadline => drop(self.demands.victims.insert(key, deadline)),
+                deadline => _ = self.victims.insert(key, deadline),
             }
         }
-        let after = &self.demands.victims;
-        let changed = before.keys().chain(after.keys()).filter(|key| before.get(*key) != after.get(*key));
-        for framework in changed.map(|key| key.framework.clone()).collect::<BTreeSet<_>>() {
-            self.send_release_requests(&framework);
+        let changed = before.keys().chain(self.victims.keys()).filter(|key| before.get(*key) != self.victims.get(*key));
+        for framework in changed.map(|key| &key.framework).collect::<BTreeSet<_>>() {
+            changes.extend(self.request_releases(framework, now));
         }
+        changes
     }
 
-    /// Shuts each of these down once its tasks have had their time.
-    fn reclaim_executors(&mut self, mut executors: BTreeSet<ExecutorKey>) {
+    /// Shuts each of these executors down once its tasks have had their time.
+    fn reclaim_executors(
+        &mut self,
+        cluster: Cluster<'_>,
+        mut executors: BTreeSet<ExecutorKey>,
+        changes: &mut Vec<ClusterChange>,
+    ) {
         executors.retain(|(agent, framework, id)| {
-            self.agents.get(agent).is_some_and(|agent| agent.link.is_some())
-                && !self.has_active_tasks(agent, framework, id)
+            cluster.agents.get(agent).is_some_and(|agent| agent.link.is_some())
+                && !cluster.has_active_tasks(agent, framework, id)
         });
-        let before = std::mem::take(&mut self.demands.reclaimed_executors);
-        for (agent, framework, id) in executors.difference(&before) {
-            if self.on_shutdown_executor(framework, agent, id.clone()).is_ok() {
-                self.note_kill(agent);
-            }
+        let before = std::mem::take(&mut self.reclaimed_executors);
+        for executor in executors.difference(&before) {
+            self.note_kill(&executor.0);
+            changes.push(ClusterChange::ShutDownExecutor(executor.clone()));
         }
-        self.demands.reclaimed_executors = executors;
+        self.reclaimed_executors = executors;
     }
 
     fn note_kill(&mut self, agent: &AgentId) {
-        let earmarks = self.agents.get(agent).into_iter().flat_map(|agent| &agent.earmarks);
-        for id in earmarks.filter(|id| id.priority == Priority::Guarantee) {
-            self.demands.earmarks[id].has_killed = true;
+        let guaranteed = self.earmarks.ids_on(agent).filter(|id| id.priority == Priority::Guarantee);
+        for id in guaranteed.collect::<Vec<_>>() {
+            self.earmarks[id].has_killed = true;
         }
     }
 
-    fn reclaim(&mut self, key: TaskKey, grace: Duration) {
-        if let Some(agent) = self.frameworks.task(&key).map(|task| task.agent.clone()) {
-            self.note_kill(&agent);
+    fn reclaim(&mut self, cluster: Cluster<'_>, key: TaskKey, grace: Duration) -> ClusterChange {
+        if let Some(task) = cluster.frameworks.task(&key) {
+            self.note_kill(&task.agent);
         }
-        self.demands.reclaimed.insert(key.clone(), self.now.monotonic + grace);
-        self.kill(vec![key], KillPolicy { drain: Some(Duration::ZERO), grace: Some(grace) });
+        self.reclaimed.insert(key.clone(), cluster.now.monotonic + grace);
+        ClusterChange::Kill { task: key, grace }
     }
 
-    pub(super) fn send_release_requests(&mut self, framework: &FrameworkId) {
-        if self.demands.releases_tasks(framework) {
-            let own = self.demands.victims.iter().filter(|(key, _)| key.framework == *framework).take(REQUESTS_MAX);
-            let requests = own.map(|(key, kill)| {
-                ReleaseRequest::new(key.task.clone(), kill.map(|kill| kill.since(self.now.monotonic)))
-            });
-            self.send_event(framework, None, Event::Release(requests.collect()));
+    /// A new session has not heard the requests that the previous one got.
+    pub(super) fn repeat_release_requests(&self, cluster: Cluster<'_>, framework: &FrameworkId) -> Vec<ClusterChange> {
+        if !self.victims.keys().any(|key| key.framework == *framework) {
+            return Vec::new();
         }
+        self.request_releases(framework, cluster.now.monotonic).into_iter().collect()
     }
 
-    /// An agent of 0.3, or one that has restarted, does not report that a task was reclaimed.
-    pub(crate) fn note_reclaim(&self, key: &TaskKey, status: &mut TaskStatus) {
-        if self.demands.reclaimed.contains_key(key) {
-            status.mark_reclaimed();
+    /// The framework's whole list of requests. Returns `None` if its scheduler would not understand the event.
+    fn request_releases(&self, framework: &FrameworkId, now: Monotonic) -> Option<ClusterChange> {
+        if !self.releases_tasks(framework) {
+            return None;
         }
+        let mut requests = Vec::new();
+        for (key, kill) in self.victims.iter().filter(|(key, _)| key.framework == *framework).take(REQUESTS_MAX) {
+            requests.push(ReleaseRequest::new(key.task.clone(), kill.map(|kill| kill.since(now))));
+        }
+        Some(ClusterChange::RequestReleases { framework: framework.clone(), requests })
+    }
+
+    /// Whether the master has told the task to stop for a guarantee.
+    pub(crate) fn is_reclaimed(&self, key: &TaskKey) -> bool {
+        self.reclaimed.contains_key(key)
+    }
+
+    #[cfg(test)]
+    pub(crate) fn is_asked_to_end(&self, key: &TaskKey) -> bool {
+        self.victims.contains_key(key)
+    }
+
+    /// Whether a task or executor on the group's agents has been told to stop, or will be.
+    pub(super) fn awaits_victims(&self, cluster: Cluster<'_>, group: &[EarmarkId]) -> bool {
+        self.earmarks.in_group(group).any(|earmark| self.has_victims_on(cluster, &earmark.agent))
+    }
+
+    fn has_victims_on(&self, cluster: Cluster<'_>, id: &AgentId) -> bool {
+        if self.reclaimed_executors.iter().any(|(agent, ..)| agent == id) {
+            return true;
+        }
+        let has_deadline = |key| self.victims.get(key).is_some_and(Option::is_some);
+        cluster.agents.get(id).is_some_and(|agent| {
+            cluster.charged_tasks(agent).any(|(key, task)| agent.is_stopping(key, task) || has_deadline(key))
+        })
     }
 }

@@ -1,154 +1,190 @@
 //! Gives a demand the room of the tasks that it replaces. The framework's share does not grow, so no ranking applies.
 
 use super::{
-    PendingDemand,
-    earmarks::{EarmarkId, Priority, need_of},
+    Planner,
+    change::ClusterChange,
+    earmark::{Earmark, EarmarkId, Priority, need_of},
+    pending::PendingDemand,
     placement::{Choice, EARMARKS_MAX, need_on, per_agent, tasks_in},
 };
-use crate::Master;
-use proto_types::{AgentId, FrameworkId, Resources, Role, TaskId, TaskKey, resources::Quantities};
+use crate::{agents::Agent, state::cluster::Cluster};
+use proto_types::{AgentId, FrameworkId, Resources, Role, TaskId, TaskKey, resources::Quantities, time::Monotonic};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The amounts of a framework's replaced tasks, by role and agent.
+/// What a framework's replaced tasks use, by role and agent.
 type Replaced = BTreeMap<(Role, AgentId), Quantities>;
 
 impl PendingDemand {
     /// How many of its tasks have neither a place nor the room of a replaced task.
     fn unreplaced(&self) -> u32 {
-        match self.earmarks.iter().filter(|id| id.priority == Priority::Replacement).count() as u32 {
-            1.. if self.demand.all_at_once => 0,
-            earmarked => self.demand.count.saturating_sub(earmarked + self.places),
+        let earmarked = self.earmarks.iter().filter(|id| id.priority == Priority::Replacement).count() as u32;
+        if self.demand.all_at_once && earmarked > 0 {
+            return 0;
         }
+        self.demand.count.saturating_sub(earmarked + self.places)
+    }
+
+    /// Whether it replaces tasks, and could use their room now.
+    fn may_replace(&self, now: Monotonic) -> bool {
+        !self.demand.replaces.is_empty() && !self.demand.delayed && (self.refusals == 0 || self.retry_at <= now)
     }
 }
 
-impl Master {
+impl Planner {
     /// The task's resources are about to be freed. If a demand replaces it, unmet guarantees must not get them.
     pub(crate) fn leave_to_replacements(&mut self, agent: &AgentId, key: &TaskKey, resources: &Resources) {
-        let own = || {
-            self.earmarks_on(agent)
-                .filter(|(id, one)| id.priority == Priority::Replacement && one.framework == key.framework)
-        };
+        if self.earmarks.is_empty() {
+            return;
+        }
+        let own: Vec<_> = self.replacements_on(agent, &key.framework).map(|(id, _)| id).collect();
         let names_task = |waiting: &PendingDemand| waiting.demand.replaces.contains(&key.task);
-        if self.demands.earmarks.is_empty() || !own().filter_map(|(_, one)| self.demands.demand_of(one)).any(names_task)
-        {
+        if !self.earmarks.in_group(&own).filter_map(|earmark| self.demand_of(earmark)).any(names_task) {
             return;
         }
         let mut left = resources.quantities();
-        for id in own().map(|(id, _)| id).collect::<Vec<_>>() {
-            let earmark = &mut self.demands.earmarks[&id];
+        for id in own {
+            let earmark = &mut self.earmarks[id];
             let before = earmark.inherited.plus(&earmark.collected().minus(&earmark.inherited));
-            let all = before.plus(&left);
-            left = all.minus(&earmark.need);
-            earmark.inherited = all.minus(&left);
+            let available = before.plus(&left);
+            left = available.minus(&earmark.need);
+            earmark.inherited = available.minus(&left);
         }
     }
 
-    pub(super) fn earmark_replacements(&mut self, framework: &FrameworkId) {
-        let Some(list) = self.demands.lists.get(framework) else { return };
-        let is_due = |one: &&PendingDemand| {
-            !one.demand.replaces.is_empty()
-                && !one.demand.delayed
-                && (one.refusals == 0 || one.retry_at <= self.now.monotonic)
-        };
-        if !list.waiting.values().filter(is_due).any(|one| one.unreplaced() > 0) {
-            return;
+    fn replacements_on(&self, agent: &AgentId, framework: &FrameworkId) -> impl Iterator<Item = (EarmarkId, &Earmark)> {
+        let earmarks = self.earmarks.on(agent);
+        earmarks.filter(|(id, earmark)| id.priority == Priority::Replacement && earmark.framework == *framework)
+    }
+
+    pub(super) fn earmark_replacements(&mut self, cluster: Cluster<'_>, framework: &FrameworkId) -> Vec<ClusterChange> {
+        let now = cluster.now.monotonic;
+        let mut changes = Vec::new();
+        let due: Vec<_> = self.demands_of(framework).filter(|waiting| waiting.may_replace(now)).collect();
+        if due.iter().all(|waiting| waiting.unreplaced() == 0) {
+            return changes;
         }
-        let replacing = || list.waiting.values().filter(is_due).map(|waiting| &waiting.demand);
-        let replaced = self.replaced(framework, replacing().flat_map(|demand| &demand.replaces).collect());
-        for id in replacing().map(|demand| demand.id.clone()).collect::<Vec<_>>() {
-            let waiting = &self.demands.lists[framework].waiting[&id];
-            let choices = self.choose_replaced(framework, waiting, &replaced);
-            let is_chosen =
-                |id: &EarmarkId| choices.iter().any(|choice| choice.agent == self.demands.earmarks[id].agent);
-            let of_gang =
-                waiting.earmarks.iter().copied().filter(|_| waiting.demand.all_at_once && !choices.is_empty());
-            self.remove_earmarks(self.small_places(framework, waiting).filter(is_chosen).chain(of_gang).collect());
-            if let Some(waiting) = self.demands.get_mut(framework, &id).filter(|_| !choices.is_empty()) {
-                waiting.obstacle = None;
+        let replaced =
+            replaced_room(cluster, framework, due.iter().flat_map(|waiting| &waiting.demand.replaces).collect());
+        for id in due.iter().map(|waiting| waiting.demand.id.clone()).collect::<Vec<_>>() {
+            let waiting = &self.lists[framework].waiting[&id];
+            let choices = self.choose_replaced(cluster, framework, waiting, &replaced);
+            if !choices.is_empty() {
+                self.remove_earmarks(self.superseded_by(&choices, framework, waiting), &mut changes);
+                if let Some(waiting) = self.demand_mut(framework, &id) {
+                    waiting.obstacle = None;
+                }
+                self.add_chosen_earmarks(framework, &id, Priority::Replacement, choices, now, &mut changes);
             }
-            self.earmark(framework, &id, Priority::Replacement, choices);
-            let waiting = &self.demands.lists[framework].waiting[&id];
-            self.remove_earmarks(self.surplus_earmarks(waiting, &waiting.demand));
+            let waiting = &self.lists[framework].waiting[&id];
+            self.remove_earmarks(self.surplus_earmarks(cluster, waiting, &waiting.demand), &mut changes);
         }
+        changes
+    }
+
+    /// The new earmarks take the room of the small places on their agents, and replace those that a gang had.
+    fn superseded_by(&self, choices: &[Choice], framework: &FrameworkId, waiting: &PendingDemand) -> Vec<EarmarkId> {
+        let mut superseded = self.small_places(framework, waiting);
+        superseded.retain(|id| choices.iter().any(|choice| choice.agent == self.earmarks[*id].agent));
+        if waiting.demand.all_at_once {
+            superseded.extend(&waiting.earmarks);
+        }
+        superseded
     }
 
     /// The places that the demand names, but in which none of its tasks can start. An earmark has to join them.
-    fn small_places(&self, framework: &FrameworkId, waiting: &PendingDemand) -> impl Iterator<Item = EarmarkId> {
-        self.demands.lists[framework].places.iter().copied().filter(move |id| {
-            let place = &self.demands.earmarks[id];
-            waiting.names(place) && !waiting.can_start_in(&place.need)
-        })
+    fn small_places(&self, framework: &FrameworkId, waiting: &PendingDemand) -> Vec<EarmarkId> {
+        let is_small = |place: &Earmark| waiting.names(place) && !waiting.can_start_in(&place.need);
+        self.lists[framework].places.iter().copied().filter(|id| is_small(&self.earmarks[*id])).collect()
     }
 
     /// What earlier earmarks need of the agent, and what the guarantees of other frameworks have collected there.
     fn not_for_replacement(&self, agent: &AgentId, framework: &FrameworkId) -> Quantities {
-        self.earmarks_on(agent).fold(Quantities::default(), |sum, (id, one)| match id.priority {
-            Priority::Place | Priority::Replacement => sum.plus(&one.need),
-            Priority::Guarantee if one.framework != *framework => sum.plus(&one.collected()),
-            _ => sum,
-        })
-    }
-
-    /// What the framework's replacements already need of the agent.
-    fn earmarked_to_replace(&self, agent: &AgentId, framework: &FrameworkId) -> Quantities {
-        let all = self.earmarks_on(agent).filter(|(id, _)| id.priority == Priority::Replacement);
-        need_of(all.map(|(_, one)| one).filter(|one| one.framework == *framework))
-    }
-
-    fn replaced(&self, framework: &FrameworkId, ids: BTreeSet<&TaskId>) -> Replaced {
-        let mut replaced = Replaced::new();
-        for task in
-            ids.into_iter().filter_map(|id| self.frameworks.get(framework)?.tasks.get(id)).filter(|task| task.charged)
-        {
-            replaced.entry((task.role.clone(), task.agent.clone())).or_default().add(&task.resources());
+        let mut taken = Quantities::default();
+        for (id, earmark) in self.earmarks.on(agent) {
+            match id.priority {
+                Priority::Place | Priority::Replacement => taken.join(&earmark.need),
+                Priority::Guarantee if earmark.framework != *framework => taken.join(&earmark.collected()),
+                _ => {}
+            }
         }
-        replaced
+        taken
     }
 
     /// Where the demand's tasks fit once the replaced ones have ended. A gang may also use its other listed agents.
-    fn choose_replaced(&self, framework: &FrameworkId, waiting: &PendingDemand, replaced: &Replaced) -> Vec<Choice> {
+    fn choose_replaced(
+        &self,
+        cluster: Cluster<'_>,
+        framework: &FrameworkId,
+        waiting: &PendingDemand,
+        replaced: &Replaced,
+    ) -> Vec<Choice> {
         let PendingDemand { demand, role, .. } = waiting;
-        let own = self.replaced(framework, demand.replaces.iter().collect());
-        let places: Vec<_> = self.small_places(framework, waiting).map(|id| &self.demands.earmarks[&id]).collect();
-        let own = own.keys().filter(|(of, _)| of == role).map(|(_, agent)| agent);
-        let own: BTreeSet<&AgentId> = own.chain(places.iter().map(|place| &place.agent)).collect();
-        let (mut missing, mut choices) = (waiting.unreplaced(), Vec::new());
+        let of_demand = replaced_room(cluster, framework, demand.replaces.iter().collect());
+        let places = self.small_places(framework, waiting);
+        let mut own: BTreeSet<&AgentId> = self.earmarks.in_group(&places).map(|place| &place.agent).collect();
+        own.extend(of_demand.keys().filter(|(task_role, _)| task_role == role).map(|(_, agent)| agent));
+        let mut missing = waiting.unreplaced();
+        let mut choices = Vec::new();
         if own.is_empty() || missing == 0 {
             return choices;
         }
-        let may_grow = self.demands.lists[framework].paused_until <= self.now.monotonic;
-        for id in own.iter().copied().chain(demand.agents.iter().filter(|id| demand.all_at_once && !own.contains(id))) {
-            let Some(agent) =
-                self.agents.get(id).filter(|one| self.may_use(one, framework) && demand.admits(id, &one.info))
-            else {
-                continue;
-            };
-            let mut room = replaced.get(&(role.clone(), id.clone())).cloned().unwrap_or_default();
-            room.join(&need_of(places.iter().copied().filter(|place| place.agent == *id)));
-            let without_growth = room.minus(&self.earmarked_to_replace(id, framework));
-            room.add(&agent.keepable(&agent.unused, role));
-            let here = agent
-                .earmarks
-                .intersection(&waiting.earmarks)
-                .filter(|id| id.priority == Priority::Replacement)
-                .count();
-            let need = need_on(demand, id, agent);
-            let vacant = EARMARKS_MAX.saturating_sub(agent.earmarks.len() as u32);
-            let most = if demand.all_at_once { per_agent(demand) } else { per_agent(demand).min(here as u32 + vacant) };
-            let tasks = tasks_in(&need, &room.minus(&self.not_for_replacement(id, framework)))
-                .min(if may_grow { missing } else { missing.min(tasks_in(&need, &without_growth)) })
-                .min(most.saturating_sub(here as u32));
-            missing -= tasks;
-            choices.extend((tasks > 0).then(|| Choice {
-                displaced: Vec::new(),
-                agent: id.clone(),
-                need,
-                tasks,
-                is_free: false,
-                moves_guarantees: true,
-            }));
+        let further = demand.agents.iter().filter(|id| demand.all_at_once && !own.contains(id));
+        for id in own.iter().copied().chain(further) {
+            let is_usable = |agent: &&Agent| cluster.may_use(agent, framework) && demand.admits(id, &agent.info);
+            let Some(agent) = cluster.agents.get(id).filter(is_usable) else { continue };
+            let mut freed = replaced.get(&(role.clone(), id.clone())).cloned().unwrap_or_default();
+            freed.join(&need_of(self.earmarks.in_group(&places).filter(|place| place.agent == *id)));
+            let tasks = self.replacements_that_fit(cluster, framework, waiting, id, agent, &freed).min(missing);
+            if tasks > 0 {
+                missing -= tasks;
+                let need = need_on(demand, id, agent);
+                let agent = id.clone();
+                choices.push(Choice {
+                    agent,
+                    need,
+                    tasks,
+                    is_free: false,
+                    moves_guarantees: true,
+                    displaced: Vec::new(),
+                });
+            }
         }
         if demand.all_at_once && missing > 0 { Vec::new() } else { choices }
     }
+
+    /// How many further tasks fit into the `freed` room and the agent's unused room. A paused framework may not grow.
+    fn replacements_that_fit(
+        &self,
+        cluster: Cluster<'_>,
+        framework: &FrameworkId,
+        waiting: &PendingDemand,
+        id: &AgentId,
+        agent: &Agent,
+        freed: &Quantities,
+    ) -> u32 {
+        let demand = &waiting.demand;
+        let need = need_on(demand, id, agent);
+        let room = freed.plus(&agent.keepable(&agent.unused, &waiting.role).quantities());
+        let mut tasks = tasks_in(&need, &room.minus(&self.not_for_replacement(id, framework)));
+        if cluster.now.monotonic < self.lists[framework].paused_until {
+            let earmarked = need_of(self.replacements_on(id, framework).map(|(_, earmark)| earmark));
+            tasks = tasks.min(tasks_in(&need, &freed.minus(&earmarked)));
+        }
+        let here = self.replacements_on(id, framework).filter(|(id, _)| waiting.earmarks.contains(id)).count() as u32;
+        let mut most = per_agent(demand);
+        if !demand.all_at_once {
+            most = most.min(here + EARMARKS_MAX.saturating_sub(self.earmarks.count_on(id) as u32));
+        }
+        tasks.min(most.saturating_sub(here))
+    }
+}
+
+fn replaced_room(cluster: Cluster<'_>, framework: &FrameworkId, ids: BTreeSet<&TaskId>) -> Replaced {
+    let mut replaced = Replaced::new();
+    for task in ids.into_iter().filter_map(|id| cluster.frameworks.get(framework)?.tasks.get(id)) {
+        if task.charged {
+            replaced.entry((task.role.clone(), task.agent.clone())).or_default().add(&task.resources());
+        }
+    }
+    replaced
 }

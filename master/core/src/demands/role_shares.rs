@@ -1,12 +1,12 @@
 //! Compares each role's share with its fair share and its guarantee, for the console's charts.
 
-use super::fair_shares::FairShares;
+use super::{Planner, fair_shares::FairShares};
 use crate::{
-    Master,
     roles::{
         ancestors,
         shares::{WHOLE, dominant, without_gpus},
     },
+    state::cluster::Cluster,
 };
 use proto_types::Role;
 use std::collections::BTreeMap;
@@ -21,20 +21,23 @@ pub struct RoleShare {
     pub guaranteed: u64,
 }
 
-impl Master {
-    pub(crate) fn role_shares(&self) -> Vec<RoleShare> {
-        let (shares, total) = (FairShares::new(self), without_gpus(&self.roles.capacity()));
+impl Planner {
+    pub(crate) fn role_shares(&self, cluster: Cluster<'_>) -> Vec<RoleShare> {
+        let shares = FairShares::new(self, cluster);
+        let total = without_gpus(&cluster.roles.capacity());
         let mut fair: BTreeMap<Role, u128> = BTreeMap::new();
         for (role, own) in shares.without_gpus() {
-            ancestors(role).for_each(|above| *fair.entry(above).or_default() += own);
+            for above in ancestors(role) {
+                *fair.entry(above).or_default() += own;
+            }
         }
         let milli = |share: u128| ((share * 1000 + WHOLE / 2) / WHOLE) as u64;
-        let all = self.roles.iter().map(|(role, node)| RoleShare {
+        let roles = cluster.roles.iter().map(|(role, node)| RoleShare {
             role: role.clone(),
             held: milli(dominant(&shares.used_by(role), &total)),
             fair: milli(fair.get(role).copied().unwrap_or(0).min(WHOLE)),
             guaranteed: milli(dominant(&node.guarantee, &total)),
         });
-        all.collect()
+        roles.collect()
     }
 }

@@ -2,12 +2,13 @@
 //! scheduler has used the last ones.
 
 use super::{
+    Planner,
     fair_shares::FairShares,
     timing::{ANSWER_TIME, PAUSE},
-    victims::Losses,
+    victims::{Losses, keeps_guarantees},
 };
-use crate::{Master, tasks::Task};
-use proto_types::{FrameworkId, Role, TaskKey, resources::Quantities, time::Monotonic};
+use crate::{state::cluster::Cluster, tasks::Task};
+use proto_types::{FrameworkId, Role, TaskId, TaskKey, resources::Quantities, time::Monotonic};
 use std::collections::BTreeSet;
 
 /// Each search may look at all workers, so further schedulers wait for the next pass.
@@ -18,12 +19,13 @@ const DOUBLINGS_MAX: u32 = 8;
 pub(super) struct Trial {
     /// The workers that are asked to end and still run.
     pub(super) workers: Vec<TaskKey>,
-    /// What the scheduler used when they were asked. None between trials.
+    /// What the scheduler used when they were asked. It is `None` between trials.
     used_before: Option<Quantities>,
     /// When the present trial is judged, or the next one may begin.
     due: Monotonic,
-    /// How many trials in a row the scheduler has used, and how many it has not.
+    /// How many trials in a row the scheduler has used.
     successes: u32,
+    /// How many trials in a row it has left unused.
     failures: u32,
 }
 
@@ -32,7 +34,8 @@ impl Trial {
         if workers.is_empty() {
             self.successes = 0;
         }
-        (self.used_before, self.due) = ((!workers.is_empty()).then_some(used), now + ANSWER_TIME);
+        self.used_before = (!workers.is_empty()).then_some(used);
+        self.due = now + ANSWER_TIME;
         self.workers = workers;
     }
 
@@ -40,64 +43,73 @@ impl Trial {
         let Some(before) = self.used_before.take() else { return };
         if used.fits_in(&before) {
             self.due = now + PAUSE.pause_after(self.failures);
-            (self.successes, self.failures) = (0, self.failures.saturating_add(1));
+            self.successes = 0;
+            self.failures = self.failures.saturating_add(1);
         } else {
-            (self.successes, self.failures) = (DOUBLINGS_MAX.min(self.successes + 1), 0);
+            self.successes = DOUBLINGS_MAX.min(self.successes + 1);
+            self.failures = 0;
         }
     }
 }
 
-impl Master {
-    pub(super) fn review_trials(&mut self, shares: &FairShares) {
-        let (now, mut all) = (self.now.monotonic, std::mem::take(&mut self.demands.undeclared));
-        let mut asked: BTreeSet<TaskKey> = all.values().flat_map(|one| one.trial.workers.iter().cloned()).collect();
+impl Planner {
+    /// Judges the trials whose workers have ended, and begins new ones.
+    pub(super) fn review_trials(&mut self, cluster: Cluster<'_>, shares: &FairShares) {
+        let now = cluster.now.monotonic;
+        let mut schedulers = std::mem::take(&mut self.undeclared);
+        let mut asked: BTreeSet<TaskKey> =
+            schedulers.values().flat_map(|scheduler| scheduler.trial.workers.iter().cloned()).collect();
         let mut searches = 0;
-        for ((id, role), one) in &mut all {
-            let trial = &mut one.trial;
+        for ((id, role), scheduler) in &mut schedulers {
+            let trial = &mut scheduler.trial;
             if !trial.workers.is_empty() {
-                trial.workers.retain(|key| one.may_wait && self.is_releasable(shares, key));
+                trial.workers.retain(|key| scheduler.may_wait && self.is_releasable(cluster, shares, key));
                 trial.due = now + ANSWER_TIME;
-            } else if trial.due <= now && one.may_wait && searches < SEARCHES_MAX {
+            } else if trial.due <= now && scheduler.may_wait && searches < SEARCHES_MAX {
                 let used = shares.used_in(id, role);
                 trial.judge(&used, now);
                 if trial.due <= now {
-                    trial.begin(self.workers_for(shares, (id, role), &asked, 1 << trial.successes), used, now);
-                    asked.extend(trial.workers.iter().cloned());
+                    let workers = self.workers_for(cluster, shares, id, role, &asked, 1 << trial.successes);
+                    asked.extend(workers.iter().cloned());
+                    trial.begin(workers, used, now);
                     searches += 1;
                 }
             }
         }
-        self.demands.undeclared = all;
+        self.undeclared = schedulers;
     }
 
     /// Whether the task's pool is above its share, and would release it on request.
-    pub(super) fn is_releasable(&self, shares: &FairShares, key: &TaskKey) -> bool {
-        self.frameworks.task(key).filter(|_| self.demands.releases_tasks(&key.framework)).is_some_and(|task| {
-            task.charged && shares.is_above(&key.framework, &task.role, &task.resources().quantities())
-        })
+    pub(super) fn is_releasable(&self, cluster: Cluster<'_>, shares: &FairShares, key: &TaskKey) -> bool {
+        self.releases_tasks(&key.framework)
+            && cluster.frameworks.task(key).is_some_and(|task| {
+                task.charged && shares.is_above(&key.framework, &task.role, &task.resources().quantities())
+            })
     }
 
     /// Workers that their pools can spare beside the `asked` ones, and whose room the framework lacks and may have.
     fn workers_for(
         &self,
+        cluster: Cluster<'_>,
         shares: &FairShares,
-        (id, role): (&FrameworkId, &Role),
+        id: &FrameworkId,
+        role: &Role,
         asked: &BTreeSet<TaskKey>,
         most: usize,
     ) -> Vec<TaskKey> {
-        let leaving: BTreeSet<&TaskKey> = asked.iter().chain(self.demands.victims.keys()).collect();
+        let leaving: BTreeSet<&TaskKey> = asked.iter().chain(self.victims.keys()).collect();
         let mut losses = Losses::default();
-        for (key, task) in leaving.iter().filter_map(|key| Some((*key, self.frameworks.task(key)?))) {
-            losses.count(&key.framework, task, Quantities::add);
+        for key in &leaving {
+            if let Some(task) = cluster.frameworks.task(key) {
+                losses.add(&key.framework, &task.role, &task.resources());
+            }
         }
-        let free = self.agents.free.minus(&self.roles.withheld_from(role));
-        let pools = self.demands.pools().filter_map(|pool| Some((pool, self.frameworks.get(pool)?)));
-        let above = pools.filter(|(pool, one)| one.info.roles.iter().any(|own| shares.is_above(pool, own, &one.used)));
-        let workers = above.flat_map(|(pool, one)| one.tasks.iter().map(move |(task, worker)| (pool, task, worker)));
-        let (mut chosen, mut gained) = (Vec::new(), Quantities::default());
-        for (pool, task, worker) in workers.filter(|(.., worker)| worker.charged && worker.keep_place().is_none()) {
-            let (key, amounts) =
-                (TaskKey { framework: pool.clone(), task: task.clone() }, worker.resources().quantities());
+        let free = cluster.agents.free.minus(&cluster.roles.withheld_from(role));
+        let mut chosen = Vec::new();
+        let mut gained = Quantities::default();
+        for (pool, task, worker) in self.workers_above_share(cluster, shares) {
+            let key = TaskKey { framework: pool.clone(), task: task.clone() };
+            let amounts = worker.resources().quantities();
             let lost = losses.of_member(pool, &worker.role);
             // A pool with a share of 6.5 workers gives up its seventh, if the framework stays within its own share.
             let is_odd = lost.is_empty()
@@ -107,10 +119,12 @@ impl Master {
                 && !amounts.fits_in(&free)
                 && (is_odd || shares.can_spare(pool, &worker.role, &lost.plus(&amounts)))
                 && shares.may_claim(id, role, &gained, &amounts)
-                && self.keeps_guarantees(shares, &worker.role, role, |above| losses.of_role(above).plus(&amounts))
-                && self.wants_room_of(id, role, worker)
+                && keeps_guarantees(cluster.roles, shares, &worker.role, role, |above| {
+                    losses.of_role(above).plus(&amounts)
+                })
+                && wants_room_of(cluster, id, role, worker)
             {
-                losses.count(pool, worker, Quantities::add);
+                losses.add(pool, &worker.role, &worker.resources());
                 gained.join(&amounts);
                 chosen.push(key);
             }
@@ -121,12 +135,25 @@ impl Master {
         chosen
     }
 
-    fn wants_room_of(&self, id: &FrameworkId, role: &Role, worker: &Task) -> bool {
-        let constraints = self.frameworks.get(id).and_then(|one| one.wants.constraints.get(role));
-        self.agents.get(&worker.agent).is_some_and(|agent| {
-            self.may_use(agent, id)
-                && constraints.is_none_or(|all| all.admits_agent(&agent.info))
-                && !agent.keepable(&worker.resources(), role).is_empty()
-        })
+    /// The workers of all pools that are above their share in any of their roles.
+    fn workers_above_share<'a>(
+        &'a self,
+        cluster: Cluster<'a>,
+        shares: &'a FairShares,
+    ) -> impl Iterator<Item = (&'a FrameworkId, &'a TaskId, &'a Task)> {
+        let pools = self.pools().filter_map(move |id| Some((id, cluster.frameworks.get(id)?)));
+        let above = pools.filter(|(id, pool)| pool.info.roles.iter().any(|role| shares.is_above(id, role, &pool.used)));
+        let tasks = above.flat_map(|(id, pool)| pool.tasks.iter().map(move |(task, worker)| (id, task, &**worker)));
+        tasks.filter(|(.., worker)| worker.charged && worker.keep_place().is_none())
     }
+}
+
+/// Whether the framework would be offered the worker's room.
+fn wants_room_of(cluster: Cluster<'_>, id: &FrameworkId, role: &Role, worker: &Task) -> bool {
+    let constraints = cluster.frameworks.get(id).and_then(|framework| framework.wants.constraints.get(role));
+    cluster.agents.get(&worker.agent).is_some_and(|agent| {
+        cluster.may_use(agent, id)
+            && constraints.is_none_or(|constraints| constraints.admits_agent(&agent.info))
+            && !agent.keepable(&worker.resources(), role).is_empty()
+    })
 }

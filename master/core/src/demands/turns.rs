@@ -5,11 +5,11 @@
 //! as that one had waited. The frameworks wait together, or they would fill each other's gaps.
 
 use super::{
-    PendingDemand,
-    earmarks::{EarmarkId, Priority},
+    Planner,
+    earmark::{EarmarkId, Priority},
     fair_shares::FairShares,
+    pending::PendingDemand,
 };
-use crate::Master;
 use proto_types::{AgentId, FrameworkId, ResourceName, Resources, Scalar, time::Monotonic};
 
 /// An earmark waits for less than one task's time. With a turn of only that length, the next one could always be made
@@ -25,32 +25,42 @@ pub(super) struct Turn {
     agent: AgentId,
 }
 
-impl Master {
+impl Planner {
     /// This earmark ends, because a task starts in it or its scheduler has left it unused.
-    pub(super) fn begin_turn(&mut self, id: EarmarkId) {
-        let earmark = self.demands.earmarks.get(&id).filter(|_| id.priority == Priority::FairShare);
-        let Some(earmark) = earmark.filter(|one| one.is_ready() || !one.collected().is_empty()) else { return };
-        let (now, waited) = (self.now.monotonic, self.now.monotonic.since(earmark.made));
-        if let Some(list) = self.demands.lists.get_mut(&earmark.framework) {
+    pub(super) fn begin_turn(&mut self, id: EarmarkId, now: Monotonic) {
+        let earmark = &self.earmarks[id];
+        let has_had_room = earmark.is_ready() || !earmark.collected().is_empty();
+        if id.priority != Priority::FairShare || !has_had_room {
+            return;
+        }
+        let waited = now.since(earmark.made);
+        if let Some(list) = self.lists.get_mut(&earmark.framework) {
             list.yields_until = list.yields_until.max(now + waited * WAITS_MAX);
         }
-        let until = self.demands.turn.as_ref().map_or(now, |turn| turn.until).max(now + waited * WAITS);
-        self.demands.turn = Some(Turn { until, agent: earmark.agent.clone() });
+        let until = self.turn.as_ref().map_or(now, |turn| turn.until).max(now + waited * WAITS);
+        self.turn = Some(Turn { until, agent: earmark.agent.clone() });
     }
 
-    /// A scheduler that refuses a whole CPU there has had its turn. So an idle one hardly delays others.
+    /// A scheduler that refuses a whole CPU on the turn's agent has had its turn. So an idle one hardly delays others.
     pub(crate) fn end_turn(&mut self, agent: &AgentId, framework: &FrameworkId, refused: &Resources) {
-        if self.demands.turn.as_ref().is_some_and(|turn| turn.agent == *agent)
-            && !self.demands.are_declared_by(framework)
+        if self.turn.as_ref().is_some_and(|turn| turn.agent == *agent)
+            && !self.has_declared(framework)
             && refused.scalar(&ResourceName::Cpus) >= Scalar::from_units(1)
         {
-            self.demands.turn = None;
+            self.turn = None;
         }
     }
 
-    pub(super) fn yields_turn(&self, shares: &FairShares, framework: &FrameworkId, waiting: &PendingDemand) -> bool {
-        let own_end = self.demands.lists[framework].yields_until;
-        self.demands.turn.as_ref().is_some_and(|turn| self.now.monotonic < turn.until.min(own_end))
+    /// Whether the demand waits for a scheduler without demands that has no more of its share than the framework.
+    pub(super) fn yields_turn(
+        &self,
+        shares: &FairShares,
+        framework: &FrameworkId,
+        waiting: &PendingDemand,
+        now: Monotonic,
+    ) -> bool {
+        let own_end = self.lists[framework].yields_until;
+        self.turn.as_ref().is_some_and(|turn| now < turn.until.min(own_end))
             && !waiting.demand.service
             && shares.undeclared_rank.is_some_and(|rank| rank <= shares.rank(framework, &waiting.role))
     }

@@ -1,75 +1,88 @@
 //! Rescinds unanswered offers that a demand waits for.
 
 use super::{
-    PendingDemand,
-    earmarks::State,
+    Planner,
+    change::ClusterChange,
+    earmark::State,
     fair_shares::FairShares,
+    pending::PendingDemand,
     placement::need_on,
     timing::{HOLD_TIME, PAUSE_MAX},
 };
-use crate::Master;
-use proto_types::{Filters, FrameworkId, Offer, resources::Quantities, time::Monotonic};
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use crate::state::cluster::Cluster;
+use proto_types::{FrameworkId, Offer, resources::Quantities, time::Monotonic};
+use std::{cmp::Reverse, collections::BTreeMap, sync::Arc, time::Duration};
 
 /// Each offer is compared with this many demands, first the newest ones without earmarks.
 const COMPARED_MAX: usize = 32;
 
 /// How a scheduler has lost offers to demands.
 #[derive(Debug, Default)]
-pub(crate) struct Slowness {
+pub(super) struct Slowness {
+    /// How often its time to answer has doubled.
     doublings: u32,
     rescinded_at: Monotonic,
     /// Whether it has been silent since then. A stopped process gets no more time.
     is_silent: bool,
 }
 
-impl Slowness {
-    pub(crate) fn note_call(&mut self) {
-        self.doublings += u32::from(std::mem::take(&mut self.is_silent));
-    }
-
-    fn answer_time(&self, now: Monotonic) -> Duration {
-        HOLD_TIME.pause_after(if now.since(self.rescinded_at) < PAUSE_MAX { self.doublings } else { 0 })
-    }
-}
-
-impl Master {
-    pub(super) fn rescind_unanswered(&mut self, shares: &FairShares) {
-        let now = self.now.monotonic;
-        for offer in self.blocking_offers(shares) {
-            self.rescind([offer.id.clone()]);
-            self.refuse(&offer.agent, &offer.framework, &offer.role, &offer.resources, Filters::default());
-            let Some(framework) = self.frameworks.change_unseen(&offer.framework) else { continue };
-            let slowness = &mut framework.slowness;
-            if now.since(slowness.rescinded_at) >= PAUSE_MAX {
-                slowness.doublings = 0;
-            }
-            let is_first_now = std::mem::replace(&mut slowness.rescinded_at, now) != now;
-            // A scheduler without demands may hold offers in silence, because it has no other way to collect room.
-            match self.demands.are_declared_by(&offer.framework) {
-                true => slowness.is_silent = true,
-                false => slowness.doublings += u32::from(is_first_now),
-            }
+impl Planner {
+    /// The scheduler has made a call. If it had lost an offer, it was slow instead of stopped, and gets more time.
+    pub(crate) fn note_call(&mut self, framework: &FrameworkId) {
+        if let Some(slowness) = self.slow_schedulers.get_mut(framework)
+            && slowness.is_silent
+        {
+            slowness.is_silent = false;
+            slowness.doublings += 1;
         }
     }
 
-    fn blocking_offers(&self, shares: &FairShares) -> Vec<Arc<Offer>> {
-        let now = self.now.monotonic;
-        let is_waiting = |(id, one): &(&FrameworkId, &PendingDemand)| {
-            one.is_overdue(now) && one.can_use_room() && self.roles.active_slot(&one.role, id).is_some()
-        };
-        let age = |expires: Monotonic| self.config.offer_timeout.saturating_sub(expires.since(now));
-        let ages = self.offers.with_expiries().map(|(expires, offer)| (age(expires), offer));
+    fn answer_time(&self, framework: &FrameworkId, now: Monotonic) -> Duration {
+        let recent = self.slow_schedulers.get(framework).filter(|slow| now.since(slow.rescinded_at) < PAUSE_MAX);
+        HOLD_TIME.pause_after(recent.map_or(0, |slowness| slowness.doublings))
+    }
+
+    pub(super) fn rescind_unanswered(&mut self, cluster: Cluster<'_>, shares: &FairShares) -> Vec<ClusterChange> {
+        let offers = self.blocking_offers(cluster, shares);
+        for offer in &offers {
+            self.note_lost_offer(&offer.framework, cluster.now.monotonic);
+        }
+        offers.into_iter().map(ClusterChange::Rescind).collect()
+    }
+
+    fn note_lost_offer(&mut self, framework: &FrameworkId, now: Monotonic) {
+        let has_declared = self.has_declared(framework);
+        let slowness = self.slow_schedulers.entry(framework.clone()).or_default();
+        if now.since(slowness.rescinded_at) >= PAUSE_MAX {
+            slowness.doublings = 0;
+        }
+        if has_declared {
+            slowness.is_silent = true;
+        } else if slowness.rescinded_at != now {
+            // A scheduler without demands may hold offers in silence, because it has no other way to collect room.
+            slowness.doublings += 1;
+        }
+        slowness.rescinded_at = now;
+    }
+
+    /// The offers in a demand's way. A slow scheduler keeps offers up to its fair share until its own time is over.
+    fn blocking_offers(&self, cluster: Cluster<'_>, shares: &FairShares) -> Vec<Arc<Offer>> {
+        let now = cluster.now.monotonic;
+        let age_of = |expires: Monotonic| cluster.config.offer_timeout.saturating_sub(expires.since(now));
+        let ages = cluster.offers.with_expiries().map(|(expires, offer)| (age_of(expires), offer));
         let mut old = ages.take_while(|(age, _)| *age >= HOLD_TIME.pause_after(0)).peekable();
-        let has_old = old.peek().is_some();
-        let mut waiting: Vec<_> = self.demands.iter().take_while(|_| has_old).filter(is_waiting).collect();
-        waiting.sort_by_key(|(_, one)| (!one.earmarks.is_empty(), std::cmp::Reverse(one.since)));
-        waiting.truncate(COMPARED_MAX);
-        let (mut blocking, mut spared) = (Vec::new(), BTreeMap::<&FrameworkId, Quantities>::new());
-        for (age, offer) in old.take_while(|_| !waiting.is_empty()).filter(|(_, offer)| self.blocks(offer, &waiting)) {
-            let has_time = self.frameworks.get(&offer.framework).is_some_and(|one| age < one.slowness.answer_time(now));
+        let mut blocking = Vec::new();
+        if old.peek().is_none() {
+            return blocking;
+        }
+        let demands = self.demands_for_offers(cluster);
+        if demands.is_empty() {
+            return blocking;
+        }
+        let mut spared = BTreeMap::<&FrameworkId, Quantities>::new();
+        for (age, offer) in old.filter(|(_, offer)| self.blocks(cluster, offer, &demands)) {
             let spared = spared.entry(&offer.framework).or_default();
-            if has_time
+            if age < self.answer_time(&offer.framework, now)
                 && !self.holds_needed_ports(offer)
                 && shares.may_claim(&offer.framework, &offer.role, spared, &offer.resources.quantities())
             {
@@ -81,28 +94,46 @@ impl Master {
         blocking
     }
 
+    /// The demands with which old offers are compared.
+    fn demands_for_offers(&self, cluster: Cluster<'_>) -> Vec<(&FrameworkId, &PendingDemand)> {
+        let mut demands = Vec::new();
+        for (framework, waiting) in self.demands() {
+            let takes_offers = cluster.roles.active_slot(&waiting.role, framework).is_some();
+            if takes_offers && waiting.is_overdue(cluster.now.monotonic) && waiting.can_use_room() {
+                demands.push((framework, waiting));
+            }
+        }
+        demands.sort_by_key(|(_, waiting)| (!waiting.earmarks.is_empty(), Reverse(waiting.since)));
+        demands.truncate(COMPARED_MAX);
+        demands
+    }
+
     /// Whether the offer has the ports of an agent on which another framework has declined its ready room.
     fn holds_needed_ports(&self, offer: &Offer) -> bool {
-        let mut others = self.earmarks_on(&offer.agent).filter(|(_, earmark)| earmark.framework != offer.framework);
+        let mut others = self.earmarks.on(&offer.agent).filter(|(_, earmark)| earmark.framework != offer.framework);
         others.any(|(_, earmark)| earmark.state == State::Offered) && !offer.resources.ports().is_empty()
     }
 
     /// Rescinding such an offer would help nobody, because its room returns to the earmark.
     fn is_ready_offer(&self, offer: &Offer) -> bool {
-        let of_demands = self.earmarks_on(&offer.agent).filter(|(_, earmark)| earmark.purpose.demand().is_some());
+        let of_demands = self.earmarks.on(&offer.agent).filter(|(_, earmark)| earmark.purpose.demand().is_some());
         of_demands.filter_map(|(_, earmark)| earmark.offer.as_ref()).any(|kept| kept.is_ready && kept.id == offer.id)
     }
 
-    fn blocks(&self, offer: &Offer, waiting: &[(&FrameworkId, &PendingDemand)]) -> bool {
-        let Some(agent) = self.agents.get(&offer.agent) else { return false };
+    /// Whether another framework has an earmark on the offer's agent, or could start a task in its unused room.
+    fn blocks(&self, cluster: Cluster<'_>, offer: &Offer, demands: &[(&FrameworkId, &PendingDemand)]) -> bool {
+        let Some(agent) = cluster.agents.get(&offer.agent) else {
+            debug_assert!(false, "an offer ends before its agent is forgotten");
+            return false;
+        };
         let could_start = |(id, PendingDemand { demand, role, .. }): &(&FrameworkId, &PendingDemand)| {
             **id != offer.framework
-                && self.may_use(agent, id)
+                && cluster.may_use(agent, id)
                 && demand.admits(&offer.agent, &agent.info)
                 && need_on(demand, &offer.agent, agent)
-                    .fits_in(&self.usable_on(agent, &agent.unused, id, role).quantities())
+                    .fits_in(&cluster.usable_on(agent, &agent.unused, id, role).quantities())
         };
-        self.earmarks_on(&offer.agent).any(|(_, earmark)| earmark.framework != offer.framework)
-            || waiting.iter().any(could_start)
+        self.earmarks.on(&offer.agent).any(|(_, earmark)| earmark.framework != offer.framework)
+            || demands.iter().any(could_start)
     }
 }

@@ -1,8 +1,8 @@
 //! Schedulers that set no demands, such as those of earlier releases. Nobody knows what they wait for, so no task is
 //! killed for them. Instead, their guarantees are not lent, and pools release workers to them on [trial](super::trials).
 
-use super::trials::Trial;
-use crate::{Master, roles::ancestors};
+use super::{Planner, change::ClusterChange, trials::Trial};
+use crate::{roles::ancestors, state::cluster::Cluster};
 use proto_types::time::Monotonic;
 use std::collections::BTreeSet;
 
@@ -16,23 +16,25 @@ pub(super) struct Undeclared {
     pub(super) unmet_since: Option<Monotonic>,
 }
 
-impl Master {
+impl Planner {
     /// Finds these schedulers, and the guarantees that they could not take back.
-    pub(super) fn review_undeclared(&mut self) {
-        let is_relevant = self.roles.has_guarantees() || self.demands.has_pools();
-        let clients = self.roles.clients().take_while(|_| is_relevant);
-        let (mut before, mut unlent) = (std::mem::take(&mut self.demands.undeclared), BTreeSet::new());
-        for (role, id, ..) in clients {
-            if self.demands.are_declared_by(id) || self.frameworks.get(id).is_none_or(|one| one.removed) {
+    pub(super) fn find_undeclared(&mut self, cluster: Cluster<'_>) -> Vec<ClusterChange> {
+        let mut before = std::mem::take(&mut self.undeclared);
+        let mut unlent = BTreeSet::new();
+        if !cluster.roles.has_guarantees() && !self.has_pools() {
+            return vec![ClusterChange::SetUnlent(unlent)];
+        }
+        for (role, id, ..) in cluster.roles.clients() {
+            if self.has_declared(id) || cluster.frameworks.get(id).is_none_or(|framework| framework.removed) {
                 continue;
             }
-            unlent.extend(ancestors(role).filter(|above| self.roles.has_guarantee(above)));
-            let may_declare = self.demands.lists.get(id).is_some_and(|list| self.now.monotonic < list.declare_by);
+            unlent.extend(ancestors(role).filter(|above| cluster.roles.has_guarantee(above)));
+            let may_declare = self.lists.get(id).is_some_and(|list| cluster.now.monotonic < list.declare_by);
             let key = (id.clone(), role.clone());
-            let mut known = before.remove(&key).unwrap_or_default();
-            known.may_wait = !may_declare && self.roles.active_slot(role, id).is_some();
-            self.demands.undeclared.insert(key, known);
+            let mut scheduler = before.remove(&key).unwrap_or_default();
+            scheduler.may_wait = !may_declare && cluster.roles.active_slot(role, id).is_some();
+            self.undeclared.insert(key, scheduler);
         }
-        self.roles.set_unlent(unlent);
+        vec![ClusterChange::SetUnlent(unlent)]
     }
 }

@@ -1,11 +1,19 @@
 //! Chooses the tasks that have to end for earmarks: the fewest and youngest, and none unless the whole demand then fits.
 
 use super::{
-    earmarks::{Earmark, EarmarkId, Priority, State, need_of},
+    Planner,
+    earmark::{Earmark, EarmarkId, Priority, State, need_of},
     fair_shares::FairShares,
+    guarantees::unlent_on,
+    priority::guaranteeing_role,
     timing::{UPDATE_TIME, USE_WITHIN},
 };
-use crate::{Master, agents::Agent, roles::ancestors, tasks::Task};
+use crate::{
+    agents::Agent,
+    roles::{Roles, ancestors},
+    state::cluster::Cluster,
+    tasks::Task,
+};
 use proto_types::{
     AgentId, ExecutorId, FrameworkId, ResourceName, Resources, Role, Scalar, TaskKey, link::AgentExecutor,
     resources::Quantities,
@@ -17,13 +25,13 @@ use std::{
 };
 
 /// A custom executor on its agent.
-pub(super) type ExecutorKey = (AgentId, FrameworkId, ExecutorId);
+pub(crate) type ExecutorKey = (AgentId, FrameworkId, ExecutorId);
 
 #[derive(Default)]
 pub(super) struct Victims {
-    /// Each with the time that it gets if the master may kill it.
+    /// The tasks, each with its grace time if the master may kill it.
     pub(super) tasks: BTreeMap<TaskKey, Option<Duration>>,
-    /// Their own resources are needed. Their tasks are victims too.
+    /// The executors whose own resources are needed. Their tasks are victims too.
     pub(super) executors: BTreeSet<ExecutorKey>,
 }
 
@@ -31,7 +39,7 @@ struct Victim<'a> {
     key: &'a TaskKey,
     task: &'a Task,
     amounts: Quantities,
-    /// None: it is only asked.
+    /// A victim without a grace time is only asked to end.
     grace: Option<Duration>,
 }
 
@@ -43,19 +51,18 @@ pub(super) struct Losses<'a> {
 }
 
 impl<'a> Losses<'a> {
-    pub(super) fn count(&mut self, id: &'a FrameworkId, task: &'a Task, change: fn(&mut Quantities, &Resources)) {
-        self.count_in(id, &task.role, &task.resources(), change);
+    pub(super) fn add(&mut self, id: &'a FrameworkId, role: &'a Role, used: &Resources) {
+        self.by_member.entry((id, role)).or_default().add(used);
+        for above in ancestors(role) {
+            self.by_role.entry(above).or_default().add(used);
+        }
     }
 
-    fn count_in(
-        &mut self,
-        id: &'a FrameworkId,
-        role: &'a Role,
-        used: &Resources,
-        change: fn(&mut Quantities, &Resources),
-    ) {
-        change(self.by_member.entry((id, role)).or_default(), used);
-        ancestors(role).for_each(|role| change(self.by_role.entry(role).or_default(), used));
+    fn subtract(&mut self, id: &'a FrameworkId, role: &'a Role, used: &Resources) {
+        self.by_member.entry((id, role)).or_default().subtract(used);
+        for above in ancestors(role) {
+            self.by_role.entry(above).or_default().subtract(used);
+        }
     }
 
     pub(super) fn of_member(&self, id: &FrameworkId, role: &Role) -> Quantities {
@@ -68,7 +75,8 @@ impl<'a> Losses<'a> {
 }
 
 struct VictimSearch<'a> {
-    master: &'a Master,
+    planner: &'a Planner,
+    cluster: Cluster<'a>,
     shares: &'a FairShares,
     /// Whether any scheduler releases tasks on request.
     may_ask: bool,
@@ -76,125 +84,139 @@ struct VictimSearch<'a> {
     executors: Vec<(&'a AgentId, &'a AgentExecutor)>,
     /// What the chosen and the reclaimed tasks use.
     losses: Losses<'a>,
-    /// What the earmarks so far need on each agent.
+    /// What the earmarks that were served so far need on each agent.
     claimed: BTreeMap<&'a AgentId, Quantities>,
 }
 
-impl Master {
-    pub(super) fn choose_victims(&self, shares: &FairShares) -> Victims {
-        let mut search = VictimSearch {
-            master: self,
-            shares,
-            may_ask: self.demands.has_pools(),
-            chosen: BTreeMap::new(),
-            executors: Vec::new(),
-            losses: Losses::default(),
-            claimed: BTreeMap::new(),
-        };
-        for (key, task) in self.demands.reclaimed.keys().filter_map(|key| Some((key, self.frameworks.task(key)?))) {
-            search.losses.count(&key.framework, task, Quantities::add);
-        }
-        for (agent, framework, id) in &self.demands.reclaimed_executors {
-            if let Some(one) =
-                self.agents.get(agent).and_then(|agent| agent.executors.get(&(framework.clone(), id.clone())))
-            {
-                search.losses.count_in(&one.framework, &one.role, &one.info.resources, Quantities::add);
-                search.executors.push((agent, one));
-            }
-        }
-        let places = self.demands.lists.values().flat_map(|list| &list.places).map(|id| vec![*id]);
-        let mut groups: Vec<Vec<EarmarkId>> =
-            self.demands.iter().flat_map(|(_, waiting)| waiting.groups()).chain(places).collect();
+impl Planner {
+    /// Serves all earmarks in the order in which they fill.
+    pub(super) fn choose_victims(&self, cluster: Cluster<'_>, shares: &FairShares) -> Victims {
+        let mut search = VictimSearch::new(self, cluster, shares);
+        let places = self.lists.values().flat_map(|list| &list.places).map(|id| vec![*id]);
+        let mut groups: Vec<_> = self.demands().flat_map(|(_, waiting)| waiting.groups()).chain(places).collect();
         groups.sort_unstable();
-        groups.iter().for_each(|group| search.serve(group));
-        let key_of =
-            |(agent, one): (&AgentId, &AgentExecutor)| (agent.clone(), one.framework.clone(), one.info.id.clone());
-        Victims {
-            tasks: search.chosen.into_iter().map(|(key, victim)| (key.clone(), victim.grace)).collect(),
-            executors: search.executors.into_iter().map(key_of).collect(),
+        for group in &groups {
+            search.serve(group);
         }
-    }
-
-    /// Whether `role` and the roles above it keep their guarantees if each gives its `lost` amounts to the role `taker`.
-    pub(super) fn keeps_guarantees(
-        &self,
-        shares: &FairShares,
-        role: &Role,
-        taker: &Role,
-        lost: impl Fn(&Role) -> Quantities,
-    ) -> bool {
-        ancestors(role).take_while(|above| !taker.is_within(above)).all(|above| {
-            let used = shares.used_by(&above);
-            let left = used.minus(&lost(&above));
-            let guarantee = self.roles.get(&above).map(|node| &node.guarantee).filter(|all| !all.is_empty());
-            guarantee.is_none_or(|guarantee| {
-                // A role that has borrowed cpus is not protected by the memory that it leaves unused.
-                let mut met = guarantee.iter().filter(|(name, amount)| used.get(name) >= *amount).peekable();
-                met.peek().is_some() && met.all(|(name, amount)| left.get(name) >= *amount)
-            })
-        })
+        let mut victims = Victims::default();
+        for (key, victim) in search.chosen {
+            victims.tasks.insert(key.clone(), victim.grace);
+        }
+        for (agent, executor) in search.executors {
+            victims.executors.insert((agent.clone(), executor.framework.clone(), executor.info.id.clone()));
+        }
+        victims
     }
 }
 
+/// Whether `role` and the roles above it keep their guarantees if each gives its `lost` amounts to the role `taker`.
+pub(super) fn keeps_guarantees(
+    roles: &Roles,
+    shares: &FairShares,
+    role: &Role,
+    taker: &Role,
+    lost: impl Fn(&Role) -> Quantities,
+) -> bool {
+    for above in ancestors(role).take_while(|above| !taker.is_within(above)) {
+        let Some(guarantee) = roles.get(&above).map(|node| &node.guarantee).filter(|amounts| !amounts.is_empty())
+        else {
+            continue;
+        };
+        let used = shares.used_by(&above);
+        let left = used.minus(&lost(&above));
+        // A role that has borrowed CPUs is not protected by the memory that it leaves unused.
+        let met: Vec<_> = guarantee.iter().filter(|(name, amount)| used.get(name) >= *amount).collect();
+        if met.is_empty() || met.iter().any(|(name, amount)| left.get(name) < *amount) {
+            return false;
+        }
+    }
+    true
+}
+
 impl<'a> VictimSearch<'a> {
+    /// The search begins with the tasks and executors that have already been told to end.
+    fn new(planner: &'a Planner, cluster: Cluster<'a>, shares: &'a FairShares) -> Self {
+        let mut losses = Losses::default();
+        for key in planner.reclaimed.keys() {
+            if let Some(task) = cluster.frameworks.task(key) {
+                losses.add(&key.framework, &task.role, &task.resources());
+            }
+        }
+        let mut executors = Vec::new();
+        for (agent, framework, id) in &planner.reclaimed_executors {
+            let key = (framework.clone(), id.clone());
+            if let Some(executor) = cluster.agents.get(agent).and_then(|agent| agent.executors.get(&key)) {
+                losses.add(&executor.framework, &executor.role, &executor.info.resources);
+                executors.push((agent, executor));
+            }
+        }
+        let may_ask = planner.has_pools();
+        Self { planner, cluster, shares, may_ask, chosen: BTreeMap::new(), executors, losses, claimed: BTreeMap::new() }
+    }
+
+    /// Chooses victims for a group of earmarks, if that makes all of them full.
     fn serve(&mut self, group: &[EarmarkId]) {
-        let master = self.master;
-        let earmarks = || group.iter().map(|id| &master.demands.earmarks[id]);
-        earmarks().for_each(|earmark| self.claimed.entry(&earmark.agent).or_default().join(&earmark.need));
-        let (first, priority) = (&master.demands.earmarks[&group[0]], group[0].priority);
-        let is_awaited = master.roles.active_slot(&first.role, &first.framework).is_some();
-        if priority < Priority::Guarantee || !is_awaited {
+        let earmarks = &self.planner.earmarks;
+        for &id in group {
+            self.claimed.entry(&earmarks[id].agent).or_default().join(&earmarks[id].need);
+        }
+        let first = &earmarks[group[0]];
+        let is_awaited = self.cluster.roles.active_slot(&first.role, &first.framework).is_some();
+        if group[0].priority < Priority::Guarantee || !is_awaited {
             return;
         }
-        let need = need_of(earmarks());
-        let guarantee = master.guaranteeing_role(&first.role, &need, |role| self.shares.used_by(role).plus(&need));
-        let is_paused = master.now.monotonic < master.demands.lists[&first.framework].paused_until;
-        let guarantee = guarantee.filter(|_| priority == Priority::Guarantee && !is_paused);
+        let guarantee = self.guarantee_of(group);
         let is_due = match guarantee {
-            // The demand may have been served elsewhere.
-            Some(_) => master.now.monotonic.since(first.made) >= UPDATE_TIME,
+            // The demand may have been served elsewhere, so its scheduler gets time to say so.
+            Some(_) => self.cluster.now.monotonic.since(first.made) >= UPDATE_TIME,
             None => self.may_ask,
         };
         if !is_due {
             return;
         }
-        let (mut added, executors) = (Vec::new(), self.executors.len());
-        if !earmarks()
-            .all(|earmark| earmark.state >= State::Full || self.make_room(earmark, guarantee.as_ref(), &mut added))
-        {
-            added.into_iter().for_each(|key| self.spare(key));
-            for (_, one) in self.executors.drain(executors..) {
-                self.losses.count_in(&one.framework, &one.role, &one.info.resources, Quantities::subtract);
+        let mut added = Vec::new();
+        let executors_before = self.executors.len();
+        for &id in group {
+            if earmarks[id].state < State::Full && !self.make_room(&earmarks[id], guarantee.as_ref(), &mut added) {
+                return self.spare_all(added, executors_before);
             }
         }
     }
 
+    /// The role whose guarantee lets the master kill tasks for the group.
+    fn guarantee_of(&self, group: &[EarmarkId]) -> Option<Role> {
+        let first = &self.planner.earmarks[group[0]];
+        let is_paused = self.cluster.now.monotonic < self.planner.lists[&first.framework].paused_until;
+        if group[0].priority != Priority::Guarantee || is_paused {
+            return None;
+        }
+        let need = need_of(self.planner.earmarks.in_group(group));
+        guaranteeing_role(self.cluster.roles, &first.role, &need, |role| self.shares.used_by(role).plus(&need))
+    }
+
     /// Chooses victims for one earmark, and lists them in `added`. Returns whether they are enough.
     fn make_room(&mut self, earmark: &'a Earmark, guarantee: Option<&Role>, added: &mut Vec<&'a TaskKey>) -> bool {
-        let Some(agent) = self.master.agents.get(&earmark.agent) else { return false };
-        let (lack, mut candidates) = self.candidates(earmark, agent, guarantee);
-        if guarantee.is_some_and(|role| !self.is_covered(&lack, role)) {
-            return self.make_room(earmark, None, added);
-        }
-        candidates.sort_by_cached_key(|victim| {
-            let is_asked = self.master.demands.victims.contains_key(victim.key);
-            let is_killed = !self.master.demands.releases_tasks(&victim.key.framework);
-            (!is_asked, is_killed, Reverse(coverage(&victim.amounts, &lack)), Reverse(victim.task.latest.timestamp))
-        });
-        let (mut freed, first) = (Quantities::default(), added.len());
-        for victim in candidates {
+        let Some(agent) = self.cluster.agents.get(&earmark.agent) else {
+            debug_assert!(false, "an earmark ends before its agent is forgotten");
+            return false;
+        };
+        let lack = self.lack_of(earmark, agent);
+        let guarantee = guarantee.filter(|role| self.is_covered(&lack, role));
+        let first = added.len();
+        let mut freed = Quantities::default();
+        for victim in self.candidates(earmark, agent, guarantee, &lack) {
             if coverage(&victim.amounts, &lack.minus(&freed)) > 0
                 && self.may_lose(&victim, earmark, guarantee.is_some())
             {
                 freed.join(&victim.amounts);
                 added.push(victim.key);
-                self.losses.count(&victim.key.framework, victim.task, Quantities::add);
-                self.chosen.insert(victim.key, victim);
+                self.choose(victim);
             }
         }
         if let Some(role) = guarantee {
             freed.join(&self.choose_executors(earmark, agent, role, &lack.minus(&freed)));
         }
+        // A later, larger victim can make an earlier one unnecessary.
         for key in &added[first..] {
             let without = freed.minus(&self.chosen[key].amounts);
             if lack.fits_in(&without) && !self.loses_executor(key, self.chosen[key].task) {
@@ -202,18 +224,24 @@ impl<'a> VictimSearch<'a> {
                 self.spare(key);
             }
         }
-        for (key, task) in self.master.charged_tasks(agent).take_while(|_| guarantee.is_some()) {
-            if self.loses_executor(key, task) && !self.chosen.contains_key(key) && !agent.is_stopping(key, task) {
-                let grace = self.master.roles.reclaimable(&task.role);
-                added.push(key);
-                self.losses.count(&key.framework, task, Quantities::add);
-                self.chosen.insert(key, Victim { key, task, amounts: Quantities::default(), grace });
-            }
+        if guarantee.is_some() {
+            self.choose_tasks_of_executors(agent, added);
         }
         lack.fits_in(&freed)
     }
 
-    /// Chooses executors of reclaimable roles for what all tasks leave lacking, and returns what they free.
+    /// The tasks of a chosen executor end with it, so they get the same warning as other victims.
+    fn choose_tasks_of_executors(&mut self, agent: &'a Agent, added: &mut Vec<&'a TaskKey>) {
+        for (key, task) in self.cluster.charged_tasks(agent) {
+            if self.loses_executor(key, task) && !self.is_ending(agent, key, task) {
+                let grace = self.cluster.roles.reclaimable(&task.role);
+                added.push(key);
+                self.choose(Victim { key, task, amounts: Quantities::default(), grace });
+            }
+        }
+    }
+
+    /// Chooses executors of reclaimable roles for what is still lacking after all tasks, and returns what they free.
     fn choose_executors(
         &mut self,
         earmark: &'a Earmark,
@@ -221,113 +249,157 @@ impl<'a> VictimSearch<'a> {
         guarantee: &Role,
         lack: &Quantities,
     ) -> Quantities {
-        let (master, mut freed) = (self.master, Quantities::default());
-        let amounts = |one: &AgentExecutor| agent.keepable(&one.info.resources, &earmark.role).quantities();
-        let mut candidates: Vec<_> = agent.executors.values().collect();
-        candidates.retain(|one| !one.role.is_within(guarantee) && master.roles.reclaimable(&one.role).is_some());
-        candidates.retain(|one| {
-            !master.cannot_shut_down_executors(&earmark.agent) && !self.executors.contains(&(&earmark.agent, one))
-        });
-        candidates.sort_by_cached_key(|one| Reverse(coverage(&amounts(one), lack)));
-        for one in candidates {
-            if coverage(&amounts(one), &lack.minus(&freed)) > 0 && self.may_lose_executor(agent, one, earmark) {
-                freed.join(&amounts(one));
-                self.losses.count_in(&one.framework, &one.role, &one.info.resources, Quantities::add);
-                self.executors.push((&earmark.agent, one));
+        let mut freed = Quantities::default();
+        if self.cluster.cannot_shut_down_executors(&earmark.agent) {
+            return freed;
+        }
+        let mut candidates = Vec::new();
+        for executor in agent.executors.values() {
+            let is_reclaimable = self.cluster.roles.reclaimable(&executor.role).is_some();
+            let is_chosen = self.executors.contains(&(&earmark.agent, executor));
+            if is_reclaimable && !is_chosen && !executor.role.is_within(guarantee) {
+                candidates.push((executor, agent.keepable(&executor.info.resources, &earmark.role).quantities()));
+            }
+        }
+        candidates.sort_by_cached_key(|(_, amounts)| Reverse(coverage(amounts, lack)));
+        for (executor, amounts) in candidates {
+            if coverage(&amounts, &lack.minus(&freed)) > 0 && self.may_lose_executor(agent, executor, earmark) {
+                freed.join(&amounts);
+                self.losses.add(&executor.framework, &executor.role, &executor.info.resources);
+                self.executors.push((&earmark.agent, executor));
             }
         }
         freed
     }
 
-    /// Its tasks end with it, so they must all be in its role, which keeps its guarantee.
+    /// The executor's tasks end with it, so they must all be in its role, and that role must keep its guarantee.
     fn may_lose_executor(&self, agent: &Agent, executor: &AgentExecutor, earmark: &Earmark) -> bool {
         let mut lost = executor.info.resources.quantities();
-        for (key, task) in self.master.charged_tasks(agent) {
-            if (&key.framework, &task.executor) != (&executor.framework, &executor.info.id) {
+        for (key, task) in self.cluster.charged_tasks(agent) {
+            if key.framework != executor.framework || task.executor != executor.info.id {
                 continue;
             }
             if task.role != executor.role {
                 return false;
             }
-            if !self.chosen.contains_key(key) && !agent.is_stopping(key, task) {
+            if !self.is_ending(agent, key, task) {
                 lost.add(&task.resources());
             }
         }
         let lost_by = |above: &Role| self.losses.of_role(above).plus(&lost);
-        self.master.keeps_guarantees(self.shares, &executor.role, &earmark.role, lost_by)
+        keeps_guarantees(self.cluster.roles, self.shares, &executor.role, &earmark.role, lost_by)
     }
 
     fn loses_executor(&self, key: &TaskKey, task: &Task) -> bool {
-        let mut chosen = self.executors.iter();
-        chosen
-            .any(|(agent, one)| (*agent, &one.framework, &one.info.id) == (&task.agent, &key.framework, &task.executor))
+        self.executors.iter().any(|(agent, executor)| {
+            **agent == task.agent && executor.framework == key.framework && executor.info.id == task.executor
+        })
+    }
+
+    fn is_ending(&self, agent: &Agent, key: &TaskKey, task: &Task) -> bool {
+        self.chosen.contains_key(key) || agent.is_stopping(key, task)
     }
 
     /// Every task needs some CPUs, memory and disk. Other resources are only taken back if the guarantee names them.
     fn is_covered(&self, lack: &Quantities, role: &Role) -> bool {
         lack.iter().all(|(name, _)| {
             matches!(name, ResourceName::Cpus | ResourceName::Mem | ResourceName::Disk)
-                || self.master.roles.get(role).is_some_and(|node| node.guarantee.get(name) > Scalar::ZERO)
+                || self.cluster.roles.get(role).is_some_and(|node| node.guarantee.get(name) > Scalar::ZERO)
         })
     }
 
-    /// What the earmark still lacks when the tasks that are ending have ended, and the tasks that could end for it.
+    /// What the earmark still lacks when the tasks and executors that are ending have ended.
+    fn lack_of(&self, earmark: &Earmark, agent: &Agent) -> Quantities {
+        let mut lack = earmark.relevant(&self.claimed[&earmark.agent]);
+        lack.join(&earmark.relevant(&unlent_on(self.cluster, agent, &earmark.role)));
+        lack.subtract(&agent.keepable(&agent.unused, &earmark.role));
+        for (_, executor) in self.executors.iter().filter(|(agent, _)| **agent == earmark.agent) {
+            lack.subtract(&agent.keepable(&executor.info.resources, &earmark.role));
+        }
+        for (key, task) in self.cluster.charged_tasks(agent) {
+            if self.is_ending(agent, key, task) {
+                lack.subtract(&agent.keepable(&task.resources(), &earmark.role));
+            }
+        }
+        lack
+    }
+
+    /// The tasks that could end for the earmark. Those that were asked before come first, then those that need no kill,
+    /// then those that cover most of the lack, and then the youngest.
     fn candidates(
         &self,
         earmark: &Earmark,
         agent: &'a Agent,
         guarantee: Option<&Role>,
-    ) -> (Quantities, Vec<Victim<'a>>) {
-        let master = self.master;
-        let (mut lack, mut candidates) = (earmark.relevant(&self.claimed[&earmark.agent]), Vec::new());
-        lack.join(&earmark.relevant(&master.unlent_on(agent, &earmark.role)));
-        lack.subtract(&agent.keepable(&agent.unused, &earmark.role));
-        for (_, one) in self.executors.iter().filter(|(agent, _)| **agent == earmark.agent) {
-            lack.subtract(&agent.keepable(&one.info.resources, &earmark.role));
-        }
-        for (key, task) in master.charged_tasks(agent) {
-            let amounts = agent.keepable(&task.resources(), &earmark.role).quantities();
-            let grace =
-                guarantee.filter(|role| !task.role.is_within(role)).and_then(|_| master.roles.reclaimable(&task.role));
+        lack: &Quantities,
+    ) -> Vec<Victim<'a>> {
+        let mut candidates = Vec::new();
+        for (key, task) in self.cluster.charged_tasks(agent) {
+            let may_kill = guarantee.is_some_and(|role| !task.role.is_within(role));
+            let grace = if may_kill { self.cluster.roles.reclaimable(&task.role) } else { None };
             let may_ask = key.framework != earmark.framework
                 && task.keep_place().is_none()
-                && master.demands.releases_tasks(&key.framework);
-            if self.chosen.contains_key(key) || agent.is_stopping(key, task) {
-                lack = lack.minus(&amounts);
-            } else if grace.is_some() || may_ask {
+                && self.planner.releases_tasks(&key.framework);
+            if (grace.is_some() || may_ask) && !self.is_ending(agent, key, task) {
+                let amounts = agent.keepable(&task.resources(), &earmark.role).quantities();
                 candidates.push(Victim { key, task, amounts, grace });
             }
         }
-        (lack, candidates)
+        candidates.sort_by_cached_key(|victim| {
+            let is_asked = self.planner.victims.contains_key(victim.key);
+            let is_killed = !self.planner.releases_tasks(&victim.key.framework);
+            (!is_asked, is_killed, Reverse(coverage(&victim.amounts, lack)), Reverse(victim.task.latest.timestamp))
+        });
+        candidates
     }
 
     /// Nobody falls below their guarantee. Only a guarantee, or a framework that has nothing or stays within its fair
-    /// share, takes somebody below theirs: otherwise two frameworks would pass the odd task back and forth.
+    /// share, takes somebody below their fair share. Otherwise two frameworks would pass the odd task back and forth.
     fn may_lose(&self, victim: &Victim<'_>, earmark: &Earmark, is_for_guarantee: bool) -> bool {
-        let (framework, role) = (&victim.key.framework, &victim.task.role);
-        let lost = self.losses.of_member(framework, role).plus(&victim.amounts);
+        let framework = &victim.key.framework;
+        let role = &victim.task.role;
         let lost_by = |above: &Role| self.losses.of_role(above).plus(&victim.amounts);
-        self.master.keeps_guarantees(self.shares, role, &earmark.role, lost_by)
-            && (is_for_guarantee
-                || (self.shares.is_above(framework, role, &victim.amounts)
-                    && (self.shares.can_spare(framework, role, &lost) || self.has_turn(earmark, victim, &lost))))
+        if !keeps_guarantees(self.cluster.roles, self.shares, role, &earmark.role, lost_by) {
+            return false;
+        }
+        if is_for_guarantee {
+            return true;
+        }
+        let lost = self.losses.of_member(framework, role).plus(&victim.amounts);
+        self.shares.is_above(framework, role, &victim.amounts)
+            && (self.shares.can_spare(framework, role, &lost) || self.has_turn(earmark, victim, &lost))
     }
 
     /// Whether the earmark may take the victim's framework below its share. That framework could ask a pool for the room
     /// back, so pools take turns, each with the time to use its worker.
     fn has_turn(&self, earmark: &Earmark, victim: &Victim<'_>, lost: &Quantities) -> bool {
-        let master = self.master;
-        let has_nothing = master.frameworks.get(&earmark.framework).is_some_and(|one| one.active_tasks == 0);
-        let keeps_a_task = master.frameworks.get(&victim.key.framework).is_some_and(|one| !one.used.fits_in(lost));
+        let frameworks = self.cluster.frameworks;
+        let has_nothing = frameworks.get(&earmark.framework).is_some_and(|taker| taker.active_tasks == 0);
+        let keeps_a_task = frameworks.get(&victim.key.framework).is_some_and(|giver| !giver.used.fits_in(lost));
         (has_nothing || self.shares.covers_claims(earmark))
             && (keeps_a_task
-                || !master.demands.releases_tasks(&earmark.framework)
-                || master.age_of(victim.task) >= USE_WITHIN)
+                || !self.planner.releases_tasks(&earmark.framework)
+                || self.cluster.age_of(victim.task) >= USE_WITHIN)
+    }
+
+    fn choose(&mut self, victim: Victim<'a>) {
+        self.losses.add(&victim.key.framework, &victim.task.role, &victim.task.resources());
+        self.chosen.insert(victim.key, victim);
     }
 
     fn spare(&mut self, key: &TaskKey) {
         if let Some(victim) = self.chosen.remove(key) {
-            self.losses.count(&victim.key.framework, victim.task, Quantities::subtract);
+            self.losses.subtract(&victim.key.framework, &victim.task.role, &victim.task.resources());
+        }
+    }
+
+    /// Spares these tasks, and the executors from this position on.
+    fn spare_all(&mut self, tasks: Vec<&TaskKey>, first_executor: usize) {
+        for key in tasks {
+            self.spare(key);
+        }
+        for (_, executor) in self.executors.drain(first_executor..) {
+            self.losses.subtract(&executor.framework, &executor.role, &executor.info.resources);
         }
     }
 }

@@ -1,17 +1,24 @@
 //! Shows the waits that an operator or a service's scheduler should know of.
 
 use super::{
-    Obstacle, PendingDemand, earmarks::State, fair_shares::FairShares, timing::REPEAT_EVERY, victims::coverage,
+    Planner,
+    change::ClusterChange,
+    fair_shares::FairShares,
+    pending::{Obstacle, PendingDemand},
+    priority::guaranteeing_role,
+    timing::REPEAT_EVERY,
+    victims::coverage,
 };
 use crate::{
-    Master,
     effect::{BlockedDemand, DemandProgress, LongWait, Waits},
+    state::cluster::Cluster,
 };
-use proto_types::{FrameworkId, ResourceName, Role, resources::Quantities};
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use proto_types::{FrameworkId, ResourceName, Role, resources::Quantities, time::Monotonic};
+use std::{collections::BTreeMap, time::Duration};
 
-/// Nobody is told of a shorter wait of a service, and of other work.
+/// Nobody is told of a shorter wait of a service, or of work within a guarantee.
 const BLOCKED_AFTER: Duration = Duration::from_secs(15);
+/// Nobody is told of a shorter wait of other work, unless it leaves room idle.
 const LONG_AFTER: Duration = Duration::from_secs(300);
 /// Work counts as passed when this many times the running tasks have started meanwhile.
 const TURNOVERS: u64 = 3;
@@ -19,151 +26,172 @@ const TURNOVERS: u64 = 3;
 const IDLE_PART: u32 = 6;
 /// Finding the holders looks at many agents, so it is done for this many demands of a framework.
 const SHOWN_MAX: usize = 5;
-/// The same for the unmet guarantees of all schedulers without demands.
+/// For the same reason, only this many unmet guarantees of schedulers without demands are shown.
 const UNMET_MAX: usize = 50;
-const HOLDING_AGENTS_MAX: usize = 64;
 
-impl Master {
-    pub(super) fn show_waits(&mut self, shares: &FairShares) {
-        if self.now.monotonic < self.demands.next_wait_check {
-            return;
+impl PendingDemand {
+    fn waited(&self, now: Monotonic) -> Duration {
+        now.since(self.progressed.max(self.since))
+    }
+}
+
+impl Planner {
+    pub(super) fn show_waits(&mut self, cluster: Cluster<'_>, shares: &FairShares) -> Vec<ClusterChange> {
+        let mut changes = Vec::new();
+        if cluster.now.monotonic < self.next_wait_check {
+            return changes;
         }
-        self.demands.next_wait_check = self.now.monotonic + REPEAT_EVERY;
-        let mut all = self.unmet_guarantees();
-        let running = self.roles.clients().filter_map(|(_, id, ..)| Some((id, self.frameworks.get(id)?.active_tasks)));
-        let running = running.collect::<BTreeMap<_, _>>().into_values().map(u64::from).sum();
-        for (id, list) in self.demands.lists.iter().filter(|(_, list)| !list.waiting.is_empty()) {
-            let due = || list.waiting.values().filter(|one| !one.demand.delayed);
-            let overdue = || due().filter(|one| self.waited(one) >= BLOCKED_AFTER);
-            let is_important = |one: &&PendingDemand| one.demand.service || self.is_guaranteed(shares, one);
-            let important = overdue().filter(|one| one.can_use_room()).filter(is_important).take(SHOWN_MAX);
-            let waits = all.entry(id.clone()).or_default();
-            waits.blocked.extend(important.filter_map(|one| self.blocked(shares, id, one)));
-            let is_new = |one: &&PendingDemand| waits.blocked.iter().all(|it| it.id.as_ref() != Some(&one.demand.id));
-            let long = overdue().take(SHOWN_MAX).filter(is_new).filter_map(|one| self.long_wait(one, running));
-            waits.long = long.collect();
-            waits.progress = due().filter(|one| one.demand.service).filter_map(|one| self.progress_of(one)).collect();
+        self.next_wait_check = cluster.now.monotonic + REPEAT_EVERY;
+        let mut by_framework = self.unmet_guarantees(cluster);
+        let running = running_tasks(cluster);
+        for (id, _) in self.lists.iter().filter(|(_, list)| !list.waiting.is_empty()) {
+            self.add_waits(cluster, shares, id, running, by_framework.entry(id.clone()).or_default());
         }
-        for id in std::mem::replace(&mut self.demands.with_waits, all.keys().cloned().collect()) {
-            all.entry(id).or_default();
+        // A framework that no longer waits gets empty waits once.
+        for id in std::mem::replace(&mut self.with_waits, by_framework.keys().cloned().collect()) {
+            by_framework.entry(id).or_default();
         }
-        for (id, waits) in all {
-            if self.frameworks.get(&id).is_some_and(|framework| *framework.waits != waits)
-                && let Some(framework) = self.frameworks.change(&id)
-            {
-                framework.waits = Arc::new(waits);
+        for (framework, waits) in by_framework {
+            if cluster.frameworks.get(&framework).is_some_and(|shown| *shown.waits != waits) {
+                changes.push(ClusterChange::ShowWaits { framework, waits });
             }
         }
+        changes
     }
 
-    fn waited(&self, waiting: &PendingDemand) -> Duration {
-        self.now.monotonic.since(waiting.progressed.max(waiting.since))
+    fn add_waits(&self, cluster: Cluster<'_>, shares: &FairShares, id: &FrameworkId, running: u64, waits: &mut Waits) {
+        let due = || self.demands_of(id).filter(|waiting| !waiting.demand.delayed);
+        let overdue = || due().filter(|waiting| waiting.waited(cluster.now.monotonic) >= BLOCKED_AFTER);
+        let is_important = |waiting: &&PendingDemand| {
+            waiting.can_use_room() && (waiting.demand.service || is_guaranteed(cluster, shares, waiting))
+        };
+        for waiting in overdue().filter(is_important).take(SHOWN_MAX) {
+            waits.blocked.extend(self.blocked(cluster, shares, id, waiting));
+        }
+        for waiting in overdue().take(SHOWN_MAX) {
+            if waits.blocked.iter().all(|blocked| blocked.id.as_ref() != Some(&waiting.demand.id)) {
+                waits.long.extend(self.long_wait(cluster, waiting, running));
+            }
+        }
+        for waiting in due().filter(|waiting| waiting.demand.service) {
+            waits.progress.extend(self.progress_of(cluster, waiting));
+        }
     }
 
     /// While the master is collecting room for a service, its scheduler keeps old instances running.
-    fn progress_of(&self, waiting: &PendingDemand) -> Option<DemandProgress> {
+    fn progress_of(&self, cluster: Cluster<'_>, waiting: &PendingDemand) -> Option<DemandProgress> {
         let is_collecting = !waiting.earmarks.is_empty() || waiting.obstacle == Some(Obstacle::LongTasks);
-        let has_victims =
-            || waiting.earmarks.iter().any(|id| self.demands.earmarks[id].has_killed || self.awaits_victims(&[*id]));
         // More room does not help a demand that has left its room unused.
-        (is_collecting && waiting.refusals == 0).then(|| DemandProgress {
-            id: waiting.demand.id.clone(),
-            is_stalled: self.waited(waiting) >= BLOCKED_AFTER && !has_victims(),
-        })
+        if !is_collecting || waiting.refusals > 0 {
+            return None;
+        }
+        let has_victims = |id: &_| self.earmarks[*id].has_killed || self.awaits_victims(cluster, &[*id]);
+        let is_stalled =
+            waiting.waited(cluster.now.monotonic) >= BLOCKED_AFTER && !waiting.earmarks.iter().any(has_victims);
+        Some(DemandProgress { id: waiting.demand.id.clone(), is_stalled })
     }
 
-    fn long_wait(&self, waiting: &PendingDemand, running: u64) -> Option<LongWait> {
-        let (waited, passed_by) = (self.waited(waiting), self.demands.launched - waiting.launched_before);
-        let idle = waiting
-            .earmarks
-            .iter()
-            .fold(Quantities::default(), |sum, id| sum.plus(&self.demands.earmarks[id].collected()));
+    fn long_wait(&self, cluster: Cluster<'_>, waiting: &PendingDemand, running: u64) -> Option<LongWait> {
+        let keep_room_for = cluster.config.keep_room_for;
+        let waited = waiting.waited(cluster.now.monotonic);
+        let passed_by = self.launched - waiting.launched_before;
+        let idle = self.earmarks.of(waiting).fold(Quantities::default(), |sum, earmark| sum.plus(&earmark.collected()));
         let is_passed = waited >= LONG_AFTER && passed_by > TURNOVERS * running;
-        let is_idle = !idle.is_empty() && waited >= self.config.keep_room_for / IDLE_PART;
+        let is_idle = !idle.is_empty() && waited >= keep_room_for / IDLE_PART;
         let is_long = match waiting.obstacle {
             None | Some(Obstacle::Unused | Obstacle::Turn) => {
-                (is_idle && waited >= self.config.keep_room_for)
-                    || ((is_passed || is_idle) && self.promised_start(waiting).is_none())
+                (is_idle && waited >= keep_room_for)
+                    || ((is_passed || is_idle) && self.promised_start(cluster, waiting).is_none())
             }
             // On a cluster that is simply full, nobody has passed it.
-            Some(Obstacle::LongTasks) => passed_by > 0 || self.agents.free.get(&ResourceName::Cpus).milli() >= 1000,
+            Some(Obstacle::LongTasks) => passed_by > 0 || cluster.agents.free.get(&ResourceName::Cpus).milli() >= 1000,
             Some(_) => false,
         };
-        is_long.then(|| LongWait {
+        if !is_long {
+            return None;
+        }
+        let holder = self.oldest_holder(cluster, waiting).and_then(|id| cluster.frameworks.get(id));
+        Some(LongWait {
             id: waiting.demand.id.clone(),
             waited,
             passed_by,
             idle,
-            holder: self.oldest_holder(waiting).and_then(|id| Some(self.frameworks.get(id)?.info.name.clone())),
-            given_up_after: (waiting.obstacle == Some(Obstacle::LongTasks)).then_some(self.config.keep_room_for),
+            holder: holder.map(|framework| framework.info.name.clone()),
+            given_up_after: (waiting.obstacle == Some(Obstacle::LongTasks)).then_some(keep_room_for),
         })
-    }
-
-    /// The framework of the oldest task that is no service, on the agents that the demand waits for.
-    fn oldest_holder(&self, waiting: &PendingDemand) -> Option<&FrameworkId> {
-        let earmarks = waiting.earmarks.iter().map(|id| &self.demands.earmarks[id]);
-        let earmarked =
-            earmarks.filter(|one| one.state < State::Returning).filter_map(|one| self.agents.get(&one.agent));
-        let all = self.agents.iter().take_while(|_| waiting.earmarks.is_empty());
-        let others = all.filter(|(id, agent)| waiting.demand.admits(id, &agent.info)).map(|(_, agent)| agent);
-        let tasks = earmarked.chain(others).take(HOLDING_AGENTS_MAX).flat_map(|agent| self.charged_tasks(agent));
-        let oldest = tasks.filter(|(_, task)| task.keep_place().is_none()).min_by_key(|(_, task)| task.started);
-        oldest.map(|(key, _)| &key.framework)
     }
 
     /// The guarantees that have long been neither used nor free, of the schedulers that set no demands.
-    fn unmet_guarantees(&mut self) -> BTreeMap<FrameworkId, Waits> {
-        let (now, mut unmet) = (self.now.monotonic, Vec::new());
-        for ((id, role), one) in &mut self.demands.undeclared {
-            let lack = self.roles.unmet_guarantee(role, &self.agents.free).filter(|_| one.may_wait);
-            one.unmet_since = lack.as_ref().map(|_| one.unmet_since.unwrap_or(now));
-            let is_overdue = one.unmet_since.is_some_and(|since| now.since(since) >= BLOCKED_AFTER);
-            unmet.extend(lack.filter(|_| is_overdue).map(|lack| (id.clone(), lack)));
+    fn unmet_guarantees(&mut self, cluster: Cluster<'_>) -> BTreeMap<FrameworkId, Waits> {
+        let now = cluster.now.monotonic;
+        let mut by_framework = BTreeMap::<_, Waits>::new();
+        let mut shown = 0;
+        for ((id, role), scheduler) in &mut self.undeclared {
+            let unmet = cluster.roles.unmet_guarantee(role, &cluster.agents.free).filter(|_| scheduler.may_wait);
+            let Some((unmet_role, lack)) = unmet else {
+                scheduler.unmet_since = None;
+                continue;
+            };
+            let since = *scheduler.unmet_since.get_or_insert(now);
+            if now.since(since) >= BLOCKED_AFTER && shown < UNMET_MAX {
+                shown += 1;
+                by_framework.entry(id.clone()).or_default().blocked.extend(unmet_guarantee(cluster, unmet_role, lack));
+            }
         }
-        let mut all = BTreeMap::<_, Waits>::new();
-        for (id, (role, lack)) in unmet.into_iter().take(UNMET_MAX) {
-            all.entry(id).or_default().blocked.extend(self.unmet_guarantee(role, lack));
+        by_framework
+    }
+
+    /// Returns `None` if only the framework's own tasks are in the demand's way.
+    fn blocked(
+        &self,
+        cluster: Cluster<'_>,
+        shares: &FairShares,
+        framework: &FrameworkId,
+        waiting: &PendingDemand,
+    ) -> Option<BlockedDemand> {
+        let holders = self.holders_of(cluster, framework, waiting);
+        let (holder, holder_role) = holders.into_iter().find(|(holder, _)| *holder != framework)?;
+        let mut wanted = shares.used_by(&waiting.role);
+        for other in self.demands_of(framework).filter(|other| other.role == waiting.role && other.can_use_room()) {
+            wanted.join(&other.demand.resources.times(other.demand.count));
         }
-        all
-    }
-
-    /// None if no other role has any of the lacking resources, for example because an agent is lost.
-    fn unmet_guarantee(&self, role: Role, lack: Quantities) -> Option<BlockedDemand> {
-        let others = self.roles.clients().filter(|(other, ..)| !other.is_within(&role));
-        let held = others.map(|(role, id, _, allocated)| (coverage(allocated, &lack), id, role));
-        let (_, holder, holder_role) = held.max().filter(|(covered, ..)| *covered > 0)?;
-        Some(BlockedDemand {
-            id: None,
-            role,
-            resources: lack,
-            holder: self.frameworks.get(holder)?.info.name.clone(),
-            holder_role: holder_role.clone(),
-            is_reclaimable: self.roles.reclaimable(holder_role).is_some(),
-            guarantee_needed: None,
-        })
-    }
-
-    fn is_guaranteed(&self, shares: &FairShares, PendingDemand { demand, role, .. }: &PendingDemand) -> bool {
-        let need = demand.resources.times(if demand.all_at_once { demand.count } else { 1 });
-        self.guaranteeing_role(role, &need, |role| shares.used_by(role).plus(&need)).is_some()
-    }
-
-    fn blocked(&self, shares: &FairShares, framework: &FrameworkId, waiting: &PendingDemand) -> Option<BlockedDemand> {
-        let (holder, holder_role) =
-            self.holders_of(framework, waiting).into_iter().find(|(holder, _)| *holder != framework)?;
-        let own =
-            self.demands.lists[framework].waiting.values().filter(|one| one.role == waiting.role && one.can_use_room());
-        let wanted =
-            own.fold(Quantities::default(), |sum, one| sum.plus(&one.demand.resources.times(one.demand.count)));
         Some(BlockedDemand {
             id: Some(waiting.demand.id.clone()),
             role: waiting.role.clone(),
             resources: waiting.demand.resources.clone(),
-            holder: self.frameworks.get(holder)?.info.name.clone(),
+            holder: cluster.frameworks.get(holder)?.info.name.clone(),
             holder_role: holder_role.clone(),
-            is_reclaimable: self.roles.reclaimable(holder_role).is_some(),
-            guarantee_needed: (!self.is_guaranteed(shares, waiting))
-                .then(|| shares.used_by(&waiting.role).plus(&wanted)),
+            is_reclaimable: cluster.roles.reclaimable(holder_role).is_some(),
+            guarantee_needed: (!is_guaranteed(cluster, shares, waiting)).then_some(wanted),
         })
     }
+}
+
+/// The active tasks of all frameworks that have a role.
+fn running_tasks(cluster: Cluster<'_>) -> u64 {
+    let frameworks =
+        cluster.roles.clients().filter_map(|(_, id, ..)| Some((id, cluster.frameworks.get(id)?.active_tasks)));
+    // A framework with several roles counts once.
+    frameworks.collect::<BTreeMap<_, _>>().into_values().map(u64::from).sum()
+}
+
+/// Returns `None` if no other role has any of the lacking resources, for example because an agent is lost.
+fn unmet_guarantee(cluster: Cluster<'_>, role: Role, lack: Quantities) -> Option<BlockedDemand> {
+    let others = cluster.roles.clients().filter(|(other, ..)| !other.is_within(&role));
+    let held = others.map(|(role, id, _, allocated)| (coverage(allocated, &lack), id, role));
+    let (_, holder, holder_role) = held.max().filter(|(covered, ..)| *covered > 0)?;
+    Some(BlockedDemand {
+        id: None,
+        role,
+        resources: lack,
+        holder: cluster.frameworks.get(holder)?.info.name.clone(),
+        holder_role: holder_role.clone(),
+        is_reclaimable: cluster.roles.reclaimable(holder_role).is_some(),
+        guarantee_needed: None,
+    })
+}
+
+fn is_guaranteed(cluster: Cluster<'_>, shares: &FairShares, waiting: &PendingDemand) -> bool {
+    let need = waiting.demand.resources.times(waiting.tasks_at_once());
+    guaranteeing_role(cluster.roles, &waiting.role, &need, |role| shares.used_by(role).plus(&need)).is_some()
 }

@@ -60,7 +60,8 @@ impl Master {
             self.explain_period(agent, &Audience::Viewer)
                 .map(|by| line("reserved", format!("it is reserved by {by}"), 1)),
         );
-        reasons.extend(self.explain_kept(self.earmarks_on(id).map(|(_, earmark)| earmark), &Audience::Viewer));
+        reasons
+            .extend(self.explain_kept(self.planner.earmarks().on(id).map(|(_, earmark)| earmark), &Audience::Viewer));
         reasons.extend(self.explain_shares(agent));
         Ok(explanation(reasons))
     }

@@ -8,28 +8,24 @@ use crate::{
     Master,
     agents::Agent,
     demands::{
-        Obstacle, PendingDemand,
-        earmarks::Earmark,
+        earmark::Earmark,
+        holders::{AGENTS_MAX, agents_for, holders_on},
+        pending::{Obstacle, PendingDemand},
         placement::{need_on, per_agent, tasks_in},
+        priority::guaranteeing_role,
     },
     problems::names,
 };
 use proto_types::{
-    AgentId, FrameworkId, ResourceName, Role, Scalar,
+    FrameworkId, Role,
     demand::Demand,
     resources::Quantities,
     scheduling::{ReasonLine, Refusal},
     time::Wall,
     wording::{count, span},
 };
-use std::{
-    cmp::Reverse,
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::{collections::BTreeSet, time::Duration};
 
-/// The holders of a demand's room are looked for on this many agents.
-const AGENTS_MAX: usize = 16;
 /// An explanation may look at all agents for each demand, so it has fewer demands on a large cluster.
 const STEPS_MAX: usize = 200_000;
 
@@ -73,8 +69,11 @@ impl Master {
         audience: &Audience,
         is_wanted: impl Fn(&PendingDemand) -> bool,
     ) -> Vec<ReasonLine> {
-        let all = self.demands.lists.get(id).into_iter().flat_map(|list| list.waiting.values());
-        let wanted = all.filter(|waiting| is_wanted(waiting)).take(STEPS_MAX.div_ceil(self.agents.iter().len().max(1)));
+        let wanted = self
+            .planner
+            .demands_of(id)
+            .filter(|waiting| is_wanted(waiting))
+            .take(STEPS_MAX.div_ceil(self.agents.iter().len().max(1)));
         let explain = |waiting| {
             let DemandExplanation { needs, room, .. } = self.explain_waiting(id, waiting, audience);
             line("demand", if room.is_empty() { needs } else { format!("{needs}; {room}") }, 0)
@@ -93,7 +92,7 @@ impl Master {
         match query {
             DemandQuery::Waiting(name) => {
                 let unknown = || Refusal::NotFound(format!("framework {id} has no such demand"));
-                Ok(self.explain_waiting(id, self.demands.get(id, name).ok_or_else(unknown)?, audience))
+                Ok(self.explain_waiting(id, self.planner.demand(id, name).ok_or_else(unknown)?, audience))
             }
             DemandQuery::Planned(demand) => {
                 let role = demand.role.as_ref().or(framework.info.roles.first()).ok_or_else(missing)?;
@@ -105,7 +104,7 @@ impl Master {
     fn explain_waiting(&self, id: &FrameworkId, waiting: &PendingDemand, audience: &Audience) -> DemandExplanation {
         let PendingDemand { demand, role, places, .. } = waiting;
         let wanted = Wanted { master: self, framework: id, role, demand };
-        let tasks = if demand.all_at_once { demand.count } else { 1 };
+        let tasks = waiting.tasks_at_once();
         let lacks_room = waiting.collected < waiting.earmarks.len().max(1) && *places < demand.count;
         let shortage =
             lacks_room.then(|| wanted.shortage(tasks, if tasks > 1 { usize::MAX } else { AGENTS_MAX })).flatten();
@@ -113,7 +112,12 @@ impl Master {
         let fitting = fitting.map(|fitting| format!("there is room for {fitting} of its {tasks} tasks"));
         let places = (*places > 0).then(|| format!("it has the room of {}", count((*places).into(), "ended task")));
         let earmarks = self.explain_earmarks(waiting).or_else(|| self.explain_obstacle(id, waiting));
-        let start = waiting.groups().iter().take(AGENTS_MAX).filter_map(|group| self.latest_start(group)).min();
+        let start = waiting
+            .groups()
+            .iter()
+            .take(AGENTS_MAX)
+            .filter_map(|group| self.planner.latest_start(self.as_cluster(), group))
+            .min();
         let findings = Findings {
             kept: lacks_room
                 .then(|| wanted.faults())
@@ -124,11 +128,11 @@ impl Master {
                 .chain(earmarks)
                 .collect(),
             rules: shortage.as_ref().map(|shortage| shortage.rules(audience)).unwrap_or_default(),
-            holders: self.holders_of(id, waiting),
+            holders: self.planner.holders_of(self.as_cluster(), id, waiting),
             start: if waiting.earmarks.is_empty() { shortage.as_ref().and_then(Shortage::end) } else { start },
         };
         DemandExplanation {
-            latest_start: self.promised_start(waiting),
+            latest_start: self.planner.promised_start(self.as_cluster(), waiting),
             ..self.describe_findings(wanted, findings, audience)
         }
     }
@@ -137,7 +141,7 @@ impl Master {
         let findings = wanted.shortage(wanted.demand.count, usize::MAX).map(|shortage| Findings {
             kept: Vec::new(),
             rules: shortage.rules(audience),
-            holders: self.holders_on(shortage.busy.iter().take(AGENTS_MAX).map(|(_, agent)| *agent)),
+            holders: holders_on(self.as_cluster(), shortage.busy.iter().take(AGENTS_MAX).map(|(_, agent)| *agent)),
             start: shortage.end(),
         });
         let mut findings = findings.unwrap_or_default();
@@ -149,7 +153,7 @@ impl Master {
     fn explain_reclaim(&self, wanted: Wanted<'_>, holders: &[(&FrameworkId, &Role)]) -> Option<String> {
         let need = wanted.demand.resources.times(wanted.demand.count);
         let after = |role: &Role| self.roles.get(role).map(|node| node.allocated.plus(&need)).unwrap_or_default();
-        let guaranteed = self.guaranteeing_role(wanted.role, &need, after)?;
+        let guaranteed = guaranteeing_role(&self.roles, wanted.role, &need, after)?;
         let others = holders.iter().filter(|(_, role)| !role.is_within(&guaranteed));
         let grace = others.filter_map(|(_, role)| self.roles.reclaimable(role)).max()?;
         Some(format!("its guarantee may stop reclaimable tasks, which get {} to end", span(grace)))
@@ -160,7 +164,8 @@ impl Master {
         let held =
             (!holders.is_empty()).then(|| format!("tasks of {} hold the room", self.list_for(audience, &holders)));
         let start = start.filter(|start| *start > self.now.wall);
-        let start = start.map(|start| format!("enough is free within {}", span(rounded_up(self.time_until(start)))));
+        let start = start
+            .map(|start| format!("enough is free within {}", span(rounded_up(self.as_cluster().time_until(start)))));
         DemandExplanation {
             needs: needs(wanted.demand),
             is_held_by_others: holders.iter().any(|(holder, _)| *holder != wanted.framework),
@@ -171,7 +176,7 @@ impl Master {
     }
 
     fn explain_earmarks(&self, waiting: &PendingDemand) -> Option<String> {
-        let earmarks = || waiting.earmarks.iter().map(|id| &self.demands.earmarks[id]);
+        let earmarks = || self.planner.earmarks().of(waiting);
         let hosts: BTreeSet<&str> =
             earmarks().filter_map(|one| Some(self.agents.get(&one.agent)?.info.hostname.as_str())).collect();
         let hosts = Some(names(hosts.into_iter())).filter(|hosts| !hosts.is_empty())?;
@@ -184,13 +189,13 @@ impl Master {
 
     fn explain_obstacle(&self, id: &FrameworkId, waiting: &PendingDemand) -> Option<String> {
         let PendingDemand { demand, role, .. } = waiting;
-        let pause = span(waiting.retry_at.max(self.demands.lists[id].paused_until).since(self.now.monotonic));
+        let pause = span(self.planner.end_of_pause(id, waiting).since(self.now.monotonic));
         let fits = |(id, agent): (_, &Agent)| {
             u64::from(
                 tasks_in(&need_on(demand, id, agent), &agent.total.usable_by(role).quantities()).min(per_agent(demand)),
             )
         };
-        let room = || self.agents_for(id, waiting).map(fits).sum::<u64>();
+        let room = || agents_for(self.as_cluster(), id, waiting).map(fits).sum::<u64>();
         Some(match waiting.obstacle? {
             Obstacle::NoAgents => match room() {
                 0 => "nothing is kept, because no active agent that it may use is large enough".to_owned(),
@@ -217,41 +222,6 @@ impl Master {
                 format!("nothing is kept for the next {pause}, because its scheduler did not use the kept room")
             }
         })
-    }
-
-    fn agents_for<'a>(
-        &'a self,
-        id: &'a FrameworkId,
-        waiting: &'a PendingDemand,
-    ) -> impl Iterator<Item = (&'a AgentId, &'a Agent)> {
-        let PendingDemand { demand, role, .. } = waiting;
-        Wanted { master: self, framework: id, role, demand }.agents().filter(move |(_, agent)| self.may_use(agent, id))
-    }
-
-    /// The frameworks with tasks in the demand's way, the largest first.
-    pub(crate) fn holders_of<'a>(
-        &'a self,
-        id: &'a FrameworkId,
-        waiting: &'a PendingDemand,
-    ) -> Vec<(&'a FrameworkId, &'a Role)> {
-        let earmarks = waiting.earmarks.iter().map(|id| &self.demands.earmarks[id]);
-        let earmarked =
-            earmarks.filter(|one| !one.need.fits_in(&one.collected())).filter_map(|one| self.agents.get(&one.agent));
-        let has_nothing = waiting.earmarks.is_empty() && waiting.places < waiting.demand.count;
-        let others = self.agents_for(id, waiting).take(if has_nothing { AGENTS_MAX } else { 0 });
-        let full =
-            others.filter(|(id, agent)| !need_on(&waiting.demand, id, agent).fits_in(&agent.unused.quantities()));
-        self.holders_on(earmarked.take(AGENTS_MAX).chain(full.map(|(_, agent)| agent)))
-    }
-
-    fn holders_on<'a>(&'a self, agents: impl Iterator<Item = &'a Agent>) -> Vec<(&'a FrameworkId, &'a Role)> {
-        let mut cpus: BTreeMap<(&FrameworkId, &Role), Scalar> = BTreeMap::new();
-        for (key, task) in agents.flat_map(|agent| self.charged_tasks(agent)) {
-            *cpus.entry((&key.framework, &task.role)).or_default() += task.resources().scalar(&ResourceName::Cpus);
-        }
-        let mut holders: Vec<_> = cpus.keys().copied().collect();
-        holders.sort_by_key(|holder| Reverse(cpus[holder]));
-        holders
     }
 
     /// Says for whom the room of these earmarks is kept. None if they keep nothing.

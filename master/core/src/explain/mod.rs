@@ -123,7 +123,7 @@ impl Master {
         self.explain_limits(role, &counts, reasons);
         let user = framework.principal.user().filter(|_| !self.budgets.room_for_offers(framework).is_empty());
         reasons.extend(user.map(|user| line("budget", self.budgets.explain(user), 0)));
-        let earmarks = self.demands.earmarks.values().filter(|earmark| earmark.framework != *id);
+        let earmarks = self.planner.earmarks().values().filter(|earmark| earmark.framework != *id);
         reasons.extend(self.explain_kept(earmarks, audience));
         let holders = if counts.busy + counts.small > 0 { self.holders(id, audience) } else { None };
         let mut push = |count: u32, code, message: String| {
@@ -227,7 +227,7 @@ impl Master {
 
     fn count_agents(&self, id: &FrameworkId, framework: &Framework, role: &Role) -> AgentCounts<'_> {
         let mut counts = AgentCounts::default();
-        let (room, budget) = (self.room(role), self.budgets.room_for_offers(framework));
+        let (room, budget) = (self.as_cluster().room(role), self.budgets.room_for_offers(framework));
         for (_, agent) in self.agents.iter() {
             match agent.state {
                 AgentState::Connected if agent.duty != proto_types::agent::AdminState::Active => {

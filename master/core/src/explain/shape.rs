@@ -58,7 +58,7 @@ impl Master {
             reasons.push(line("limit", format!("the limits of role {role} allow only {headroom} more"), 0));
         }
         let is_full = reasons[0].code == "insufficient";
-        let is_alike = |one: &crate::demands::PendingDemand| {
+        let is_alike = |one: &crate::demands::pending::PendingDemand| {
             one.role == *role && one.demand.resources == need.amounts && (is_full || !one.earmarks.is_empty())
         };
         reasons.extend(self.explain_demands(id, audience, is_alike).into_iter().take(1));
@@ -68,7 +68,7 @@ impl Master {
 
     /// Whether the framework can have the room that is free now. None if no agent has enough.
     fn explain_free(&self, id: &FrameworkId, role: &Role, need: &Need<'_>) -> Option<ReasonLine> {
-        let (wanted, room) = (need.resources, self.room(role));
+        let (wanted, room) = (need.resources, self.as_cluster().room(role));
         let fitting = |free: &dyn Fn(&Agent) -> Resources| {
             let has_enough = |(_, agent): &(_, &Agent)| {
                 let mut available = free(agent);
@@ -78,8 +78,9 @@ impl Master {
             };
             count(self.agents.iter().filter(has_enough))
         };
-        let usable = |agent: &Agent| self.usable_on(agent, &agent.free, id, role);
-        let open = |agent: &Agent| if self.may_use(agent, id) { usable(agent) } else { Resources::default() };
+        let usable = |agent: &Agent| self.as_cluster().usable_on(agent, &agent.free, id, role);
+        let open =
+            |agent: &Agent| if self.as_cluster().may_use(agent, id) { usable(agent) } else { Resources::default() };
         let beside_guarantees = |agent: &Agent| room.beside_guarantees(agent, role, open(agent));
         let allowed = fitting(&|agent| beside_guarantees(agent).shrunk_to(&room.limit));
         let beyond_limit = if allowed == 0 { fitting(&beside_guarantees) } else { 0 };
@@ -121,7 +122,7 @@ impl Master {
         if let Some(reason) = self.explain_free(id, role, need) {
             return reason;
         }
-        let large_enough = |agent: &&Agent| need.fits(&self.usable_on(agent, &agent.total, id, role));
+        let large_enough = |agent: &&Agent| need.fits(&self.as_cluster().usable_on(agent, &agent.total, id, role));
         if here().any(|agent| large_enough(&agent)) {
             let free = need.compare(&self.largest_free(id, role, &need.amounts), "free");
             let is_left =
@@ -158,7 +159,7 @@ impl Master {
         if all == 0 {
             return line("no_agents", format!("needs {wanted} on one agent, and no agent is connected"), 0);
         }
-        let largest = self.largest(&need.amounts, |agent| self.usable_on(agent, &agent.total, id, role));
+        let largest = self.largest(&need.amounts, |agent| self.as_cluster().usable_on(agent, &agent.total, id, role));
         let message = if !here().any(|agent| agent.total.contains(&need.reserved)) {
             format!("needs {wanted} on one agent, but no agent has {}; reserve it first", need.reserved)
         } else if need.amounts.is_empty() {
@@ -173,7 +174,7 @@ impl Master {
     }
 
     pub(super) fn largest_free(&self, id: &FrameworkId, role: &Role, need: &Quantities) -> Quantities {
-        self.largest(need, |agent| self.usable_on(agent, &agent.free, id, role))
+        self.largest(need, |agent| self.as_cluster().usable_on(agent, &agent.free, id, role))
     }
 
     /// The amounts, of the names asked for, of the agent that comes nearest to having enough.

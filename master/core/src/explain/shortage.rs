@@ -5,7 +5,8 @@ use crate::{
     Master,
     agents::Agent,
     demands::{
-        earmarks::Earmark,
+        earmark::Earmark,
+        holders::suits,
         placement::{need_on, tasks_in},
     },
 };
@@ -48,8 +49,7 @@ impl<'a> Wanted<'a> {
     }
 
     fn suits(self, id: &AgentId, agent: &Agent) -> bool {
-        let usable = || self.master.usable_on(agent, &agent.total, self.framework, self.role);
-        self.demand.admits(id, &agent.info) && need_on(self.demand, id, agent).fits_in(&usable().quantities())
+        suits(self.master.as_cluster(), self.framework, self.role, self.demand, id, agent)
     }
 
     /// None if the first `agents_max` agents have room for so many tasks.
@@ -91,7 +91,12 @@ impl<'a> Wanted<'a> {
     }
 
     fn earmarks_of_others(self, agent: &AgentId) -> impl Iterator<Item = &'a Earmark> + use<'a> {
-        self.master.earmarks_on(agent).map(|(_, earmark)| earmark).filter(move |one| one.framework != *self.framework)
+        self.master
+            .planner
+            .earmarks()
+            .on(agent)
+            .map(|(_, earmark)| earmark)
+            .filter(move |one| one.framework != *self.framework)
     }
 
     /// The times at which ending tasks make room on an agent, each with the number of further tasks that fit then.
@@ -99,9 +104,12 @@ impl<'a> Wanted<'a> {
         let earlier = self
             .earmarks_of_others(id)
             .fold(self.guaranteed_on(agent, &agent.total), |sum, earmark| sum.plus(&earmark.need));
-        let tasks = self.master.charged_tasks(agent);
-        let mut ends: Vec<_> =
-            tasks.filter_map(|(key, task)| Some((self.master.latest_end(key, task)?, task))).collect();
+        let tasks = self.master.as_cluster().charged_tasks(agent);
+        let mut ends: Vec<_> = tasks
+            .filter_map(|(key, task)| {
+                Some((self.master.planner.latest_end(self.master.as_cluster(), key, task)?, task))
+            })
+            .collect();
         ends.sort_by_key(|(end, _)| *end);
         let (mut room, mut gains) = (self.usable(agent, &agent.unused), Vec::new());
         for (end, task) in ends {

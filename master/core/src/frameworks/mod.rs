@@ -13,7 +13,6 @@ pub(crate) mod teardown;
 
 use crate::{
     allocator::Batch,
-    demands::unanswered::Slowness,
     effect::{FrameworkView, LogIndex, NamedView, TaskView, Waits},
     input::ConnectionId,
     offers::{expiry_backoff::ExpiryBackoff, verdicts::VerdictCache},
@@ -95,7 +94,6 @@ pub(crate) struct Framework {
     /// Whether a scheduler has asked about all tasks in this term. It then hears of those on agents that return later.
     pub(crate) has_reconciled_all: bool,
     pub(crate) expiry: ExpiryBackoff,
-    pub(crate) slowness: Slowness,
     /// Its demands with a period.
     pub(crate) periods: Vec<Demand>,
     pub(crate) waits: Arc<Waits>,
@@ -209,7 +207,6 @@ impl Framework {
             last_rejection: None,
             has_reconciled_all: false,
             expiry: ExpiryBackoff::default(),
-            slowness: Slowness::default(),
             periods: Vec::new(),
             waits: Arc::default(),
             rejections: 0,

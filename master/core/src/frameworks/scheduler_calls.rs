@@ -77,7 +77,7 @@ impl Master {
                 let what = format!("reservation {}", reservation.id);
                 let written = self.reserve(Some(&id), principal, &agent, *reservation);
                 match &written {
-                    Ok(_) => self.note_use_of_room(&id),
+                    Ok(_) => self.planner.note_use_of_room(&id, self.now.monotonic),
                     Err(refusal) => self.note_rejection(&id, what, refusal),
                 }
                 return self.answer_written_call(call, written);
@@ -186,7 +186,7 @@ impl Master {
         refused: &Resources,
         filters: Filters,
     ) {
-        self.end_turn(agent_id, framework, refused);
+        self.planner.end_turn(agent_id, framework, refused);
         if filters.refuse.is_zero() || refused.is_empty() {
             return;
         }
@@ -310,7 +310,7 @@ impl Master {
                 let kill = agent.kills.entry(key.clone()).or_default();
                 *kill = kill.and(policy);
                 self.frameworks.touched_tasks.insert(key.clone());
-                let reclaims = self.demands.reclaimed.contains_key(&key);
+                let reclaims = self.planner.is_reclaimed(&key);
                 by_agent.entry((agent_id, key.framework, reclaims)).or_default().push(key.task);
             }
         }

@@ -241,7 +241,7 @@ impl Master {
         }
         if connected {
             self.frameworks.dirty.insert(id.clone());
-            self.offer_kept_room(id);
+            self.planner.offer_room_of(id);
         }
     }
 
@@ -254,7 +254,7 @@ impl Master {
         let ring = self.config.event_ring;
         let new = Session::new(session.clone(), connection, self.epoch, ring);
         self.frameworks.set_session(id, Some(new));
-        self.expect_demands(id);
+        self.planner.expect_demands(id, self.now.monotonic);
         let Some(framework) = self.frameworks.change(id) else { return };
         framework.expiry = ExpiryBackoff::default();
         framework.in_flight = 0;

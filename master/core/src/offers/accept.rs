@@ -190,7 +190,7 @@ impl Master {
             let result = readable
                 .and_then(|()| check_mounts(at, &task, volumes.as_ref(), executor.is_some()))
                 .and_then(|()| self.plan_description(plan, id, at, &task))
-                .and_then(|()| self.check_backfill(id, at, step, &task))
+                .and_then(|()| self.planner.check_backfill(self.as_cluster(), id, at, step, &task))
                 .and_then(|()| {
                     let named = &of_group | &named_by(std::slice::from_ref(&task));
                     let mut all = extra.map(|(_, needs)| needs).into_iter().chain([&task.resources]);
@@ -332,7 +332,7 @@ impl Master {
         }
         let mut taken = plan.taken.clone();
         taken.join(beyond);
-        if self.room(role).spare.admit(&taken) {
+        if self.as_cluster().room(role).spare.admit(&taken) {
             return Ok(());
         }
         let withheld = self.roles.withheld_from(role);

@@ -112,7 +112,7 @@ impl Master {
         let now = self.now.monotonic;
         let Some(framework) = self.frameworks.change(id) else { return };
         framework.expiry.answered = Some(now);
-        framework.slowness.note_call();
+        self.planner.note_call(id);
         if framework.expiry.unanswered > 0 {
             (framework.expiry.unanswered, framework.expiry.until) = (0, None);
             self.activate(id);

@@ -17,7 +17,7 @@ const REJECTIONS_MAX: u32 = 16;
 
 impl Master {
     pub(super) fn carry_out(&mut self, principal: &Principal, id: &FrameworkId, step: Step) {
-        self.use_earmarks(id, &step);
+        self.plan(|planner, cluster| planner.use_earmarks(id, &step, cluster.now.monotonic));
         for offer in &step.offers {
             if let Some(offer) = self.release_offer(offer) {
                 self.on_offer_answered(&offer);

@@ -5,6 +5,7 @@ use crate::{
     Config, Master,
     agents::{Agent, Agents, Reserved},
     allocator::{Allocator, RoundReport},
+    demands::Planner,
     effect::{AgentState, output::Output},
     frameworks::{Framework, Frameworks, stored_state::store_owner},
     offers::Offers,
@@ -47,7 +48,7 @@ impl Master {
             last_tick: None,
             last_round: RoundReport::default(),
             allocator: Allocator::default(),
-            demands: crate::demands::Demands::default(),
+            planner: Planner::default(),
             budgets: crate::budgets::Accounts::default(),
             history: History::default(),
             shared_resources: Default::default(),
@@ -69,7 +70,7 @@ impl Master {
         master.agents.notices_due.clear();
         master.arm(&remaining);
         if !master.frameworks.with_periods.is_empty() {
-            master.apply_periods();
+            master.plan(Planner::reserve_agents);
         }
         master
     }

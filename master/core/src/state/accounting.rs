@@ -1,13 +1,8 @@
 //! Resource accounting. The accounts of agents, frameworks and roles only change together, and only here.
 
 use crate::{
-    Master,
-    agents::{Agent, volumes::borrowed_by},
-    budgets::Booking,
-    demands::{earmarks::EarmarkId, guarantees::count_offer},
-    effect::ServiceUse,
-    roles::slots::Slot,
-    tasks::Task,
+    Master, agents::volumes::borrowed_by, budgets::Booking, demands::guarantees::count_offer, effect::ServiceUse,
+    roles::slots::Slot, tasks::Task,
 };
 use proto_types::{
     AgentId, FrameworkId, Offer, OfferId, Resources, Role, TaskInfo, TaskKey, VolumeId, resources::Quantities,
@@ -131,11 +126,11 @@ impl Master {
         let (borrowed, owned) = (borrowed_by(task.info.as_deref()), task.owned_info());
         let (service, length) = (task.service_info(), self.now.wall.0.saturating_sub(task.started.0));
         if service.is_some() {
-            self.keep_place_of(key);
+            self.plan(|planner, cluster| planner.keep_place_of(cluster, key));
         } else {
-            self.note_task_length(Duration::from_millis(length));
+            self.planner.note_task_length(Duration::from_millis(length));
         }
-        self.leave_to_replacements(&agent, key, &resources);
+        self.planner.leave_to_replacements(&agent, key, &resources);
         if let Some(framework) = self.frameworks.change(&key.framework) {
             framework.active_tasks -= 1;
             if let Some((task, sum)) = service.as_ref().zip(framework.services.get_mut(&role)) {
@@ -154,21 +149,21 @@ impl Master {
         self.discharge(&agent, &key.framework, &role, &resources);
     }
 
-    /// The agent's tasks that use resources.
-    pub(crate) fn charged_tasks<'a>(&'a self, agent: &'a Agent) -> impl Iterator<Item = (&'a TaskKey, &'a Task)> {
-        agent.tasks.iter().filter_map(|key| Some((key, self.frameworks.task(key).filter(|task| task.charged)?)))
-    }
-
-    /// Replaces the room that an earmark keeps.
-    pub(crate) fn set_kept(&mut self, id: EarmarkId, kept: Resources) {
-        let Some(earmark) = self.demands.earmarks.get_mut(&id).filter(|earmark| earmark.kept != kept) else { return };
-        let before = std::mem::replace(&mut earmark.kept, kept);
-        self.agents.account_after(&earmark.agent, |agent| {
-            agent.kept.saturating_subtract(&before);
-            agent.kept.add(&earmark.kept);
+    /// An earmark of the framework keeps `after` instead of `before`.
+    pub(crate) fn account_kept(
+        &mut self,
+        agent: &AgentId,
+        framework: &FrameworkId,
+        role: &Role,
+        before: &Resources,
+        after: &Resources,
+    ) {
+        self.agents.account_after(agent, |agent| {
+            agent.kept.saturating_subtract(before);
+            agent.kept.add(after);
         });
-        self.roles.allocate(&earmark.role, &earmark.framework, &earmark.kept);
-        self.roles.release(&earmark.role, &earmark.framework, &before);
+        self.roles.allocate(role, framework, after);
+        self.roles.release(role, framework, before);
     }
 
     /// The offer holds its resources from now on. `slot` is its framework's entry in its role. The framework is shown

@@ -61,7 +61,7 @@ fn agents_use_what_their_tasks_and_executors_use(master: &Master, details: &mut 
     for (id, agent) in master.agents.iter() {
         let used = used_on(master, agent);
         let mut services = crate::effect::ServiceUse { old: agent.services.old.clone(), ..Default::default() };
-        let of_services = master.charged_tasks(agent).filter_map(|(_, task)| task.service_info());
+        let of_services = master.as_cluster().charged_tasks(agent).filter_map(|(_, task)| task.service_info());
         of_services.for_each(|task| services.count(&task, Quantities::add));
         if services != agent.services {
             details.push(format!("agent {id}: the book says {:?}, services use {services:?}", agent.services));
@@ -73,17 +73,19 @@ fn agents_use_what_their_tasks_and_executors_use(master: &Master, details: &mut 
 }
 
 fn earmarks_keep_no_more_than_they_need(master: &Master, details: &mut Vec<String>) {
-    for (id, agent) in master.agents.iter().filter(|(_, agent)| !agent.kept.is_empty() || !agent.earmarks.is_empty()) {
-        let kept = sum(master.earmarks_on(id).map(|(_, earmark)| &earmark.kept));
+    let earmarks = master.planner.earmarks();
+    for (id, agent) in master.agents.iter().filter(|(_, agent)| !agent.kept.is_empty() || agent.has_earmarks) {
+        let kept = sum(earmarks.on(id).map(|(_, earmark)| &earmark.kept));
         if kept != agent.kept {
             details.push(format!("agent {id}: the book says {} are kept, its earmarks have {kept}", agent.kept));
         }
+        if earmarks.on(id).next().is_none() {
+            details.push(format!("agent {id} is marked as having earmarks, but has none"));
+        }
     }
-    for (id, earmark) in &master.demands.earmarks {
-        let is_listed = match master.demands.demand_of(earmark) {
-            Some(waiting) => waiting.earmarks.contains(id) && waiting.earmarks.len() <= waiting.demand.count as usize,
-            None => master.demands.lists.get(&earmark.framework).is_some_and(|list| list.places.contains(id)),
-        };
+    for (id, earmark) in earmarks.iter() {
+        let is_watched = master.agents.get(&earmark.agent).is_some_and(|agent| agent.has_earmarks);
+        let is_listed = is_watched && master.planner.is_listed(id);
         let is_open = master.agents.get(&earmark.agent).is_some_and(|agent| agent.is_open_to(&earmark.framework));
         if !is_listed || !is_open || !earmark.collected().fits_in(&earmark.need) {
             details.push(format!("listed: {is_listed}, agent open: {is_open}, {earmark:?}"));
@@ -194,7 +196,7 @@ fn roles_have_what_their_frameworks_have(master: &Master, details: &mut Vec<Stri
         for offer in master.offers.iter().filter(|offer| offer.role.is_within(role)) {
             allocated.add(&offer.resources);
         }
-        for earmark in master.demands.earmarks.values().filter(|earmark| earmark.role.is_within(role)) {
+        for earmark in master.planner.earmarks().values().filter(|earmark| earmark.role.is_within(role)) {
             allocated.add(&earmark.kept);
         }
         if allocated != node.allocated {

@@ -66,7 +66,7 @@ impl Master {
         if let Some(info) = task.info.as_mut().filter(|info| info.max_completion_time != limit) {
             let before = std::mem::replace(&mut Arc::make_mut(info).max_completion_time, limit);
             if limit.unwrap_or(Duration::MAX) > before.unwrap_or(Duration::MAX) {
-                self.note_longer_time_limit(id, agent);
+                self.plan(|planner, cluster| planner.note_longer_time_limit(cluster, id, agent));
             }
         }
     }

@@ -3,6 +3,7 @@
 use crate::{
     Master,
     offers::{accept::reject, plan::FieldPath},
+    state::cluster::Cluster,
 };
 use proto_types::{
     AgentId, ExecutorId, FrameworkId, Rejection, RejectionKind, Resources, Role, TaskKey,
@@ -11,6 +12,19 @@ use proto_types::{
     scheduling::{Refusal, Reply},
     task::ExecutorInfo,
 };
+
+impl Cluster<'_> {
+    pub(crate) fn cannot_shut_down_executors(self, agent: &AgentId) -> bool {
+        let connected = self.agents.get(agent).filter(|agent| agent.link.is_some());
+        connected.is_some_and(|agent| !agent.capabilities.contains(Capability::ExecutorShutdown))
+    }
+
+    pub(crate) fn has_active_tasks(self, agent: &AgentId, id: &FrameworkId, executor: &ExecutorId) -> bool {
+        let keys = self.agents.get(agent).into_iter().flat_map(|agent| &agent.tasks);
+        let mut tasks = keys.filter(|key| key.framework == *id).filter_map(|key| self.frameworks.task(key));
+        tasks.any(|task| task.executor == *executor && !task.state().is_terminal())
+    }
+}
 
 impl Master {
     pub(crate) fn running_executor(
@@ -42,24 +56,13 @@ impl Master {
         if executor.is_built_in() {
             return invalid("executor_id", "the built-in executor ends by itself; kill its tasks instead".to_owned());
         }
-        if self.cannot_shut_down_executors(agent) {
+        if self.as_cluster().cannot_shut_down_executors(agent) {
             return invalid(
                 "agent_id",
                 format!("agent {agent} is too old to shut an executor down; upgrade the agent"),
             );
         }
         Ok(self.forward_message(id, agent, ToAgent::ShutdownExecutor(id.clone(), executor), None))
-    }
-
-    pub(crate) fn cannot_shut_down_executors(&self, agent: &AgentId) -> bool {
-        let connected = self.agents.get(agent).filter(|agent| agent.link.is_some());
-        connected.is_some_and(|agent| !agent.capabilities.contains(Capability::ExecutorShutdown))
-    }
-
-    pub(crate) fn has_active_tasks(&self, agent: &AgentId, id: &FrameworkId, executor: &ExecutorId) -> bool {
-        let keys = self.agents.get(agent).into_iter().flat_map(|agent| &agent.tasks);
-        let mut tasks = keys.filter(|key| key.framework == *id).filter_map(|key| self.frameworks.task(key));
-        tasks.any(|task| task.executor == *executor && !task.state().is_terminal())
     }
 
     /// Whether the master sent a task for this executor on which the agent has not reported yet.
@@ -115,9 +118,9 @@ impl Master {
         };
         let (kind, remedy) = if other == executor {
             return Ok(None);
-        } else if planned.is_some() || self.cannot_shut_down_executors(agent) {
+        } else if planned.is_some() || self.as_cluster().cannot_shut_down_executors(agent) {
             (RejectionKind::Invalid, "use another id or the same definition")
-        } else if self.has_active_tasks(agent, id, &executor.id) {
+        } else if self.as_cluster().has_active_tasks(agent, id, &executor.id) {
             (RejectionKind::Conflict, "launch again when its tasks have ended, or use another id")
         } else {
             return Ok(Some(executor.resources.minus(&other.resources)));

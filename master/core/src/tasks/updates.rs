@@ -50,7 +50,10 @@ impl Master {
             }
             let output = status.take_output().map(|output| ((key.task.clone(), status.sequence), output));
             frameworks.entry(key.framework.clone()).or_default().extend(output);
-            self.note_reclaim(&key, &mut status);
+            // An agent of 0.3, or one that has restarted, does not report that a task was reclaimed.
+            if self.planner.is_reclaimed(&key) {
+                status.mark_reclaimed();
+            }
             self.drop_if_machine_fault(&mut status);
             self.take_update(&key, self.with_cause(agent, status));
             self.sync_accounts(&key);

@@ -366,7 +366,7 @@ fn a_paused_framework_gets_the_room_of_its_victims_beside_the_place_of_a_service
     (cluster.get("web").demand.count, cluster.get("web").demand.delayed) = (1, true);
     cluster.end(0);
     cluster.run(2);
-    cluster.world.master.demands.lists.get_mut(&jobs).unwrap().paused_until = cluster.world.now.monotonic + secs(10);
+    cluster.world.master.planner.pause_framework(&jobs, cluster.world.now.monotonic + secs(10));
     cluster.get("jobs").demand = Demand::new("urgent", &"cpus:2".parse().unwrap(), 1);
     cluster.get("jobs").demand.replaces = cluster.tasks[1..].iter().map(|task| task.key.task.clone()).collect();
     cluster.declare("jobs");

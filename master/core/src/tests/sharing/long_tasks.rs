@@ -70,7 +70,7 @@ fn a_gang_starts_within_four_task_lengths_despite_a_failover_or_a_drain() {
             cluster.run(1);
             cluster.resubscribe("gang");
         } else {
-            let agent = cluster.world.master.demands.earmarks[0].agent.clone();
+            let agent = cluster.world.master.planner.earmarks().values().next().unwrap().agent.clone();
             cluster.world.operate(OperatorCall::DeactivateAgent(agent)).unwrap();
         }
         assert_eq!(cluster.running("gang"), 0);
@@ -206,7 +206,7 @@ fn a_named_demand_loses_only_its_own_earmark() {
         let (scheduler, mut task) = (cluster.get("own").scheduler.clone(), cluster.get("own").next_task());
         Arc::make_mut(&mut task).options.demand_id = names_demand.then(|| "second".to_owned());
         cluster.world.accept(&scheduler, &cluster.world.offers(&scheduler), vec![launch(&[task])]);
-        let left: Vec<_> = cluster.world.master.demands.earmarks.values().map(|one| one.purpose.demand()).collect();
+        let left: Vec<_> = cluster.world.master.planner.earmarks().values().map(|one| one.purpose.demand()).collect();
         assert_eq!(left, [Some(expected)]);
     }
 }
@@ -234,7 +234,7 @@ fn a_wrong_name_does_not_keep_an_earmark() {
     let (scheduler, mut task) = (cluster.get("own").scheduler.clone(), cluster.get("own").next_task());
     Arc::make_mut(&mut task).options.demand_id = Some("unknown".to_owned());
     cluster.world.accept(&scheduler, &cluster.world.offers(&scheduler), vec![launch(&[task])]);
-    assert!(cluster.world.master.demands.earmarks.is_empty());
+    assert!(cluster.world.master.planner.earmarks().is_empty());
 }
 
 fn room_does_not_move_back_to_an_agent_that_was_declined() {
@@ -244,7 +244,7 @@ fn room_does_not_move_back_to_an_agent_that_was_declined() {
     cluster.run_scaled(1);
     cluster.add("own", 1, "cpus:4", FOREVER).declines_all = true;
     cluster.run(60);
-    assert_eq!(cluster.world.master.demands.earmarks[0].agent, busy);
+    assert_eq!(cluster.world.master.planner.earmarks().values().next().unwrap().agent, busy);
 }
 
 fn gangs_that_wait_for_each_other_do_not_reach_the_limit() {

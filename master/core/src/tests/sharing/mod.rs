@@ -232,7 +232,7 @@ impl Cluster {
         let workload = &self.workloads[task.name];
         let is_release = |(_, event): &&(u64, Event)| matches!(event, Event::Release(_));
         let names_task = |(_, event): &(u64, Event)| matches!(event, Event::Release(all) if all.iter().any(|one| one.task == task.key.task));
-        let is_released = self.world.master.demands.victims.contains_key(&task.key)
+        let is_released = self.world.master.planner.is_asked_to_end(&task.key)
             && workload.releases
             && !workload.ignores_requests
             && self.world.events[&workload.scheduler.connection].iter().rfind(is_release).is_some_and(names_task);

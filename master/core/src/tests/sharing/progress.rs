@@ -7,10 +7,10 @@ at_three_scales![a_demand_stalls_unless_the_master_reclaims_its_room,];
 /// Whether each shown demand is stalled.
 fn stalled(cluster: &Cluster) -> Vec<bool> {
     let master = &cluster.world.master;
-    let views = master
-        .demands
-        .lists
-        .keys()
+    let views = cluster
+        .workloads
+        .values()
+        .map(|workload| &workload.scheduler.id)
         .filter_map(|id| Some(master.frameworks.get(id)?.view(crate::Config::default().store_budget)));
     views.flat_map(|view| view.waits.progress.clone()).map(|demand| demand.is_stalled).collect()
 }

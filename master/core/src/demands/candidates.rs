@@ -1,0 +1,318 @@
+//! Finds the agents that could take a demand's tasks, and what each further task would cost there.
+
+use super::{
+    Planner,
+    earmark::{Earmark, EarmarkId, Priority, State, need_of},
+    guarantees::unlent_on,
+    moves::Comparison,
+    pass::Pass,
+    placement::{Choice, EARMARKS_MAX, Search, need_on, per_agent, tasks_in, wastes_gpus},
+};
+use crate::{agents::Agent, state::cluster::Cluster};
+use proto_types::{AgentId, resources::Quantities};
+use std::collections::BTreeSet;
+
+/// What an agent's tasks use, divided by whether waiting for them helps.
+#[derive(Debug, Default)]
+pub(super) struct Occupancy {
+    /// Tasks that keep their places.
+    services: Quantities,
+    /// Other tasks that may never end, as far as their age tells.
+    pub(super) old: Quantities,
+    /// Workers of pools that are above their share. They end on request.
+    releasable: Quantities,
+    /// Workers of pools that are within their share. Nobody asks for them, and they may run for as long as their pool.
+    workers: Quantities,
+    /// The other tasks of reclaimable roles, and their executors.
+    reclaimable: Quantities,
+    /// The services among the reclaimable tasks.
+    reclaimable_services: Quantities,
+    /// Tasks that have been told to stop. Their room is as good as free, so no others are stopped in their place.
+    stopping: Quantities,
+}
+
+pub(super) struct Candidate {
+    pub(super) choice: Choice,
+    /// How many tasks could ever fit.
+    pub(super) most: u32,
+    /// How many tasks fit soon enough.
+    in_time: u32,
+    /// How many tasks fit while the workers of pools keep running.
+    beside_workers: u32,
+    /// How many tasks fit while the unused guarantees stay on this agent.
+    beside_guarantees: u32,
+    /// What earlier earmarks and unused guarantees need.
+    claimed: Quantities,
+    unused: Quantities,
+    stopping: Quantities,
+    /// What the tasks use that could be asked to end, or killed.
+    victims: Quantities,
+    is_avoided: bool,
+    wastes_gpus: bool,
+}
+
+/// The cost of one more task on an agent. Lower is better, and earlier fields weigh more.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Cost {
+    pub(super) moves_guarantees: bool,
+    is_avoided: bool,
+    waits_for_workers: bool,
+    waits_for_ends: bool,
+    needs_victims: bool,
+    wastes_gpus: bool,
+    /// One victim can make room for several tasks, so an agent that already has victims goes first.
+    is_first_with_victims: bool,
+    /// What the agent lacks, in thousandths of the task's scarcest resource.
+    lack: u64,
+}
+
+impl Candidate {
+    /// Returns `None` if no further task fits.
+    pub(super) fn next_cost(&self) -> Option<Cost> {
+        let need = &self.choice.need;
+        let tasks = self.choice.tasks + 1;
+        if tasks > self.most.min(self.in_time) {
+            return None;
+        }
+        let lack = self.claimed.plus(&need.times(tasks)).minus(&self.unused);
+        let lack_after_stops = lack.minus(&self.stopping);
+        let needs_victims = thousandths(&lack_after_stops, need) > 0;
+        let waits_for_ends = thousandths(&lack_after_stops.minus(&self.victims), need) > 0;
+        let has_victims = !self.claimed.plus(&need.times(tasks - 1)).fits_in(&self.unused);
+        Some(Cost {
+            moves_guarantees: tasks > self.beside_guarantees,
+            is_avoided: self.is_avoided,
+            waits_for_workers: waits_for_ends && tasks > self.beside_workers,
+            waits_for_ends,
+            needs_victims,
+            is_first_with_victims: needs_victims && !waits_for_ends && !has_victims,
+            wastes_gpus: self.wastes_gpus,
+            lack: thousandths(&lack, need),
+        })
+    }
+
+    pub(super) fn add_task(&mut self, cost: &Cost) {
+        self.choice.tasks += 1;
+        self.choice.is_free = cost.lack == 0;
+        self.choice.moves_guarantees = cost.moves_guarantees;
+    }
+}
+
+/// The largest part of any needed resource that is lacking.
+fn thousandths(lack: &Quantities, need: &Quantities) -> u64 {
+    let parts = need.iter().map(|(name, amount)| lack.get(name).milli().saturating_mul(1000).div_ceil(amount.milli()));
+    parts.max().unwrap_or(0)
+}
+
+impl Planner {
+    /// Finds up to `most` candidates. The agents of moving earmarks come first, and then those from the cursor on.
+    pub(super) fn candidates(
+        &self,
+        cluster: Cluster<'_>,
+        pass: &mut Pass,
+        search: &Search<'_>,
+        most: usize,
+    ) -> Vec<Candidate> {
+        let demand = &search.waiting.demand;
+        let present: BTreeSet<_> = self.earmarks.in_group(search.moving()).map(|earmark| &earmark.agent).collect();
+        // A search only sees a part of a long list, so the next one begins elsewhere.
+        let first = if demand.agents.len() > most { pass.cursor % demand.agents.len() } else { 0 };
+        let listed = demand.agents.iter().skip(first).chain(demand.agents.iter().take(first));
+        let listed = listed.filter_map(|id| Some((id, cluster.agents.get(id)?)));
+        let unlisted = cluster.agents.starting_at(pass.cursor).take_while(|_| demand.agents.is_empty());
+        let others = listed.chain(unlisted).filter(|(id, _)| !present.contains(id));
+        let mut candidates = Vec::new();
+        for (id, agent) in present.iter().filter_map(|id| Some((*id, cluster.agents.get(id)?))).chain(others) {
+            pass.cursor = pass.cursor.wrapping_add(1);
+            pass.steps += 1 + demand.constraints.len() / 16;
+            let is_open =
+                cluster.may_use(agent, search.framework) && self.earmarks.count_on(id) < EARMARKS_MAX as usize;
+            if is_open && demand.admits(id, &agent.info) {
+                candidates.extend(self.candidate(cluster, pass, id, agent, search));
+            }
+            if candidates.len() == most {
+                break;
+            }
+        }
+        candidates
+    }
+
+    /// Returns `None` if no further task of the demand could ever fit on the agent.
+    fn candidate(
+        &self,
+        cluster: Cluster<'_>,
+        pass: &mut Pass,
+        id: &AgentId,
+        agent: &Agent,
+        search: &Search<'_>,
+    ) -> Option<Candidate> {
+        let Search { waiting, priority, .. } = *search;
+        let role = &waiting.role;
+        let need = need_on(&waiting.demand, id, agent);
+        let total = agent.keepable(&agent.total, role).quantities();
+        if need.is_empty() || !need.fits_in(&total) {
+            return None;
+        }
+        self.sum_up_tasks(cluster, pass, id, agent, search);
+        let tasks = &pass.occupancy[id];
+        let mut lasting = tasks.services.clone();
+        let mut victims = tasks.releasable.clone();
+        if priority == Priority::Guarantee {
+            lasting = lasting.minus(&tasks.reclaimable_services);
+            victims.join(&tasks.reclaimable);
+        }
+        let capacity = total.minus(&lasting);
+        let others = self.other_earmarks(pass, id, search, &need);
+        let most = tasks_in(&need, &capacity).min(per_agent(&waiting.demand)).saturating_sub(others.own);
+        if most == 0 {
+            return None;
+        }
+        let yields = priority > Priority::Guarantee && cluster.roles.reclaimable(role).is_none();
+        let guarantees = if yields { agent.guaranteed_to_others(role) } else { Quantities::default() };
+        let claimed = need_of(others.earlier.iter().copied()).plus(&guarantees);
+        let unused = agent.keepable(&agent.unused, role).quantities().minus(&unlent_on(cluster, agent, role));
+        let is_avoided = waiting.avoided.contains(id);
+        let in_time = match search.comparison {
+            Some(_) if is_avoided && !self.earmarks.ids_on(id).any(|own| search.moves(own)) => 0,
+            Some(comparison) => {
+                let room = unused.plus(&self.freed_in_time(cluster, pass, agent, search, comparison));
+                let late =
+                    others.earlier.iter().filter(|earmark| !comparison.accepts(self.time_claimed(cluster, earmark)));
+                tasks_in(&need, &room.minus(&need_of(late.copied())).minus(&guarantees))
+            }
+            None if priority == Priority::Guarantee => most,
+            None => tasks_in(&need, &capacity.minus(&tasks.old)).saturating_sub(others.own),
+        };
+        Some(Candidate {
+            most,
+            in_time,
+            beside_workers: tasks_in(&need, &capacity.minus(&tasks.workers).minus(&claimed)),
+            beside_guarantees: tasks_in(&need, &capacity.minus(&guarantees)).saturating_sub(others.own),
+            claimed,
+            unused,
+            stopping: tasks.stopping.clone(),
+            victims,
+            is_avoided,
+            wastes_gpus: wastes_gpus(&waiting.demand.resources, agent),
+            choice: Choice {
+                agent: id.clone(),
+                need,
+                tasks: 0,
+                is_free: false,
+                moves_guarantees: false,
+                displaced: others.displaced,
+            },
+        })
+    }
+
+    /// Makes sure that the pass has the agent's occupancy, and counts the steps of looking at its tasks.
+    fn sum_up_tasks(&self, cluster: Cluster<'_>, pass: &mut Pass, id: &AgentId, agent: &Agent, search: &Search<'_>) {
+        if !pass.occupancy.contains_key(id) {
+            pass.steps += agent.tasks.len();
+            pass.occupancy.insert(id.clone(), self.occupancy(cluster, pass, agent));
+        } else if search.comparison.is_some() {
+            pass.steps += agent.tasks.len();
+        }
+    }
+
+    /// The room of the agent's tasks that end soon enough for a move.
+    fn freed_in_time(
+        &self,
+        cluster: Cluster<'_>,
+        pass: &Pass,
+        agent: &Agent,
+        search: &Search<'_>,
+        comparison: &Comparison<'_>,
+    ) -> Quantities {
+        let mut freed = Quantities::default();
+        for (key, task) in cluster.charged_tasks(agent) {
+            if comparison.accepts(self.time_left(cluster, &pass.shares, key, task, search.priority)) {
+                freed.join(&agent.keepable(&task.resources(), &search.waiting.role).quantities());
+            }
+        }
+        freed
+    }
+
+    fn other_earmarks(
+        &self,
+        pass: &Pass,
+        agent: &AgentId,
+        search: &Search<'_>,
+        need: &Quantities,
+    ) -> OtherEarmarks<'_> {
+        let mut others = OtherEarmarks::default();
+        for (id, earmark) in self.earmarks.on(agent).filter(|(id, _)| !search.moves(*id)) {
+            others.own += u32::from(search.waiting.earmarks.contains(&id));
+            if self.gives_way(pass, id, earmark, search, need) {
+                others.displaced.push(id);
+            } else if id.priority <= search.priority {
+                others.earlier.push(earmark);
+            }
+        }
+        others
+    }
+
+    /// Whether the room that a pool collects for a further worker goes to a demand that has less than the pool. Nobody
+    /// asks the pool for workers while it is within its share, so both would otherwise wait beside idle room.
+    fn gives_way(&self, pass: &Pass, id: EarmarkId, earmark: &Earmark, search: &Search<'_>, need: &Quantities) -> bool {
+        id.priority == Priority::FairShare
+            && search.priority == Priority::FairShare
+            && earmark.state == State::Collecting
+            && earmark.framework != *search.framework
+            && self.releases_tasks(&earmark.framework)
+            && pass.shares.stays_below(
+                search.framework,
+                search.waiting,
+                &need.times(search.waiting.tasks_at_once()),
+                earmark,
+            )
+    }
+
+    fn occupancy(&self, cluster: Cluster<'_>, pass: &Pass, agent: &Agent) -> Occupancy {
+        let mut occupancy = Occupancy::default();
+        for (key, task) in cluster.charged_tasks(agent) {
+            let resources = task.resources();
+            let is_reclaimable = cluster.roles.reclaimable(&task.role).is_some();
+            let is_worker = self.releases_tasks(&key.framework);
+            if agent.is_stopping(key, task) {
+                occupancy.stopping.add(&resources);
+            } else if task.keep_place().is_some() {
+                occupancy.services.add(&resources);
+                if is_reclaimable {
+                    occupancy.reclaimable.add(&resources);
+                    occupancy.reclaimable_services.add(&resources);
+                }
+            } else if is_worker && self.is_releasable(cluster, &pass.shares, key) {
+                occupancy.releasable.add(&resources);
+            } else {
+                if cluster.age_of(task) >= cluster.config.keep_room_for && self.latest_end(cluster, key, task).is_none()
+                {
+                    occupancy.old.add(&resources);
+                }
+                if is_worker {
+                    occupancy.workers.add(&resources);
+                }
+                if is_reclaimable {
+                    occupancy.reclaimable.add(&resources);
+                }
+            }
+        }
+        for executor in agent.executors.values() {
+            if cluster.roles.reclaimable(&executor.role).is_some() {
+                occupancy.reclaimable.add(&executor.info.resources);
+            }
+        }
+        occupancy
+    }
+}
+
+/// The earmarks of an agent that a search does not move.
+#[derive(Default)]
+struct OtherEarmarks<'a> {
+    /// How many of them belong to the search's demand.
+    own: u32,
+    /// Those that would fill before a new earmark.
+    earlier: Vec<&'a Earmark>,
+    /// Those that would give way to a new earmark.
+    displaced: Vec<EarmarkId>,
+}

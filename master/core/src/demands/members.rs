@@ -1,0 +1,173 @@
+//! Sums up what each framework and each user has and wants in each role, for the division of the cluster.
+
+use super::{Planner, pending::PendingDemand};
+use crate::{
+    roles::{shares::ByScope, slots::Slot},
+    state::cluster::Cluster,
+};
+use proto_types::{FrameworkId, Role, resources::Quantities};
+use std::collections::{BTreeMap, BTreeSet};
+
+pub(super) type Members = BTreeMap<(FrameworkId, Role), Member>;
+
+/// A framework in one role.
+#[derive(Debug, Default)]
+pub(super) struct Member {
+    pub(super) slot: Slot,
+    /// What its tasks use. Offers and kept room do not count.
+    pub(super) used: Quantities,
+    /// What its earmarks need.
+    pub(super) claimed: Quantities,
+    /// What it wants beyond that use. A scheduler without demands has `None`, because it may want everything.
+    pub(super) wanted: Option<Quantities>,
+    pub(super) fair: ByScope<u128>,
+    /// If the framework belongs to a user, this is that user's index among the owners.
+    pub(super) owner: Option<usize>,
+    /// If the framework is a service, this is its work for each user.
+    pub(super) parts: BTreeMap<String, Part>,
+}
+
+/// A service's work for one user.
+#[derive(Debug, Default)]
+pub(super) struct Part {
+    pub(super) owner: usize,
+    pub(super) used: Quantities,
+    pub(super) claimed: Quantities,
+    pub(super) wanted: Quantities,
+}
+
+/// A user in one role.
+#[derive(Debug, Default)]
+pub(super) struct Owner {
+    /// What the user's tasks use and the user's earmarks need.
+    pub(super) taken: Quantities,
+    /// The fair share, and what the user's pools would release to the user's other frameworks.
+    pub(super) allowed: ByScope<u128>,
+    /// Whether somebody else in the role waits for room.
+    pub(super) has_rival: bool,
+}
+
+impl Member {
+    /// The user for whom the demand counts.
+    pub(super) fn owner_of(&self, waiting: &PendingDemand) -> Option<usize> {
+        self.owner.or_else(|| Some(self.parts.get(waiting.demand.owner.as_ref()?)?.owner))
+    }
+
+    /// What it wants beyond its work for users.
+    pub(super) fn own_wanted(&self) -> Option<Quantities> {
+        Some(self.parts.values().fold(self.wanted.clone()?, |rest, part| rest.minus(&part.wanted)))
+    }
+
+    /// What it uses beyond its work for users.
+    pub(super) fn own_used(&self) -> Quantities {
+        self.parts.values().fold(self.used.clone(), |rest, part| rest.minus(&part.used))
+    }
+}
+
+impl Planner {
+    pub(super) fn members(&self, cluster: Cluster<'_>, capacity: &Quantities) -> Members {
+        let mut members = Members::new();
+        for (role, framework, slot, allocated) in cluster.roles.clients() {
+            let is_bounded = self.has_declared(framework) || cluster.roles.active_slot(role, framework).is_none();
+            let wanted = is_bounded.then(Quantities::default);
+            let member = Member { slot, used: allocated.clone(), wanted, ..Member::default() };
+            members.insert((framework.clone(), role.clone()), member);
+        }
+        for offer in cluster.offers.iter() {
+            if let Some(member) = members.get_mut(&(offer.framework.clone(), offer.role.clone())) {
+                member.used.subtract(&offer.resources);
+            }
+        }
+        for earmark in self.earmarks.values() {
+            if let Some(member) = members.get_mut(&(earmark.framework.clone(), earmark.role.clone())) {
+                member.used.subtract(&earmark.kept);
+                member.claimed.join(&earmark.need);
+            }
+        }
+        for (framework, waiting) in self.demands() {
+            let member = members.get_mut(&(framework.clone(), waiting.role.clone()));
+            if let Some(wanted) = member.and_then(|member| member.wanted.as_mut()) {
+                wanted.join(&wanted_by(cluster, framework, waiting, capacity));
+            }
+        }
+        self.split_services(cluster, &mut members, capacity);
+        members
+    }
+
+    /// Finds the work of services for users, in the roles in which users have frameworks too. A service without demands
+    /// stays whole, because nobody knows for whom it waits.
+    fn split_services(&self, cluster: Cluster<'_>, members: &mut Members, capacity: &Quantities) {
+        let of_users = members.iter().filter(|(_, member)| cluster.roles.owner_at(member.slot).is_some());
+        let roles: BTreeSet<Role> = of_users.map(|((_, role), _)| role.clone()).collect();
+        for ((id, role), member) in members.iter_mut() {
+            let is_service = || cluster.frameworks.get(id).is_some_and(|framework| framework.principal.is_service());
+            if member.wanted.is_none() || !roles.contains(role) || !is_service() {
+                continue;
+            }
+            for (owner, used) in cluster.roles.use_by_owner(member.slot) {
+                member.parts.insert(owner.to_owned(), Part { used: used.clone(), ..Part::default() });
+            }
+            for waiting in self.demands_of(id).filter(|waiting| waiting.role == *role) {
+                let Some(owner) = waiting.demand.owner.clone() else { continue };
+                let part = member.parts.entry(owner).or_default();
+                part.wanted.join(&wanted_by(cluster, id, waiting, capacity));
+                for earmark in self.earmarks.of(waiting) {
+                    part.claimed.join(&earmark.need);
+                }
+            }
+        }
+    }
+}
+
+/// A demand wants nothing while more room would not help it.
+fn wanted_by(
+    cluster: Cluster<'_>,
+    framework: &FrameworkId,
+    waiting: &PendingDemand,
+    capacity: &Quantities,
+) -> Quantities {
+    let demand = &waiting.demand;
+    let counts = (waiting.can_use_room() || !waiting.earmarks.is_empty())
+        && !demand.delayed
+        && cluster.roles.active_slot(&waiting.role, framework).is_some();
+    if !counts {
+        return Quantities::default();
+    }
+    if demand.whole_agents { capacity.clone() } else { demand.resources.times(demand.count) }
+}
+
+/// Numbers the users of all roles in the order of the members, and sums up what they have.
+pub(super) fn owners(cluster: Cluster<'_>, members: &mut Members) -> Vec<Owner> {
+    let mut owners = Vec::<Owner>::new();
+    let mut numbers = BTreeMap::new();
+    // These users wait in each role. `None` stands for all frameworks that do not belong to a user.
+    let mut waiting = BTreeMap::<&Role, BTreeSet<Option<usize>>>::new();
+    let mut count = |key, used: &Quantities, claimed: &Quantities| {
+        let number = *numbers.entry(key).or_insert(owners.len());
+        owners.resize_with(numbers.len(), Owner::default);
+        owners[number].taken.join(&used.plus(claimed));
+        number
+    };
+    for ((_, role), member) in members.iter_mut() {
+        if cluster.roles.owners(role).next().is_none() {
+            continue;
+        }
+        let waiting = waiting.entry(role).or_default();
+        if let Some(name) = cluster.roles.owner_at(member.slot) {
+            member.owner = Some(count((role, name), &member.used, &member.claimed));
+        }
+        if !member.own_wanted().as_ref().unwrap_or(&member.used).is_empty() {
+            waiting.insert(member.owner);
+        }
+        for (name, part) in &mut member.parts {
+            part.owner = count((role, name.as_str()), &part.used, &part.claimed);
+            if !part.wanted.is_empty() {
+                waiting.insert(Some(part.owner));
+            }
+        }
+    }
+    for ((role, _), number) in numbers {
+        owners[number].has_rival = waiting[role].iter().any(|other| *other != Some(number));
+    }
+    owners
+}

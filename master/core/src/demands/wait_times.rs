@@ -1,0 +1,180 @@
+//! When tasks end and earmarks are full: at the latest if time limits say so, and otherwise as an estimate.
+
+use super::{
+    Planner,
+    earmark::{Earmark, EarmarkId, Priority, State, need_of},
+    fair_shares::FairShares,
+    pending::PendingDemand,
+};
+use crate::{agents::Agent, state::cluster::Cluster, tasks::Task};
+use proto_types::{TaskKey, resources::Quantities, time::Wall};
+use std::time::Duration;
+
+/// How long it takes until a task has ended, or an earmark is full. [`Duration::MAX`] means that it may never happen.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Wait {
+    pub(super) time: Duration,
+    /// Whether it is an estimate instead of an upper bound.
+    pub(super) is_estimate: bool,
+}
+
+impl Wait {
+    const fn at_most(time: Duration) -> Self {
+        Self { time, is_estimate: false }
+    }
+
+    const fn about(time: Duration) -> Self {
+        Self { time, is_estimate: true }
+    }
+}
+
+impl Planner {
+    pub(crate) fn note_task_length(&mut self, length: Duration) {
+        let mean = self.mean_task_length;
+        self.mean_task_length = if mean.is_zero() { length } else { (mean * 15 + length) / 16 };
+    }
+
+    /// When the task has ended at the latest. Its time limit counts from its latest update, which is after its start.
+    pub(crate) fn latest_end(&self, cluster: Cluster<'_>, key: &TaskKey, task: &Task) -> Option<Wall> {
+        let kill = self.reclaimed.get(key).copied().or_else(|| *self.victims.get(key)?);
+        if let Some(kill) = kill {
+            return Some(after(cluster.now.wall, kill.since(cluster.now.monotonic)));
+        }
+        if task.keep_place().is_some() {
+            return None;
+        }
+        Some(after(task.latest.timestamp, task.info.as_ref()?.max_completion_time?))
+    }
+
+    /// When all these earmarks are full at the latest. Returns `None` if they wait for a task without a known end.
+    pub(crate) fn latest_start(&self, cluster: Cluster<'_>, group: &[EarmarkId]) -> Option<Wall> {
+        let mut latest = cluster.now.wall;
+        for &id in group {
+            latest = latest.max(self.full_at(cluster, id)?);
+        }
+        Some(latest)
+    }
+
+    /// The start that the master keeps to, unless services or guarantees take the room. There is none before the first
+    /// comparison, because the earmarks may still move to agents with a later start.
+    pub(crate) fn promised_start(&self, cluster: Cluster<'_>, waiting: &PendingDemand) -> Option<Wall> {
+        waiting.right?.compare_at?;
+        waiting.groups().iter().filter_map(|group| self.certain_start(cluster, group)).min()
+    }
+
+    /// The latest start, unless a limit or a guarantee keeps the earmarks from filling.
+    fn certain_start(&self, cluster: Cluster<'_>, group: &[EarmarkId]) -> Option<Wall> {
+        if self.earmarks.in_group(group).any(|earmark| earmark.state == State::Bounded) {
+            return None;
+        }
+        self.latest_start(cluster, group)
+    }
+
+    fn full_at(&self, cluster: Cluster<'_>, id: EarmarkId) -> Option<Wall> {
+        let earmark = &self.earmarks[id];
+        let agent = cluster.agents.get(&earmark.agent)?;
+        let mut lack = self.lack_of(id, agent);
+        if lack.is_empty() || earmark.state >= State::Full {
+            return Some(cluster.now.wall);
+        }
+        let mut ends = Vec::new();
+        for (key, task) in cluster.charged_tasks(agent) {
+            if let Some(end) = self.latest_end(cluster, key, task) {
+                ends.push((end, task));
+            }
+        }
+        ends.sort_by_key(|(end, _)| *end);
+        for (end, task) in ends {
+            lack.subtract(&agent.keepable(&task.resources(), &earmark.role));
+            if lack.is_empty() {
+                return Some(end);
+            }
+        }
+        None
+    }
+
+    /// What the earmark lacks if the earlier ones on its agent fill first.
+    fn lack_of(&self, id: EarmarkId, agent: &Agent) -> Quantities {
+        let earmark = &self.earmarks[id];
+        let up_to_it = self.earmarks.on(&earmark.agent).take_while(|(other, _)| *other <= id);
+        let mut lack = earmark.relevant(&need_of(up_to_it.map(|(_, other)| other)));
+        lack.subtract(&agent.keepable(&agent.unused, &earmark.role));
+        lack
+    }
+
+    /// How long it takes until all earmarks of the group are full.
+    pub(super) fn wait_of(&self, cluster: Cluster<'_>, shares: &FairShares, group: &[EarmarkId]) -> Wait {
+        if let Some(start) = self.certain_start(cluster, group) {
+            return Wait::at_most(cluster.time_until(start));
+        }
+        let estimates = group.iter().filter_map(|id| self.estimate_wait(cluster, shares, *id));
+        Wait::about(estimates.max().unwrap_or_default())
+    }
+
+    /// An earmark is expected to wait for the tasks in its way, and at least as long again as it has waited.
+    fn estimate_wait(&self, cluster: Cluster<'_>, shares: &FairShares, id: EarmarkId) -> Option<Duration> {
+        let earmark = &self.earmarks[id];
+        let agent = cluster.agents.get(&earmark.agent)?;
+        let mut ends = Vec::new();
+        for (key, task) in cluster.charged_tasks(agent) {
+            ends.push((self.time_left(cluster, shares, key, task, id.priority).time, task));
+        }
+        ends.sort_by_key(|(time, _)| *time);
+        let mut lack = self.lack_of(id, agent);
+        let mut time = cluster.now.monotonic.since(earmark.made);
+        // The room that earlier earmarks take counts here, because it returns when their tasks end.
+        let mut ever_free = agent.keepable(&agent.total, &earmark.role).quantities();
+        for (end, task) in ends {
+            let amounts = agent.keepable(&task.resources(), &earmark.role).quantities();
+            if end == Duration::MAX {
+                ever_free = ever_free.minus(&amounts);
+            } else if lack.minus(&amounts) != lack {
+                lack = lack.minus(&amounts);
+                time = time.max(end);
+            }
+        }
+        Some(if earmark.need.fits_in(&ever_free) { time } else { Duration::MAX })
+    }
+
+    /// How long an earmark of this priority waits for the task. A task without a time limit is expected to need as long
+    /// again as it has run, and at least as long as others take.
+    pub(super) fn time_left(
+        &self,
+        cluster: Cluster<'_>,
+        shares: &FairShares,
+        key: &TaskKey,
+        task: &Task,
+        priority: Priority,
+    ) -> Wait {
+        let is_guaranteed = priority == Priority::Guarantee;
+        if is_guaranteed && let Some(grace) = cluster.roles.reclaimable(&task.role) {
+            return Wait::at_most(grace);
+        }
+        if let Some(end) = self.latest_end(cluster, key, task) {
+            return Wait::at_most(cluster.time_until(end));
+        }
+        if cluster.agents.get(&task.agent).is_some_and(|agent| agent.is_stopping(key, task)) {
+            return Wait::about(Duration::ZERO);
+        }
+        if task.keep_place().is_some() {
+            return Wait::about(Duration::MAX);
+        }
+        if self.is_releasable(cluster, shares, key) {
+            return Wait::about(Duration::ZERO);
+        }
+        let age = cluster.age_of(task);
+        if age >= cluster.config.keep_room_for && !is_guaranteed {
+            return Wait::about(Duration::MAX);
+        }
+        Wait::about(age.max(self.mean_task_length))
+    }
+
+    /// An earlier earmark is expected to wait as long again as it has, and then to run an ordinary task.
+    pub(super) fn time_claimed(&self, cluster: Cluster<'_>, earmark: &Earmark) -> Wait {
+        Wait::about(cluster.now.monotonic.since(earmark.made) + self.mean_task_length)
+    }
+}
+
+fn after(start: Wall, time: Duration) -> Wall {
+    Wall(start.0.saturating_add(u64::try_from(time.as_millis()).unwrap_or(u64::MAX)))
+}
