@@ -206,7 +206,7 @@ case ${1:-} in
 -h | --help) exec sed -n '2,/^set /s/^# \?//p' tests/run.sh ;;
 --install) exec tests/install.sh ;;
 esac
-command -v cargo >/dev/null || refuse "cargo is missing. Install Rust 1.95 or later, for example from https://rustup.rs"
+command -v cargo >/dev/null || refuse "cargo is missing. Install Rust 1.100 or later, for example from https://rustup.rs"
 mkdir -p "$target/junit"
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT

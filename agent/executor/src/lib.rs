@@ -33,8 +33,3 @@ pub use executor_core::oom_cause;
 pub use options::{DOCKER_CONFIG, DOCKER_SOCKET, Error, Options, PIDS_MAX, SECCOMP_CONFIG_DIR};
 pub use process::launcher::{BuiltIn, Error as LauncherError, launcher};
 pub use process::mounts::{COMMAND as MOUNTED, mounted};
-
-/// Names who does TLS for this process: the choice is made once, here, and a second one changes nothing.
-fn tls() {
-    let _ = rustls::crypto::ring::default_provider().install_default();
-}

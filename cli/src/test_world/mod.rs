@@ -93,7 +93,7 @@ mod tests {
             for byte in [b'"', b'9', b'-', b'{', 0, 0xff] {
                 let mut line = ADD.as_bytes().to_vec();
                 line[position] = byte;
-                input.extend(line.into_iter().chain([b'\n']));
+                input.extend(line.into_iter().chain(*b"\n"));
             }
         }
         assert_eq!(answers(&input).len(), ADD.len() * 6);

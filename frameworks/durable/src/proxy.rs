@@ -172,7 +172,7 @@ impl Proxy {
         if upgrade.is_some() {
             copy_upgrade(&parts.headers, &mut headers);
         }
-        let credential = Some(&self.credential).filter(|_| caller.pass_on(&mut headers));
+        let credential = caller.pass_on(&mut headers).then_some(&self.credential);
         add_via(&mut headers, own);
         if let Some(Peer(peer)) = parts.extensions.get()
             && let Ok(peer) = HeaderValue::from_str(&peer.ip().to_string())

@@ -294,7 +294,7 @@ impl Scheduler for MapScheduler<'_> {
 
     fn rejected(&mut self, context: &mut Context<'_>, task: TaskId, rejection: Rejection) {
         let Some(invalid) = self.queue.rejected(context, task.clone(), &rejection) else {
-            let why = Some(rejection.message).filter(|_| rejection.kind != proffer_framework::RejectionKind::AgentGone);
+            let why = (rejection.kind != proffer_framework::RejectionKind::AgentGone).then_some(rejection.message);
             return self.on_requeued(context, &task, why);
         };
         let Some(attempt) = self.attempts.remove(&invalid) else { return };

@@ -245,7 +245,7 @@ fn set<T: Clone + PartialEq>(map: &mut OrdMap<String, T>, id: String, value: Opt
 fn parse_host_port(text: &str) -> Option<HostPort> {
     let (host, port) = text.rsplit_once(':')?;
     let host = host.trim_start_matches('[').trim_end_matches(']');
-    Some((host.to_owned(), port.parse().ok()?)).filter(|_| !host.is_empty())
+    (!host.is_empty()).then_some((host.to_owned(), port.parse().ok()?))
 }
 
 fn parse_url_host(url: &str) -> Option<HostPort> {

@@ -43,7 +43,7 @@ async fn keep_probing(targets: watch::Receiver<Targets>, results: watch::Sender<
     let mut ticks = interval(INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut last_round: BTreeMap<SocketAddr, u64> = BTreeMap::new();
-    for round in 0_u64.. {
+    for round in 0..=u64::MAX {
         ticks.tick().await;
         let (targets, mut unreachable) = (targets.borrow().clone(), results.borrow().clone());
         last_round.retain(|server, _| targets.contains_key(server));

@@ -32,22 +32,22 @@ const REDIRECTS_MAX: usize = 3;
 pub(super) enum Error {
     /// Nobody answers, or not to the end.
     #[error("{address} does not answer")]
-    Silent { address: ApiAddress, source: Failure },
+    Silent { address: Box<ApiAddress>, source: Failure },
     #[error("no instance answers at {} ({})", .0.addresses(), .0.why())]
     Missing(NotFound),
     /// It is silent, and another instance leads.
     #[error("{address} does not answer, and another instance leads")]
-    Replaced { address: ApiAddress },
+    Replaced { address: Box<ApiAddress> },
     /// The answer is a refusal; an API says why, whatever else listens there may not.
     #[error("{address} answers with {status}{}", .why.as_ref().map(|why| format!(": {why}")).unwrap_or_default())]
-    Refused { address: ApiAddress, status: StatusCode, why: Option<String> },
+    Refused { address: Box<ApiAddress>, status: StatusCode, why: Option<String> },
     #[error("{address} answers with more than {ANSWER_BYTES_MAX} bytes")]
-    TooLong { address: ApiAddress },
+    TooLong { address: Box<ApiAddress> },
     #[error("{address} sent an invalid answer")]
-    InvalidResponse { address: ApiAddress, source: InvalidResponse },
+    InvalidResponse { address: Box<ApiAddress>, source: InvalidResponse },
     /// It sends the question to something that is no address.
     #[error("{address} sent an invalid redirect: {why}")]
-    Redirect { address: ApiAddress, why: String },
+    Redirect { address: Box<ApiAddress>, why: String },
 }
 
 impl Error {
@@ -119,7 +119,7 @@ impl Api {
         let tag = answer.headers().get(header::ETAG).and_then(|tag| tag.to_str().ok().map(str::to_owned));
         let address = ApiAddress::server_of(answer.url());
         let text = self.body(answer).await?;
-        let garbage = |source| Error::InvalidResponse { address, source };
+        let garbage = |source| Error::InvalidResponse { address: Box::new(address), source };
         let reading = read_changed_apps(&text, last.as_ref().map_or(&ParsedApps::default(), |last| &last.reading));
         Ok(Arc::new(Listing { reading: reading.map_err(garbage)?, tag }))
     }
@@ -138,8 +138,8 @@ impl Api {
             answer => answer?,
         };
         let address = ApiAddress::server_of(answer.url());
-        let reading =
-            read_app(&self.body(answer).await?).map_err(|source| Error::InvalidResponse { address, source })?;
+        let reading = read_app(&self.body(answer).await?)
+            .map_err(|source| Error::InvalidResponse { address: Box::new(address), source })?;
         Ok(Some(reading))
     }
 
@@ -189,7 +189,7 @@ impl Api {
         tokio::select! {
             biased;
             answer = answer => Ok(answer),
-            () = self.instances.replaced(address) => Err(Error::Replaced { address: address.clone() }),
+            () = self.instances.replaced(address) => Err(Error::Replaced { address: Box::new(address.clone()) }),
         }
     }
 
@@ -222,7 +222,7 @@ impl Api {
         body: Option<Bytes>,
     ) -> Result<Response, Error> {
         let address = &self.instances.find().await.map_err(Error::Missing)?;
-        let elsewhere = |why| Error::Redirect { address: address.clone(), why };
+        let elsewhere = |why| Error::Redirect { address: Box::new(address.clone()), why };
         let mut url = address.at(path).map_err(|error| elsewhere(error.to_string()))?;
         let complete = |request: RequestBuilder| {
             let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
@@ -243,7 +243,7 @@ impl Api {
             let Some(location) = location.and_then(|location| location.to_str().ok().map(str::to_owned)) else {
                 let body: Value = serde_json::from_slice(&self.body(answer).await?).unwrap_or_default();
                 let why = body["message"].as_str().map(str::to_owned);
-                return Err(Error::Refused { address: address.clone(), status, why });
+                return Err(Error::Refused { address: Box::new(address.clone()), status, why });
             };
             let next = url.join(&location).map_err(|error| elsewhere(error.to_string()))?;
             url = address.as_user(next);
@@ -255,7 +255,7 @@ impl Api {
         let mut body = Vec::new();
         while let Some(piece) = self.piece(&mut answer).await? {
             if body.len() + piece.len() > ANSWER_BYTES_MAX {
-                return Err(Error::TooLong { address: ApiAddress::server_of(answer.url()) });
+                return Err(Error::TooLong { address: Box::new(ApiAddress::server_of(answer.url())) });
             }
             body.extend_from_slice(&piece);
         }
@@ -268,5 +268,5 @@ fn silent(address: &ApiAddress, failure: Failure) -> Error {
         Failure::Broken(source) => Failure::Broken(source.without_url()),
         unsent @ Failure::Unsent(_) => unsent,
     };
-    Error::Silent { address: address.clone(), source }
+    Error::Silent { address: Box::new(address.clone()), source }
 }

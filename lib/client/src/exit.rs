@@ -22,21 +22,18 @@ const LAYERS: [&str; 4] =
 pub struct Usage(pub String);
 
 /// Says in one line what was wrong with the request; the code to exit with.
-#[must_use]
 pub fn usage(error: &dyn std::error::Error) -> ExitCode {
     eprintln!("proffer: {}", passwords::hide(&chain(error)));
     ExitCode::from(USAGE)
 }
 
 /// Says in one line what failed; the code to exit with.
-#[must_use]
 pub fn failed(error: &dyn std::error::Error) -> ExitCode {
     eprintln!("proffer: {}", passwords::hide(&chain(error)));
     ExitCode::from(FAILED)
 }
 
 /// Says in one line why a role must not be started again; the code to exit with.
-#[must_use]
 pub fn ended(error: &dyn std::error::Error) -> ExitCode {
     eprintln!("proffer: {}", passwords::hide(&chain(error)));
     ExitCode::from(FINAL)

@@ -20,7 +20,6 @@ const PAUSE: Duration = Duration::from_millis(60);
 pub type Ticks = BoxStream<'static, ()>;
 
 /// The changes of a watched value from now on. They end when its sender is dropped.
-#[must_use]
 pub fn ticks<T: Send + Sync + 'static>(mut receiver: watch::Receiver<T>) -> Ticks {
     receiver.mark_unchanged();
     stream::unfold(receiver, |mut receiver| async { receiver.changed().await.ok().map(|()| ((), receiver)) }).boxed()

@@ -49,7 +49,7 @@ impl PageContext {
             Ok(why) => {
                 // Some summaries are only the first reasons in a row.
                 let is_repeated = why.reasons.first().is_some_and(|first| why.summary.starts_with(&first.message));
-                let summary = Some(&why.summary).filter(|_| !is_repeated);
+                let summary = (!is_repeated).then_some(&why.summary);
                 Body::sentences(summary.into_iter().chain(why.reasons.iter().map(|one| &one.message)))
             }
             Err(status) => Body::down(status.message()),

@@ -173,7 +173,7 @@ impl Executor {
         let fault = AgentCondition::of_launch(kind, subject.unwrap_or_default(), &message);
         let mut status = status(task, TaskState::Failed, self.now.wall).because(Reason::ContainerLaunchFailed, message);
         // A condition with a changed name would match no task.
-        status.set_machine_fault(Some(&fault).filter(|_| subject.is_none_or(|subject| subject == fault.subject)));
+        status.set_machine_fault(subject.is_none_or(|subject| subject == fault.subject).then_some(&fault));
         self.end(id, status);
     }
 

@@ -96,7 +96,7 @@ async fn follow(docker: &Docker, id: &str, seen: &watch::Sender<Seen>) -> Infall
                 // The engine is there, but a proxy or plugin refuses its events. Only the exit code is known then.
                 Err(Api::DockerResponseServerError { .. } | Api::JsonDataError { .. }) => {
                     seen.send_replace(Seen::Ended);
-                    return pending().await;
+                    pending::<!>().await;
                 }
                 Err(_) => break,
             }

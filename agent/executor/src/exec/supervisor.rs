@@ -46,7 +46,6 @@ const CLEANUP_MS: u16 = 2000;
 const KILLED: u8 = 128 + 9;
 
 /// Runs a supervisor or cleaner for the agent that has started this process, which must have a single thread.
-#[must_use]
 pub fn run() -> ExitCode {
     let mut frames = Frames::default();
     let first = control().and_then(|mut control| Ok((receive::<Request>(&mut control, &mut frames)?, control)));

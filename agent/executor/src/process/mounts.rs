@@ -155,12 +155,13 @@ fn mount_all(mounts: &[String]) -> io::Result<()> {
     let failed = |one: &[String], error: nix::Error| {
         io::Error::other(format!("cannot mount {} at {}: {}", one[0], one[1], error.desc()))
     };
-    let sources = mounts.chunks_exact(3).map(|one| name(&one[0]).map_err(|error| failed(one, error)));
+    let (mounts, _) = mounts.as_chunks::<3>();
+    let sources = mounts.iter().map(|one| name(&one[0]).map_err(|error| failed(one, error)));
     let sources = sources.collect::<io::Result<Vec<OwnedFd>>>()?;
     let working_directory = name(".")?;
     // Even /proc may be covered later.
     fchdir(name("/proc/self/fd")?)?;
-    for (one, source) in mounts.chunks_exact(3).zip(&sources) {
+    for (one, source) in mounts.iter().zip(&sources) {
         bind(&source.as_raw_fd().to_string(), &one[1], one[2] == "ro").map_err(|error| failed(one, error))?;
     }
     Ok(fchdir(working_directory)?)

@@ -120,7 +120,7 @@ impl Pool {
         body: Value,
     ) -> Result<Arc<Volume>, Refusal> {
         let (agent, name) = match reference.rsplit_once('/') {
-            Some((agent, name)) => (Some(self.agent_named(agent)?).filter(|_| !is_shared), name),
+            Some((agent, name)) => ((!is_shared).then_some(self.agent_named(agent)?), name),
             None => (None, reference),
         };
         let name = if name.is_empty() { self.ids.digits(64) } else { name.to_owned() };

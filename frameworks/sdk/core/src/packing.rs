@@ -88,7 +88,7 @@ fn take_from_reservations(left: &mut Resources, taken: &mut Resources, needed: &
             }
             _ => continue,
         };
-        let part = Resources::from_iter([Resource { kind: candidate.kind.clone(), value: part }]);
+        let part = Resources::from_iter([Resource { kind: candidate.kind, value: part }]);
         left.subtract(&part).ok()?;
         taken.add(&part);
         if missing.is_empty() {

@@ -118,7 +118,7 @@ pub(crate) fn role(
     capabilities: &Capabilities,
     report: &Report,
 ) {
-    let own = Some(capabilities.role.as_str()).filter(|_| capabilities.enforced_role(id).is_none());
+    let own = capabilities.enforced_role(id).is_none().then_some(capabilities.role.as_str());
     let mut allowed: Vec<&str> = Vec::new();
     for one in own.into_iter().chain(id.top_level_group()).chain(previous) {
         if !allowed.contains(&one) {

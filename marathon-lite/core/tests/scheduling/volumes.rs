@@ -250,7 +250,7 @@ fn an_instance_waits_for_an_unreachable_or_gone_agent_until_its_volume_is_detach
         assert_eq!((world.running().len(), waiting.severity), (0, Severity::Critical));
         let why = world.view().explain(&path("/db"), Timestamp::from_millis(world.now.wall.0)).unwrap().summary;
         assert!([waiting.reason, why].iter().all(|text| text.contains(&format!("`proffer volume detach {name}`"))));
-        run(&mut world, VolumeCommand::Detach(name.clone())).unwrap();
+        run(&mut world, VolumeCommand::Detach(name)).unwrap();
         assert_eq!((world.running().len(), problem(&world)), (1, None));
         pass_minutes(&mut world, 8 * DAY);
         assert!(world.view().volumes_of(&path("/db")).iter().any(|row| row.state == "detached"));

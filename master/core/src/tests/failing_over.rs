@@ -163,7 +163,7 @@ fn there_is_room_under_a_limit_once_an_agent_is_back_with_nothing_or_given_up() 
         let scheduler = world.scheduler("f", &["a"]);
         let (first, second) = (world.agent("cpus:4"), world.agent("mem:64"));
         world.fail_over();
-        let info = FrameworkInfo { id: Some(scheduler.id.clone()), ..framework("f", &["a"]) };
+        let info = FrameworkInfo { id: Some(scheduler.id), ..framework("f", &["a"]) };
         let again = world.subscribe(info, 1, Wants::default(), None);
         let second = world.register(Some(&second.id), "cpus:4", Vec::new());
         world.allocate();

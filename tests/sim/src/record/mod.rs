@@ -65,7 +65,7 @@ impl Record {
 
     /// Writes a line as it is.
     pub fn put(&mut self, line: &str) {
-        for byte in line.bytes().chain([b'\n']) {
+        for byte in line.bytes().chain(*b"\n") {
             self.hash = (self.hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
         }
         self.lines += 1;

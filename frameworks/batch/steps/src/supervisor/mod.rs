@@ -250,7 +250,7 @@ impl Supervisor {
 
     /// Sends the signal that announces the time limit. It is sent again before a new limit.
     async fn warn(&self, warning: Option<Warning>, limit: TimeLimit) -> std::convert::Infallible {
-        let Some(warning) = warning else { return pending().await };
+        let Some(warning) = warning else { pending::<!>().await };
         let mut is_sent = false;
         loop {
             // A signal at the very start would kill the job before it has installed its handler.

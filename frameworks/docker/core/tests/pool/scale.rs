@@ -52,7 +52,7 @@ fn cost(count: usize) -> [usize; 3] {
         let Ok(Answer::Placed(placed)) = world.answer(request) else { panic!("not placed") };
         let (container, key) = (&placed.container, placed.container.key.clone());
         let id = world.agent_of(container).create(&placed);
-        world.ask(Command::Created { key: key.clone(), id }).unwrap();
+        world.ask(Command::Created { key, id }).unwrap();
         world.start(container).unwrap();
         world.set_state(container, ContainerState::Exited);
     }

@@ -65,7 +65,7 @@ pub(super) fn with_private_names(
         let private = (name != "scratch" && !is_stage).then(|| stored(&name)).flatten();
         if let Some(wanted) = platform.of(&words).filter(|_| keyword == "FROM") {
             // A stage already has its platform.
-            let wanted = Some(wanted).filter(|_| !is_stage);
+            let wanted = (!is_stage).then_some(wanted);
             written_platforms += usize::from(wanted.is_some());
             result += &plain_from(wanted, private.as_ref().unwrap_or(&name), &operands[1..])?;
             result.extend(instruction.matches('\n'));

@@ -142,7 +142,7 @@ impl Marathon {
             lines.push(describe(*metric, total.as_ref(), target.as_f64()));
         }
         let (wanted, low) = (autoscale.bound(needed), load.low.take());
-        self.note_shortage(&app.id, Some(needed).filter(|_| needed > wanted && current == wanted));
+        self.note_shortage(&app.id, (needed > wanted && current == wanted).then_some(needed));
         let mut next = current;
         let state = if current == 0 {
             "suspended; scale the app to 1 or more to resume".to_owned()

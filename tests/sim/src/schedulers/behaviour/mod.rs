@@ -429,7 +429,7 @@ impl Decision<'_> {
             if self.rng.once_in(4) {
                 // A little more than was offered.
                 let id = self.framework.new_task(self.now, &offer.agent);
-                let mut resources = left.clone();
+                let mut resources = left;
                 resources.add_resource(Resource::scalar(ResourceName::Cpus, Scalar::from_milli(500)));
                 launched.push(Arc::new(task_info(id, resources, "run 60000 0".to_owned())));
             }
