@@ -300,7 +300,7 @@ mod tests {
     use tokio::{net::TcpListener, sync::mpsc};
 
     fn probes() -> (Probes, mpsc::Receiver<Message>) {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        proffer_client::tls::install_provider();
         let bell = proffer_framework::Framework::builder("test").build().unwrap().handle();
         let (inbox, messages) = Inbox::new(bell);
         (Probes::new(inbox).unwrap(), messages)

@@ -29,7 +29,7 @@ struct Instance {
 
 impl Instance {
     async fn start(directory: &Path) -> Self {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        proffer_client::tls::install_provider();
         let directory = directory.to_str().unwrap();
         // Nobody listens there: what is wanted is stored and deployed all the same.
         let arguments = ["x", "--listen", "127.0.0.1:0", "--dir", directory, "--master", "127.0.0.1:1"];

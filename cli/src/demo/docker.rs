@@ -19,7 +19,11 @@ pub(super) async fn run(host: Option<String>, image: &str) -> Result<Part> {
     let host = host.context("the Docker front did not start")?;
     say(&format!("{CONTAINERS} containers through Docker's API, with DOCKER_HOST={host}"));
     let mut part = Part::begin("docker-api", CONTAINERS);
-    let docker = Docker::connect_with_unix(&host, TIMEOUT_SECONDS, API_DEFAULT_VERSION)?;
+    let docker = agent_executor::docker::without_version(Docker::connect_with_unix(
+        &host,
+        TIMEOUT_SECONDS,
+        API_DEFAULT_VERSION,
+    )?);
     let ids = try_join_all((0..CONTAINERS).map(|number| create(&docker, image, number))).await;
     let ids = ids.context("cannot create a container")?;
     let ended = try_join_all(ids.iter().map(|id| finish(&docker, id))).await.context("cannot run a container")?;

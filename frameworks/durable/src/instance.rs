@@ -58,8 +58,7 @@ impl<T> Instance<T> {
             }
         };
         proffer_os::rlimits::raise_open_files();
-        // Whoever was first has set the same.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        proffer_client::tls::install_provider();
         let joined = stop.run_until_cancelled(Box::pin(Member::start(setup(options), &stop))).await;
         let Some(member) = joined.transpose()? else { return Ok(None) };
         let (listener, bound) = proffer_server::listen::tcp(options.listen, member.may_be_public()).await?;

@@ -74,7 +74,7 @@ impl Balancer {
     }
 
     async fn run(directory: &Path, http: u16, options: Options) -> Self {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        proffer_client::tls::install_provider();
         let stop = CancellationToken::new();
         let (ready, bound) = oneshot::channel();
         let stopped = stop.clone();

@@ -56,8 +56,7 @@ impl Sender {
     /// Sends to marathon-lite or the batch framework with the credential of the process: see [`AuthMethods::for_host`]. The builder
     /// gives the settings other than TLS.
     pub fn new(builder: impl Fn() -> ClientBuilder + Send + Sync + 'static) -> Self {
-        // That there is one already is no harm.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        crate::tls::install_provider();
         Self { builder: Arc::new(builder), expected: Expected::Framework, credential: None, clients: Arc::default() }
     }
 

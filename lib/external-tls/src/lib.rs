@@ -57,6 +57,7 @@ pub enum Error {
 impl Settings {
     /// Reads the files. Call it for each connection, so that renewed certificates are used.
     pub fn configuration(&self) -> Result<ClientConfig, Error> {
+        #[expect(deprecated, reason = "Proffer links only one library for cryptography, and that is ring")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let roots = match &self.trust {
             Trust::Anybody => None,

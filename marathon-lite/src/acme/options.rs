@@ -126,7 +126,7 @@ pub(crate) fn server_of_term(
 }
 
 fn connect(url: &Url, ca: Option<&str>) -> Result<Server, AcmeError> {
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    proffer_client::tls::install_provider();
     let mut client = Client::builder().https_only(true).timeout(REQUEST_TIMEOUT);
     let host = url.host_str().unwrap_or_default();
     if host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback()) {

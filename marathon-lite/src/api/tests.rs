@@ -224,7 +224,7 @@ impl World {
     }
 
     fn with_flags(view: View, result: Option<Result<Answer, Refused>>, flags: &[&str]) -> Self {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        proffer_client::tls::install_provider();
         let bell = proffer_framework::Framework::builder("test").build().unwrap().handle();
         let (common, mut messages) = framework_durable::Term::new(view, bell, Duration::from_millis(500));
         let asked = Asked::default();

@@ -105,5 +105,7 @@ fn print(figures: &Figures, name: &str, (front, direct): (f64, f64), unit: &str)
 
 fn api_of(client: &Client) -> Result<Docker> {
     let connect = if client.host.starts_with("unix:") { Docker::connect_with_unix } else { Docker::connect_with_http };
-    connect(&client.host, CLIENT_TIMEOUT, API_DEFAULT_VERSION).context("connect to the front")
+    connect(&client.host, CLIENT_TIMEOUT, API_DEFAULT_VERSION)
+        .map(agent_executor::docker::without_version)
+        .context("connect to the front")
 }

@@ -96,6 +96,7 @@ impl Engine {
         }
         let socket = self.shared.settings.socket.as_deref().unwrap_or(Path::new(SOCKET)).to_string_lossy();
         Docker::connect_with_unix(&socket, LONG_TIMEOUT.as_secs(), API_DEFAULT_VERSION)
+            .map(version::without_version)
             .map_err(|error| Error::of("be reached", &error))
     }
 

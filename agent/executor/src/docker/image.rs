@@ -12,7 +12,7 @@ use crate::{fetch::hex, layout::Layout};
 use bollard::{
     Docker,
     models::{ImageConfig, ImageInspect},
-    query_parameters::ListImagesOptions,
+    query_parameters::{InspectImageOptions, ListImagesOptions},
 };
 use proto_types::ResolvedImage;
 use sha2::{Digest, Sha256};
@@ -116,7 +116,7 @@ async fn find_by_content(docker: &Docker, spec: &Spec) -> Result<Option<Image>, 
 async fn find_among(docker: &Docker, spec: &Spec, references: Vec<String>) -> Result<Option<Image>, Error> {
     let (name, pinned) = (spec.docker.image.as_str(), spec.task.options.pinned_image.as_deref());
     for reference in references {
-        let found = match call(SHORT_TIMEOUT, docker.inspect_image(&reference)).await? {
+        let found = match call(SHORT_TIMEOUT, docker.inspect_image(&reference, None::<InspectImageOptions>)).await? {
             Ok(found) => found,
             Err(error) if lacks_image(&error) => continue,
             Err(error) => return Err(Error::of("inspect the image", &error)),

@@ -46,6 +46,6 @@ pub use start::{Spec, Started};
 
 pub use logs::{Output, RotatingFile};
 pub use state::Exit;
-pub use version::negotiate;
+pub use version::{negotiate, without_version};
 
 pub use crate::output::retention::Rotation;

@@ -14,7 +14,7 @@ const TOKEN_BYTES_MAX: usize = 64 << 10;
 
 /// Whether the registry answers, and wants a login for this digest of the image.
 pub(super) async fn wants_login(image: &str, digest: &str) -> bool {
-    crate::tls();
+    proffer_client::tls::install_provider();
     // The engine has its own certificates for private registries. These requests carry no credentials.
     let builder = || Client::builder().timeout(SHORT_TIMEOUT).tls_danger_accept_invalid_certs(true);
     let Ok(client) = proffer_client::framework_api::client(builder) else { return false };

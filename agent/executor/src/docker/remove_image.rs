@@ -12,7 +12,7 @@ use super::{
 use bollard::{
     Docker,
     auth::DockerCredentials,
-    query_parameters::{ListContainersOptionsBuilder, RemoveImageOptions},
+    query_parameters::{InspectImageOptions, ListContainersOptionsBuilder, RemoveImageOptions},
 };
 use std::collections::BTreeSet;
 
@@ -41,7 +41,7 @@ impl Engine {
     /// Its registry does not confirm that it has the image, or the engine fails.
     pub async fn remove_image(&self, image: &PulledImage) -> Result<Removal, Error> {
         let (docker, engine_kind) = self.connect().await?;
-        let found = match call(SHORT_TIMEOUT, docker.inspect_image(&image.id)).await? {
+        let found = match call(SHORT_TIMEOUT, docker.inspect_image(&image.id, None::<InspectImageOptions>)).await? {
             Err(error) if lacks_image(&error) => return Ok(Removal::Absent),
             found => found.map_err(|error| Error::of("inspect the image", &error))?,
         };

@@ -257,7 +257,7 @@ async fn try_to_start(
     }
     let started = call(limit, docker.start_container(&created.id, None)).await;
     match started.and_then(|answer| answer.map_err(|error| Error::of_start(&error))) {
-        Ok(()) => Ok(created),
+        Ok(_) => Ok(created),
         Err(error) => {
             discard(docker, &created.id).await;
             Err(Failure::Other(if error.is_transient() { Error::MayHaveRun(Box::new(error)) } else { error }))

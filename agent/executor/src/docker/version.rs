@@ -55,6 +55,12 @@ impl Agreed {
     }
 }
 
+/// Lets a client name no version, so that each engine uses its own. An older engine would refuse the library's.
+#[must_use]
+pub fn without_version(docker: Docker) -> Docker {
+    docker.with_request_modifier(|request| with_version(request, ""))
+}
+
 /// Agrees with an engine on a version of the interface. The client names this version in the path of every request, because
 /// engines will stop to answer requests without one.
 pub async fn negotiate(docker: Docker) -> Result<Docker, Api> {
@@ -62,7 +68,7 @@ pub async fn negotiate(docker: Docker) -> Result<Docker, Api> {
 }
 
 pub(super) async fn agree(docker: Docker) -> Result<(Docker, Arc<Agreed>), Api> {
-    let plain = docker.negotiate_version().await?;
+    let plain = without_version(docker.negotiate_version().await?);
     let version = plain.client_version();
     let prefix = Mutex::new((format!("/v{}.{}", version.major_version, version.minor_version), Instant::now()));
     let agreed = Arc::new(Agreed { plain: plain.clone(), prefix });
@@ -97,12 +103,13 @@ fn make_url_safe(login: &mut HeaderValue) {
     }
 }
 
-/// The same address below the prefix; none: it is there already.
+/// The same address with this prefix in place of the version that the library has put there.
 fn versioned(uri: &Uri, prefix: &str) -> Option<Uri> {
     let path = uri.path_and_query()?.as_str();
-    if path.starts_with(&format!("{prefix}/")) {
-        return None;
-    }
+    let path = match path.strip_prefix("/v1.") {
+        Some(rest) => &rest[rest.find('/')?..],
+        None => path,
+    };
     let mut parts = uri.clone().into_parts();
     parts.path_and_query = Some(format!("{prefix}{path}").parse().ok()?);
     Uri::from_parts(parts).ok()
@@ -117,7 +124,8 @@ mod tests {
         let uri: Uri = "unix://2f746d70/containers/create?name=x".parse().unwrap();
         let once = versioned(&uri, "/v1.41").unwrap();
         assert_eq!(once.to_string(), "unix://2f746d70/v1.41/containers/create?name=x");
-        assert_eq!(versioned(&once, "/v1.41"), None);
+        assert_eq!(versioned(&once, "/v1.44").unwrap().path(), "/v1.44/containers/create");
+        assert_eq!(versioned(&once, ""), Some(uri));
     }
 
     #[test]

@@ -90,7 +90,7 @@ impl Source {
 }
 
 fn client(stall_timeout: Duration) -> reqwest::Result<reqwest::Client> {
-    crate::tls();
+    proffer_client::tls::install_provider();
     proffer_client::framework_api::client(|| {
         reqwest::Client::builder().connect_timeout(CONNECT_TIMEOUT).read_timeout(stall_timeout)
     })

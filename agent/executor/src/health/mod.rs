@@ -123,7 +123,7 @@ pub(crate) async fn probe(probe: &Probe, target: &Target) -> Result<(), Error> {
 async fn http(scheme: &str, address: SocketAddr, host: Option<&str>, path: &str) -> Result<(), Error> {
     static CLIENT: OnceLock<reqwest::Result<reqwest::Client>> = OnceLock::new();
     let made = CLIENT.get_or_init(|| {
-        crate::tls();
+        proffer_client::tls::install_provider();
         let builder = reqwest::Client::builder().redirect(reqwest::redirect::Policy::none());
         // Who answers is asked nothing but whether it answers; the certificate is for its users to check.
         let builder = builder.tls_danger_accept_invalid_certs(true).no_proxy();

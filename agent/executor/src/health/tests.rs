@@ -125,10 +125,15 @@ async fn over_http() {
 #[tokio::test]
 async fn over_https_by_whoever_answers() {
     use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
-    crate::tls();
+    proffer_client::tls::install_provider();
     let certificate = CertificateDer::from_pem_slice(CERTIFICATE).unwrap();
     let key = PrivateKeyDer::from_pem_slice(KEY).unwrap();
-    let config = rustls::ServerConfig::builder().with_no_client_auth().with_single_cert(vec![certificate], key);
+    let builder = rustls::ServerConfig::builder_with_provider(Arc::clone(&proffer_client::tls::PROVIDER));
+    let config = builder
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_no_client_auth()
+        .with_single_cert(vec![certificate], key);
     let config = Arc::new(config.unwrap());
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();

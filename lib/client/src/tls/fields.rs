@@ -11,8 +11,8 @@ pub(super) const COMMON_NAME: &[u8] = &[6, 3, 85, 4, 3];
 pub(super) const ORGANISATIONAL_UNIT: &[u8] = &[6, 3, 85, 4, 11];
 const BASIC_CONSTRAINTS: &[u8] = &[6, 3, 85, 29, 19];
 
-const VERSION: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber::N0 };
-const EXTENSIONS: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber::N3 };
+const VERSION: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber(0) };
+const EXTENSIONS: Tag = Tag::ContextSpecific { constructed: true, number: TagNumber(3) };
 
 /// All slices are encoded values, with tag and length.
 pub(super) struct Fields<'a> {

@@ -35,9 +35,18 @@ pub const WITH_TOKEN: &[u8] = b"proffer-token-h2";
 const OWN_CLIENT: &[u8] = b"proffer";
 
 pub static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
+    #[expect(
+        deprecated,
+        reason = "ring has no post-quantum key exchange, but Proffer's other cryptography uses it too"
+    )]
     let mut provider = rustls::crypto::ring::default_provider();
     // Processors have instructions for SHA-256, but few for SHA-384. The keys and the key exchange also have a
     // strength of 128 bits.
     provider.cipher_suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
     Arc::new(provider)
 });
+
+/// Lets libraries that make their own TLS settings use [`PROVIDER`]. A provider that the process already has stays.
+pub fn install_provider() {
+    let _ = CryptoProvider::clone(&PROVIDER).install_default();
+}

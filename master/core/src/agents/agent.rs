@@ -89,7 +89,7 @@ pub(crate) struct Agent {
     /// Whether it is in [`super::Agents::offerable`].
     pub(super) is_listed: bool,
     /// Oldest first.
-    pub(crate) offers: SmallVec<[OfferId; 1]>,
+    pub(crate) offers: SmallVec<OfferId, 1>,
     pub(crate) filters: Map<(FrameworkId, Role), Filter>,
     pub(crate) refusals: Refusals,
     /// Kills that it may not have got.

@@ -97,7 +97,7 @@ impl<K: Clone + Hash + Ord, V> Table<K, V> {
 }
 
 /// A list of keys. Most inputs change one record of a kind, which then needs no allocation.
-pub(crate) type Keys<K> = SmallVec<[K; 1]>;
+pub(crate) type Keys<K> = SmallVec<K, 1>;
 
 /// The keys of the records that were changed or removed since they were last shown.
 #[derive(Debug)]

@@ -131,7 +131,9 @@ impl Engine {
     /// A client of it.
     pub fn client(&self) -> Result<Docker> {
         let socket = self.socket().display().to_string();
-        Docker::connect_with_unix(&socket, CLIENT_TIMEOUT, API_DEFAULT_VERSION).context("connect to an engine")
+        Docker::connect_with_unix(&socket, CLIENT_TIMEOUT, API_DEFAULT_VERSION)
+            .map(agent_executor::docker::without_version)
+            .context("connect to an engine")
     }
 
     async fn answers(&self) -> Result<()> {

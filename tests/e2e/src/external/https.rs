@@ -98,7 +98,7 @@ fn config(directory: &Path) -> Result<ServerConfig> {
     let certificates = CertificateDer::pem_file_iter(directory.join("server.pem")).context("read the certificate")?;
     let certificates = certificates.collect::<Result<Vec<_>, _>>().context("read the certificate")?;
     let key = PrivateKeyDer::from_pem_file(directory.join("server.key")).context("read the key")?;
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::clone(&proffer_client::tls::PROVIDER);
     let config = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
     config.with_no_client_auth().with_single_cert(certificates, key).context("use the certificate")
 }

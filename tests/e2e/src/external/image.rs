@@ -1,7 +1,10 @@
 //! An image for containers, made from a static busybox, since no registry may be assumed.
 
 use anyhow::{Context, Result, bail};
-use bollard::{Docker, query_parameters::ImportImageOptionsBuilder};
+use bollard::{
+    Docker,
+    query_parameters::{ImportImageOptionsBuilder, InspectImageOptions},
+};
 use bytes::Bytes;
 use futures::StreamExt;
 use std::path::Path;
@@ -22,7 +25,7 @@ pub async fn engine() -> Result<Docker> {
 /// If the engine does not, or Debian's busybox-static is missing.
 pub async fn busybox(docker: &Docker) -> Result<()> {
     harness::require!(Program("/bin/busybox"));
-    if docker.inspect_image(BUSYBOX).await.is_ok() {
+    if docker.inspect_image(BUSYBOX, None::<InspectImageOptions>).await.is_ok() {
         return Ok(());
     }
     let layer = layer(Path::new("/bin/busybox"))?;

@@ -57,7 +57,7 @@ impl Registry {
 
     /// Publishes `REPOSITORY:1`, which differs from the images of other repositories. The registry must be public.
     pub async fn publish(&self, repository: &str) -> Result<()> {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        proffer_client::tls::install_provider();
         let client = reqwest::Client::builder().no_proxy().build()?;
         let files = layer(Path::new("/bin/busybox"))?;
         let config = json!({

@@ -16,7 +16,7 @@ const EVENTS: &str = "docker events --format '{{.Type}} {{.Action}} {{.Actor.Att
 
 /// The status and the body of an answer of the front.
 async fn ask(address: &str, method: Method, path: &str) -> Result<(u16, String)> {
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    proffer_client::tls::install_provider();
     let http = reqwest::Client::builder().no_proxy().build()?;
     let answer = http.request(method, format!("http://{address}{path}")).send().await?;
     Ok((answer.status().as_u16(), answer.text().await?))

@@ -2,6 +2,7 @@
 //! the containers of tasks.
 
 use anyhow::{Result, ensure};
+use bollard::query_parameters::InspectImageOptions;
 use bollard::query_parameters::TagImageOptionsBuilder;
 use e2e::{
     clients::scheduler::{Scheduler, shell},
@@ -103,9 +104,12 @@ async fn only_images_that_can_be_pulled_again_go(kind: Kind, images: &str) -> Re
 
     leave_a_tenth(&disk, &images)?;
     let [.., last] = &TABLE;
-    until("the last image is gone", async || docker.inspect_image(&last.image()).await.err()).await?;
+    until("the last image is gone", async || {
+        docker.inspect_image(&last.image(), None::<InspectImageOptions>).await.err()
+    })
+    .await?;
     for row in &TABLE {
-        let has_stayed = docker.inspect_image(&row.image()).await.is_ok();
+        let has_stayed = docker.inspect_image(&row.image(), None::<InspectImageOptions>).await.is_ok();
         ensure!(has_stayed == row.stays, "{}: {}", row.repository, cluster.agents[0].printed());
     }
     scheduler.run(TABLE[2].task("again", "true")).await?;

@@ -24,7 +24,7 @@ pub(crate) struct Visitors {
 
 impl Visitors {
     pub(crate) fn of(balancer: &str) -> Result<Self> {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        proffer_client::tls::install_provider();
         let mut client = Client::builder().no_proxy().connect_timeout(TIMEOUT).read_timeout(TIMEOUT);
         for host in ["web.test", "stream.test", "extra.test"] {
             client = client.resolve(host, format!("{balancer}:0").parse()?);

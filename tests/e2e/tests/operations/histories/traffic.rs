@@ -28,7 +28,7 @@ pub(super) struct Answer {
 
 impl Traffic {
     pub(super) fn new() -> Result<Self> {
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        proffer_client::tls::install_provider();
         let client = Client::builder().no_proxy().timeout(TIMEOUT).pool_max_idle_per_host(0).build()?;
         Ok(Self { client, records: Default::default() })
     }
