@@ -179,6 +179,8 @@ impl Cluster {
         let status = self.user.attempt("proffer status --json").await?;
         let status: Value = serde_json::from_str(&status.output).with_context(|| format!("{status:?}"))?;
         let servers = status["servers"].as_array().into_iter().flatten().filter(|server| server["down"].is_null());
+        // A login node is not among the cluster's machines here.
+        let servers = servers.filter(|server| server["role"] != "login-node");
         // The leading master is not in the list.
         let present = 1 + servers.count() as u64 + status["cluster"]["agents"]["connected"].as_u64().unwrap_or(0);
         let started = self.machines.iter().map(|machine| machine.roles().len() as u64).sum::<u64>();
