@@ -34,6 +34,8 @@ pub struct TaskRecord {
     pub rejected: bool,
     /// Whether its end was asked for.
     pub killed: bool,
+    /// Whether its framework's store was restored after that. The framework may then want the task again.
+    pub is_kill_forgotten: bool,
     /// Whether a scheduler has acknowledged its end, so that the cluster may forget it.
     pub end_acknowledged: bool,
     /// Which agent has its end in the journal.
@@ -119,6 +121,13 @@ impl Evidence {
     pub(super) fn killed(&mut self, key: &TaskKey) {
         if let Some(record) = self.tasks.get_mut(key) {
             record.killed = true;
+            record.is_kill_forgotten = false;
+        }
+    }
+
+    pub(crate) fn store_restored(&mut self, framework: &FrameworkId) {
+        for (_, record) in self.tasks.iter_mut().filter(|(key, _)| key.framework == *framework) {
+            record.is_kill_forgotten = record.killed;
         }
     }
 

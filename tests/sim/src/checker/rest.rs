@@ -107,7 +107,9 @@ fn a_removed_frameworks_tasks_end(world: &World) -> Option<String> {
 
 fn a_killed_task_ends(world: &World) -> Option<String> {
     agents(world).filter(|(_, agent)| agent.is_up()).find_map(|(index, agent)| {
-        let killed = |key: &&TaskKey| world.checker.evidence.tasks.get(*key).is_some_and(|record| record.killed);
+        let killed = |key: &&TaskKey| {
+            world.checker.evidence.tasks.get(*key).is_some_and(|record| record.killed && !record.is_kill_forgotten)
+        };
         agent.machine.running().find(killed).map(|key| format!("{key} runs on {index}"))
     })
 }

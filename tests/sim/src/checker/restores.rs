@@ -8,7 +8,7 @@ use marathon_lite_core::{
     run_spec::RunSpec,
     scheduler::View,
 };
-use proto_types::{TaskId, registry::RegistryChange};
+use proto_types::{TaskId, TaskKey, registry::RegistryChange};
 use std::collections::BTreeSet;
 
 impl Checker {
@@ -61,7 +61,9 @@ pub(crate) fn protected_instances(world: &World, view: &View) -> BTreeSet<TaskId
         let is_settled = view.deployment_of(&app).is_none() && view.instances_of(&app).all(Instance::serves);
         let works = |task: &TaskId| world.checker.apps.can_serve(task) && world.checker.apps.has_passed(task);
         if is_settled && tasks.len() <= spec.instances() as usize {
-            protected.extend(tasks.iter().map(|(_, key)| key.task.clone()).filter(works));
+            let is_stopping = |key: &TaskKey| world.checker.evidence.tasks.get(key).is_some_and(|record| record.killed);
+            let staying = tasks.iter().filter(|(_, key)| !is_stopping(key));
+            protected.extend(staying.map(|(_, key)| key.task.clone()).filter(works));
         }
     }
     protected

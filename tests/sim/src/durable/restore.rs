@@ -37,6 +37,9 @@ impl World {
         self.kernel.note(format_args!("the store of {framework} is restored"));
         objects.insert(RESTORED_KEY.to_owned(), self.kernel.now.now(0).wall.0.to_string().into_bytes());
         self.framework_mut(framework).objects = objects;
+        if let Some(id) = self.framework(framework).id.clone() {
+            self.checker.evidence.store_restored(&id);
+        }
         if self.framework(framework).behaviour == Behaviour::Jobs {
             // Other faults may make the master forget the results since the backup.
             self.checker.batch_restored(self.settings.faults.iter().any(|kind| *kind != FaultKind::Restore));
