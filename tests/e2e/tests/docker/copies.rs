@@ -21,7 +21,14 @@ async fn a_copy_follows_its_folder_and_is_a_cache_until_a_container_changes_it()
     require_pool!();
     let mut pool = PoolPlan { security: Security::Secured, agents: 1, ..PoolPlan::default() }.start().await?;
     let client = pool.user("ann", "developer").await?;
-    for name in ["caches", "removed_folders", "outdated_copies_are_reported", "removed_checkout", "refused_start"] {
+    for name in [
+        "caches",
+        "removed_folders",
+        "outdated_copies_are_reported",
+        "removed_checkout",
+        "refused_start",
+        "kept_files_are_named_each_time",
+    ] {
         step(&client, "copies.sh", name).await?;
     }
     Ok(())

@@ -28,6 +28,12 @@ impl Container {
         self.details["HostConfig"]["AutoRemove"] == true
     }
 
+    /// The path in the container at which it has the volume.
+    pub(super) fn target_of(&self, volume: &str) -> Option<&str> {
+        let mut mounts = self.details["Mounts"].as_array().into_iter().flatten();
+        mounts.find(|mount| mount["Name"] == volume)?["Destination"].as_str()
+    }
+
     /// The folder of its Compose project.
     pub(super) fn project_folder(&self) -> Option<&Path> {
         self.details["Config"]["Labels"]["com.docker.compose.project.working_dir"].as_str().map(Path::new)

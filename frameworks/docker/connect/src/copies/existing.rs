@@ -104,7 +104,7 @@ impl Copies {
                 continue;
             }
             self.check_folder(front, container, copy, &update, notes).await?;
-            if !update.is_outdated(container.id()).await? {
+            if !update.keeps_deleted_files() && !update.is_outdated(container.id()).await? {
                 continue;
             }
             if update.is_file {
@@ -142,11 +142,11 @@ impl Copies {
         let listed: Vec<ListedCopy> =
             serde_json::from_value(front.get(&format!("{}/copies?changes=1", container.path)).await?)?;
         match listed.iter().find(|copy| copy.volume == *volume).and_then(|copy| copy.is_unchanged) {
-            Some(false) => Err(Refusal(StatusCode::CONFLICT, of_removed_folder(update)).into()),
+            Some(false) => Err(Refusal(StatusCode::CONFLICT, of_removed_folder(container, update)).into()),
             Some(true) if present.folder.is_some() => origins.write(volume, &present),
             Some(true) => Ok(()),
             None => {
-                notes.push(of_removed_folder(update));
+                notes.push(of_removed_folder(container, update));
                 Ok(())
             }
         }
@@ -232,13 +232,14 @@ fn of_other_machine(copy: &ListedCopy) -> String {
     format!("the copy of {} is from another machine; create the container again to send yours", copy.path)
 }
 
-fn of_removed_folder(update: &Update) -> String {
-    let name = update.container.trim_start_matches("/containers/");
+/// The command fetches into another folder, because the old copy must not overwrite the user's new files.
+fn of_removed_folder(container: &Container, update: &Update) -> String {
+    let root = update.root.display();
+    let source = format!("{}:{}", container.id(), container.target_of(&update.volume).unwrap_or_default());
     format!(
-        "{} was removed or replaced, but the container has the copy of the earlier folder, with what containers wrote \
-         there. To start afresh, create the container again, as with `docker compose up -d --force-recreate`. To keep \
-         that data, first fetch it with `docker cp {name}:MOUNTED_PATH/. {}`",
-        update.root.display(),
-        quoted([update.root.display().to_string()].into_iter())
+        "{root} was removed or replaced, but the container has the copy of the earlier folder, with what containers \
+         wrote there. To start afresh, create the container again, as with `docker compose up -d --force-recreate`. To \
+         fetch that data into a new folder: `docker cp {}`",
+        quoted([source, format!("{root}.earlier")].into_iter())
     )
 }

@@ -81,6 +81,11 @@ impl Update {
         }
     }
 
+    /// Whether the copy has files that the user has deleted. Each update warns of them.
+    pub(super) fn keeps_deleted_files(&self) -> bool {
+        self.before.as_ref().is_some_and(|before| !before.kept.is_empty())
+    }
+
     pub(super) fn has_sent_files(&self) -> bool {
         self.before.as_ref().is_some_and(|before| !before.files.is_empty())
     }
@@ -112,8 +117,13 @@ impl Update {
         notes.extend(note);
         // The project was moved. That is no reason to empty the copy.
         if now.is_empty() {
-            let why = format!("{} no longer exists here", self.root.display());
-            notes.extend((!before.files.is_empty()).then(|| self.keeps_copy(&why)));
+            if !before.files.is_empty() {
+                notes.push(format!(
+                    "{} no longer exists here, so containers keep what they had. If you have moved it, create them \
+                     again, and they keep their data",
+                    self.root.display()
+                ));
+            }
             let plan = Plan { not_sent: before.not_sent, kept: before.kept, ..Plan::default() };
             return Ok(PlannedUpdate { update: self, now: before.files, versions: before.versions, plan });
         }
@@ -148,7 +158,7 @@ impl Update {
         if !plan.kept.is_empty() {
             let (paths, volume) = (some_paths(&self.root, &Vec::from_iter(plan.kept.iter().cloned())), &self.volume);
             notes.push(self.keeps_deleted(&format!(
-                "a container has changed some of {paths}. Delete them inside a container, or start afresh with `docker volume rm {volume}`"
+                "a container has changed some of {paths}. Delete them inside a container. To start afresh, remove the containers, and run `docker volume rm {volume}`"
             )));
         }
         Ok(PlannedUpdate { update: self, now, versions, plan })

@@ -220,7 +220,9 @@ removed_folders() {
 
     rm -r data && mkdir data
     exits 1 'data was removed or replaced' docker restart site
-    exits 0 'data was removed or replaced.*row' docker exec site ls /data
+    prints row docker exec site ls /data 2>warning
+    eval "$(sed -n 's/.*into a new folder: `\(.*\)`/\1/p' warning)"
+    prints data.earlier/row find data data.earlier -type f
     docker rm -f site
     exits 0 "data is a new folder.* $earlier" docker run --rm "${options[@]}" "$IMAGE" busybox test ! -e /data/row
     prints row docker run --rm -v "$earlier:/old" "$IMAGE" ls /old
@@ -248,6 +250,18 @@ outdated_copies_are_reported() {
     mv code moved
     exits 0 'code has moved or gone' docker exec one true
     docker rm -f one
+}
+
+# A container has changed one of the deleted files, so all of them stay.
+kept_files_are_named_each_time() {
+    enter_laptop
+    mkdir code && touch code/helper code/lock code/main
+    docker run -d --name tests --stop-signal KILL -v "$PWD/code:/code" "$IMAGE" sleep 600
+    docker exec tests sh -c 'echo 2 >>/code/lock'
+    rm code/helper code/lock
+    exits 0 'keeps files that you have deleted' docker exec tests true
+    exits 0 'keeps files that you have deleted' docker exec tests true
+    docker rm -f tests
 }
 
 # A job deploys a project that mounts its own folder, and then removes its checkout.
