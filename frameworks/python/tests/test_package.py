@@ -73,4 +73,4 @@ def test_the_versions_agree():
         assert f'\nversion = "{proffer.__version__}"\n' in text
     direct = (PACKAGE / "requirements/oldest.txt").read_text().split("# Indirect")[0]
     oldest = re.findall(r"^(\w+)==(.*)", direct, re.M)
-    assert re.findall(r'"(\w+)>=([\d.]+)[",]', project) == oldest
+    assert re.findall(r'"(\w+)>=([\d.]+)[",]', project.partition("[project]")[2]) == oldest
