@@ -102,6 +102,32 @@ with proffer.Pool(max_workers=1, mem=128) as pool:
     assert (tmp_path / "app.log").read_text().count("sold out") == 1
 
 
+def run_with_module(cluster, folder, source, calls, before=""):
+    (folder / "report.py").write_text(source)
+    start = f"import sys, proffer\nsys.path.append({str(folder)!r})\nimport report\nfrom report import *\n{before}\n"
+    return run(cluster, f"{start}with proffer.Pool(max_workers=1, mem=128) as pool:\n    {calls}")[1]
+
+
+@pytest.mark.parametrize("clear", ["os.makedirs(OUT, exist_ok=True); open(OUT + '/rows', 'w')", "shutil.rmtree(OUT)"])
+def test_a_repeated_import_destroys_nothing_on_a_shared_disk(open_cluster, tmp_path, clear):
+    shared = open_cluster.directory / tmp_path.name
+    shared.mkdir()
+    source = f"import os, shutil\nOUT = {str(shared)!r}\n{clear}\nos.makedirs(OUT, exist_ok=True)"
+    write = "os.chmod(OUT, 0o777); open(OUT + '/rows', 'w').write('row'); os.chmod(OUT + '/rows', 0o666)"
+    (message,) = run_with_module(open_cluster, tmp_path, source, "pool.submit(abs, 1).result()", before=write)
+    assert "cannot import your module report" in message and f"would overwrite or remove {shared}" in message
+    assert (shared / "rows").read_text() == "row"
+
+
+def test_a_record_is_written_once_to_a_log_on_a_shared_disk(open_cluster, tmp_path):
+    log = open_cluster.directory / tmp_path.name
+    log.touch()
+    log.chmod(0o666)
+    source = f"import logging\nlogging.basicConfig(filename={str(log)!r})\nwork = logging.getLogger('shop').warning"
+    assert run_with_module(open_cluster, tmp_path, source, "pool.submit(report.work, 'sold out').result()") == []
+    assert log.read_text().count("sold out") == 1
+
+
 def test_a_cloudpickle_without_the_hooked_functions_is_refused(monkeypatch):
     require_hooks.cache_clear()
     monkeypatch.setattr(cloudpickle.cloudpickle._class_setstate, "__qualname__", "_renamed")

@@ -100,6 +100,16 @@ PROJECTS |= {
         f"import audit.core; audit.core.Settings.strict = True; {STATE}",
         "in: audit.core.Settings.strict.",
     ),
+    "setting in a ConfigParser": (
+        {"conf.py": "import configparser\nINI = configparser.ConfigParser()\ndef rate(): return INI.defaults()"},
+        "import conf; conf.INI['DEFAULT']['rate'] = '2'; print(pool.submit(conf.rate).result())",
+        "in: conf.INI.",
+    ),
+    "setting in a closure": (
+        {"conf.py": "def make(rates): return lambda: rates\nget = make([1])\ndef rate(): return get()"},
+        "import conf; conf.get()[0] = 2; print(pool.submit(conf.rate).result())",
+        "in: conf.get.",
+    ),
     "global that is read by name": (
         {},
         "RATE = 1; pool.submit(lambda: RATE).result(); RATE = 19\n"

@@ -255,10 +255,10 @@ class Dispatcher:
                 self.warn_once(message, topic="written")
             case ("imported", count, variables, failures):
                 self._variables.on_report(count, variables, failures)
-            case ("log", fields, is_printed):
+            case ("log", fields, reached):
                 # The user's handlers and filters must not stop the pool.
                 with contextlib.suppress(Exception):
-                    log_records.handle(fields, is_printed)
+                    log_records.handle(fields, reached)
             case ("leaking",):
                 self._workers.stop(worker)
             case ("inventory", versions, modules) if self.settings.compares_packages:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import logging
 import os
 import sys
@@ -23,15 +24,15 @@ def clients_levels() -> Levels | None:
     return (levels, min(int(handler.level) for handler in handlers)) if handlers else None
 
 
-def handle(fields: dict[str, Any], is_printed: bool) -> None:
-    """Runs on the client. If the worker has printed the record, the user sees it already as part of the output."""
+def handle(fields: dict[str, Any], reached: list[str]) -> None:
+    """Runs on the client. `reached` has the destinations to which the worker has already written the record."""
     record = logging.makeLogRecord(fields)
     logger = logging.getLogger(record.name)
-    if not is_printed:
+    if not reached:
         logger.handle(record)
     elif logger.filter(record):
         for handler in _handlers_of(record):
-            if not _prints(handler):
+            if _destination(handler) not in reached:
                 handler.handle(record)
 
 
@@ -42,8 +43,13 @@ def _handlers_of(record: logging.LogRecord) -> Iterator[logging.Handler]:
         logger = logger.parent if logger.propagate else None
 
 
-def _prints(handler: logging.Handler) -> bool:
-    return isinstance(handler, logging.StreamHandler) and not isinstance(handler, logging.FileHandler)
+def _destination(handler: logging.Handler) -> str | None:
+    """A worker's output is part of the client's. A file is the same if both sides see one inode at its path."""
+    if isinstance(handler, logging.FileHandler):
+        with contextlib.suppress(OSError):
+            return f"{os.stat(handler.baseFilename).st_ino} {handler.baseFilename}"
+        return None
+    return "output" if isinstance(handler, logging.StreamHandler) else None
 
 
 def _real_handlers(logger: logging.Logger) -> list[logging.Handler]:
@@ -51,7 +57,7 @@ def _real_handlers(logger: logging.Logger) -> list[logging.Handler]:
 
 
 class _Forwarder(logging.Handler):
-    def __init__(self, level: int, send: Callable[[dict[str, Any], bool], bool]) -> None:
+    def __init__(self, level: int, send: Callable[[dict[str, Any], list[str]], bool]) -> None:
         super().__init__(level)
         self._send = send
         self._process = os.getpid()
@@ -61,15 +67,15 @@ class _Forwarder(logging.Handler):
             line = self.format(record)
             fields = {name: value if type(value) in IMMUTABLE else str(value) for name, value in vars(record).items()}
             fields |= {"msg": record.getMessage(), "args": None, "exc_info": None}
-            is_printed = any(map(_prints, _handlers_of(record)))
+            reached = list(filter(None, map(_destination, _handlers_of(record))))
             # A forked process must not write to the worker's connection.
-            if os.getpid() != self._process or not self._send(fields, is_printed):
+            if os.getpid() != self._process or not self._send(fields, reached):
                 print(line, file=sys.stderr)
         except Exception:
             self.handleError(record)
 
 
-def forward(send: Callable[[dict[str, Any], bool], bool], levels: dict[str, int], lowest: int) -> None:
+def forward(send: Callable[[dict[str, Any], list[str]], bool], levels: dict[str, int], lowest: int) -> None:
     """Runs on a worker. `send` returns false if the client cannot take a record now."""
     for name, level in levels.items():
         logging.getLogger(name).setLevel(level)

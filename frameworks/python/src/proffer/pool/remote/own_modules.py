@@ -15,6 +15,7 @@ from types import FunctionType, ModuleType, SimpleNamespace
 from typing import Any
 
 from .constants import MODULES_OF_CONSTANTS
+from .import_guard import ImportGuard
 from .results import IMMUTABLE, summarize
 
 Checksums = tuple[int, ...]
@@ -36,6 +37,7 @@ class ImportedModules:
         self._own: set[str] = set()
         """The variables that the initializer or a call has changed. They belong to the worker."""
         self._failures: dict[str, str] = {}
+        self._guard = ImportGuard()
 
     def add(self, names: list[str]) -> None:
         self._note_changes()
@@ -54,7 +56,8 @@ class ImportedModules:
 
     def _import(self, name: str) -> None:
         try:
-            importlib.import_module(name)
+            with self._guard.active():
+                importlib.import_module(name)
             self._failures.pop(name, None)
         except BaseException as error:
             self._failures[name] = summarize(error)
@@ -114,12 +117,16 @@ def _words(top: Any, own: Collection[str]) -> Iterator[str]:
             yield repr(value) if kind in IMMUTABLE else _ADDRESS.sub("", repr(value))
         elif issubclass(kind, type | FunctionType):
             yield value.__qualname__
+            if value.__module__ in own:
+                inner = [cell.cell_contents for cell in getattr(value, "__closure__", None) or ()]
         elif issubclass(kind, enum.Enum):
             yield str(value.name)
         elif issubclass(kind, set | frozenset):
             # The order of a set depends on the process.
             small = value if len(value) <= _OBJECTS_MAX else ()
             yield f"{len(value)} {sorted(next(itertools.islice(_words(item, own), 1, 2), '') for item in small)}"
+        elif kind.__module__ == "configparser" and kind.__name__.endswith("Parser"):
+            inner = [value.items(section, raw=True) for section in value]
         elif issubclass(kind, dict | list | tuple) or kind.__module__ == "collections":
             yield str(len(value))
             inner = itertools.chain.from_iterable(value.items()) if isinstance(value, Mapping) else value

@@ -132,11 +132,11 @@ class Worker:
 
         forward(self._send_record, levels, lowest)
 
-    def _send_record(self, fields: dict[str, Any], is_printed: bool) -> bool:
+    def _send_record(self, fields: dict[str, Any], reached: list[str]) -> bool:
         """A worker keeps each message until the client confirms it, so a flood of records could fill its memory."""
         has_room = self._link.unconfirmed_bytes() < LOG_BYTES_MAX
         if has_room:
-            self._link.send(("log", fields, is_printed))
+            self._link.send(("log", fields, reached))
         return has_room
 
     def _initialize(self, body: Chunks) -> None:
