@@ -119,7 +119,7 @@ async fn interrupted(mut interrupts: Interrupts) {
 fn split(words: Vec<String>) -> Result<(Vec<String>, Vec<String>)> {
     let (command, inputs) = match words.iter().position(|word| word == SEPARATOR) {
         Some(position) => (words[..position].to_vec(), words[position + 1..].to_vec()),
-        None => (words.clone(), io::stdin().lines().collect::<io::Result<_>>()?),
+        None => (words.clone(), read_inputs()?),
     };
     if words.iter().filter(|word| *word == SEPARATOR).count() > 1 {
         return Err(usage(format!("{SEPARATOR} may appear only once, because inputs are not combined")));
@@ -128,6 +128,15 @@ fn split(words: Vec<String>) -> Result<(Vec<String>, Vec<String>)> {
         return Err(usage(format!("COMMAND: missing before {SEPARATOR}")));
     }
     Ok((command, inputs))
+}
+
+fn read_inputs() -> Result<Vec<String>> {
+    let mut inputs = Vec::new();
+    for line in io::stdin().lines() {
+        let number = inputs.len() + 1;
+        inputs.push(line.map_err(|error| usage(format!("cannot read line {number} of the standard input: {error}")))?);
+    }
+    Ok(inputs)
 }
 
 /// Replaces the names of files with absolute paths, because tasks run in their sandboxes. It reports the first one.

@@ -99,6 +99,7 @@ fn the_habits_of_other_tools_work() {
         ("proffer run --agent 127.0.0.1 -- printenv PROFFER_HOSTNAME", "127.0.0.1\n"),
         ("proffer run --agent 127.0.0.2 -- printenv PROFFER_HOSTNAME", "127.0.0.2\n"),
         ("seq 9 | proffer map -j 1 --retries 0 --here -- sh -c 'mkdir lock && sleep 0.1 && rmdir lock'", ""),
+        ("printf 'a\\n\\377\\n' | proffer map -- echo 2>&1 | grep -c 'line 2 of the standard input'", "1\n"),
         ("proffer job submit --json -- true", "{\"id\":1}\n"),
         ("proffer app add /web cmd='sleep 1000' cpus=0.1 >/dev/null; proffer app ls | grep -c /web", "1\n"),
         ("proffer ls | grep -c RUNNING", "1\n"),
