@@ -139,9 +139,7 @@ impl Copies {
         if recorded == present.folder || update.is_file || is_project_gone {
             return Ok(());
         }
-        let listed: Vec<ListedCopy> =
-            serde_json::from_value(front.get(&format!("{}/copies?changes=1", container.path)).await?)?;
-        match listed.iter().find(|copy| copy.volume == *volume).and_then(|copy| copy.is_unchanged) {
+        match super::is_unchanged(front, &container.path, volume).await? {
             Some(false) => Err(Refusal(StatusCode::CONFLICT, of_removed_folder(container, update)).into()),
             Some(true) if present.folder.is_some() => origins.write(volume, &present),
             Some(true) => Ok(()),

@@ -11,6 +11,7 @@ mod mounts;
 mod names;
 mod origin;
 mod plan;
+mod subfolders;
 mod update;
 
 pub(super) use existing::Start;
@@ -192,6 +193,12 @@ impl Copies {
 
 async fn list(front: &mut Front, container: &str) -> Result<Vec<ListedCopy>> {
     Ok(serde_json::from_value(front.get(&format!("{container}/copies")).await?)?)
+}
+
+/// Whether no container has changed the copy. Returns `None` if the front cannot tell.
+async fn is_unchanged(front: &mut Front, container: &str, volume: &str) -> Result<Option<bool>> {
+    let listed: Vec<ListedCopy> = serde_json::from_value(front.get(&format!("{container}/copies?changes=1")).await?)?;
+    Ok(listed.iter().find(|copy| copy.volume == volume).and_then(|copy| copy.is_unchanged))
 }
 
 /// Plans all updates first, because a conflict in one copy must leave the others as they are.

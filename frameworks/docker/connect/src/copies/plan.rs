@@ -1,6 +1,9 @@
 //! Decides what to send to a copy and what to delete there. What a container has changed stays as it is.
 
-use super::files::{Listing, LocalState, Versions};
+use super::{
+    files::{Listing, LocalState, Versions},
+    subfolders::FolderIds,
+};
 use docker_front_core::copies::FileState;
 use serde::{Deserialize, Serialize};
 use std::{
@@ -26,6 +29,8 @@ pub(super) struct Record {
     pub(super) kept: BTreeSet<String>,
     #[serde(default)]
     pub(super) versions: Versions,
+    #[serde(default)]
+    pub(super) folders: FolderIds,
     /// The containers that ran when a single file was last sent. They have the old file until they start again.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) with_old_file: BTreeSet<String>,

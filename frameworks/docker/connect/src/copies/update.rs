@@ -7,6 +7,7 @@ use super::{
     files::{self, Listing, Versions},
     invalid,
     plan::{Plan, Record, States},
+    subfolders::{self, FolderIds},
 };
 use crate::front::{self, Front, Refusal};
 use anyhow::{Context, Result};
@@ -60,6 +61,7 @@ pub(super) struct PlannedUpdate {
     update: Update,
     now: Listing,
     versions: Versions,
+    folders: FolderIds,
     plan: Plan,
 }
 
@@ -96,12 +98,12 @@ impl Update {
         let is_file = self.is_file;
         let listed = spawn_blocking(move || {
             let (now, _) = files::list(&root, is_file)?;
-            anyhow::Ok((files::versions(&root, &now), now))
+            anyhow::Ok((files::versions(&root, &now), subfolders::ids(&root, &now), now))
         });
-        let (versions, now) = listed.await??;
+        let (versions, folders, now) = listed.await??;
         let Some(before) = &self.before else { return Ok(!now.is_empty()) };
         let has_edits = !now.is_empty() && (now != before.files || versions != before.versions);
-        Ok(has_edits || before.with_old_file.contains(id))
+        Ok(has_edits || !subfolders::remade(&before.folders, &folders).is_empty() || before.with_old_file.contains(id))
     }
 
     /// It changes nothing. `notes` gets what the user should know.
@@ -111,9 +113,10 @@ impl Update {
             let (now, note) = files::list(&root, is_file)?;
             let deleted = files::deleted(&root, &before.files, &now);
             let versions = files::versions(&root, &now);
-            anyhow::Ok((before, now, versions, deleted, note))
+            let folders = subfolders::ids(&root, &now);
+            anyhow::Ok((before, now, versions, folders, deleted, note))
         });
-        let (mut before, now, versions, deleted, note) = listed.await?.map_err(invalid)?;
+        let (mut before, now, versions, folders, deleted, note) = listed.await?.map_err(invalid)?;
         notes.extend(note);
         // The project was moved. That is no reason to empty the copy.
         if now.is_empty() {
@@ -125,7 +128,13 @@ impl Update {
                 ));
             }
             let plan = Plan { not_sent: before.not_sent, kept: before.kept, ..Plan::default() };
-            return Ok(PlannedUpdate { update: self, now: before.files, versions: before.versions, plan });
+            return Ok(PlannedUpdate {
+                update: self,
+                now: before.files,
+                versions: before.versions,
+                folders: before.folders,
+                plan,
+            });
         }
         let absent: Vec<String> = deleted.iter().chain(&before.kept).cloned().collect();
         let replaced = before.replaced(&now, &versions);
@@ -161,7 +170,20 @@ impl Update {
                 "a container has changed some of {paths}. Delete them inside a container. To start afresh, remove the containers, and run `docker volume rm {volume}`"
             )));
         }
-        Ok(PlannedUpdate { update: self, now, versions, plan })
+        notes.extend(self.remade_note(front, &subfolders::remade(&before.folders, &folders)).await?);
+        Ok(PlannedUpdate { update: self, now, versions, folders, plan })
+    }
+
+    /// Only the user's own files are deleted in a copy, so a folder that was made again may still have old results.
+    async fn remade_note(&self, front: &mut Front, remade: &[String]) -> Result<Option<String>> {
+        if remade.is_empty() || super::is_unchanged(front, &self.container, &self.volume).await? == Some(true) {
+            return Ok(None);
+        }
+        Ok(Some(format!(
+            "you have removed {} and made it again, but the copy keeps any files that containers have written there. \
+             Delete them inside a container",
+            some_paths(&self.root, remade)
+        )))
     }
 
     async fn conflict(&self, front: &mut Front, names: &[String]) -> String {
@@ -255,7 +277,7 @@ impl Update {
 
 impl PlannedUpdate {
     pub(super) async fn apply(self, front: &mut Front, notes: &mut Vec<String>) -> Result<()> {
-        let Self { mut update, mut now, versions, plan } = self;
+        let Self { mut update, mut now, versions, folders, plan } = self;
         // A refusal must not stop the start, because a node executor without root can never delete.
         if let Err(error) = delete(front, &update.url, plan.delete.iter().rev().collect()).await {
             let why = error.downcast::<Refusal>()?.1;
@@ -294,6 +316,7 @@ impl PlannedUpdate {
             root: Some(update.root),
             unfinished: BTreeSet::new(),
             versions,
+            folders,
             with_old_file,
         };
         if update.before.as_ref() != Some(&after) {

@@ -264,6 +264,17 @@ kept_files_are_named_each_time() {
     docker rm -f tests
 }
 
+remade_subfolder() {
+    enter_laptop
+    mkdir -p project/build
+    docker run -d --name builder --stop-signal KILL -v "$PWD/project:/project" "$IMAGE" sleep 600
+    rmdir project/build && mkdir project/build
+    exits 0 '^$' docker exec builder touch /project/build/result
+    rmdir project/build && mkdir project/build
+    exits 0 'you have removed .*/project/build and made it again' docker exec builder true
+    docker rm -f builder
+}
+
 # A job deploys a project that mounts its own folder, and then removes its checkout.
 removed_checkout() {
     enter_laptop

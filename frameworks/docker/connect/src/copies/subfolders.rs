@@ -1,0 +1,30 @@
+//! Notices that the user has removed a folder inside a bind mount and made it again, as a clean build does.
+
+use super::{
+    files::{Listing, path_of},
+    origin::{FolderId, Origin},
+};
+use docker_front_core::copies::DIRECTORY;
+use std::{collections::BTreeMap, path::Path};
+
+/// The ids of the folders of a listing, by name. The mounted folder itself has the empty name.
+pub(super) type FolderIds = BTreeMap<String, FolderId>;
+
+pub(super) fn ids(root: &Path, listing: &Listing) -> FolderIds {
+    let mut ids = FolderIds::new();
+    for (name, _) in listing.iter().filter(|(_, state)| state.is_directory()) {
+        if let Some(id) = Origin::at(DIRECTORY, &path_of(root, name)).folder {
+            ids.insert(name.clone(), id);
+        }
+    }
+    ids
+}
+
+/// The folders that have another id now. If the mounted folder is another one too, its own rules apply instead.
+pub(super) fn remade(before: &FolderIds, now: &FolderIds) -> Vec<String> {
+    if before.get("") != now.get("") {
+        return Vec::new();
+    }
+    let changed = now.iter().filter(|(name, id)| before.get(*name).is_some_and(|earlier| earlier != *id));
+    changed.map(|(name, _)| name.clone()).collect()
+}
