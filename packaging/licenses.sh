@@ -18,6 +18,8 @@ texts_of() {
     # Some crates are published without the file of their project.
     if [ -z "$texts" ] && [[ $3 == *Apache-2.0* ]]; then texts=LICENSE; fi
     [ -n "$texts" ] || texts=$(texts_in "$sources"/*/"${1%%-*}"-"${2%.*}".*)
+    # mimalloc has it in the crate with its C library.
+    [ -n "$texts" ] || texts=$(texts_in "$sources"/*/"lib$1-sys-$2")
     [ -n "$texts" ] || { echo "packaging/licenses.sh: $1 $2 has no license text" >&2 && exit 1; }
     echo "$texts"
 }
