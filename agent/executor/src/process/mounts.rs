@@ -152,17 +152,17 @@ fn enter_again_as(account: &Account) -> io::Result<()> {
 /// Mounts `SOURCE TARGET MODE ...`. All sources are opened first: a mount must not change where the next ones lead.
 fn mount_all(mounts: &[String]) -> io::Result<()> {
     let name = |path: &str| open(path, OFlag::O_PATH | OFlag::O_CLOEXEC, Mode::empty());
-    let failed = |one: &[String], error: nix::Error| {
-        io::Error::other(format!("cannot mount {} at {}: {}", one[0], one[1], error.desc()))
+    let failed = |triple: &[String], error: nix::Error| {
+        io::Error::other(format!("cannot mount {} at {}: {}", triple[0], triple[1], error.desc()))
     };
     let (mounts, _) = mounts.as_chunks::<3>();
-    let sources = mounts.iter().map(|one| name(&one[0]).map_err(|error| failed(one, error)));
+    let sources = mounts.iter().map(|triple| name(&triple[0]).map_err(|error| failed(triple, error)));
     let sources = sources.collect::<io::Result<Vec<OwnedFd>>>()?;
     let working_directory = name(".")?;
     // Even /proc may be covered later.
     fchdir(name("/proc/self/fd")?)?;
-    for (one, source) in mounts.iter().zip(&sources) {
-        bind(&source.as_raw_fd().to_string(), &one[1], one[2] == "ro").map_err(|error| failed(one, error))?;
+    for (triple, source) in mounts.iter().zip(&sources) {
+        bind(&source.as_raw_fd().to_string(), &triple[1], triple[2] == "ro").map_err(|error| failed(triple, error))?;
     }
     Ok(fchdir(working_directory)?)
 }

@@ -92,7 +92,8 @@ impl Master {
             .chain(period)
             .min()
             .filter(|until| self.as_cluster().time_until(*until) >= time)?;
-        let (room, need) = (self.as_cluster().room(role), need_on(&waiting.demand, id, agent));
+        let room = self.as_cluster().room(role);
+        let need = need_on(&waiting.demand, id, agent);
         let mut resources =
             room.beside_guarantees(agent, role, self.as_cluster().usable_on(agent, &agent.free, framework, role));
         let fits_anyway = period.is_none() && need.fits_in(&resources.quantities());

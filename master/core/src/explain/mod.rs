@@ -227,7 +227,8 @@ impl Master {
 
     fn count_agents(&self, id: &FrameworkId, framework: &Framework, role: &Role) -> AgentCounts<'_> {
         let mut counts = AgentCounts::default();
-        let (room, budget) = (self.as_cluster().room(role), self.budgets.room_for_offers(framework));
+        let room = self.as_cluster().room(role);
+        let budget = self.budgets.room_for_offers(framework);
         for (_, agent) in self.agents.iter() {
             match agent.state {
                 AgentState::Connected if agent.duty != proto_types::agent::AdminState::Active => {

@@ -68,7 +68,8 @@ impl Master {
 
     /// Whether the framework can have the room that is free now. None if no agent has enough.
     fn explain_free(&self, id: &FrameworkId, role: &Role, need: &Need<'_>) -> Option<ReasonLine> {
-        let (wanted, room) = (need.resources, self.as_cluster().room(role));
+        let wanted = need.resources;
+        let room = self.as_cluster().room(role);
         let fitting = |free: &dyn Fn(&Agent) -> Resources| {
             let has_enough = |(_, agent): &(_, &Agent)| {
                 let mut available = free(agent);

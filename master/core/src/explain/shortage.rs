@@ -96,7 +96,7 @@ impl<'a> Wanted<'a> {
             .earmarks()
             .on(agent)
             .map(|(_, earmark)| earmark)
-            .filter(move |one| one.framework != *self.framework)
+            .filter(move |earmark| earmark.framework != *self.framework)
     }
 
     /// The times at which ending tasks make room on an agent, each with the number of further tasks that fit then.

@@ -58,11 +58,7 @@ impl Copies {
     ) -> Result<()> {
         let _turn = self.turn.lock().await;
         let mut updates = Vec::new();
-        for copy in listed {
-            let Some(mut update) = self.existing_update(container, copy)? else {
-                notes.push(of_other_machine(copy));
-                continue;
-            };
+        for (copy, mut update) in self.own_updates(container, listed, notes)? {
             self.check_folder(front, container, copy, &update, notes).await?;
             update.starting = Some(container.id().to_owned());
             updates.push(update);
@@ -91,11 +87,7 @@ impl Copies {
     ) -> Result<()> {
         let _turn = self.turn.lock().await;
         let mut updates = Vec::new();
-        for copy in listed {
-            let Some(update) = self.existing_update(container, copy)? else {
-                notes.push(of_other_machine(copy));
-                continue;
-            };
+        for (copy, update) in self.own_updates(container, listed, notes)? {
             let path = update.root.display();
             if !update.is_file && !update.root.exists() && update.has_sent_files() {
                 notes.push(format!(
@@ -115,6 +107,23 @@ impl Copies {
             }
         }
         super::apply_all(front, updates, notes).await
+    }
+
+    /// The copies whose files are on this machine, each with its update. The others get a note.
+    fn own_updates<'a>(
+        &self,
+        container: &Container,
+        listed: &'a [ListedCopy],
+        notes: &mut Vec<String>,
+    ) -> Result<Vec<(&'a ListedCopy, Update)>> {
+        let mut own = Vec::new();
+        for copy in listed {
+            match self.existing_update(container, copy)? {
+                Some(update) => own.push((copy, update)),
+                None => notes.push(of_other_machine(copy)),
+            }
+        }
+        Ok(own)
     }
 
     /// A copy belongs to one folder. It only passes to a new folder at the same path if it has no data of containers.

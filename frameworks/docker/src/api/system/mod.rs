@@ -105,7 +105,7 @@ fn usage(images: &[Value], containers: &[Value], volumes: &[Value]) -> Value {
     json!({
         "LayersSize": bytes(images, "/Size"), "Images": images, "Containers": containers, "Volumes": volumes,
         "BuildCache": [],
-        "ImageUsage": summary(images, "/Size", &|image| containers.iter().any(|one| one["ImageID"] == image["Id"])),
+        "ImageUsage": summary(images, "/Size", &|image| containers.iter().any(|container| container["ImageID"] == image["Id"])),
         "ContainerUsage": summary(containers, "/SizeRw", &runs),
         "VolumeUsage": summary(volumes, "/UsageData/Size", &|volume| volume["UsageData"]["RefCount"] != 0),
     })

@@ -25,7 +25,8 @@ struct Site {
 impl Site {
     fn serving(app: &Value) -> Self {
         let mut world = World::with_exact(Config::default(), &[("10.0.0.1", SIZE), ("10.0.0.2", SIZE)]);
-        let (name, change) = (Name::new(Kind::Secret, "/pw").unwrap(), SecretChange::Set(Content((*b"x").into())));
+        let name = Name::new(Kind::Secret, "/pw").unwrap();
+        let change = SecretChange::Set(Content((*b"x").into()));
         world.command(Command::Secret { name, change, force: Force::Never }).unwrap();
         world.create(json!({"id": "/other", "cmd": "serve", "instances": 0}));
         world.deploy(Edit::Apply(json!({"apps": [app]})));

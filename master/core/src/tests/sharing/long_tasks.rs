@@ -206,7 +206,8 @@ fn a_named_demand_loses_only_its_own_earmark() {
         let (scheduler, mut task) = (cluster.get("own").scheduler.clone(), cluster.get("own").next_task());
         Arc::make_mut(&mut task).options.demand_id = names_demand.then(|| "second".to_owned());
         cluster.world.accept(&scheduler, &cluster.world.offers(&scheduler), vec![launch(&[task])]);
-        let left: Vec<_> = cluster.world.master.planner.earmarks().values().map(|one| one.purpose.demand()).collect();
+        let left: Vec<_> =
+            cluster.world.master.planner.earmarks().values().map(|earmark| earmark.purpose.demand()).collect();
         assert_eq!(left, [Some(expected)]);
     }
 }

@@ -39,13 +39,13 @@ impl CopyFinder {
     /// The project's copies of the same path in folders that no longer exist, with their paths.
     fn of_moved_folders(&self, kind: &str, path: &Path) -> Vec<(&str, &Path)> {
         let own =
-            self.copies.iter().filter(|one| Some(&one.project) == self.project.as_ref() && !one.agent_id.is_empty());
-        let own = own.filter(|one| copies::kind_of(&one.name) == Some(kind));
+            self.copies.iter().filter(|copy| Some(&copy.project) == self.project.as_ref() && !copy.agent_id.is_empty());
+        let own = own.filter(|copy| copies::kind_of(&copy.name) == Some(kind));
         // The copy of a second folder is named after its first absolute path. Other names stand for other relative paths.
-        let own = own.filter(|one| {
-            [&self.relative(path), Path::new(&one.copy_of)].iter().any(|named| one.name == self.name_of(kind, named))
+        let own = own.filter(|copy| {
+            [&self.relative(path), Path::new(&copy.copy_of)].iter().any(|named| copy.name == self.name_of(kind, named))
         });
-        let known = own.filter_map(|one| Some((one.name.as_str(), self.path_without_id(&one.name)?)));
+        let known = own.filter_map(|copy| Some((copy.name.as_str(), self.path_without_id(&copy.name)?)));
         known.filter(|(_, other)| self.other_folder_exists(other, path) == Some(false)).collect()
     }
 
@@ -63,12 +63,12 @@ impl CopyFinder {
             let is_inside = self.directory.as_ref().is_some_and(|directory| earlier.starts_with(directory));
             folders.into_iter().flatten().any(is_there) && !is_inside
         };
-        let of_project = self.copies.iter().filter(|one| self.is_of_version_04(one) && !one.agent_id.is_empty());
-        let is_meant = |one: &&ListedVolume| {
-            let earlier = Path::new(&one.copy_of);
-            copies::kind_of(&one.name) == Some(kind) && (earlier == path || has_moved(earlier))
+        let of_project = self.copies.iter().filter(|copy| self.is_of_version_04(copy) && !copy.agent_id.is_empty());
+        let is_meant = |copy: &&ListedVolume| {
+            let earlier = Path::new(&copy.copy_of);
+            copies::kind_of(&copy.name) == Some(kind) && (earlier == path || has_moved(earlier))
         };
-        let found: Vec<&str> = of_project.filter(is_meant).map(|one| one.name.as_str()).collect();
+        let found: Vec<&str> = of_project.filter(is_meant).map(|copy| copy.name.as_str()).collect();
         // Single files are mostly settings, which a new copy gets from this machine.
         if found.len() > 1 && kind == copies::DIRECTORY {
             bail!(

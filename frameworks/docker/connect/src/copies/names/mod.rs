@@ -43,7 +43,7 @@ impl CopyFinder {
         let scope = scope.filter(|scope| !["default", "bridge"].contains(scope)).unwrap_or_default().to_owned();
         let Volumes { caller: owner, pool, volumes: mut copies } = listed;
         let records = Origins { directory: records, pool: &pool };
-        copies.retain(|one| owner == one.owner && copies::kind_of(&one.name).is_some());
+        copies.retain(|copy| owner == copy.owner && copies::kind_of(&copy.name).is_some());
         let origin_here =
             |copy: &ListedVolume| Some((copy.name.clone(), local_origin(records, &copy.name, &copy.copy_of, &secret)?));
         let origins = copies.iter().filter_map(origin_here).collect();
@@ -169,24 +169,24 @@ impl CopyFinder {
 
     /// Whether an agent has the volume.
     pub(super) fn exists(&self, name: &str) -> bool {
-        self.copies.iter().any(|one| one.name == name && !one.agent_id.is_empty())
+        self.copies.iter().any(|copy| copy.name == name && !copy.agent_id.is_empty())
     }
 
     /// Another copy that may have the same files. Containers do not see each other's changes in the two.
     pub(super) fn overlapping(&self, volume: &str, path: &Path) -> Option<(&str, &Path)> {
-        let others = self.copies.iter().filter(|one| one.name != volume && !one.agent_id.is_empty());
-        let found = others.filter_map(|one| match self.origins.get(&one.name) {
-            Some(origin) if origin.is_gone(copies::kind_of(&one.name)?) => None,
+        let others = self.copies.iter().filter(|copy| copy.name != volume && !copy.agent_id.is_empty());
+        let found = others.filter_map(|copy| match self.origins.get(&copy.name) {
+            Some(origin) if origin.is_gone(copies::kind_of(&copy.name)?) => None,
             Some(Origin { path: other, .. }) => {
-                let is_namesake = self.project.as_ref() == Some(&one.project) && self.is_of_other_folder(other, path);
-                (path.starts_with(other) || other.starts_with(path) || is_namesake).then_some((one, other.as_path()))
+                let is_namesake = self.project.as_ref() == Some(&copy.project) && self.is_of_other_folder(other, path);
+                (path.starts_with(other) || other.starts_with(path) || is_namesake).then_some((copy, other.as_path()))
             }
             None => {
-                let other = Path::new(&one.copy_of);
-                (self.is_of_version_04(one) && other.file_name() == path.file_name()).then_some((one, other))
+                let other = Path::new(&copy.copy_of);
+                (self.is_of_version_04(copy) && other.file_name() == path.file_name()).then_some((copy, other))
             }
         });
-        found.min_by_key(|(_, other)| *other != path).map(|(one, other)| (one.name.as_str(), other))
+        found.min_by_key(|(_, other)| *other != path).map(|(copy, other)| (copy.name.as_str(), other))
     }
 
     /// A path in or beside the project's folder stays the same when that moves.
