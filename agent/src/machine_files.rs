@@ -21,18 +21,23 @@ pub(crate) async fn run(layout: Layout, resolver: Option<ResolverFiles>) {
     if users::own() != 0 {
         return;
     }
-    let (mut kept, mut backoff) = (None, RETRY);
+    let mut kept = None;
+    let mut backoff = RETRY;
     loop {
         // The watch begins before the repair, so that no change is missed.
         let watch = kept.take().map_or_else(Watch::new, Ok);
-        let (layout, resolver) = (layout.clone(), resolver.clone());
+        let layout = layout.clone();
+        let resolver = resolver.clone();
         let round = async {
             tokio::task::spawn_blocking(move || repair(&layout, resolver.as_ref())).await??;
             let watch = watch?;
             watch.changed().await.map(|()| watch)
         };
         match round.await {
-            Ok(watch) => (kept, backoff) = (Some(watch), RETRY),
+            Ok(watch) => {
+                kept = Some(watch);
+                backoff = RETRY;
+            }
             Err(error) => {
                 tracing::warn!(%error, "cannot follow changes in /etc, so tasks may lose their names or resolver; retrying");
                 tokio::time::sleep(backoff.next_pause()).await;
@@ -42,7 +47,8 @@ pub(crate) async fn run(layout: Layout, resolver: Option<ResolverFiles>) {
 }
 
 fn repair(layout: &Layout, resolver: Option<&ResolverFiles>) -> io::Result<()> {
-    let (mut mounts, mut updated) = (Vec::new(), Ok(()));
+    let mut mounts = Vec::new();
+    let mut updated = Ok(());
     mounts.extend(resolver.map(ResolverFiles::mounts));
     for files in AccountFiles::all(layout) {
         // On a full disk, the old copy is better than none.

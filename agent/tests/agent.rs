@@ -500,7 +500,9 @@ async fn the_built_in_executor_is_served_in_plain_frames_too() {
         let socket = framed::socket_beside(Path::new(&environment["PROFFER_AGENT_SOCKET"]));
         let stream = tokio::net::UnixStream::connect(socket).await.unwrap();
         let (reader, writer) = proffer_client::unix_stream::split(stream).unwrap();
-        let (framework_id, executor_id, token) = ("f".to_owned(), "built-in".to_owned(), token.to_owned());
+        let framework_id = "f".to_owned();
+        let executor_id = "built-in".to_owned();
+        let token = token.to_owned();
         let subscribe = ExecutorSubscribe { framework_id, executor_id, token, ..ExecutorSubscribe::default() };
         let call = futures::stream::iter([Ok(ExecutorCall { call: Some(Call::Subscribe(subscribe)) })]);
         tokio::spawn(framed::send(writer, futures::StreamExt::chain(call, futures::stream::pending())));
@@ -556,7 +558,8 @@ async fn executors_of_other_users_reach_an_agent_that_was_started_again() {
 #[harness::test(multi_thread)]
 async fn what_a_custom_executor_leaves_behind_ends_with_it() {
     let directory = harness::directory("files").unwrap();
-    let (left, away) = (directory.path().join("left"), directory.path().join("away"));
+    let left = directory.path().join("left");
+    let away = directory.path().join("away");
     let mut master = Master::start().await;
     let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
     let (mut link, _) = master.admit(1).await;
@@ -647,7 +650,8 @@ fn an_agent_whose_disk_was_full_when_its_machine_started_makes_room_and_begins()
 /// The options of an agent that is to join through a master that never answers.
 fn joining(directory: &Path, silent: &tokio::net::TcpListener) -> Options {
     let mut options = options(directory, &[&silent.local_addr().unwrap().to_string()]);
-    let (fingerprints, secret) = (vec!["a".repeat(32)], "b".repeat(48));
+    let fingerprints = vec!["a".repeat(32)];
+    let secret = "b".repeat(48);
     options.membership.join = Some(access::token::Token { kind: access::Kind::Agent, fingerprints, secret });
     options
 }
@@ -655,7 +659,8 @@ fn joining(directory: &Path, silent: &tokio::net::TcpListener) -> Options {
 #[harness::test(multi_thread)]
 async fn an_agent_that_waits_for_its_first_certificate_can_be_stopped() {
     let directory = harness::directory("files").unwrap();
-    let (silent, stop) = (tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap(), CancellationToken::new());
+    let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let stop = CancellationToken::new();
     let agent = tokio::spawn(agent::run(joining(directory.path(), &silent), stop.clone()));
     let _connection = within("its request", silent.accept()).await.unwrap();
     stop.cancel();

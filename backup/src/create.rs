@@ -59,7 +59,8 @@ pub async fn create(
     }
     frameworks.retain(|framework| !options.without.contains(&framework.name));
     // The frameworks come first, so that the registry has every agent and reservation that they know.
-    let (mut states, mut accounted) = (Vec::new(), Vec::new());
+    let mut states = Vec::new();
+    let mut accounted = Vec::new();
     for framework in &frameworks {
         let name = &framework.name;
         let state = read_framework(framework).await.with_context(|| format!("cannot back up the framework {name}"))?;
@@ -99,7 +100,8 @@ async fn read_framework(framework: &Framework) -> Result<FrameworkBackup> {
 }
 
 async fn copy_accounting(framework: &Framework, draft: &mut Draft) -> Result<()> {
-    let (name, mut query) = (&framework.name, None::<String>);
+    let name = &framework.name;
+    let mut query = None::<String>;
     while let Some(page) = framework.ask_if_known(&Method::GET, batch::backup::PATH, query.as_deref()).await? {
         query = serde_json::from_slice::<batch::backup::Page>(&page).context("its answer has no records")?.next_query();
         if query.is_none() {

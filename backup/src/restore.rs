@@ -88,8 +88,8 @@ pub async fn run(mut options: Options, report: Report) -> Result<()> {
     let mut file = open(&options.file).map_err(|error| refused(error.into()))?;
     let mut backup = read(&file).map_err(refused)?;
     file.rewind().context("it is read twice, so it must be a regular file").map_err(refused)?;
-    let (cluster, created) =
-        (backup.cluster.cluster_id.clone(), proffer_client::datetime::show(backup.cluster.created_ms));
+    let cluster = backup.cluster.cluster_id.clone();
+    let created = proffer_client::datetime::show(backup.cluster.created_ms);
     let frameworks = choose(std::mem::take(&mut backup.frameworks), &options)?;
     let _owner = machine.as_ref().map(|machine| AsOwner::of(&machine.directory.join("control"))).transpose()?;
     let was_paused = set_paused(machine.as_ref(), true).await?;
@@ -127,7 +127,9 @@ async fn set_paused(machine: Option<&control::State>, is_paused: bool) -> Result
 /// Reads and checks the whole file.
 fn read(file: &File) -> Result<Backup> {
     let mut reader = Reader::new(BufReader::new(file))?;
-    let (mut cluster, mut registry, mut frameworks) = (None, Vec::new(), Vec::new());
+    let mut cluster = None;
+    let mut registry = Vec::new();
+    let mut frameworks = Vec::new();
     let mut accounted = BTreeSet::new();
     while let Some(content) = reader.next()? {
         match content {
@@ -199,7 +201,8 @@ impl Stores {
         let accounted = frameworks.iter().find_map(|(framework, _)| backup.accounted.get(&framework.name));
         for (framework, place) in frameworks {
             let part = format!("{} in {}", framework.name, show(&place));
-            let (name, role) = (framework.name.clone(), framework.role.clone());
+            let name = framework.name.clone();
+            let role = framework.role.clone();
             let mut restore = wait_for(&part, Box::pin(FrameworkRestore::begin(framework, place))).await?;
             let id = restore.id_mut().map(|id| {
                 *id = self.successor_of(id).unwrap_or_else(|| id.clone());

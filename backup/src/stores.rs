@@ -54,7 +54,8 @@ impl StoreOptions {
 
     /// Fills in the places of a control machine. They are those of `proffer up` with a ZooKeeper.
     pub(super) fn use_control_machine(&mut self, state: &control::State) {
-        (self.dir, self.zk) = (Some(state.directory.clone()), Some(state.zookeeper()));
+        self.dir = Some(state.directory.clone());
+        self.zk = Some(state.zookeeper());
     }
 
     pub(super) fn check(&self) -> Result<()> {

@@ -147,7 +147,8 @@ async fn act(action: Action) -> Result<()> {
 }
 
 async fn reset(directory: &Path, address: Option<IpAddr>, is_confirmed: bool) -> Result<()> {
-    let (state, since_ms) = (State::read(directory)?, proffer_client::datetime::now());
+    let state = State::read(directory)?;
+    let since_ms = proffer_client::datetime::now();
     let plan = control::reset::plan(&state, address).await?;
     if let Some(plan) = &plan {
         let left_out: Vec<String> = plan.left_out.iter().map(ToString::to_string).collect();

@@ -54,7 +54,8 @@ impl MasterOption {
     /// Waits until a master leads, also one that is only just starting. A command that handles signals itself calls
     /// this first, so that a signal still ends it at once.
     pub(crate) async fn await_leader(&self) -> Result<(), OperatorError> {
-        let (operator, mut retry) = (self.operator(), Retry::new(Some(print_wait)));
+        let operator = self.operator();
+        let mut retry = Retry::new(Some(print_wait));
         while let Err(missing) = operator.discovery().connect().await {
             let retry_limit = if missing.is_rejection { Duration::ZERO } else { missing.retry_for.max(RESTART_TIME) };
             if !retry.pause(retry_limit, &missing.to_string()).await {

@@ -41,7 +41,8 @@ type File = (SystemTime, u64, PathBuf);
 
 impl Backups {
     pub(crate) fn new(below: &Path, interval: Duration) -> Self {
-        let (directory, history) = (below.join("control/backups"), below.join("master/history"));
+        let directory = below.join("control/backups");
+        let history = below.join("master/history");
         let mut backups = Self { directory, history, interval, next: Instant::now(), failure: None };
         backups.plan();
         backups
@@ -62,7 +63,8 @@ impl Backups {
         {
             fs::remove_file(draft).map_err(failed)?;
         }
-        let (mut all, history) = (self.all(), files(&self.history).iter().map(|(_, size, _)| size).sum());
+        let mut all = self.all();
+        let history = files(&self.history).iter().map(|(_, size, _)| size).sum();
         let needed = 2 * all.last().map_or(0, |(_, size, _)| *size).max(history) + SPARE_BYTES;
         loop {
             let disk = statvfs(&self.directory).map_err(|errno| failed(errno.into()))?;
@@ -138,7 +140,8 @@ mod tests {
 
     #[tokio::test]
     async fn the_newest_backups_and_the_operators_files_stay() {
-        let (directory, hour) = (tempfile::tempdir().unwrap(), Duration::from_secs(3600));
+        let directory = tempfile::tempdir().unwrap();
+        let hour = Duration::from_secs(3600);
         let mut backups = Backups::new(directory.path(), hour);
         assert!(backups.due_at().unwrap() <= Instant::now() + PAUSE);
         let next = backups.prepare().unwrap();

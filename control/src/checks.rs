@@ -51,7 +51,8 @@ async fn check_servers(
     shown: &watch::Sender<Answers>,
     faults: &watch::Sender<BTreeMap<IpAddr, String>>,
 ) {
-    let (mut verified, mut faulty_since) = (BTreeSet::new(), BTreeMap::new());
+    let mut verified = BTreeSet::new();
+    let mut faulty_since = BTreeMap::new();
     loop {
         let state = states.borrow().clone();
         let members = state.machines.members.iter().map(|member| member.address);
@@ -95,7 +96,8 @@ async fn verify(state: &State, address: IpAddr, leads: bool) -> Result<(), Strin
 /// Stops the copy of the cluster that a server leads, if it is outdated.
 async fn stop_if_outdated(state: &State, address: IpAddr) -> Result<(), Error> {
     let session = ensemble::open_at(state, address).await?;
-    let (listed, lineage) = (ensemble::read(&session).await?, ensemble::lineage(&session).await?);
+    let listed = ensemble::read(&session).await?;
+    let lineage = ensemble::lineage(&session).await?;
     let is_outdated = lineage.is_outdated_by(&state.lineage());
     let may_stop = listed.is_some_and(|(machines, _)| state.machines.may_stop(&state.key, address, &machines));
     if !is_outdated || !may_stop {
@@ -126,8 +128,9 @@ async fn stop_if_outdated(state: &State, address: IpAddr) -> Result<(), Error> {
 async fn check_ports(states: &watch::Sender<State>, answers: &watch::Sender<Answers>, reports: &watch::Sender<Report>) {
     let mut due = Instant::now();
     loop {
-        let (state, answers, mut closed) =
-            (states.borrow().clone(), answers.borrow().clone(), reports.borrow().closed_ports.clone());
+        let state = states.borrow().clone();
+        let answers = answers.borrow().clone();
+        let mut closed = reports.borrow().closed_ports.clone();
         let is_due = Instant::now() >= due;
         due = if is_due { Instant::now() + PORTS_INTERVAL } else { due };
         closed.retain(|id, _| state.machines.members.iter().any(|member| member.id == *id));

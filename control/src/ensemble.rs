@@ -202,7 +202,8 @@ impl Listed {
 
 /// Has all control machines stop their masters and frameworks, or start them again. Returns whether they were paused.
 pub async fn set_paused(state: &State, is_paused: bool) -> Result<bool, Error> {
-    let (session, mut was_paused) = (open(state).await?, false);
+    let session = open(state).await?;
+    let mut was_paused = false;
     let change = |machines: &mut Machines| {
         was_paused = std::mem::replace(&mut machines.is_paused, is_paused);
         Ok(())
@@ -214,7 +215,8 @@ pub async fn set_paused(state: &State, is_paused: bool) -> Result<bool, Error> {
 
 /// Keeps the state current and saved, publishes the reports, and lets this machine's server vote when its turn has come. It never returns.
 pub(crate) async fn follow(states: &watch::Sender<State>, reports: &watch::Sender<Report>) {
-    let (mut worked, mut logged) = (Instant::now(), String::new());
+    let mut worked = Instant::now();
+    let mut logged = String::new();
     loop {
         let Err(error) = Box::pin(follow_session(states, reports, &mut worked)).await;
         let why = chain(&error);
@@ -231,7 +233,8 @@ async fn follow_session(
     reports: &watch::Sender<Report>,
     worked: &mut Instant,
 ) -> Result<std::convert::Infallible, Error> {
-    let (mut known, mut saved) = (states.borrow().clone(), None);
+    let mut known = states.borrow().clone();
+    let mut saved = None;
     let session = open(&known).await?;
     if known.runs_zookeeper() {
         session.close_to_others().await?;
@@ -271,7 +274,8 @@ async fn follow_session(
             replace_voters(&state, &voters, &grown).await?;
             tracing::info!(voters = grown.len(), "ZooKeeper's ensemble has grown");
         }
-        (known, *worked) = (state, Instant::now());
+        known = state;
+        *worked = Instant::now();
         sleep(POLL).await;
     }
 }

@@ -98,7 +98,8 @@ async fn start_cluster(options: &Options) -> Result<State, Error> {
             "--ensemble names machines that run ZooKeeper; leave out either it or --zk".to_owned(),
         ));
     }
-    let (address, master) = (options.own_address()?, Role::Master.directory(&options.dir));
+    let address = options.own_address()?;
+    let master = Role::Master.directory(&options.dir);
     let has_master = IdFile::of_master(&master).path().exists() || membership::credential_in(&master)?.is_some();
     if has_master && options.zk.is_none() && !options.paused {
         return Err(Error::Usage(format!(
@@ -110,7 +111,8 @@ async fn start_cluster(options: &Options) -> Result<State, Error> {
     let own = || format!("zk://proffer:{}@{}/proffer", random_word(), SocketAddr::new(address, PORTS[0]));
     let zookeeper = options.zk.clone().map_or_else(|| parse(&own()), Ok)?;
     let mut state = State { is_first: !options.paused && !has_master, ..State::new(&options.dir, address, zookeeper)? };
-    (state.machines.has_ensemble, state.machines.is_paused) = (options.zk.is_none(), options.paused);
+    state.machines.has_ensemble = options.zk.is_none();
+    state.machines.is_paused = options.paused;
     if !state.runs_zookeeper() {
         // A wrong address must leave nothing behind.
         ensemble::open(&state).await?.close().await;
@@ -118,7 +120,8 @@ async fn start_cluster(options: &Options) -> Result<State, Error> {
     }
     state.machines.awaited.extend(&options.ensemble);
     let id = state.machines.add(&state.key, address)?;
-    (state.id, state.voters) = (Some(id), [id].into());
+    state.id = Some(id);
+    state.voters = [id].into();
     state.save().map(|()| state)
 }
 
@@ -170,7 +173,8 @@ async fn check_frameworks(cluster: &mut Cluster, masters: &Address) -> Result<()
     let servers: Vec<_> =
         cluster.status().await?.servers.into_iter().filter_map(|server| server.announcement).collect();
     for server in &servers {
-        let (role, usual) = (server.role.as_str(), masters.of_framework(&server.role));
+        let role = server.role.as_str();
+        let usual = masters.of_framework(&server.role);
         let is_usual_one = FRAMEWORK_ROLES.contains(&role) && ["", role].contains(&server.framework_name.as_str());
         // The leading master knows no path of a server that has not reported to it.
         let is_vouched_for =
@@ -189,7 +193,8 @@ async fn check_frameworks(cluster: &mut Cluster, masters: &Address) -> Result<()
 /// Adds the machine to the list. Its key is saved first, so that it finds its entry again after an interruption.
 async fn register(mut state: State) -> Result<State, Error> {
     state.save()?;
-    let (session, mut id) = (ensemble::open(&state).await?, None);
+    let session = ensemble::open(&state).await?;
+    let mut id = None;
     let add = |machines: &mut Machines| Ok(machines.add(&state.key, state.address).map(|own| id = Some(own))?);
     state.machines = ensemble::update(&session, &state, add).await?;
     let (current, _) = ensemble::current(&session, &State { id, ..state }).await?;

@@ -17,10 +17,12 @@ pub enum Removed {
 /// Takes the machine out of the ensemble, revokes its certificates, and lets the masters forget its servers.
 pub async fn remove(state: &State, address: IpAddr) -> Result<Removed, Error> {
     let session = ensemble::open(state).await?;
-    let (mut was_awaited, mut was_former) = (false, false);
+    let mut was_awaited = false;
+    let mut was_former = false;
     let stop_waiting = |machines: &mut Machines| {
         machines.unrevoked.remove(&address);
-        (was_awaited, was_former) = (machines.awaited.remove(&address), machines.former.remove(&address));
+        was_awaited = machines.awaited.remove(&address);
+        was_former = machines.former.remove(&address);
         Ok(())
     };
     ensemble::update(&session, state, stop_waiting).await?;
@@ -82,7 +84,8 @@ async fn forget(state: &State, machine: &Machine) -> Result<(), Error> {
 
 /// A machine that runs would make itself a voter again.
 async fn check_stopped(state: &State, machine: &Machine, has_master: bool) -> Result<(), Error> {
-    let (address, faults) = (machine.address, ensemble::examine(state).await.faults);
+    let address = machine.address;
+    let faults = ensemble::examine(state).await.faults;
     let ids = state.machines.members.iter().map(|member| member.id);
     let serving: Vec<u32> = ids.filter(|id| state.runs_zookeeper() && !faults.contains_key(id)).collect();
     if address != state.address && !has_master && !serving.contains(&machine.id) {

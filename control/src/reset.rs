@@ -104,7 +104,9 @@ pub(crate) async fn apply(state: &mut State) -> Result<(), Error> {
         match plan(state, address.parse().ok()).await {
             Ok(Some(Plan { address, .. })) => {
                 state.machines.reset(&state.key, address);
-                (state.address, state.voters, state.is_reset) = (address, state.id.into_iter().collect(), true);
+                state.address = address;
+                state.voters = state.id.into_iter().collect();
+                state.is_reset = true;
                 // Once ZooKeeper's files change, the reset has to be finished.
                 state.save()?;
             }

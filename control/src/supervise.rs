@@ -110,10 +110,11 @@ pub async fn supervise(
     let mut has_started = false;
     loop {
         reset::apply(&mut state).await?;
-        let (directory, own) =
-            (state.directory.clone(), state.machines.members.iter().find(|member| member.key == state.key));
+        let directory = state.directory.clone();
+        let own = state.machines.members.iter().find(|member| member.key == state.key);
         let report = Report { memory_mib, ..own.and_then(|own| own.report.clone()).unwrap_or_default() };
-        let (states, reports) = (watch::Sender::new(State { is_current: false, ..state }), watch::Sender::new(report));
+        let states = watch::Sender::new(State { is_current: false, ..state });
+        let reports = watch::Sender::new(report);
         let answers = watch::Sender::default();
         let mut supervisor = Supervisor {
             options,
@@ -312,7 +313,8 @@ impl Supervisor<'_> {
 
 /// Waits until a leader says whether it accepts the role's certificate. If it does not, this returns a token.
 async fn token_if_needed(role: Role, states: watch::Receiver<State>) -> Option<String> {
-    let (begun, mut logged) = (Instant::now(), String::new());
+    let begun = Instant::now();
+    let mut logged = String::new();
     loop {
         let state = states.borrow().clone();
         let asked = async {

@@ -89,7 +89,8 @@ pub(crate) fn has_data(state: &State) -> bool {
 
 /// Sets aside the data of an earlier membership. ZooKeeper might take a different history for its own.
 pub(crate) fn set_data_aside(directory: &Path) -> Result<(), Error> {
-    let (home, aside) = (directory.join("zookeeper"), directory.join("zookeeper/earlier"));
+    let home = directory.join("zookeeper");
+    let aside = directory.join("zookeeper/earlier");
     let moved = || {
         if home.join(DATA).exists() {
             fs::remove_dir_all(&aside).or_else(ignore_missing)?;
@@ -172,7 +173,8 @@ fn configuration(state: &State, home: &Path) -> String {
 
 /// A voter keeps the list that ZooKeeper has stored. Any other server must be in its own list, or it does not start.
 fn servers(state: &State, home: &Path) -> String {
-    let (id, earlier) = (state.id.unwrap_or_default(), fs::read_to_string(home.join("zoo.cfg")).unwrap_or_default());
+    let id = state.id.unwrap_or_default();
+    let earlier = fs::read_to_string(home.join("zoo.cfg")).unwrap_or_default();
     let stored = earlier.lines().find_map(|line| line.strip_prefix(DYNAMIC));
     let has_own = |text: String| text.lines().any(|line| line.starts_with(&format!("server.{id}=")));
     if let Some(stored) = stored.filter(|path| fs::read_to_string(path).is_ok_and(has_own)) {
@@ -200,7 +202,8 @@ mod tests {
 
     #[test]
     fn a_server_keeps_the_stored_voters_only_if_it_is_one_of_them() {
-        let (home, mut machines) = (tempfile::tempdir().unwrap(), Machines::default());
+        let home = tempfile::tempdir().unwrap();
+        let mut machines = Machines::default();
         for address in ["10.0.0.5", "10.0.0.6", "fd00::7"] {
             machines.add(address, address.parse().unwrap()).unwrap();
         }

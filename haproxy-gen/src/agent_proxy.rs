@@ -44,7 +44,9 @@ impl AgentProxy {
         let mut options = options.map_err(|error| Error::Program(error.into()))?;
         let account = User::from_name(ACCOUNT).ok().flatten().filter(|_| Uid::effective().is_root());
         options.account = account.map(|user| (user.uid.as_raw(), user.gid.as_raw()));
-        (options.dir, options.stable_addresses, options.stats) = (directory.to_owned(), Some(range), None);
+        options.dir = directory.to_owned();
+        options.stable_addresses = Some(range);
+        options.stats = None;
         options.excluded_stable_ports.extend(excluded_ports);
         options.other_haproxy_dir = load_balancer_dir.map(Path::to_owned).or(options.other_haproxy_dir);
         options.restrict_to_stable_addresses();

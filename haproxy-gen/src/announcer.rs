@@ -46,7 +46,8 @@ impl Announcer {
     /// Announces nothing, and gives the problems to the receiver instead.
     #[must_use]
     pub fn local(role: &'static str, directory: &Path) -> (Self, watch::Receiver<Announcement>) {
-        let (address, directory) = ("of the agent".to_owned(), directory.display().to_string());
+        let address = "of the agent".to_owned();
+        let directory = directory.display().to_string();
         let (announcements, announced) = watch::channel(Announcement::default());
         let problems = Problems::new(Reporter { role, address, source: String::new(), directory });
         (Self { problems, announcements }, announced)
@@ -66,8 +67,8 @@ impl Announcer {
 
     /// Announces that the server is stuck if the future still exists after `limit`. The next update withdraws that.
     pub(crate) fn warn_after(&self, limit: Duration) -> impl Future<Output = ()> + use<> {
-        let (problem, announcements) =
-            (self.problems.stuck(Wall(proffer_client::datetime::now()), limit), self.announcements.clone());
+        let problem = self.problems.stuck(Wall(proffer_client::datetime::now()), limit);
+        let announcements = self.announcements.clone();
         async move {
             tokio::time::sleep(limit).await;
             announcements.send_modify(|announcement| {

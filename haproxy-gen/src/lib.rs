@@ -225,7 +225,8 @@ async fn serve(
     let files = open_files(&options.dir)?;
     let saved = SavedState::read(&files);
     let mut registry = Registry::with_prefix("haproxy_gen");
-    let (metrics, source_metrics) = (Metrics::register(&mut registry), SourceMetrics::register(&mut registry));
+    let metrics = Metrics::register(&mut registry);
+    let source_metrics = SourceMetrics::register(&mut registry);
     let source = options.locate_source(member.discovery());
     let snapshots = source::follow(&source, saved.task_health(), source_metrics, stop.child_token());
     let haproxy = Haproxy::find(&files, &program, options.master_socket.clone()).await;
@@ -234,7 +235,8 @@ async fn serve(
     }
     let published = Arc::default();
     let serving = stop.child_token();
-    let (shown, stop_streams) = (Arc::clone(&published), serving.clone());
+    let shown = Arc::clone(&published);
+    let stop_streams = serving.clone();
     let state =
         WebState { published: shown, files: files.clone(), master: haproxy.master().clone(), stop: stop_streams };
     let ends_serving = serving.clone().drop_guard();

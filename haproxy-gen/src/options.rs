@@ -222,7 +222,9 @@ impl Options {
     /// A proxy for stable addresses has no virtual hosts, and belongs to no group of load balancers.
     pub(crate) fn restrict_to_stable_addresses(&mut self) {
         if self.stable_addresses.is_some() {
-            (self.traffic.http_port, self.traffic.https_port, self.traffic.appid_port) = (0, 0, 0);
+            self.traffic.http_port = 0;
+            self.traffic.https_port = 0;
+            self.traffic.appid_port = 0;
             self.services.group = vec!["*".to_owned()];
         }
     }
@@ -246,7 +248,8 @@ impl Options {
 
     /// What shapes the model. `own` is where haproxy-gen itself listens.
     pub(crate) fn model(&self, own: SocketAddr) -> model::Options {
-        let (services, traffic) = (&self.services, &self.traffic);
+        let services = &self.services;
+        let traffic = &self.traffic;
         let overrides = match services.ignore_template_labels {
             true => OverrideLabels::Ignore,
             false => OverrideLabels::Refuse,

@@ -117,7 +117,8 @@ impl Status {
                 servers: service.servers.values().cloned().collect(),
             }
         });
-        (self.services, self.pending_services) = (services.collect(), Vec::new());
+        self.services = services.collect();
+        self.pending_services = Vec::new();
     }
 
     /// HAProxy only has these backends until it is reloaded.

@@ -30,7 +30,8 @@ impl Addresses {
     pub(crate) async fn refresh(&self, host: &str) -> bool {
         let turn = Arc::clone(&self.entries().entry(host.to_owned()).or_default().turn);
         if let Ok(guard) = Arc::clone(&turn).try_lock_owned() {
-            let (addresses, host) = (self.clone(), host.to_owned());
+            let addresses = self.clone();
+            let host = host.to_owned();
             tokio::spawn(async move {
                 addresses.note(&host, tokio::net::lookup_host((host.as_str(), 0)).await.map(Iterator::collect));
                 drop(guard);

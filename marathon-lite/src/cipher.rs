@@ -45,7 +45,8 @@ impl Cipher {
     /// The result only opens under the same name.
     pub(crate) fn seal(&self, name: &str, content: &[u8]) -> Vec<u8> {
         let Some(key) = self.key() else { return [&[PLAIN][..], content].concat() };
-        let (nonce, mut bytes) = (secrets::random::<NONCE_LEN>(), content.to_vec());
+        let nonce = secrets::random::<NONCE_LEN>();
+        let mut bytes = content.to_vec();
         let sealed = key.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::from(name), &mut bytes);
         sealed.expect("the content is far below the cipher's limit");
         [&[ENCRYPTED][..], &nonce[..], &bytes[..]].concat()
@@ -101,7 +102,8 @@ mod tests {
 
     #[test]
     fn a_value_from_before_the_key_is_encrypted_later() {
-        let (keyless, cipher) = (Cipher::default(), Cipher::with_key(1));
+        let keyless = Cipher::default();
+        let cipher = Cipher::with_key(1);
         let plain = keyless.seal("a", b"s3cr3t");
         assert_eq!((is_encrypted(&plain), keyless.reseal("a", &plain)), (false, None));
         let sealed = cipher.reseal("a", &plain).unwrap();

@@ -109,7 +109,9 @@ impl Probes {
     }
 
     fn prober(&mut self, task: &TaskId) -> Prober {
-        let (client, inbox, permits) = (self.client.clone(), self.inbox.clone(), Arc::clone(&self.permits));
+        let client = self.client.clone();
+        let inbox = self.inbox.clone();
+        let permits = Arc::clone(&self.permits);
         Prober {
             client,
             addresses: self.addresses.clone(),
@@ -217,7 +219,8 @@ impl Silence {
 }
 
 async fn ask_health(prober: Prober, check: usize, probe: Probe) {
-    let (mut due, mut silence) = (Instant::now() + probe.first_after, Silence::default());
+    let mut due = Instant::now() + probe.first_after;
+    let mut silence = Silence::default();
     loop {
         tokio::time::sleep_until(due).await;
         prober.look_up(&probe).await;
@@ -307,8 +310,9 @@ mod tests {
     }
 
     fn probe(target: ProbeTarget) -> Probe {
-        let (first_after, interval, timeout) =
-            (Duration::from_millis(1), Duration::from_millis(20), Duration::from_secs(60));
+        let first_after = Duration::from_millis(1);
+        let interval = Duration::from_millis(20);
+        let timeout = Duration::from_secs(60);
         Probe { target, first_after, interval, timeout }
     }
 
@@ -382,7 +386,8 @@ mod tests {
     #[tokio::test]
     async fn instances_are_asked_again_and_again_until_told_to_stop() {
         let (mut probes, mut messages) = probes();
-        let (task, address) = (TaskId::new("web.1").unwrap(), server().await);
+        let task = TaskId::new("web.1").unwrap();
+        let address = server().await;
         for (path, expected) in [
             ("/ok", ProbeResult::Passed),
             ("/moved", ProbeResult::Passed),
@@ -406,7 +411,9 @@ mod tests {
 
     #[test]
     fn a_silent_machine_is_a_failure_after_five_minutes() {
-        let (mut silence, begin, silent) = (Silence::default(), Instant::now(), ProbeResult::Silent(String::new()));
+        let mut silence = Silence::default();
+        let begin = Instant::now();
+        let silent = ProbeResult::Silent(String::new());
         let mut at = |second, result: &ProbeResult| silence.limit(result.clone(), begin + Duration::from_secs(second));
         assert_eq!([at(0, &silent), at(299, &silent)], [silent.clone(), silent.clone()]);
         assert_eq!(at(300, &silent), ProbeResult::Failed(String::new()));
@@ -416,7 +423,8 @@ mod tests {
     #[tokio::test]
     async fn connections_are_tried() {
         let (mut probes, mut messages) = probes();
-        let (task, address) = (TaskId::new("web.1").unwrap(), server().await);
+        let task = TaskId::new("web.1").unwrap();
+        let address = server().await;
         let port = address.rsplit_once(':').unwrap().1.parse().unwrap();
         probes.start_health(&task, 0, probe(ProbeTarget::Tcp { host: "127.0.0.1".into(), port }));
         assert!(matches!(next(&mut messages).await, Input::Health { result: ProbeResult::Passed, .. }));
@@ -433,7 +441,8 @@ mod tests {
     #[tokio::test]
     async fn readiness_comes_with_its_answer() {
         let (mut probes, mut messages) = probes();
-        let (task, address) = (TaskId::new("web.1").unwrap(), server().await);
+        let task = TaskId::new("web.1").unwrap();
+        let address = server().await;
         probes.start_readiness(&task, http(&address, "/sick"));
         let Input::Readiness { response, .. } = next(&mut messages).await else { panic!("no readiness") };
         assert_eq!(response.unwrap(), (503, "text/plain; charset=utf-8".into(), "not yet".into()));

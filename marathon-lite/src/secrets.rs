@@ -241,7 +241,8 @@ mod tests {
 
     #[test]
     fn only_files_of_the_directory_are_secrets() {
-        let (directory, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let directory = tempfile::tempdir().unwrap();
+        let other = tempfile::tempdir().unwrap();
         let place = |name: &str| directory.path().join(name);
         write(&place("db/password"), "s3cr3t\n");
         write(&other.path().join("file"), "private");
@@ -260,7 +261,8 @@ mod tests {
 
     #[test]
     fn a_file_that_is_no_secret_has_a_reason() {
-        let (directory, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let directory = tempfile::tempdir().unwrap();
+        let other = tempfile::tempdir().unwrap();
         let place = |name: &str| directory.path().join(name);
         write(&place("long"), "x".repeat(70_000));
         write(&place("1/2/3/4/5/6/7/8/near"), "near");
@@ -308,7 +310,8 @@ mod tests {
     #[test]
     fn a_leader_with_the_key_encrypts_only_secrets() {
         let keys = ["secret-values/secret:/a@1", "secret-values/config:/a@1", "secrets/secret:/a"];
-        let (plain, cipher) = (Cipher::default().seal("secret:/a", b"value"), Cipher::with_key(1));
+        let plain = Cipher::default().seal("secret:/a", b"value");
+        let cipher = Cipher::with_key(1);
         let mut stored: Stored = keys.map(|key| (key.to_owned(), plain.clone())).into();
         encrypt_stored(&cipher, &mut stored);
         assert_eq!(keys.map(|key| stored[key] == plain), [false, true, true]);

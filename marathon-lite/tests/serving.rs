@@ -162,7 +162,8 @@ async fn a_wrong_type_in_any_field_is_no_fault_of_the_server() {
             *value = if value.is_object() { json!([1.5]) } else { json!({"a": 1}) };
             let request = instance.client.request(method.parse().unwrap(), instance.url(path)).body(wrong.to_string());
             let response = request.send().await.unwrap();
-            let (status, text) = (response.status().as_u16(), response.text().await.unwrap());
+            let status = response.status().as_u16();
+            let text = response.text().await.unwrap();
             assert!(status < 500, "{kind} {place}: {status} {text}");
             refused += usize::from(status == 422);
         }

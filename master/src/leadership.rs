@@ -31,7 +31,8 @@ impl Leadership {
     /// Leads whenever it is this master's turn, until it is asked to stop. `ready` is called once it leads, or at once
     /// where others may.
     pub(crate) async fn run(&self, store: &dyn Store, ready: impl FnOnce()) -> Result<(), Error> {
-        let (mut ready, elected) = (Some(ready), store.leader().is_some());
+        let mut ready = Some(ready);
+        let elected = store.leader().is_some();
         let mut notify_ready = || ready.take().into_iter().for_each(|ready| ready());
         if elected {
             tracing::info!(address = %self.address, "standing by");
@@ -95,7 +96,8 @@ impl Leadership {
         };
         tracing::info!(cluster = %term.cluster, epoch = %term.epoch, address = %self.address, "leading");
         self.metrics.terms.inc();
-        let (metrics, budgets) = (Arc::clone(&self.metrics), access.directory().budgets.clone().into_iter().collect());
+        let metrics = Arc::clone(&self.metrics);
+        let budgets = access.directory().budgets.clone().into_iter().collect();
         let (driver, inputs) = Driver::new(&self.options, term, Arc::clone(&model), metrics, budgets);
         self.security.lead(Some(Arc::clone(&access)));
         self.handle.lead(inputs, model);

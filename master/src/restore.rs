@@ -69,7 +69,8 @@ impl MasterRestore {
     ) -> Result<Self, RestoreError> {
         let id = ClusterId::new(&cluster.cluster_id).map_err(|error| RestoreError::Unreadable(error.into()))?;
         let registry = restore::decode(registry).map_err(|error| RestoreError::Unreadable(error.into()))?;
-        let (member, id_file) = (open(directory)?, IdFile::of_master(directory));
+        let member = open(directory)?;
+        let id_file = IdFile::of_master(directory);
         // A damaged key is one of the reasons for a restore.
         let has_other_key =
             !cluster.key.is_empty() && member.master_key().ok().flatten().is_some_and(|key| key != cluster.key);
@@ -124,7 +125,9 @@ impl MasterRestore {
 
 /// Opens the credentials and the history in a master's directory.
 fn open(directory: &Path) -> Result<Member, membership::Error> {
-    let (audit_keep, events_keep, events_size) = (Some(KEEP), Some(KEEP), Some(1 << 50));
+    let audit_keep = Some(KEEP);
+    let events_keep = Some(KEEP);
+    let events_size = Some(1 << 50);
     Member::open(&Setup {
         kind: access::Kind::Master,
         options: &membership::Options { audit_keep, events_keep, events_size, ..membership::Options::default() },

@@ -162,7 +162,8 @@ async fn seconds_ahead_of(master: &str) -> Result<Option<i64>> {
 }
 
 fn clock_finding(seconds_ahead: i64) -> Option<String> {
-    let (seconds, side) = (seconds_ahead.unsigned_abs(), if seconds_ahead > 0 { "ahead of" } else { "behind" });
+    let seconds = seconds_ahead.unsigned_abs();
+    let side = if seconds_ahead > 0 { "ahead of" } else { "behind" };
     (seconds > CLOCK_DIFFERENCE_MAX_S).then(|| {
         format!("this machine's clock is {seconds} s {side} the master's; set both, for example with `timedatectl set-ntp true`")
     })

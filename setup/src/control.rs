@@ -110,8 +110,8 @@ pub(super) async fn run(options: Options) -> Result<Vec<CreatedToken>> {
         unit.mark_changed()?;
     }
     set_acme(&options.acme, ca, &machine, &unit)?;
-    let (ports, balancer) =
-        (control::ports_on_all_addresses(&machine, state.runs_zookeeper()), machine.dir.join("haproxy"));
+    let ports = control::ports_on_all_addresses(&machine, state.runs_zookeeper());
+    let balancer = machine.dir.join("haproxy");
     Servers { ports, load_balancer: machine.load_balancer.then_some(&balancer) }.tell_agent(&unit).await?;
     let now_ms = proffer_client::datetime::now();
     let waited = async {
@@ -199,14 +199,16 @@ async fn prepare(machine: &control::Options) -> Result<(Prepared, bool)> {
     let Some((token, masters)) = machine.join.as_ref().zip(machine.master.as_ref()) else {
         return Ok((prepared, false));
     };
-    let (directory, address) = (machine.dir.join("master"), prepared.state.address);
+    let directory = machine.dir.join("master");
+    let address = prepared.state.address;
     Ok((prepared, Box::pin(membership::join_ahead(Kind::Master, &directory, token, masters, address)).await?))
 }
 
 /// The CA is copied, because the unit's user cannot read most places.
 fn set_acme(acme: &Acme, ca: Option<String>, machine: &control::Options, unit: &Unit) -> Result<()> {
     let (Some(server), Some(directory)) = (&acme.acme_server, &machine.config_dir) else { return Ok(()) };
-    let (mut settings, copy) = (Settings::read(directory.join("marathon.toml"))?, directory.join("acme-ca.pem"));
+    let mut settings = Settings::read(directory.join("marathon.toml"))?;
+    let copy = directory.join("acme-ca.pem");
     settings.set("acme-server", server.as_str())?;
     settings.set("acme-accept-terms", true)?;
     if let Some(address) = &acme.acme_email {

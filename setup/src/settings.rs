@@ -87,7 +87,8 @@ pub(super) fn replace(path: &Path, content: &[u8]) -> Result<()> {
     let write = || -> io::Result<()> {
         let directory = path.parent().unwrap_or(path);
         fs::create_dir_all(directory)?;
-        let (mut draft, earlier) = (tempfile::NamedTempFile::new_in(directory)?, fs::metadata(path).ok());
+        let mut draft = tempfile::NamedTempFile::new_in(directory)?;
+        let earlier = fs::metadata(path).ok();
         fchown(&draft, earlier.as_ref().map(MetadataExt::uid), earlier.as_ref().map(MetadataExt::gid))?;
         draft.as_file().set_permissions(earlier.map_or(PermissionsExt::from_mode(0o644), |file| file.permissions()))?;
         draft.write_all(content)?;

@@ -33,7 +33,8 @@ impl Unit {
 
     /// The unit of another role, which need not be installed. Its file is then beside this unit's.
     pub(super) async fn of_other_role(&self, role: &str) -> Result<Self> {
-        let (name, beside) = (unit_name(role), self.settings.path.with_file_name(format!("{role}.toml")));
+        let name = unit_name(role);
+        let beside = self.settings.path.with_file_name(format!("{role}.toml"));
         let config = installed_config_file(&name).await.unwrap_or(beside);
         Ok(Self { name, settings: Settings::read(config)? })
     }

@@ -110,7 +110,8 @@ impl Agent {
     /// otherwise keep the work of others away.
     pub(crate) fn note_machine_fault(&mut self, executor: &ExecutorId, status: &mut TaskStatus) {
         let Some(fault) = status.machine_fault() else { return };
-        let (now, is_trusted) = (self.now.monotonic, executor.is_built_in() && status.state == TaskState::Failed);
+        let now = self.now.monotonic;
+        let is_trusted = executor.is_built_in() && status.state == TaskState::Failed;
         let fault = is_trusted.then(|| self.change_conditions(|conditions| conditions.add(fault, now)));
         status.set_machine_fault(fault.as_ref());
     }
@@ -118,7 +119,8 @@ impl Agent {
     /// Notes that an executor does not start, and returns that as the fault of the tasks that wait for it.
     pub(crate) fn note_executor_fault(&mut self, why: &str, unknown_user: Option<&str>) -> Option<AgentCondition> {
         let kind = if unknown_user.is_some() { ConditionKind::UnknownUser } else { ConditionKind::CannotLaunch };
-        let (subject, now) = (unknown_user.unwrap_or_default(), self.now.monotonic);
+        let subject = unknown_user.unwrap_or_default();
+        let now = self.now.monotonic;
         let fault = AgentCondition::of_launch(kind, subject, why);
         (fault.subject == subject).then(|| self.change_conditions(|conditions| conditions.add(fault, now)))
     }

@@ -65,7 +65,8 @@ impl Receiver {
     pub async fn message<M: Message + Default>(&mut self) -> Result<Option<M>, Status> {
         loop {
             while let Some((&[kind, length @ ..], rest)) = self.bytes[self.start..].split_first_chunk::<HEAD_BYTES>() {
-                let (length, limit) = (u32::from_le_bytes(length) as usize, self.message_bytes_max);
+                let length = u32::from_le_bytes(length) as usize;
+                let limit = self.message_bytes_max;
                 if length > limit {
                     return Err(Status::out_of_range(format!(
                         "a message has {length} bytes, but the limit is {limit}"
@@ -105,7 +106,8 @@ pub async fn send<M: Message>(mut writer: Writer, messages: impl Stream<Item = R
     let mut messages = pin!(messages);
     let mut heartbeat = interval(HEARTBEAT_INTERVAL);
     heartbeat.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let (mut bytes, mut is_open) = (Vec::new(), true);
+    let mut bytes = Vec::new();
+    let mut is_open = true;
     while is_open {
         tokio::select! {
             biased;

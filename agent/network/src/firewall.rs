@@ -52,7 +52,9 @@ pub(crate) async fn keep_checking(
     snapshots: watch::Receiver<Arc<Snapshot>>,
     verdict: watch::Sender<Verdict>,
 ) {
-    let (mut source, mut backoff, mut logged) = (None, Backoff::new(RETRY_PAUSES.0, RETRY_PAUSES.1), String::new());
+    let mut source = None;
+    let mut backoff = Backoff::new(RETRY_PAUSES.0, RETRY_PAUSES.1);
+    let mut logged = String::new();
     loop {
         let ports = stable_ports(&snapshots.borrow());
         match check(&mut source, range, ports).await {

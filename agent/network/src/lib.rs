@@ -78,7 +78,8 @@ pub enum Error {
 pub async fn run(options: Options, stop: CancellationToken) -> Result<(), Error> {
     proffer_os::rlimits::raise_open_files();
     let mut successor = signal(SignalKind::from_raw(takeover::HAND_OVER as i32))?;
-    let (directory, address) = (Layout::new(&options.dir).network(), options.stable_addresses.network());
+    let directory = Layout::new(&options.dir).network();
+    let address = options.stable_addresses.network();
     let names = DnsOptions::new(&options.domain, &options.framework_name).map_err(haproxy_gen_dns::Error::Names)?;
     let discovery = membership::borrow(Kind::Agent, &options.membership, &options.dir, options.master)?;
     let sockets = takeover::listen(&directory, address);
@@ -89,7 +90,8 @@ pub async fn run(options: Options, stop: CancellationToken) -> Result<(), Error>
         .into_iter()
         .for_each(haproxy_gen::remove_address);
 
-    let (ending, mut registry) = (stop.child_token(), Registry::default());
+    let ending = stop.child_token();
+    let mut registry = Registry::default();
     let source = options.source.locate(Some(discovery.clone()), &options.framework_name).for_agent();
     let snapshots = source::follow(&source, BTreeMap::new(), SourceMetrics::register(&mut registry), ending.clone());
     let (announcer, of_resolver) = Announcer::local("resolver", &directory);

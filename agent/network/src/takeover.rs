@@ -48,7 +48,8 @@ pub(crate) fn listen(directory: &Path, address: Ipv4Addr) -> io::Result<(UdpSock
 }
 
 pub(crate) async fn lock(directory: &Path) -> io::Result<Lock> {
-    let (begun, mut asked) = (Instant::now(), None);
+    let begun = Instant::now();
+    let mut asked = None;
     loop {
         if let Some(lock) = Lock::take(directory)? {
             return Ok(lock);

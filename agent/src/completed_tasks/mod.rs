@@ -79,7 +79,8 @@ impl CompletedTasks {
         if let Some(last_lines) = &self.last_lines {
             tasks.iter().for_each(|task| last_lines.report(task));
         }
-        let (mut store, mut bytes) = (self.lock(), Vec::new());
+        let mut store = self.lock();
+        let mut bytes = Vec::new();
         for task in tasks {
             // Far below the largest record.
             let _ = frame::write(&mut bytes, &v1::PastTask::from(task.clone()));

@@ -32,7 +32,8 @@ pub(crate) async fn start(
     events: mpsc::Sender<Event>,
     stop: &CancellationToken,
 ) {
-    let (layout, headroom) = (images.layout.clone(), images.policy.headroom);
+    let layout = images.layout.clone();
+    let headroom = images.policy.headroom;
     let (address, address_checks) = name.watch();
     let (engine_state, engine) = watch::channel(Default::default());
     let engine_checks = engine::run(images.engine.clone(), engine_state);
@@ -66,7 +67,8 @@ impl Checks {
     }
 
     async fn check(&self, before: Disks) -> Disks {
-        let (layout, engine) = (self.layout.clone(), self.engine.borrow().clone());
+        let layout = self.layout.clone();
+        let engine = self.engine.borrow().clone();
         let description = engine.description().cloned();
         let disks = spawn_blocking(move || before.measure(&layout, description)).await.unwrap_or_default();
         self.disk.send_replace(disks.own);

@@ -198,7 +198,8 @@ impl Driver {
         self.supervisor.limits.note(&effects);
         let mut outbox = Outbox::default();
         let mut changes: Vec<Change> = Vec::new();
-        let (mut requests, mut retired) = (Vec::new(), Vec::new());
+        let mut requests = Vec::new();
+        let mut retired = Vec::new();
         for effect in effects {
             match effect.body {
                 Body::Append(..) => {}
@@ -293,7 +294,8 @@ impl Driver {
     /// `self.journal` is outdated if this fails or is cancelled. Both end [`Self::run`], which drops it.
     async fn compact(&mut self) -> Result<bool, JournalError> {
         let Some(present) = self.journal.as_mut().ok().filter(|journal| journal.is_large()) else { return Ok(false) };
-        let (mut journal, snapshot) = (present.clone(), self.agent.snapshot());
+        let mut journal = present.clone();
+        let snapshot = self.agent.snapshot();
         let compacting =
             tokio::task::spawn_blocking(move || journal.compact(&snapshot).map(|is_new| (journal, is_new)));
         let (journal, is_new) = compacting.await.map_err(|broken| present.unsynced(broken.into()))??;

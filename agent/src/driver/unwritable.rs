@@ -46,7 +46,9 @@ impl Driver {
         }
         unwritable.retry_at = Instant::now() + unwritable.backoff.next_pause();
         unwritable.acknowledgements.retain(|connection, _| self.executors.contains_key(connection));
-        let (directory, boot_id, snapshot) = (self.layout.journal(), self.boot_id.clone(), self.agent.snapshot());
+        let directory = self.layout.journal();
+        let boot_id = self.boot_id.clone();
+        let snapshot = self.agent.snapshot();
         let reopen = move || {
             // The snapshot might just fit, and the next record would not.
             disk::spare_bytes(&directory).filter(|spare| *spare > 0)?;

@@ -58,7 +58,9 @@ mod tests {
     #[test]
     fn tasks_and_the_agent_have_limits() {
         let key = |task: &str| TaskKey { framework: "f".parse().unwrap(), task: task.parse().unwrap() };
-        let (limits, busy, other) = (SessionLimits::default(), ["a", "b", "c", "d"].map(key), key("e"));
+        let limits = SessionLimits::default();
+        let busy = ["a", "b", "c", "d"].map(key);
+        let other = key("e");
         let mut taken: Vec<SessionSlot<'_>> = busy.iter().cycle().map_while(|key| limits.take(key).ok()).collect();
         assert_eq!(taken.len(), SESSIONS_MAX);
         assert!(limits.take(&other).unwrap_err().to_string().contains("agent is at its limit of 64"));

@@ -91,7 +91,8 @@ impl ExecutorLimits {
                     // Before its start it has no cgroup, and then gets one without the restriction.
                     let _ = hierarchy.allow_devices(&cgroup(&executor.token));
                 }
-                let (wanted, old) = (executor.wanted(self.pids_max), executor.limits);
+                let wanted = executor.wanted(self.pids_max);
+                let old = executor.limits;
                 // After a restart of the agent or a time without a limit, it may use more than its tasks have now.
                 let kept = old.map(|old| old.memory_bytes).filter(|bytes| *bytes > 0 && !executor.has_idle_limit);
                 let kept = kept.unwrap_or_else(|| executor.memory_if_above(hierarchy, wanted));
@@ -110,7 +111,8 @@ impl ExecutorLimits {
         let result = write(&mut copy);
         if let Some(executor) = self.executors().get_mut(key).filter(|executor| executor.token == copy.token) {
             executor.limits = copy.limits;
-            (executor.has_idle_limit, executor.starts_denied) = (copy.has_idle_limit, copy.starts_denied);
+            executor.has_idle_limit = copy.has_idle_limit;
+            executor.starts_denied = copy.starts_denied;
         }
         Some(result)
     }
@@ -119,8 +121,9 @@ impl ExecutorLimits {
     fn note_one(&self, body: &Body) -> Option<Key> {
         match body {
             Body::StartExecutor(start) => self.change(&start.framework, &start.info.id, |executor| {
-                (executor.token, executor.own, executor.limits) =
-                    (start.token.clone(), amounts(&start.info.resources), None);
+                executor.token = start.token.clone();
+                executor.own = amounts(&start.info.resources);
+                executor.limits = None;
                 executor.has_gpus |= !start.gpus.is_empty();
             }),
             Body::WatchExecutor { framework, executor, token } => {
@@ -213,7 +216,8 @@ impl ExecutorLimits {
         loop {
             tokio::time::sleep(WATCH_INTERVAL).await;
             if self.hierarchy.is_some() && !self.executors().is_empty() {
-                let (limits, layout) = (self.clone(), layout.clone());
+                let limits = self.clone();
+                let layout = layout.clone();
                 let round = tokio::task::spawn_blocking(move || {
                     limits.lower();
                     limits.report_oom_kills(&layout);
@@ -244,7 +248,8 @@ impl ExecutorLimits {
             |(key, executor): (&Key, &Executor)| Some((key.clone(), executor.token.clone(), executor.limits?));
         let limited: Vec<_> = self.executors().iter().filter_map(limited).collect();
         for (key, token, limits) in limited {
-            let ((framework, id), kills) = (&key, hierarchy.oom_kills(&cgroup(&token)));
+            let (framework, id) = &key;
+            let kills = hierarchy.oom_kills(&cgroup(&token));
             let reported = self
                 .executors()
                 .get_mut(&key)
@@ -333,7 +338,8 @@ mod tests {
         fs::write(directory.join("memory.stat"), "anon 3000\n").unwrap();
         let hierarchy = Hierarchy::V2 { root: root.path().into(), controllers: vec!["memory"] };
         let limits = ExecutorLimits::new(Some(hierarchy), 10, Vec::new());
-        let (framework, id) = (FrameworkId::new("f").unwrap(), ExecutorId::new("e").unwrap());
+        let framework = FrameworkId::new("f").unwrap();
+        let id = ExecutorId::new("e").unwrap();
         let limit_with = |claimed: u64| {
             limits.change(&framework, &id, |executor| executor.own.1 = claimed);
             let body =
@@ -389,7 +395,8 @@ mod tests {
         let directory = root.path().join(cgroup("t"));
         fs::create_dir(&directory).unwrap();
         fs::write(directory.join("cgroup.procs"), "").unwrap();
-        let (framework, id) = (FrameworkId::new("f").unwrap(), ExecutorId::new("e").unwrap());
+        let framework = FrameworkId::new("f").unwrap();
+        let id = ExecutorId::new("e").unwrap();
         // The denial fails in a plain directory.
         for hierarchy in [None, Some(Hierarchy::V2 { root: root.path().into(), controllers: Vec::new() })] {
             let limits = ExecutorLimits::new(hierarchy, 10, vec![DeviceNumber { major: 195, minor: 0 }]);

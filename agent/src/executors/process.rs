@@ -83,7 +83,8 @@ const NUMBERS_LENGTH: usize = 31;
 impl PidFile {
     /// Begins the pid file of an executor that has not run yet, with its token and the machine's boot id.
     pub(crate) fn begin(run: &Path, token: &str, boot_id: &str) -> io::Result<Self> {
-        let (pid_file, text) = (run.join(PROCESS), format!("{:>10} {:>20} {boot_id} {token}\n", 0, 0));
+        let pid_file = run.join(PROCESS);
+        let text = format!("{:>10} {:>20} {boot_id} {token}\n", 0, 0);
         // Earlier versions drafted theirs under another name, and only after the start.
         let draft = pid_file.with_extension("new");
         let drafted = || {

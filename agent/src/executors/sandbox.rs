@@ -123,7 +123,8 @@ mod tests {
     #[test]
     fn what_an_earlier_start_left_is_in_nobodys_way() {
         let directory = tempfile::tempdir().unwrap();
-        let (run, sandbox) = (directory.path().join("run"), directory.path().join("executors/f/mine"));
+        let run = directory.path().join("run");
+        let sandbox = directory.path().join("executors/f/mine");
         fs::create_dir(&run).unwrap();
         let victim = directory.path().join("victim");
         fs::write(&victim, "x").unwrap();
@@ -164,7 +165,8 @@ mod tests {
 
     #[test]
     fn nothing_is_made_behind_a_link_from_an_archive() {
-        let (run, outside) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let run = tempfile::tempdir().unwrap();
+        let outside = tempfile::tempdir().unwrap();
         let draft = StagingSandbox::make(run.path(), None).unwrap();
         symlink(outside.path(), draft.path().join("link")).unwrap();
         draft.working_directory("link/made").unwrap_err();

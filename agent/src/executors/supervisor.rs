@@ -79,7 +79,8 @@ type StartsByToken = Arc<Mutex<HashMap<String, Stage>>>;
 impl Supervisor {
     pub(crate) fn start(launcher: Launcher, events: mpsc::Sender<Event>) -> Self {
         let (requests, mut incoming) = mpsc::channel(REQUESTS_MAX);
-        let (known, limits) = (StartsByToken::default(), launcher.limits.clone());
+        let known = StartsByToken::default();
+        let limits = launcher.limits.clone();
         tokio::spawn(async move {
             // Requests are carried out side by side: a slow start must not keep a kill waiting. Those about one executor
             // follow each other only after its end was reported.
@@ -103,7 +104,9 @@ async fn carry_out(request: SupervisorRequest, launcher: Launcher, known: Starts
     let mut is_success = false;
     let (framework, executor, token, message) = match request {
         SupervisorRequest::Start(start) => {
-            let (framework, executor, token) = (start.framework.clone(), start.info.id.clone(), start.token.clone());
+            let framework = start.framework.clone();
+            let executor = start.info.id.clone();
+            let token = start.token.clone();
             let message;
             (message, is_success) = run(*start, &launcher, &known, &events).await;
             (framework, executor, token, message)
@@ -153,14 +156,17 @@ async fn carry_out(request: SupervisorRequest, launcher: Launcher, known: Starts
         }
     };
     if !executor.is_built_in() {
-        let (limits, start) = (launcher.limits.clone(), token.clone());
+        let limits = launcher.limits.clone();
+        let start = token.clone();
         let removal = tokio::task::spawn_blocking(move || {
             let cause = limits.oom_cause(&start);
             limits.remove(&start);
             cause
         });
         if let Ok(Some(why)) = removal.await {
-            let (framework, executor, token) = (framework.clone(), executor.clone(), token.clone());
+            let framework = framework.clone();
+            let executor = executor.clone();
+            let token = token.clone();
             let message = format!("{message}; the kernel killed one of its processes because {why}");
             let _ = events.send(Event::Input(Input::ExecutorOomKilled { framework, executor, token, message })).await;
         }
@@ -192,7 +198,9 @@ async fn run(
     known: &StartsByToken,
     events: &mpsc::Sender<Event>,
 ) -> (String, bool) {
-    let (framework, executor, token) = (start.framework.clone(), start.info.id.clone(), start.token.clone());
+    let framework = start.framework.clone();
+    let executor = start.info.id.clone();
+    let token = start.token.clone();
     let stop = match lock(known).get(&token) {
         Some(Stage::Preparing(stop)) => stop.clone(),
         _ => CancellationToken::new(),
@@ -242,7 +250,9 @@ async fn run(
 
 /// What a custom executor leaves behind ends with it: its tasks are reported as over. Those of the built-in one live on.
 async fn kill_leftovers(process: Option<Process>, executor: &ExecutorId, token: &str, cgroups: &ExecutorCgroups) {
-    let (built_in, token, cgroups) = (executor.is_built_in(), token.to_owned(), cgroups.clone());
+    let built_in = executor.is_built_in();
+    let token = token.to_owned();
+    let cgroups = cgroups.clone();
     // Looking through all processes takes a while where there are many.
     let ended = tokio::task::spawn_blocking(move || {
         if !built_in {
@@ -260,7 +270,8 @@ async fn spawn(launcher: &Launcher, start: ExecutorStart, stop: &CancellationTok
     const STOPPED: &str = "it was stopped before it started";
     let start = Arc::new(start);
     let place = {
-        let (launcher, start) = (launcher.clone(), Arc::clone(&start));
+        let launcher = launcher.clone();
+        let start = Arc::clone(&start);
         tokio::task::spawn_blocking(move || StartDirectory::prepare(&launcher, &start)).await??
     };
     let uris = &start.info.command.uris;
@@ -269,7 +280,8 @@ async fn spawn(launcher: &Launcher, start: ExecutorStart, stop: &CancellationTok
         let fetching = agent_executor::fetch::fetch(uris, place.directory(), place.owner(), &cache);
         stop.run_until_cancelled(fetching).await.ok_or(STOPPED)??;
     }
-    let (launcher, what) = (launcher.clone(), command_and_user(&start));
+    let launcher = launcher.clone();
+    let what = command_and_user(&start);
     let mut command = tokio::task::spawn_blocking(move || place.command(&launcher, &start)).await??;
     if stop.is_cancelled() {
         return Err(STOPPED.into());

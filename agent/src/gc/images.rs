@@ -34,7 +34,8 @@ pub(crate) struct Images {
 impl Images {
     /// Looks after each check of the engine.
     pub(crate) async fn run(self, mut state: watch::Receiver<EngineState>) {
-        let (mut stayed, mut refreshed) = (BTreeMap::new(), Instant::now());
+        let mut stayed = BTreeMap::new();
+        let mut refreshed = Instant::now();
         while state.changed().await.is_ok() {
             let directory = state.borrow_and_update().description().map(|engine| engine.image_directory.clone());
             let Some(directory) = directory else { continue };
@@ -50,7 +51,8 @@ impl Images {
     }
 
     async fn lacks_room(&self, directory: &Path) -> bool {
-        let (directory, headroom) = (directory.to_owned(), self.policy.headroom * HEADROOM_FACTOR);
+        let directory = directory.to_owned();
+        let headroom = self.policy.headroom * HEADROOM_FACTOR;
         let has_failed_pull = self.model.read().conditions_since.contains_key(&ConditionKind::NoRoomForImage);
         has_failed_pull || spawn_blocking(move || disk::has_less_than(&directory, headroom)).await.unwrap_or(false)
     }
@@ -62,7 +64,8 @@ impl Images {
             data.agent.as_ref()?;
             data.tasks.values().filter_map(|task| task.info.as_ref()?.options.app_id.clone()).collect()
         };
-        let (layout, keep) = (self.layout.clone(), self.policy.delay);
+        let layout = self.layout.clone();
+        let keep = self.policy.delay;
         spawn_blocking(move || kept_digests(&layout, &apps, keep)).await.ok()
     }
 

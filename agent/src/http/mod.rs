@@ -100,10 +100,8 @@ async fn state(State(model): State<Model>) -> Json<AgentState> {
     let data = model.read();
     let agent = data.agent.as_ref();
     let info = agent.map(|agent| &*agent.info);
-    let (resources, used) = (
-        info.map(|info| info.resources.clone()).unwrap_or_default(),
-        agent.map(|agent| agent.used.clone()).unwrap_or_default(),
-    );
+    let resources = info.map(|info| info.resources.clone()).unwrap_or_default();
+    let used = agent.map(|agent| agent.used.clone()).unwrap_or_default();
     let text = |resources: &Resources| resources.to_string();
     let tasks = data.tasks.iter().take(TASKS_MAX).map(|(key, task)| TaskState {
         framework: key.framework.to_string(),

@@ -64,7 +64,9 @@ impl Downgrade {
         let snapshot = Agent::recover(Config::default(), recovered, Clock::start().now()).0.snapshot();
         snapshot.iter().try_for_each(check_readable)?;
         // The next agent handles a reboot and missing records, so the new file passes both on.
-        let (generation, boot_id, incomplete) = (journal.generation + 1, opened.boot_id, opened.incomplete);
+        let generation = journal.generation + 1;
+        let boot_id = opened.boot_id;
+        let incomplete = opened.incomplete;
         let plain = Snapshot { generation, boot_id, incomplete, facts: &snapshot, cipher: None };
         plain.draft(&directory)?;
         plain.publish(&directory).map_err(|error| JournalError::Write(directory.clone(), error))?;

@@ -344,7 +344,8 @@ impl Journal {
     }
 
     fn next<'a>(&self, snapshot: &'a [Fact], cipher: &'a Cipher) -> Snapshot<'a> {
-        let (boot_id, incomplete) = (self.boot_id.clone(), self.incomplete);
+        let boot_id = self.boot_id.clone();
+        let incomplete = self.incomplete;
         Snapshot { generation: self.generation + 1, boot_id, incomplete, facts: snapshot, cipher: Some(cipher) }
     }
 
@@ -360,7 +361,8 @@ impl Opened {
     /// The file that follows one of this generation with the same facts. It names the boot of before: what follows from another
     /// one is written later.
     fn next_snapshot<'a>(&'a self, generation: u64, cipher: &'a Cipher) -> Snapshot<'a> {
-        let (boot_id, incomplete) = (self.boot_id.clone(), self.incomplete);
+        let boot_id = self.boot_id.clone();
+        let incomplete = self.incomplete;
         Snapshot { generation: generation + 1, boot_id, incomplete, facts: &self.facts, cipher: Some(cipher) }
     }
 }

@@ -75,7 +75,8 @@ impl Snapshot<'_> {
             Some(cipher) => cipher.encrypt(&record),
             None => record,
         });
-        let (mut bytes, mut length) = (Vec::new(), 0);
+        let mut bytes = Vec::new();
+        let mut length = 0;
         for record in [JournalRecord { record: Some(Record::Header(header)) }].into_iter().chain(facts) {
             bytes.clear();
             frame::write(&mut bytes, &record).map_err(JournalError::TooLarge)?;

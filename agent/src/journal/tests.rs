@@ -282,7 +282,8 @@ fn what_an_earlier_version_wrote_counts_and_is_not_left_readable() {
 fn without_its_key_a_journal_is_left_as_it_is() {
     let directory = tempfile::tempdir().unwrap();
     let path = written(directory.path());
-    let (key, content) = (directory.path().join("key"), fs::read(&path).unwrap());
+    let key = directory.path().join("key");
+    let content = fs::read(&path).unwrap();
     let right = fs::read(&key).unwrap();
     fs::remove_file(&key).unwrap();
     let error = Journal::open(directory.path(), "boot-1").unwrap_err();

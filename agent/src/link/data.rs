@@ -78,7 +78,8 @@ impl DataStreams {
             warn!("refused a file transfer, because {STREAMS_MAX} transfers are already open");
             return;
         };
-        let (this, address) = (self.clone(), address.to_owned());
+        let this = self.clone();
+        let address = address.to_owned();
         tokio::spawn(async move {
             if let Err(why) = Box::pin(this.serve(&address, token, purpose)).await {
                 debug!(%address, "a file transfer failed: {}", proffer_client::exit::chain(&why));

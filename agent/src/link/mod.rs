@@ -259,7 +259,8 @@ impl Connector {
         let _tickets = AbortOnDropHandle::new(tokio::spawn(tickets));
         let mut leader_change = std::pin::pin!(self.leader_change(address, leader));
         let mut masters = std::pin::pin!(futures::future::OptionFuture::from(None));
-        let (mut ping_timeout, mut is_registered) = (PING_TIMEOUT, false);
+        let mut ping_timeout = PING_TIMEOUT;
+        let mut is_registered = false;
         loop {
             tokio::select! {
                 // It stands still or is cut off. Another one may lead already.
@@ -276,7 +277,8 @@ impl Connector {
                 message = incoming.message() => match message {
                     Ok(Some(message)) => match self.on_message((link, &sender, &channel), address, message, delay).await {
                         Ok(Some(ping_interval)) => {
-                            (ping_timeout, is_registered) = (ping_interval * 2, true);
+                            ping_timeout = ping_interval * 2;
+                            is_registered = true;
                             let wait = delay.following_delay(rand::random());
                             masters.set(Some(self.follow_masters(address, channel.clone(), wait)).into());
                         }

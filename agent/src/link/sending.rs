@@ -73,7 +73,8 @@ mod tests {
             let key = TaskKey { framework: "f".parse().unwrap(), task: format!("t{number}").parse().unwrap() };
             let bare = TaskStatus::new(key.task.clone(), TaskState::Running, Source::Executor, Wall(1));
             let status = |sequence| TaskStatus { sequence, data: vec![7; 100_000], ..bare.clone() };
-            let (latest, unacknowledged) = (status(2), vec![status(1), status(2)]);
+            let latest = status(2);
+            let unacknowledged = vec![status(1), status(2)];
             AgentTask { key, executor: ExecutorId::built_in(), role: Role::any(), info: None, latest, unacknowledged }
         };
         FromAgent::Register(Box::new(Registration {
@@ -100,7 +101,8 @@ mod tests {
 
     #[tokio::test]
     async fn small_parts_add_up_to_the_whole_registration() {
-        let (messages, mut parts) = (sent(registration(100), true).await, Parts::default());
+        let messages = sent(registration(100), true).await;
+        let mut parts = Parts::default();
         assert!(messages.iter().all(|message| message.encoded_len() < 1 << 20));
         let joined: Vec<_> = messages.into_iter().filter_map(|message| parts.join(message).unwrap()).collect();
         assert!(joined == [AgentMessage::from(registration(100))]);

@@ -133,7 +133,10 @@ impl Network {
 
     fn look_at_process(&mut self) {
         match self.process.as_mut().map(NetworkProcess::ensure) {
-            Some(Ok(Some(state))) => (self.state, self.last_seen) = (state, Instant::now()),
+            Some(Ok(Some(state))) => {
+                self.state = state;
+                self.last_seen = Instant::now();
+            }
             Some(Err(error)) => tracing::debug!(%error, "cannot start the network process"),
             Some(Ok(None)) | None => {}
         }
@@ -141,7 +144,8 @@ impl Network {
 
     fn write_files(&self) -> io::Result<()> {
         self.files.write(self.state.resolver)?;
-        let (path, wanted) = (self.layout.resolver(), self.routed_resolver().map(|address| address.to_string()));
+        let path = self.layout.resolver();
+        let wanted = self.routed_resolver().map(|address| address.to_string());
         match wanted {
             _ if fs::read_to_string(&path).ok() == wanted => Ok(()),
             Some(address) => proffer_client::secrets::write(&path, address.as_bytes()),
@@ -193,9 +197,11 @@ mod tests {
 
     /// A network whose process runs in this state. Nothing is started or written.
     fn network(state: State) -> Network {
-        let (options, layout) = (Line::parse_from(["agent"]).options, Layout::new("/agent"));
+        let options = Line::parse_from(["agent"]).options;
+        let layout = Layout::new("/agent");
         let process = NetworkProcess::new(&options, layout.root(), layout.network(), ExecutorCgroups::default());
-        let (files, process) = (ResolverFiles::new(layout.network()), Some(process.unwrap()));
+        let files = ResolverFiles::new(layout.network());
+        let process = Some(process.unwrap());
         // In the future, so that a slow test does not make the process seem down.
         let last_seen = Instant::now() + harness::wait::WAIT_TIMEOUT;
         Network { layout, files, process, state, last_seen, mount_fault: None }

@@ -60,7 +60,8 @@ impl NetworkProcess {
                 arguments.extend([flag.into(), std::path::absolute(path)?.into()]);
             }
         }
-        let (program, masters) = (fs::metadata("/proc/self/exe")?, options.masters.reveal());
+        let program = fs::metadata("/proc/self/exe")?;
+        let masters = options.masters.reveal();
         let settings: Vec<_> = std::env::vars_os().filter(|(name, _)| is_setting(name.as_encoded_bytes())).collect();
         let version = format!("{:?}", (program.ino(), program.mtime(), &arguments, &masters, settings));
         Ok(Self {

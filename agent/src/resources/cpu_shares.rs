@@ -30,11 +30,13 @@ struct Shares {
 pub(crate) async fn run(hierarchy: Option<Hierarchy>, model: Model) {
     let Some(hierarchy @ Hierarchy::V2 { .. }) = hierarchy else { return };
     let Some(parent) = hierarchy.container_parent() else { return };
-    let (mut starts, mut had_containers) = (model.starts(), true);
+    let mut starts = model.starts();
+    let mut had_containers = true;
     loop {
         let shares = Shares::of(&model.read());
         if std::mem::replace(&mut had_containers, !shares.containers.is_empty()) || had_containers {
-            let (hierarchy, parent) = (hierarchy.clone(), parent.clone());
+            let hierarchy = hierarchy.clone();
+            let parent = parent.clone();
             let _ = spawn_blocking(move || shares.apply(&hierarchy, &parent)).await;
         }
         sleep(PAUSE_MIN).await;

@@ -61,7 +61,8 @@ pub(crate) async fn send(
 }
 
 async fn list(root: &Path, path: &str, to: &mpsc::Sender<AgentData>) -> Result<(), ReadError> {
-    let (root, path) = (root.to_owned(), path.to_owned());
+    let root = root.to_owned();
+    let path = path.to_owned();
     let entries = blocking(move || entries(&root, &path)).await?;
     let mut sent = false;
     for part in entries.chunks(CHUNK_ENTRIES) {
@@ -128,7 +129,10 @@ async fn read(
     follow: Option<&Model>,
     to: &mpsc::Sender<AgentData>,
 ) -> Result<(), ReadError> {
-    let (root, path, offset, left) = (root.to_owned(), request.path.clone(), request.offset, request.length);
+    let root = root.to_owned();
+    let path = request.path.clone();
+    let offset = request.offset;
+    let left = request.length;
     let mut reader = match follow {
         Some(model) => open_when_there(&root, request, model, to).await?,
         None => blocking(move || FileReader::open(&root, &path, offset, left)).await?,
@@ -170,7 +174,10 @@ async fn open_when_there(
     to: &mpsc::Sender<AgentData>,
 ) -> Result<FileReader, ReadError> {
     loop {
-        let (root, path, offset, left) = (root.to_owned(), request.path.clone(), request.offset, request.length);
+        let root = root.to_owned();
+        let path = request.path.clone();
+        let offset = request.offset;
+        let left = request.length;
         let active = model.may_be_active(&request.key);
         match blocking(move || FileReader::open(&root, &path, offset, left)).await {
             Err(failure) if failure.is_not_found() && active => {}
@@ -225,7 +232,8 @@ impl FileReader {
             if mine.len() > self.position {
                 return (self, true);
             }
-            (self.file, self.position) = (file, 0);
+            self.file = file;
+            self.position = 0;
             return (self, true);
         }
         if mine.len() < self.position && self.file.seek(SeekFrom::Start(0)).is_ok() {

@@ -32,14 +32,17 @@ pub(crate) async fn send(
     model: &Model,
     to: &mpsc::Sender<AgentData>,
 ) -> Result<(), ReadError> {
-    let (follow, path) = (request.action == FileAction::Follow, root.join(&request.path));
-    let (mut position, mut left) = (None, request.length.unwrap_or(u64::MAX));
+    let follow = request.action == FileAction::Follow;
+    let path = root.join(&request.path);
+    let mut position = None;
+    let mut left = request.length.unwrap_or(u64::MAX);
     loop {
         // This is checked first, so that output written before the task's end is still read.
         let may_grow = follow && model.may_be_active(&request.key);
         let is_starting = model.is_starting(&request.key);
         let most = usize::try_from(left).unwrap_or(PIECE_BYTES).min(PIECE_BYTES);
-        let (place, offset) = (path.clone(), request.offset);
+        let place = path.clone();
+        let offset = request.offset;
         let read = blocking(move || {
             let begin = match position {
                 Some(position) => position,
@@ -130,7 +133,8 @@ mod tests {
         let request = FileRequest { key, path, action: FileAction::Follow, offset, length, whole: true };
         let (sender, mut receiver) = mpsc::channel(1);
         let gathering = tokio::spawn(async move {
-            let (mut all, mut begins) = (Vec::new(), Vec::new());
+            let mut all = Vec::new();
+            let mut begins = Vec::new();
             while let Some(AgentData { data: Some(Data::Chunk(chunk)) }) = receiver.recv().await {
                 begins.push(chunk.offset - chunk.bytes.len() as u64);
                 all.extend_from_slice(&chunk.bytes);
@@ -161,9 +165,11 @@ mod tests {
 
     #[tokio::test]
     async fn a_task_that_is_starting_has_no_output_yet() {
-        let (directory, (sender, _receiver)) = (tempfile::tempdir().unwrap(), mpsc::channel(1));
+        let directory = tempfile::tempdir().unwrap();
+        let (sender, _receiver) = mpsc::channel(1);
         let key = TaskKey { framework: FrameworkId::new("f").unwrap(), task: TaskId::new("t").unwrap() };
-        let (path, action) = ("stdout".to_owned(), FileAction::Read);
+        let path = "stdout".to_owned();
+        let action = FileAction::Read;
         let request = FileRequest { key: key.clone(), path, action, offset: 0, length: None, whole: true };
         for (state, is_ok) in [(TaskState::Staging, true), (TaskState::Running, false)] {
             let model = Model::with_task(key.clone(), state);

@@ -64,7 +64,8 @@ pub(super) fn config(
     address: SocketAddr,
     directory: &std::path::Path,
 ) -> Result<Config, AgentError> {
-    let (detected, named) = (found.detected.usable(), found.named.as_deref());
+    let detected = found.detected.usable();
+    let named = found.named.as_deref();
     let count = named.unwrap_or(&detected).len();
     let resources = detect::resources_with(options.resources.as_deref(), directory, count);
     let resources = resources.map_err(AgentError::Resources)?;

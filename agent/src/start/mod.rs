@@ -124,7 +124,8 @@ async fn prepare(options: &Options) -> Result<(WorkDirectory, Joining), AgentErr
 }
 
 async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> Result<Running, AgentError> {
-    let (layout, member) = (directory.layout().clone(), joining.member.clone());
+    let layout = directory.layout().clone();
+    let member = joining.member.clone();
     // Until a certificate is there, the gate admits nobody from other machines.
     let (listener, address) =
         proffer_server::listen::tcp(options.listen, options.insecure || joining.is_member()).await?;

@@ -41,8 +41,10 @@ impl Amounts {
 
 impl Usages {
     pub(crate) fn current(&self) -> Current {
-        let (disk, age_max) = (*self.disk.borrow(), (self.interval * MISSED_MAX).max(AGE_MIN));
-        let (data, meters) = (self.model.read(), self.meters());
+        let disk = *self.disk.borrow();
+        let age_max = (self.interval * MISSED_MAX).max(AGE_MIN);
+        let data = self.model.read();
+        let meters = self.meters();
         let amounts = |resources: &Resources, meter: Option<&Meter>, disk_bytes| Amounts {
             requested: v1::Usage::requested(|name| resources.scalar(name)),
             used: v1::Usage { disk_bytes, ..meter.and_then(|meter| meter.usage(age_max)).unwrap_or_default() },

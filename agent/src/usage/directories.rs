@@ -36,7 +36,9 @@ pub(super) enum Directory {
 
 pub(super) async fn keep_measuring(usages: Usages, layout: Layout, interval: Duration) {
     loop {
-        let (layout, began, mut sizes) = (layout.clone(), Instant::now(), Vec::new());
+        let layout = layout.clone();
+        let began = Instant::now();
+        let mut sizes = Vec::new();
         let executors: Vec<_> = usages.model.read().executors.keys().cloned().collect();
         for (directory, path) in spawn_blocking(move || list(&layout, &executors)).await.unwrap_or_default() {
             sizes.extend(measure(&path).await.map(|size| (directory, size)));

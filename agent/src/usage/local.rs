@@ -17,7 +17,9 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 pub(super) async fn keep_measuring(usages: Usages, hierarchy: Option<Hierarchy>, mut rounds: Rounds) {
     loop {
         let round = rounds.next().await;
-        let (usages, hierarchy, began) = (usages.clone(), hierarchy.clone(), Instant::now());
+        let usages = usages.clone();
+        let hierarchy = hierarchy.clone();
+        let began = Instant::now();
         // A panic has been logged, and the next round may succeed.
         let _ = spawn_blocking(move || measure(&usages, hierarchy.as_ref(), round)).await;
         sleep((began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await;

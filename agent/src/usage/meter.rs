@@ -25,7 +25,8 @@ impl Meter {
     /// Notes a sample. Returns whether the usage is known for the first time.
     pub(super) fn note(&mut self, sample: Sample, at: Instant) -> bool {
         let Some((before, then)) = self.last.replace((sample, at)) else { return false };
-        let (elapsed, usage) = (at.duration_since(then).as_micros().max(1), self.usage.unwrap_or_default());
+        let elapsed = at.duration_since(then).as_micros().max(1);
+        let usage = self.usage.unwrap_or_default();
         // A sum over processes shrinks when one of them ends. The previous rate is the best estimate then.
         let rate = |counters: Option<(u128, u128)>, previous: Option<u64>| {
             let (before, now) = counters?;
@@ -62,7 +63,8 @@ mod tests {
 
     #[test]
     fn rates_need_two_samples_and_survive_a_shrinking_counter() {
-        let (mut meter, start) = (Meter::default(), Instant::now());
+        let mut meter = Meter::default();
+        let start = Instant::now();
         let mut note = |second, cpu_ms, received| {
             let sample =
                 Sample { cpu: Some(Duration::from_millis(cpu_ms)), network: Some((received, 0)), ..Sample::default() };

@@ -118,7 +118,8 @@ impl Usages {
     }
 
     fn due_sandboxes(&self, round: Round) -> Vec<TaskKey> {
-        let (keys, meters) = (self.targets().into_iter().map(|task| task.key), self.meters());
+        let keys = self.targets().into_iter().map(|task| task.key);
+        let meters = self.meters();
         keys.filter(|key| round == Round::All || !meters.sandboxes.contains_key(key)).collect()
     }
 
@@ -164,7 +165,8 @@ impl Usages {
 
     /// The model is always locked before the meters.
     fn forget_ended(&self) {
-        let (data, mut meters) = (self.model.read(), self.meters());
+        let data = self.model.read();
+        let mut meters = self.meters();
         let runs = |key: &TaskKey| data.tasks.get(key).is_some_and(|task| is_running(task));
         meters.tasks.retain(|key, _| runs(key));
         meters.sandboxes.retain(|key, _| runs(key));

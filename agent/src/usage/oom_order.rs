@@ -127,7 +127,8 @@ mod tests {
         let mut shell =
             Command::new("sh").args(["-c", &line]).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
         assert_eq!(BufReader::new(shell.stdout.as_mut().unwrap()).lines().take(8).count(), 8);
-        let (pid, trees) = (shell.id(), ProcessTrees::default());
+        let pid = shell.id();
+        let trees = ProcessTrees::default();
         let scores = [500, 25, 500].map(|mib: u64| {
             Task { pid, container: String::new(), requested_bytes: mib << 20, first_score: 900 }.adjust(&trees);
             let read = |pid| fs::read_to_string(format!("/proc/{pid}/oom_score_adj")).unwrap();

@@ -49,7 +49,8 @@ impl ProcessTrees {
     /// A process, its session if it leads one, and their descendants.
     pub(super) fn members(&self, first: u32) -> BTreeSet<u32> {
         let children = self.0.get_or_init(children);
-        let (mut found, mut waiting) = (BTreeSet::new(), vec![first]);
+        let mut found = BTreeSet::new();
+        let mut waiting = vec![first];
         while let Some(pid) = waiting.pop() {
             if found.insert(pid) {
                 waiting.extend(children.get(&pid).into_iter().flatten());

@@ -41,7 +41,9 @@ pub(super) async fn keep_reporting(
     problems: Vec<v1::AgentProblem>,
     mut of_network: watch::Receiver<Vec<v1::AgentProblem>>,
 ) {
-    let (mut leader, mut refusals, mut pause) = (None, 0, Duration::ZERO);
+    let mut leader = None;
+    let mut refusals = 0;
+    let mut pause = Duration::ZERO;
     let mut behind_ms = 0;
     loop {
         let listens = |(_, epoch): &(AgentId, Epoch)| leader != Some(*epoch) || refusals < REFUSALS_MAX;
@@ -60,7 +62,8 @@ pub(super) async fn keep_reporting(
         let problems = [&problems[..], &of_network.borrow_and_update()].concat();
         match send(&member, &id, records(&id, &current), &problems, interval, behind_ms).await {
             Ok(response) => {
-                (pause, refusals) = (Duration::from_millis(response.pause_ms).min(PAUSE_MAX), 0);
+                pause = Duration::from_millis(response.pause_ms).min(PAUSE_MAX);
+                refusals = 0;
                 behind_ms = response.now_ms.saturating_sub(proffer_client::datetime::now());
             }
             Err(status) if is_refusal(&status) => refusals += 1,

@@ -51,7 +51,8 @@ pub(super) async fn keep_measuring(usages: Usages, layout: Layout, rounds: Round
             if queue.queued.is_empty() {
                 continue;
             }
-            let (layout, began) = (layout.clone(), Instant::now());
+            let layout = layout.clone();
+            let began = Instant::now();
             let Ok((sizes, rest)) = spawn_blocking(move || (queue.work(&layout), queue)).await else { return };
             queue = rest;
             usages.note_sandboxes(sizes);
@@ -81,7 +82,8 @@ impl WalkQueue {
 
     /// Works for one time slice, and returns the sizes that it has completed.
     fn work(&mut self, layout: &Layout) -> Vec<(TaskKey, u64)> {
-        let (began, mut sizes) = (Instant::now(), Vec::new());
+        let began = Instant::now();
+        let mut sizes = Vec::new();
         while !self.queued.is_empty() && began.elapsed() < TIME_SLICE {
             sizes.extend(self.first_step(layout));
             sizes.extend(self.further_step(layout));
@@ -139,7 +141,8 @@ mod tests {
             fs::create_dir_all(&sandbox).unwrap();
             (0..files).for_each(|number| fs::write(sandbox.join(number.to_string()), "").unwrap());
         }
-        let (mut queue, mut done) = (WalkQueue::default(), Vec::new());
+        let mut queue = WalkQueue::default();
+        let mut done = Vec::new();
         queue.add(["large", "missing", "small"].map(key).into(), Round::All);
         while !queue.queued.is_empty() {
             done.extend(queue.work(&layout).into_iter().map(|(key, _)| key));

@@ -26,7 +26,8 @@ pub(crate) struct VolumeTransfers {
 impl VolumeTransfers {
     /// Also removes the files of imports that the agent's previous run did not finish.
     pub(crate) fn start(layout: Layout, locks: Locks) -> Self {
-        let (leftovers, this) = (replacement::leftovers(&layout), Self { layout: layout.clone(), locks });
+        let leftovers = replacement::leftovers(&layout);
+        let this = Self { layout: layout.clone(), locks };
         if !leftovers.is_empty() {
             spawn_blocking(move || replacement::remove_leftovers(&layout, &leftovers));
         }
@@ -42,10 +43,12 @@ impl VolumeTransfers {
         let id: VolumeId = transfer.volume_id.parse().map_err(io::Error::other)?;
         let lock = self.locks.take(&id).await?;
         let volume = files::Volume { layout: self.layout.clone(), id, size: volume_bytes };
-        let ((inputs, received), (sender, mut outputs)) = (mpsc::channel(MESSAGES_MAX), mpsc::channel(MESSAGES_MAX));
+        let (inputs, received) = mpsc::channel(MESSAGES_MAX);
+        let (sender, mut outputs) = mpsc::channel(MESSAGES_MAX);
         // When this function returns, the channels close. Then the thread fails, cleans up and unlocks the volume.
         let working = spawn_blocking(move || {
-            let (_lock, writer) = (lock, Writer(sender));
+            let _lock = lock;
+            let writer = Writer(sender);
             match transfer.import_options {
                 Some(options) => volume.import(options, Reader::new(received, &writer), &writer),
                 None => volume.export(&writer),

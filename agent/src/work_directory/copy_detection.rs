@@ -42,7 +42,9 @@ impl DirectoryIdentity {
     /// place then.
     fn read(text: &str) -> Option<Self> {
         let mut words = text.trim_end().splitn(3, ' ');
-        let (inode, created, rest) = (words.next()?.parse().ok()?, words.next()?, words.next()?);
+        let inode = words.next()?.parse().ok()?;
+        let created = words.next()?;
+        let rest = words.next()?;
         let (machine, path) = if rest.starts_with('/') { ("-", rest) } else { rest.split_once(' ')? };
         let machine = Some(machine).filter(|machine| *machine != "-").map(str::to_owned);
         Some(Self { inode, created: created.parse().ok(), machine, path: path.to_owned() })
@@ -122,7 +124,9 @@ mod tests {
     #[test]
     fn a_copy_is_known_and_a_move_is_none() {
         let home = tempfile::tempdir().unwrap();
-        let (first, moved, copy) = (home.path().join("a"), home.path().join("b"), home.path().join("c"));
+        let first = home.path().join("a");
+        let moved = home.path().join("b");
+        let copy = home.path().join("c");
         fs::create_dir(&first).unwrap();
         assert_eq!(copied_from(&first, &first.join("origin")).unwrap(), None);
         fs::rename(&first, &moved).unwrap();
@@ -139,7 +143,8 @@ mod tests {
     fn the_copy_of_a_whole_machine_is_known_by_its_id() {
         let home = tempfile::tempdir().unwrap();
         let file = home.path().join("origin");
-        let (one, another) = ("0123456789abcdef0123456789abcdef", "f123456789abcdef0123456789abcdef");
+        let one = "0123456789abcdef0123456789abcdef";
+        let another = "f123456789abcdef0123456789abcdef";
         assert_eq!(copied_to(None, home.path(), &file).unwrap(), None);
         assert_eq!(copied_to(Some(one), home.path(), &file).unwrap(), None, "the note did not say before");
         assert_eq!(copied_to(None, home.path(), &file).unwrap(), None, "a machine without an id is no other");
@@ -158,7 +163,8 @@ mod tests {
     #[test]
     fn a_note_replaces_the_old_one_whole_and_is_for_nobody_else() {
         let home = tempfile::tempdir().unwrap();
-        let (file, draft) = (home.path().join("origin"), home.path().join("origin.draft"));
+        let file = home.path().join("origin");
+        let draft = home.path().join("origin.draft");
         fs::write(&file, "torn").unwrap();
         fs::write(&draft, "left by a crash, and longer than what is written now, as such things go, by far").unwrap();
         let before = fs::metadata(&file).unwrap().ino();

@@ -101,7 +101,8 @@ impl Master {
 
     async fn start_as(leader: Option<String>) -> Self {
         let (listener, address) = proffer_server::listen::tcp(([127, 0, 0, 1], 0).into(), false).await.unwrap();
-        let ((links, opened), (data, chunks)) = (mpsc::unbounded_channel(), mpsc::unbounded_channel());
+        let (links, opened) = mpsc::unbounded_channel();
+        let (data, chunks) = mpsc::unbounded_channel();
         let service = AgentServiceServer::new(Service { links, data, leader });
         let router = tonic::service::Routes::new(service).prepare().into_axum_router();
         let stop = CancellationToken::new();

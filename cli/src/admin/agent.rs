@@ -209,7 +209,8 @@ mod tests {
             state: state.into(),
             ..v1::AgentRecord::default()
         };
-        let (here, gone) = (v1::AgentState::Connected, v1::AgentState::Gone);
+        let here = v1::AgentState::Connected;
+        let gone = v1::AgentState::Gone;
         let names = ["A1".to_owned(), "A2".to_owned()];
         let with = |duty| [agent("A1", duty, here), agent("A2", v1::AgentDuty::Active, gone)];
         assert!(!are_drained(&with(v1::AgentDuty::Draining), &names).unwrap());

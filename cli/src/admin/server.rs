@@ -63,7 +63,8 @@ fn without_scheme(address: &str) -> &str {
 
 fn leader(status: &v1::ClusterStatus) -> Option<v1::ServerRecord> {
     let v1::Cluster { leader: address, version, .. } = status.cluster.clone()?;
-    let (machine, url) = (proffer_server::origin_check::host_of(&address).to_owned(), status.console_url.clone());
+    let machine = proffer_server::origin_check::host_of(&address).to_owned();
+    let url = status.console_url.clone();
     let announcement =
         Some(v1::Announcement { role: "master".to_owned(), address, url, version, ..Default::default() });
     Some(v1::ServerRecord { announcement, heard_ms: proffer_client::datetime::now(), machine, ..Default::default() })

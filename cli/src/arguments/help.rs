@@ -29,7 +29,8 @@ pub(super) fn add_to(root: Command) -> Command {
 }
 
 fn template(root: &Command) -> StyledStr {
-    let (heading, literal) = (root.get_styles().get_header(), root.get_styles().get_literal());
+    let heading = root.get_styles().get_header();
+    let literal = root.get_styles().get_literal();
     let mut text = StyledStr::from("{about}\n\n{usage-heading} {usage}\n");
     for (title, names) in HEADINGS {
         let _ = writeln!(text, "\n{heading}{title}:{heading:#}");

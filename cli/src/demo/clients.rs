@@ -35,7 +35,8 @@ impl Clients {
         let client = |kept| {
             Client::builder().tls_certs_only([]).no_proxy().timeout(TIMEOUT).pool_max_idle_per_host(kept).build()
         };
-        let (first, begun) = (client(1)?, Instant::now());
+        let first = client(1)?;
+        let begun = Instant::now();
         while let Err(error) = ask(&first, &url, host).await {
             if begun.elapsed() > TIMEOUT {
                 return Err(error).context("the service cannot be reached through HAProxy");
@@ -78,7 +79,8 @@ async fn send_requests(client: Client, url: String, host: String, stop: Cancella
 
 async fn ask(client: &Client, url: &str, host: &str) -> Result<()> {
     let answer = client.get(url).header("host", host).send().await?;
-    let (status, version) = (answer.status(), answer.text().await?);
+    let status = answer.status();
+    let version = answer.text().await?;
     ensure!(status.is_success() && ["one", "two"].contains(&&*version), "{status}: {version}");
     Ok(())
 }

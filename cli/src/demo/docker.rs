@@ -28,7 +28,8 @@ pub(super) async fn run(host: Option<String>, image: &str) -> Result<Part> {
     let ids = ids.context("cannot create a container")?;
     let ended = try_join_all(ids.iter().map(|id| finish(&docker, id))).await.context("cannot run a container")?;
     let right = ended.iter().enumerate().filter(|(number, (_, output))| output.trim() == (number * number).to_string());
-    let (right, agents) = (right.count(), ended.iter().map(|(agent, _)| agent).collect::<BTreeSet<_>>().len());
+    let right = right.count();
+    let agents = ended.iter().map(|(agent, _)| agent).collect::<BTreeSet<_>>().len();
     part.end(right == CONTAINERS);
     say(&format!("{right} of {CONTAINERS} containers printed the right number, on {agents} of {AGENTS} agents"));
     Ok(part)

@@ -55,7 +55,8 @@ pub(super) fn find(directory: &Path) -> Result<Vec<File>> {
 }
 
 fn walk(root: &Path) -> Result<Vec<PathBuf>> {
-    let (mut found, mut directories) = (Vec::new(), vec![root.to_owned()]);
+    let mut found = Vec::new();
+    let mut directories = vec![root.to_owned()];
     while let Some(directory) = directories.pop() {
         let entries = fs::read_dir(&directory).with_context(|| directory.display().to_string())?;
         for entry in entries {

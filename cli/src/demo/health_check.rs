@@ -101,7 +101,8 @@ impl DemoScheduler {
         self.stage = Stage::Asking;
         self.why = Some(Part::begin("why", 1));
         say(&format!("why would a task with {TOO_MANY_CPUS} not run?"));
-        let (handle, explained) = (self.handle.clone(), self.explained.clone());
+        let handle = self.handle.clone();
+        let explained = self.explained.clone();
         tokio::spawn(async move {
             let subject = TOO_MANY_CPUS.parse().map(|resources| Subject::Shape { resources, role: None });
             let answer = match subject {

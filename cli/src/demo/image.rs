@@ -153,7 +153,9 @@ fn interpreter(content: &[u8]) -> Option<PathBuf> {
     if content.get(..6)? != b"\x7fELF\x02\x01" {
         return None;
     }
-    let (table, entry, count) = (number(32, 8)?, number(54, 2)?, number(56, 2)?);
+    let table = number(32, 8)?;
+    let entry = number(54, 2)?;
+    let count = number(56, 2)?;
     for index in 0..count {
         let header = usize::try_from(table.checked_add(index * entry)?).ok()?;
         if number(header, 4)? == u64::from(PROGRAM_INTERPRETER) {

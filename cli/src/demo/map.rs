@@ -75,7 +75,8 @@ impl Observer for Checker<'_> {
 /// Checks what a task wrote against the file's content.
 fn check(output: &[u8], expected: &[u8]) -> Result<()> {
     let end = output.iter().position(|byte| *byte == b'\n').context("the output has no first line")?;
-    let (line, compressed) = (String::from_utf8_lossy(&output[..end]), &output[end + 1..]);
+    let line = String::from_utf8_lossy(&output[..end]);
+    let compressed = &output[end + 1..];
     let checksum = hexadecimal(&Sha256::digest(expected));
     ensure!(line.split_whitespace().next() == Some(checksum.as_str()), "the checksum {line:?} is wrong");
     let mut content = Vec::with_capacity(expected.len());

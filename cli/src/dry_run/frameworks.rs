@@ -68,7 +68,8 @@ pub(super) async fn ask(
                     if !agent.is_empty() {
                         taken.entry(agent.clone()).or_default().add(&resources);
                     }
-                    let (framework_id, resources) = (info.id.clone(), resources_to_wire(&resources));
+                    let framework_id = info.id.clone();
+                    let resources = resources_to_wire(&resources);
                     answers.proposals.push(v1::Proposal {
                         framework_id,
                         task_id: task,

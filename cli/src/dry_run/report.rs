@@ -55,7 +55,8 @@ impl Report {
         }
         let restarted: Vec<_> = self.moves.iter().filter(|one| one.to.is_some() && self.stops_first(one)).collect();
         if let Some(first) = restarted.first() {
-            let (tasks, first) = (count(restarted.len() as u64, "task"), task(first));
+            let tasks = count(restarted.len() as u64, "task");
+            let first = task(first);
             lines.push(format!("{when}{tasks} would stop before starting again elsewhere, such as {first}"));
         }
         lines.iter().chain(&self.notes).map(|line| printable::line(line, NOTE_CHARACTERS_MAX).to_string()).collect()

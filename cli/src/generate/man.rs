@@ -18,7 +18,8 @@ fn title(command: &str) -> String {
 }
 
 fn render(page: &Page) -> String {
-    let (name, version) = (title(&page.name), env!("CARGO_PKG_VERSION"));
+    let name = title(&page.name);
+    let version = env!("CARGO_PKG_VERSION");
     let mut roff = format!(".TH {} 1 \"\" \"Proffer {version}\" \"Proffer Manual\"\n", escape(&name.to_uppercase()));
     // Hyphenation would change flags and addresses.
     roff.push_str(".nh\n.ad l\n");

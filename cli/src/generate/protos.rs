@@ -122,7 +122,8 @@ mod tests {
     #[test]
     fn changed_files_are_only_replaced_by_force_and_other_files_stay() {
         let scratch = tempfile::tempdir().unwrap();
-        let (directory, mut expected) = (scratch.path(), sources());
+        let directory = scratch.path();
+        let mut expected = sources();
         fs::create_dir(directory.join("v1")).unwrap();
         for name in ["types.proto", "own.proto"] {
             fs::write(directory.join("v1").join(name), "mine").unwrap();
@@ -140,7 +141,8 @@ mod tests {
     #[test]
     fn errors_name_the_path_that_is_in_the_way() {
         let scratch = tempfile::tempdir().unwrap();
-        let (file, directory) = (scratch.path().join("file"), scratch.path().join("v1/usage.proto"));
+        let file = scratch.path().join("file");
+        let directory = scratch.path().join("v1/usage.proto");
         fs::write(&file, "").unwrap();
         let error = format!("{:#}", write(&file, true).unwrap_err());
         assert!(error.starts_with(&format!("cannot create {}/v1: Not a directory", file.display())), "{error}");

@@ -67,7 +67,8 @@ fn section(page: &Page, common: &[Common<'_>]) -> String {
     if page.subcommands.is_empty() || !page.parameters.is_empty() {
         let _ = write!(markdown, "\n```text\n{}\n```\n", page.usage.join("\n"));
     }
-    let (mut rows, mut links) = (String::new(), Vec::new());
+    let mut rows = String::new();
+    let mut links = Vec::new();
     for parameter in &page.parameters {
         match common.iter().find(|known| is_same(parameter, known.flag)) {
             Some(known) => links.push(format!("[`--{}`](#{})", known.long, known.anchor)),
@@ -90,7 +91,8 @@ fn subcommands(page: &Page) -> String {
     let mut markdown =
         String::from(if page.subcommands.is_empty() { "" } else { "\n| Command | Purpose |\n|---|---|\n" });
     for (name, summary) in &page.subcommands {
-        let (word, anchor) = (name.rsplit(' ').next().unwrap_or(name), name.replace(' ', "-"));
+        let word = name.rsplit(' ').next().unwrap_or(name);
+        let anchor = name.replace(' ', "-");
         markdown += &cells(&[format!("[`{word}`](#{anchor})"), prose(summary)]);
     }
     markdown
@@ -113,7 +115,8 @@ fn cells(cells: &[String]) -> String {
 
 /// Escapes the characters that Markdown would interpret, except between backticks.
 fn prose(text: &str) -> String {
-    let (mut markdown, mut is_code) = (String::new(), false);
+    let mut markdown = String::new();
+    let mut is_code = false;
     for character in text.chars() {
         is_code ^= character == '`';
         if !is_code && matches!(character, '*' | '<' | '\\' | '$') {

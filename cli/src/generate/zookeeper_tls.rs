@@ -45,7 +45,9 @@ impl TlsOptions {
         let (Some(own), Some(key), Some(ca)) = (&self.certificate, &self.key, &self.ca) else { return Ok(None) };
         let [own, key, ca] =
             [("--certificate", own), ("--key", key), ("--ca", ca)].map(|(flag, path)| File::read(flag, path));
-        let (own, key, ca) = (own?, key?, ca?);
+        let own = own?;
+        let key = key?;
+        let ca = ca?;
         certificate::read(&ca.text).map_err(|why| ca.wrong(why))?;
         let chain = certificate::read(&own.text).map_err(|why| own.wrong(why))?;
         certificate::check_supported(&chain[0]).map_err(|why| own.wrong(why))?;

@@ -56,7 +56,8 @@ pub(super) async fn run(Options { batch, output, rank, job }: Options) -> Result
 
 /// The mistake, if the job has no such part.
 fn missing_part(detail: &JobDetail, job: &Target) -> Option<String> {
-    let (elements, id) = (job.elements.as_ref()?, job.job);
+    let elements = job.elements.as_ref()?;
+    let id = job.job;
     match &detail.spec.array {
         Some(array) if elements.indices().any(|index| array.has(index)) => None,
         Some(array) => Some(format!("job {id} has no part {elements}; its array is {array}")),

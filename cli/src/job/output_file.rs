@@ -45,7 +45,8 @@ impl OutputFile<'_> {
         } else if is_absolute && self.detail.spec.docker.is_some() {
             return Ok(Some("it is in the job's container".to_owned()));
         }
-        let (mut offset, mut screen) = (output.tail.map_or(0, |bytes| -i64::from(bytes)), Screen::new());
+        let mut offset = output.tail.map_or(0, |bytes| -i64::from(bytes));
+        let mut screen = Screen::new();
         loop {
             let is_last = !output.follow || self.is_over(client).await?;
             let copied = if is_absolute {

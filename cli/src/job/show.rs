@@ -58,7 +58,8 @@ pub(crate) async fn may_continue(url: &str, number: &str) -> bool {
 
 /// A job for people.
 fn describe(detail: &JobDetail) -> String {
-    let (job, spec) = (&detail.job, &detail.spec);
+    let job = &detail.job;
+    let spec = &detail.spec;
     let mut text = format!("job {} {:?} of {}: {}", job.id, job.name, job.user, job.state);
     let mut line = |name: &str, value: String| {
         let _ = write!(text, "\n  {name:<10} {value}");

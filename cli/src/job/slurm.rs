@@ -45,7 +45,8 @@ fn import(file: &Path) -> Result<()> {
 
 /// Creates the links, and returns the shell's command that puts them into `PATH`.
 pub(crate) fn link(directory: &Path) -> Result<String> {
-    let (directory, program) = (std::path::absolute(directory)?, std::env::current_exe()?);
+    let directory = std::path::absolute(directory)?;
+    let program = std::env::current_exe()?;
     batch_steps::symlinks::create(&directory, &program)
         .with_context(|| format!("cannot create links in {}", directory.display()))?;
     Ok(format!("export PATH={}:\"$PATH\"", shlex::try_quote(&directory.to_string_lossy())?))

@@ -30,7 +30,8 @@ pub(crate) struct Options {
 }
 
 pub(super) async fn run(options: Options) -> Result<ExitCode> {
-    let (script, wrong) = (script(options.command.first())?, |failure: Failure| usage(failure.to_string()));
+    let script = script(options.command.first())?;
+    let wrong = |failure: Failure| usage(failure.to_string());
     let describe = |job| Submission::of_proffer(job, options.command.clone(), script.clone()).map_err(wrong);
     let job = describe(options.job.clone())?;
     let client = options.batch.client()?;

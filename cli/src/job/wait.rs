@@ -35,11 +35,15 @@ pub(super) async fn until_over(client: &BatchClient, job: JobId) -> Result<ExitC
 
 async fn watch(client: &BatchClient, job: JobId) -> Result<ExitCode> {
     let mut interrupts = Interrupts::listen()?;
-    let (mut seen, mut away) = (false, false);
+    let mut seen = false;
+    let mut away = false;
     loop {
         match client.get::<JobDetail>(&[&job.to_string()], &[("brief", "true".to_owned())]).await {
             Ok(detail) if detail.job.ended_ms.is_some() => return Ok(report(&detail)),
-            Ok(_) => (seen, away) = (true, false),
+            Ok(_) => {
+                seen = true;
+                away = false;
+            }
             Err(error) if seen && error.is_passing() => {
                 if !away {
                     eprintln!("proffer: lost the connection to the batch framework; reconnecting");

@@ -62,7 +62,8 @@ pub(crate) async fn find_subject(operator: &mut Operator, name: &str) -> Result<
 
 /// Each batch framework numbers its own jobs.
 async fn refuse_shared_number(operator: &mut Operator, number: &str) -> Result<()> {
-    let (job, kinds) = (SubjectKind::Job.name(), vec!["job_submitted".to_owned()]);
+    let job = SubjectKind::Job.name();
+    let kinds = vec!["job_submitted".to_owned()];
     let request = v1::ListEventsRequest { subject: Some(with_id(job, "", number)), kinds, ..Default::default() };
     let submitted = events(operator, &request).await?.events;
     let has_job = |id: &str| submitted.iter().flat_map(|event| &event.subjects).any(|one| one.framework_id == id);
@@ -76,7 +77,8 @@ async fn refuse_shared_number(operator: &mut Operator, number: &str) -> Result<(
 }
 
 async fn best_subject(operator: &mut Operator, name: &str) -> Result<v1::Subject> {
-    let (app, job) = (SubjectKind::App.name(), SubjectKind::Job.name());
+    let app = SubjectKind::App.name();
+    let job = SubjectKind::Job.name();
     let tasks = match Box::pin(look_up(operator, name, Scope::All)).await? {
         Some(Object::Framework(framework)) => return Ok(with_id(SubjectKind::Framework.name(), "", &framework.id)),
         Some(Object::Agent(agent)) => return Ok(with_id(SubjectKind::Agent.name(), "", &agent.id)),

@@ -295,7 +295,8 @@ mod tests {
             let info = Some(v1::AgentInfo { hostname: hostname.to_owned(), ..v1::AgentInfo::default() });
             v1::AgentRecord { id: id.to_owned(), info, state: state.into(), ..v1::AgentRecord::default() }
         };
-        let (here, gone) = (v1::AgentState::Connected, v1::AgentState::Gone);
+        let here = v1::AgentState::Connected;
+        let gone = v1::AgentState::Gone;
         let agents =
             [agent("A1", "one", here), agent("A2", "two", here), agent("A3", "two", here), agent("A4", "one", gone)];
         assert_eq!(agent_of(&agents, "A4").unwrap().unwrap().id, "A4");

@@ -61,7 +61,8 @@ pub(super) fn select(frameworks: &[FrameworkRecord], tasks: &[TaskRecord], name:
         return Ok(Some(Tasks { is_by_id: true, ..found }));
     }
     if let Ok(Target { job, elements }) = short.parse::<Target>() {
-        let (job, part) = (Owner::Job(job.to_string()), elements.map_or(Part::Whole, Part::Elements));
+        let job = Owner::Job(job.to_string());
+        let part = elements.map_or(Part::Whole, Part::Elements);
         let of_job = among(&|task| Owner::of(task) == job && part.includes(task));
         refuse_shared_number(frameworks, &of_job, short)?;
         if let Some(found) = of_one_owner(of_job, name, part)? {

@@ -26,7 +26,8 @@ pub(crate) async fn show<T: Listed, E: RetryableError>(
         output.list(&fetch().await?)?;
         return Ok(ExitCode::SUCCESS);
     }
-    let (mut shown, mut away) = (None, false);
+    let mut shown = None;
+    let mut away = false;
     loop {
         match fetch().await {
             Ok(list) => {

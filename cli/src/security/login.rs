@@ -136,7 +136,8 @@ async fn of_administrator(directory: &Path, operator: Operator) -> Result<Token>
 
 /// Reads a token from standard input. A terminal does not show it.
 fn ask() -> Result<String> {
-    let (input, mut text) = (io::stdin(), String::new());
+    let input = io::stdin();
+    let mut text = String::new();
     let mut limited = input.lock().take(4 * token::BYTES_MAX as u64);
     if !input.is_terminal() {
         limited.read_to_string(&mut text).map_err(|error| usage(format!("standard input has no token: {error}")))?;

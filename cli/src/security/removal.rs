@@ -99,7 +99,8 @@ impl Leftovers {
 
     fn show(&mut self, kind: &str, name: &str) -> Result<()> {
         self.count += 1;
-        let (name, verb) = (printable::line(name, NAME_CHARACTERS_MAX), if self.purge { "removed" } else { "left" });
+        let name = printable::line(name, NAME_CHARACTERS_MAX);
+        let verb = if self.purge { "removed" } else { "left" };
         Ok(output::text(&format!("{verb}: {kind} {name}"))?)
     }
 
@@ -184,7 +185,9 @@ impl Leftovers {
         if !has_server(&mut self.operator, "docker").await? {
             return Ok(());
         }
-        let (kind, name, valid_ms) = ("user".to_owned(), self.name(), Some(TOKEN_VALID_MS));
+        let kind = "user".to_owned();
+        let name = self.name();
+        let valid_ms = Some(TOKEN_VALID_MS);
         let created =
             call!(self.operator, create_token, v1::CreateTokenRequest { kind, name, valid_ms, ..Default::default() });
         let token = created.context("cannot list their containers")?.token;

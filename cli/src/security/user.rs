@@ -70,7 +70,8 @@ pub(crate) enum Action {
 pub(crate) async fn run(action: Action) -> Result<ExitCode> {
     match action {
         Action::Add { name, grants, valid, restore, quiet, master } => {
-            let (account, valid_ms) = (Some(grants.change()?), valid.unwrap_or(0));
+            let account = Some(grants.change()?);
+            let valid_ms = valid.unwrap_or(0);
             let created = call!(master.operator(), add_user, v1::UserRequest { name, account, valid_ms, restore })?;
             stay_logged_in(&created.administrator_token);
             show_for_user(&created, quiet)?;

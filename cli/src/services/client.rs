@@ -148,7 +148,8 @@ impl Marathon {
 
     /// Asks an instance that answers.
     pub(crate) async fn ask(&self, request: Request) -> Result<Answer, Refusal> {
-        let (url, body) = (|server: &ApiAddress| request.url(server), request.body.as_ref());
+        let url = |server: &ApiAddress| request.url(server);
+        let body = request.body.as_ref();
         let answer = match request.query.contains(&("dryRun", true.to_string())) {
             true => self.0.ask_idempotent(&request.method, url, body).await?,
             false => self.0.ask(&request.method, url, body).await?,

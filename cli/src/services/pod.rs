@@ -69,7 +69,8 @@ impl Listed for Pod {
     const COLUMNS: &'static [&'static str] = &["pod", "state", "#instances", "changed", "containers", "restarts"];
 
     fn cells(&self) -> Vec<String> {
-        let (pod, spec) = (&self.0, &self.0["spec"]);
+        let pod = &self.0;
+        let spec = &self.0["spec"];
         let instances = pod["instances"].as_array().cloned().unwrap_or_default();
         let stable = instances.iter().filter(|instance| instance["status"] == "STABLE").count();
         let containers = spec["containers"].as_array().into_iter().flatten().filter_map(|one| one["name"].as_str());

@@ -35,7 +35,8 @@ pub(crate) struct Options {
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let Options { marathon, dry_run, max_per_hour, cancel, json, path } = options;
-    let (marathon, route) = (marathon.client()?, format!("rebalance/{path}"));
+    let marathon = marathon.client()?;
+    let route = format!("rebalance/{path}");
     if cancel {
         marathon.ask(Request::new(Method::DELETE, route)).await?;
         eprintln!("{path} is no longer being rebalanced");
@@ -54,14 +55,16 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
 fn describe(plan: &Value, dry_run: bool) -> String {
     let list = |key: &str| plan[key].as_array().map_or(&[][..], Vec::as_slice);
     let text = |one: &Value, key: &str| one[key].as_str().unwrap_or_default().to_owned();
-    let (moves, mut lines) = (list("moves"), Vec::new());
+    let moves = list("moves");
+    let mut lines = Vec::new();
     if !moves.is_empty() {
         let rows = moves.iter().map(|one| ["id", "from", "to", "task"].map(|key| text(one, key)).to_vec());
         lines.push(output::table(&["app", "from", "to", "instance"], rows));
     }
     lines.extend(list("skipped").iter().map(|one| format!("{} stays: {}", text(one, "id"), text(one, "reason"))));
     let more = if plan["more"] == true { "more than " } else { "" };
-    let (instances, limit) = (count(moves.len() as u64, "instance"), &plan["maxPerHour"]);
+    let instances = count(moves.len() as u64, "instance");
+    let limit = &plan["maxPerHour"];
     lines.push(match (moves.is_empty(), dry_run) {
         (true, _) => "nothing to move: no instance has a better agent with room for it".to_owned(),
         (false, true) => format!("{more}{instances} would move, at most {limit} per hour"),

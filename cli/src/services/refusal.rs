@@ -103,7 +103,8 @@ impl RetryableError for Refusal {
 impl Problem {
     fn of(detail: &Value) -> Self {
         let texts = |key: &str| detail[key].as_array().into_iter().flatten().filter_map(text).collect::<Vec<_>>();
-        let (errors, allowed) = (texts("errors"), texts("allowed"));
+        let errors = texts("errors");
+        let allowed = texts("allowed");
         let plain = |error: &String| match (error.as_str(), allowed.as_slice()) {
             (NOT_ALLOWED, []) => "is not one of the allowed values".to_owned(),
             (NOT_ALLOWED, [only]) => format!("must be {only}"),

@@ -52,7 +52,8 @@ struct Definition {
 
 impl Definition {
     async fn all(marathon: &Marathon) -> Result<Vec<Self>> {
-        let (apps, pods) = (marathon.get("apps").await?["apps"].take(), marathon.get("pods").await?);
+        let apps = marathon.get("apps").await?["apps"].take();
+        let pods = marathon.get("pods").await?;
         let each =
             |list: Value, is_pod| list.as_array().cloned().into_iter().flatten().map(move |json| Self { is_pod, json });
         Ok(each(apps, false).chain(each(pods, true)).collect())

@@ -160,7 +160,8 @@ fn define_pods(group: &mut Value) {
 }
 
 pub(super) async fn list(options: Options, kind: Kind) -> Result<ExitCode> {
-    let (marathon, id) = (options.marathon.client()?, options.id);
+    let marathon = options.marathon.client()?;
+    let id = options.id;
     let history = kind.history(&marathon, &id).await?;
     let mut definitions = Vec::with_capacity(history.names.len());
     for name in &history.names {
@@ -268,7 +269,8 @@ async fn plan_for_old_server(
 }
 
 fn no_earlier_version(kind: Kind, id: &Id) -> Refusal {
-    let (kind, what) = (kind.name(), "that was deployed and differs by more than the number of instances");
+    let kind = kind.name();
+    let what = "that was deployed and differs by more than the number of instances";
     Refusal::NotFound(format!(
         "{kind} {id} has no earlier version {what}; `proffer {kind} versions {id}` lists all versions"
     ))

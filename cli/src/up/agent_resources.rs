@@ -16,13 +16,15 @@ pub(super) fn shares(agents: u16, ports: &RangeInclusive<u16>, directory: &Path)
 }
 
 fn share(whole: &Resources, ports: &RangeInclusive<u16>, agents: u16, index: u16) -> String {
-    let (agents, index) = (u64::from(agents), u64::from(index));
+    let agents = u64::from(agents);
+    let index = u64::from(index);
     let cpus = (whole.scalar(&ResourceName::Cpus).milli() / agents).max(LEAST.0);
     let part = |name| whole.scalar(&name).milli() / 1000 / agents;
     // Graphics processors cannot be cut: the first agents get one more.
     let gpus = whole.scalar(&ResourceName::Gpus).milli() / 1000;
     let gpus = gpus / agents + u64::from(index < gpus % agents);
-    let (lowest, ports) = (u64::from(*ports.start()), ports.len() as u64 / agents);
+    let lowest = u64::from(*ports.start());
+    let ports = ports.len() as u64 / agents;
     let first = lowest + index * ports;
     format!(
         "cpus:{}.{:03};mem:{};disk:{};gpus:{gpus};ports:[{first}-{}]",

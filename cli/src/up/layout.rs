@@ -246,7 +246,8 @@ impl Layout {
                 words(&["master", "--listen", own, "--advertise", own, "--dir", &home])
             }
             Role::Agent(index) => {
-                let (hostname, resources) = (hostname(index), &self.resources[index]);
+                let hostname = hostname(index);
+                let resources = &self.resources[index];
                 let place = ["agent", "--listen", "127.0.0.1:0", "--dir", &home, "--hostname", &hostname];
                 let gpus = gpu_devices(&self.resources, index, &agent::resources::gpus::detected());
                 let gpus = gpus.map(|list| vec!["--gpu-devices".to_owned(), list]).unwrap_or_default();
@@ -265,7 +266,8 @@ impl Layout {
             }
             Role::Batch => words(&["batch", "--listen", &self.batch, "--dir", &home]),
             Role::Docker => {
-                let (listen, user) = (self.docker.as_deref().unwrap_or_default(), Uid::effective().to_string());
+                let listen = self.docker.as_deref().unwrap_or_default();
+                let user = Uid::effective().to_string();
                 // The engine publishes ports on this machine itself.
                 words(&["docker", "--listen", listen, "--dir", &home, "--publish", "agents", "--executor-user", &user])
             }

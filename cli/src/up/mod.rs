@@ -122,7 +122,8 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
 
 fn welcome(layout: &Layout, docker_host: Option<String>) -> String {
     let mut text = String::new();
-    let (address, marathon) = (&layout.address, &layout.marathon);
+    let address = &layout.address;
+    let marathon = &layout.marathon;
     let _ = writeln!(text, "The cluster is up, in {}", layout.directory.display());
     if let Some(master) = layout.masters.first() {
         let _ = writeln!(text, "  console   http://{master}/");

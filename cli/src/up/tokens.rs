@@ -56,7 +56,9 @@ impl Tokens {
             return Ok(Self::default());
         }
         let mut create = async |kind: &str, account: v1::AccountChange| {
-            let (kind, valid_ms, account) = (kind.to_owned(), Some(VALID_MS), Some(account));
+            let kind = kind.to_owned();
+            let valid_ms = Some(VALID_MS);
+            let account = Some(account);
             let request = v1::CreateTokenRequest { kind, valid_ms, account, ..v1::CreateTokenRequest::default() };
             call!(operator, create_token, request).map(|created| created.token)
         };

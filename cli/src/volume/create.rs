@@ -36,7 +36,8 @@ pub(crate) struct Options {
 pub(crate) async fn run(Options { cluster, app, agent }: Options) -> Result<ExitCode> {
     let agent = find_agents(&mut cluster.operator()?, &[agent]).await?.pop().context("no agent was named")?;
     let request = Request::new(Method::POST, "volumes").json(json!({"app": app.to_string(), "agentId": agent.id}));
-    let (marathon, deadline) = (cluster.client()?, Instant::now() + RETRY_FOR);
+    let marathon = cluster.client()?;
+    let deadline = Instant::now() + RETRY_FOR;
     let created = loop {
         match apps::ask(&marathon, request.clone()).await {
             Err(Refusal::Other { status: 409, message })

@@ -61,7 +61,8 @@ async fn download(master: &MasterOption, volume: &VolumeRecord, to: File) -> Res
     // A reader that leaves early has no archive. With its cause, a broken pipe would count as success.
     let unwritable = |error: io::Error| anyhow!("cannot write the archive: {error}");
     let mut session = transfer::open(master, volume, None).await?;
-    let (mut to, bar) = (tokio::fs::File::from_std(to), transfer::progress_bar("exporting", Some(0)));
+    let mut to = tokio::fs::File::from_std(to);
+    let bar = transfer::progress_bar("exporting", Some(0));
     while let Some(bytes) = transfer::receive(&mut session, &bar).await? {
         to.write_all(&bytes).await.map_err(unwritable)?;
         bar.set_length(session.expected_bytes.unwrap_or(0).max(bar.position() + bytes.len() as u64));

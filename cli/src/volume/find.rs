@@ -87,7 +87,9 @@ mod tests {
     fn choose(name: &str, agent: Option<&str>) -> String {
         let volumes = [("data", "A1", ""), ("data", "A2", ""), ("data2", "A3", ""), ("shop_db.1.0", "A1", "/shop/db")];
         let volumes = volumes.map(|(id, agent, app)| {
-            let (id, agent_id, app_id) = (id.to_owned(), agent.to_owned(), app.to_owned());
+            let id = id.to_owned();
+            let agent_id = agent.to_owned();
+            let app_id = app.to_owned();
             Volume { record: v1::VolumeRecord { id, agent_id, app_id, ..Default::default() }, ..Volume::default() }
         });
         let chosen = Named { name: name.to_owned(), agent: agent.map(str::to_owned) }.choose(volumes.into());

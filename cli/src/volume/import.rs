@@ -46,7 +46,8 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let import = VolumeImportOptions { replace: options.replace, content_bytes };
     let session = transfer::open(&options.master, &volume, Some(import)).await.with_context(failed)?;
     let bar = transfer::progress_bar("importing", size);
-    let (uploaded, size) = (upload(session, file, &bar).await, bar.position());
+    let uploaded = upload(session, file, &bar).await;
+    let size = bar.position();
     bar.finish_and_clear();
     uploaded.with_context(failed)?;
     eprintln!("imported {} into volume {}", proto_types::wording::bytes(size), volume.id);
@@ -75,7 +76,8 @@ fn check(mut file: &File, size: u64) -> io::Result<u64> {
 }
 
 async fn upload(mut session: Session, file: File, bar: &ProgressBar) -> Result<()> {
-    let (from, to) = (bar.wrap_read(file), session.sender());
+    let from = bar.wrap_read(file);
+    let to = session.sender();
     let (report, sent) = oneshot::channel();
     // The runtime would wait for one of its own threads, which a silent pipe blocks for ever.
     std::thread::spawn(move || drop(report.send(send(from, to))));
@@ -91,7 +93,8 @@ async fn upload(mut session: Session, file: File, bar: &ProgressBar) -> Result<(
 
 /// Ends the input only if all of it could be read, because that lets the agent replace the files.
 fn send(from: impl Read + 'static, mut to: Sender) -> io::Result<()> {
-    let (mut archive, mut buffer) = (volume_archive::decompress(from)?, vec![0; CHUNK_BYTES]);
+    let mut archive = volume_archive::decompress(from)?;
+    let mut buffer = vec![0; CHUNK_BYTES];
     while let count @ 1.. = archive.read(&mut buffer)? {
         if to.write_all(&buffer[..count]).is_err() {
             // The session says why it has ended.

@@ -37,7 +37,8 @@ pub(crate) struct Options {
 }
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
-    let (mut operator, marathon) = (options.cluster.operator()?, options.cluster.client()?);
+    let mut operator = options.cluster.operator()?;
+    let marathon = options.cluster.client()?;
     let mut volumes = with_apps(operator.volumes().await?, &marathon).await;
     // A name that means a persistent volume must not become ambiguous through one of Docker.
     if !volumes.iter().any(|volume| volume.record.id == options.named.name || options.named.is_app_of(volume)) {
@@ -81,7 +82,8 @@ async fn say_what_stays(operator: &mut Operator, volume: &v1::VolumeRecord) {
 }
 
 fn check(options: &Options, volume: &Volume) -> Result<()> {
-    let (record, named) = (&volume.record, &options.named);
+    let record = &volume.record;
+    let named = &options.named;
     let name = &record.id;
     // Otherwise a second `volume rm data` would destroy `data2`.
     ensure!(
@@ -109,7 +111,8 @@ fn is_unreachable(volume: &v1::VolumeRecord) -> bool {
 
 /// Waits until the data is gone.
 async fn wait(operator: &mut Operator, marathon: &Marathon, volume: &v1::VolumeRecord) -> Result<()> {
-    let (name, deadline) = (&volume.id, Instant::now() + REMOVAL_TIMEOUT);
+    let name = &volume.id;
+    let deadline = Instant::now() + REMOVAL_TIMEOUT;
     while Instant::now() < deadline {
         let listed = operator.volumes().await?;
         match listed.iter().find(|one| one.id == *name && one.agent_id == volume.agent_id) {

@@ -24,7 +24,8 @@ impl Health {
     pub fn survived_losses(&self) -> Option<usize> {
         let working: Vec<&Machine> = self.machines.with_ids(&self.voters).filter(|voter| self.works(voter)).collect();
         // A bit for each working voter. There are at most five.
-        let (groups, majority) = (0..1_u32 << working.len().min(8), self.voters.len() / 2 + 1);
+        let groups = 0..1_u32 << working.len().min(8);
+        let majority = self.voters.len() / 2 + 1;
         let members =
             |group: u32| (0..).zip(&working).filter(move |(bit, _)| group >> bit & 1 == 1).map(|(_, voter)| *voter);
         let is_linked = |group: u32| members(group).all(|one| members(group).all(|other| reaches(one, other)));

@@ -97,7 +97,10 @@ impl Machines {
         self.unrevoked.remove(&address);
         self.former.extend(&self.unrevoked);
         self.former.remove(&address);
-        self.members.iter_mut().for_each(|own| (own.address, own.is_outdated) = (address, false));
+        self.members.iter_mut().for_each(|own| {
+            own.address = address;
+            own.is_outdated = false;
+        });
         self.resets += 1;
     }
 
@@ -125,7 +128,8 @@ mod tests {
 
     #[test]
     fn an_abandoned_reset_does_not_stop_the_machines_that_have_removed_it() {
-        let (mut theirs, [first, second]) = (Machines::default(), [5, 6].map(|last| IpAddr::from([10, 0, 0, last])));
+        let mut theirs = Machines::default();
+        let [first, second] = [5, 6].map(|last| IpAddr::from([10, 0, 0, last]));
         theirs.add("first", first).and(theirs.add("second", second)).unwrap();
         let mut reset = theirs.clone();
         reset.reset("second", second);
@@ -136,8 +140,8 @@ mod tests {
 
     #[test]
     fn a_second_reset_does_not_revoke_the_certificates_at_addresses_that_the_first_has_freed() {
-        let (mut machines, [first, second, third]) =
-            (Machines::default(), [5, 6, 7].map(|last| [10, 0, 0, last].into()));
+        let mut machines = Machines::default();
+        let [first, second, third] = [5, 6, 7].map(|last| [10, 0, 0, last].into());
         machines.add("first", first).and(machines.add("second", second)).unwrap();
         machines.reset("first", first);
         assert_eq!(std::mem::take(&mut machines.unrevoked), [second].into());
@@ -148,7 +152,8 @@ mod tests {
 
     #[test]
     fn a_new_machine_at_an_old_address_waits_for_the_removal_and_gets_a_new_id() {
-        let (mut machines, address) = (Machines::default(), [10, 0, 0, 5].into());
+        let mut machines = Machines::default();
+        let address = [10, 0, 0, 5].into();
         assert_eq!(machines.add("old", address).unwrap(), 1);
         assert_eq!(machines.add("old", address).unwrap(), 1);
         assert!(machines.add("new", address).unwrap_err().to_string().contains("proffer control remove 10.0.0.5"));

@@ -23,7 +23,8 @@ impl Health {
     }
 
     fn problem_of(&self, machine: &Machine, now: Wall) -> Option<Problem> {
-        let (address, [clients, following, election]) = (machine.address, PORTS);
+        let address = machine.address;
+        let [clients, following, election] = PORTS;
         let log = format!("ssh -- {address} journalctl -u proffer-control");
         let (title, reason, remedy) = match self.fault_of(machine) {
             Some(_) if machine.is_outdated => (

@@ -27,7 +27,8 @@ struct World {
 impl World {
     fn new() -> Self {
         let mut world = Self::default();
-        (world.health.machines.has_ensemble, world.health.voters) = (true, [1].into());
+        world.health.machines.has_ensemble = true;
+        world.health.voters = [1].into();
         world.happen(Event::Join);
         world
     }
@@ -51,7 +52,8 @@ impl World {
     }
 
     fn set_voters(&mut self, voters: BTreeSet<u32>) {
-        (self.health.voters, self.version) = (voters, self.version + 1);
+        self.health.voters = voters;
+        self.version = self.version + 1;
     }
 
     fn happen(&mut self, event: Event) {
@@ -73,7 +75,8 @@ impl World {
                 self.health.machines.reset(&own.key, own.address);
                 self.health.faults.clear();
                 // The survivor may have missed changes of the voters.
-                (self.health.voters, self.version) = ([own.id].into(), 0);
+                self.health.voters = [own.id].into();
+                self.version = 0;
             }
             Event::Remove(_) | Event::Reset(_) => {}
         }
@@ -107,11 +110,13 @@ proptest! {
 
     #[test]
     fn the_cluster_survives_what_it_promises_and_every_weakness_is_reported(events in prop::collection::vec(event(), 1..40)) {
-        let (mut world, mut earlier) = (World::new(), Vec::new());
+        let mut world = World::new();
+        let mut earlier = Vec::new();
         for event in events {
             earlier.push(world.lineage());
             world.happen(event);
-            let (health, promised) = (&world.health, world.health.survived_losses().unwrap());
+            let health = &world.health;
+            let promised = world.health.survived_losses().unwrap();
             prop_assert!(health.voters.len() <= 5 && promised <= 2);
             for (one, other) in health.voters.iter().flat_map(|one| health.voters.iter().map(move |other| (*one, *other))) {
                 prop_assert!(promised == 0 || world.has_leader(&[one, other][..promised]));

@@ -123,7 +123,8 @@ pub(crate) fn present(records: Vec<AgentRecord>) -> impl Iterator<Item = Agent> 
 /// The result lacks the agents that the master does not tell soon.
 async fn loads(mut operator: Operator) -> Loads {
     let mut request = ListUsageRequest { kind: SubjectKind::Agent.name().to_owned(), ..ListUsageRequest::default() };
-    let (mut loads, deadline) = (BTreeMap::new(), Instant::now() + LOADS_TIMEOUT);
+    let mut loads = BTreeMap::new();
+    let deadline = Instant::now() + LOADS_TIMEOUT;
     loop {
         let asked = &request;
         let call = |channel| async move { UsageServiceClient::new(channel).list_usage(asked.clone()).await };
@@ -143,7 +144,8 @@ pub(crate) fn supply(term: &Arc<Term>) {
 }
 
 async fn keep_supplying(term: Arc<Term>) {
-    let (mut views, mut operator) = (term.views(), term.operator.clone());
+    let mut views = term.views();
+    let mut operator = term.operator.clone();
     while views.wait_for(|view| view.subscribed && view.needs_agents).await.is_ok() {
         let Ok(Ok(records)) = timeout(SUPPLY_EVERY, Box::pin(operator.agents())).await else {
             sleep(RETRY_AFTER).await;

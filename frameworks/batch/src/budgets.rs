@@ -35,7 +35,8 @@ pub(crate) fn publish(term: &Arc<Term>, member: &Member, framework: &str) {
 }
 
 async fn keep_publishing(term: Arc<Term>, member: Member, framework: String) {
-    let (mut views, mut master_has_limits) = (term.views(), false);
+    let mut views = term.views();
+    let mut master_has_limits = false;
     while views.wait_for(|view| view.subscribed).await.is_ok() {
         let (version, budgets) = {
             let view = term.view();

@@ -42,7 +42,8 @@ pub(crate) async fn run(
     leadership: Arc<Leadership<Term>>,
     member: Member,
 ) {
-    let (proxy, mut failures) = (Proxy::new(member.credential()), 0);
+    let proxy = Proxy::new(member.credential());
+    let mut failures = 0;
     loop {
         if let Some(address) = leadership.other_leader() {
             let leader =

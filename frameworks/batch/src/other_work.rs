@@ -68,7 +68,8 @@ impl State {
             .current
             .map(period)
             .unwrap_or(UsagePeriod { end_ms: framework_durable::now().wall.0, ..UsagePeriod::default() });
-        (self.epoch, self.work) = (answer.epoch, OtherWork { held: amounts(answer.held), current });
+        self.epoch = answer.epoch;
+        self.work = OtherWork { held: amounts(answer.held), current };
     }
 }
 
@@ -154,7 +155,8 @@ pub(crate) fn supply(term: &Arc<Term>) {
 }
 
 async fn keep_supplying(term: Arc<Term>) {
-    let (mut told, mut told_at) = ((BTreeMap::new(), 0, 0), Instant::now());
+    let mut told = (BTreeMap::new(), 0, 0);
+    let mut told_at = Instant::now();
     loop {
         let (work, ended_ms) = term.other_work.read().await;
         // With accounting, the database gets the periods first.
@@ -163,7 +165,8 @@ async fn keep_supplying(term: Arc<Term>) {
         }
         let news = (work.held.clone(), work.current.used.len(), ended_ms);
         if news != told || told_at.elapsed() >= REFRESH {
-            (told, told_at) = (news, Instant::now());
+            told = news;
+            told_at = Instant::now();
             term.inbox().put(Message::Input(Input::OtherWork(work))).await;
         }
         sleep(POLL).await;

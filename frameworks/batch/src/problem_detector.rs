@@ -80,8 +80,10 @@ impl ProblemDetector {
     fn ask(&mut self, term: &Term) {
         let earliest = self.asking.as_ref().map(|(asked, _)| *asked + PAUSE_MIN);
         let start = earliest.unwrap_or_else(Instant::now).max(Instant::now());
-        let (operator, role) = (term.operator.clone(), term.role.clone());
-        let (latest, leadership) = (self.latest.clone(), Arc::clone(&self.leadership));
+        let operator = term.operator.clone();
+        let role = term.role.clone();
+        let latest = self.latest.clone();
+        let leadership = Arc::clone(&self.leadership);
         let asking = tokio::spawn(async move {
             sleep_until(start).await;
             let at = now().wall;

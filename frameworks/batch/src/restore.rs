@@ -60,13 +60,17 @@ pub(crate) fn check(term: &Arc<Term>) {
 
 impl RestoreChecker {
     async fn run(mut self) {
-        let (mut views, mut subscriptions) = (self.term.views(), 0);
+        let mut views = self.term.views();
+        let mut subscriptions = 0;
         while views.wait_for(|view| view.subscribed).await.is_ok() {
             let view = self.term.view();
-            let (restore, Some(framework)) = (view.restore.clone(), view.framework.clone()) else { return };
+            let restore = view.restore.clone();
+            let Some(framework) = view.framework.clone() else { return };
             drop(view);
             if std::mem::replace(&mut subscriptions, restore.subscriptions()) != subscriptions {
-                (self.seen, self.waits_since, self.has_read_history) = (None, None, false);
+                self.seen = None;
+                self.waits_since = None;
+                self.has_read_history = false;
             }
             if self.reported.is_some() && !self.has_read_history {
                 Box::pin(self.note_registry_restore(&framework)).await;

@@ -23,7 +23,8 @@ impl RoundTimes {
 
     /// Passes an input to the core. Its time counts if it leads to a round.
     pub(crate) fn measure(&self, durable: &mut DurableCore<Batch>, pass_input: impl FnOnce(&mut DurableCore<Batch>)) {
-        let (rounds, start) = (durable.core().rounds(), Instant::now());
+        let rounds = durable.core().rounds();
+        let start = Instant::now();
         pass_input(durable);
         if durable.core().rounds() > rounds {
             let took = u64::try_from(start.elapsed().as_micros()).unwrap_or(u64::MAX);

@@ -98,7 +98,8 @@ impl SecretStore {
         }
         spec.check_secrets().map_err(Refused::from)?;
         caller.require_sources(spec)?;
-        let (mut values, submitter) = (SecretValues::default(), caller.submitter(view));
+        let mut values = SecretValues::default();
+        let submitter = caller.submitter(view);
         for source in spec.secret_environment.values_mut().chain(spec.secret_files.values_mut()) {
             let (version, value) = Box::pin(self.fetch(source, submitter.as_deref())).await?;
             source.version = Some(version);
@@ -109,8 +110,8 @@ impl SecretStore {
 
     /// A value for a job of this submitter.
     async fn fetch(&self, source: &Source, submitter: Option<&str>) -> Result<(u32, Arc<[u8]>), Failure> {
-        let (name, on_behalf_of) =
-            (format!("{}:{}", source.kind(), source.path()), submitter.unwrap_or_default().to_owned());
+        let name = format!("{}:{}", source.kind(), source.path());
+        let on_behalf_of = submitter.unwrap_or_default().to_owned();
         let request = &v1::ReadSecretRequest { name, on_behalf_of, version: source.version };
         let call = |channel| async move { SecretServiceClient::new(channel).read_secret(request.clone()).await };
         let status = match self.ask_master(call).await {
@@ -158,7 +159,8 @@ pub(crate) fn supply(term: &Arc<Term>) {
 type Fetched = Result<Arc<[u8]>, String>;
 
 async fn keep_supplying(term: Arc<Term>) {
-    let (mut views, mut in_use) = (term.views(), InUse::default());
+    let mut views = term.views();
+    let mut in_use = InUse::default();
     while views.wait_for(|view| view.without_secrets().next().is_some()).await.is_ok() {
         let view = term.view();
         // The master checks each submitter's permissions, so one job's answer only serves the same submitter.

@@ -19,7 +19,8 @@ pub(crate) fn supply(term: &Arc<Term>) {
 }
 
 async fn keep_supplying(term: Arc<Term>) {
-    let (mut views, mut given) = (term.views(), BTreeMap::new());
+    let mut views = term.views();
+    let mut given = BTreeMap::new();
     while views.wait_for(|view| !given.is_empty() || view.demand_ids().next().is_some()).await.is_ok() {
         let asked = Instant::now();
         let starts = ask(&term).await.unwrap_or_default();
@@ -32,7 +33,8 @@ async fn keep_supplying(term: Arc<Term>) {
 }
 
 async fn ask(term: &Term) -> Option<BTreeMap<String, Wall>> {
-    let (view, mut starts) = (term.view(), BTreeMap::new());
+    let view = term.view();
+    let mut starts = BTreeMap::new();
     let mut explainer = DemandExplainer::for_framework(term.operator.clone(), view.framework.clone()?);
     for id in view.demand_ids().take(DEMANDS_MAX) {
         let start = explainer.waiting(id).await.and_then(|answer| answer.latest_start_ms);

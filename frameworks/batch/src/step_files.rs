@@ -27,7 +27,8 @@ const PAUSE: Duration = Duration::from_millis(200);
 
 /// Reads in the background until the term ends.
 pub(crate) fn supply(term: &Arc<Term>) {
-    let (over, term) = (term.over(), Arc::clone(term));
+    let over = term.over();
+    let term = Arc::clone(term);
     tokio::spawn(over.run_until_cancelled_owned(async move {
         loop {
             if start_reads(&term).join_all().await.is_empty() {
@@ -46,7 +47,8 @@ fn start_reads(term: &Arc<Term>) -> JoinSet<()> {
 }
 
 async fn deliver(term: Arc<Term>, file: StepFile) {
-    let (key, mut bytes) = (file.key, Vec::new());
+    let key = file.key;
+    let mut bytes = Vec::new();
     // A job without steps has no file, so only the loss of the master is a reason to try again.
     let is_read = matches!(timeout(TIMEOUT, Box::pin(read(&term, file, &mut bytes))).await, Ok(Ok(())));
     if !is_read && !term.view().subscribed {

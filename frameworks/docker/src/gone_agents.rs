@@ -55,7 +55,9 @@ mod tests {
 
     #[test]
     fn an_agent_is_gone_when_the_master_has_not_known_it_for_an_hour() {
-        let (agent, begin, mut unknown) = ("A1".parse::<AgentId>().unwrap(), Instant::now(), Unknown::default());
+        let agent = "A1".parse::<AgentId>().unwrap();
+        let begin = Instant::now();
+        let mut unknown = Unknown::default();
         let mut is_gone = |hours: u32, state: Option<AgentState>| {
             let states = state.map(|state| ("A1", state)).into_iter().collect();
             !unknown.gone_among(&[&agent], &states, begin + UNKNOWN_FOR * hours).is_empty()

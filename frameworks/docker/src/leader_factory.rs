@@ -32,7 +32,8 @@ impl LeaderFactory for DockerLeaderFactory {
         instance: &Instance<Term>,
         objects: Objects,
     ) -> Result<(NewTerm<DockerShell>, Framework), Error> {
-        let (options, member) = (&self.options, instance.member.clone());
+        let options = &self.options;
+        let member = instance.member.clone();
         let mut stored_settings = StoredSettings::of(&objects);
         options.settings.check_name(&options.instance, &mut stored_settings)?;
         let settings = options.settings.resolve(&mut stored_settings)?;

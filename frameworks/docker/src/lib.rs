@@ -38,7 +38,8 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(S
     let started = Instance::<Term>::start(&options.instance, stop.clone()).await?;
     let Some((instance, listener)) = started else { return Ok(()) };
     if instance.leadership.is_elected() {
-        let (leadership, member) = (Arc::clone(&instance.leadership), instance.member.clone());
+        let leadership = Arc::clone(&instance.leadership);
+        let member = instance.member.clone();
         let standby = Standby { leadership, proxy: instance.proxy(), member, ip: instance.bound.ip() };
         tokio::spawn(stop.run_until_cancelled_owned(standby.run()));
     }

@@ -9,7 +9,8 @@ use std::{collections::BTreeSet, sync::Arc};
 
 /// Checks the owners whenever permissions or published ports change.
 pub(crate) async fn watch(term: Arc<Term>, member: Member) {
-    let (mut permissions, mut views) = (member.changes(), term.views());
+    let mut permissions = member.changes();
+    let mut views = term.views();
     loop {
         let published = term.view().published.clone();
         let owners: BTreeSet<&str> = published.values().map(|container| container.owner.as_str()).collect();

@@ -32,7 +32,8 @@ pub async fn relay(
     on_complete: impl FnOnce(),
     cause: impl Future<Output = Option<String>>,
 ) -> io::Result<()> {
-    let ((mut from_client, mut to_client), (mut from_server, mut to_server)) = (split(client), split(server));
+    let (mut from_client, mut to_client) = split(client);
+    let (mut from_server, mut to_server) = split(server);
     let input = async {
         let _ = copy(&mut from_client, &mut to_server, &mut Expected::Bytes).await;
         let _ = to_server.shutdown().await;
@@ -115,8 +116,10 @@ mod tests {
     async fn relayed(sent: &[u8], is_reset: bool) -> (Vec<u8>, bool) {
         let end = is_reset.then(|| Err(io::Error::from(io::ErrorKind::ConnectionReset)));
         let server = StreamReader::new(stream::iter(sent.chunks(1).map(Ok).chain(end)));
-        let (mut received, mut is_complete) = (Vec::new(), false);
-        let (client, cause) = (join(empty(), &mut received), async { Some("why".to_owned()) });
+        let mut received = Vec::new();
+        let mut is_complete = false;
+        let client = join(empty(), &mut received);
+        let cause = async { Some("why".to_owned()) };
         let _ = relay(client, join(server, sink()), Expected::Frames, || is_complete = true, cause).await;
         (received, is_complete)
     }

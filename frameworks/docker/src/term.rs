@@ -74,12 +74,13 @@ impl Term {
 
     /// The keys of the store name no owner, so each container counts with an equal part.
     fn usage_with_share_of(&self, owner: &str) -> StoreUsage {
-        let (mut usage, view) = (self.store_usage(), self.view());
+        let mut usage = self.store_usage();
+        let view = self.view();
         // Nobody is refused below that, and counting takes time.
         if usage.total() > usage.budget() / 2 {
             let own = view.containers.values().filter(|container| container.owner == owner).count() as u64;
-            let (bytes, now) =
-                (usage.total() * own / view.containers.len().max(1) as u64, framework_durable::now().wall);
+            let bytes = usage.total() * own / view.containers.len().max(1) as u64;
+            let now = framework_durable::now().wall;
             usage.change("", bytes, 0, now);
             usage.change(owner, 0, bytes, now);
         }

@@ -111,7 +111,8 @@ impl<T> Instance<T> {
     where
         T: Send + Sync + 'static,
     {
-        let (leadership, masters) = (Arc::clone(&self.leadership), self.member.clone());
+        let leadership = Arc::clone(&self.leadership);
+        let masters = self.member.clone();
         let own = Description { role: self.role.to_owned(), name: self.name.clone(), ..Description::default() };
         router.layer(middleware::from_fn(move |request: Request, next: Next| {
             let description = (request.uri().path() == "/health").then(|| {
@@ -144,7 +145,8 @@ impl<T> Instance<T> {
         let ends_serving = serving.clone().drop_guard();
         let serve = |listener| {
             let served = proffer_server::serve::serve(listener, guard.clone(), router.clone(), serving.clone());
-            let (member, serving) = (self.member.clone(), serving.clone());
+            let member = self.member.clone();
+            let serving = serving.clone();
             tokio::spawn(async move {
                 serving.run_until_cancelled(member.announced()).await;
                 served.await

@@ -212,7 +212,8 @@ impl Proxy {
 
 /// The leader's answer for the client. If it agrees to an upgrade, a task joins the two connections.
 fn response_of(answered: reqwest::Response, own: &str, upgrade: Option<OnUpgrade>, hold: Hold) -> Response {
-    let (status, mut headers) = (answered.status(), end_to_end(answered.headers()));
+    let status = answered.status();
+    let mut headers = end_to_end(answered.headers());
     add_via(&mut headers, own);
     let body = match upgrade.filter(|_| status == StatusCode::SWITCHING_PROTOCOLS) {
         Some(upgrade) => {
@@ -230,7 +231,8 @@ fn response_of(answered: reqwest::Response, own: &str, upgrade: Option<OnUpgrade
         None => Body::from_stream(answered.bytes_stream()),
     };
     let mut response = Response::new(body);
-    (*response.status_mut(), *response.headers_mut()) = (status, headers);
+    *response.status_mut() = status;
+    *response.headers_mut() = headers;
     response
 }
 

@@ -43,7 +43,8 @@ mod tests {
 
     #[test]
     fn an_attempt_stays_reclaimed() {
-        let (task, mut attempt) = (TaskId::new("t").unwrap(), Attempt::default());
+        let task = TaskId::new("t").unwrap();
+        let mut attempt = Attempt::default();
         attempt.note(&TaskStatus { reason: Some(Reason::ContainerPreempted), ..report(&task, TaskState::Killing, "") });
         attempt.note(&report(&task, TaskState::Killed, ""));
         assert!(attempt.is_reclaimed);

@@ -73,8 +73,10 @@ impl<T: Send + 'static> Outputs<T> {
 
     /// Fetches a task's output in the background.
     pub(crate) fn fetch(&self, what: T, framework: String, task: String, agent: String) {
-        let (mut operator, room) = (self.operator.clone(), Arc::clone(&self.room));
-        let (messages, handle) = (self.messages.clone(), Arc::clone(&self.handle));
+        let mut operator = self.operator.clone();
+        let room = Arc::clone(&self.room);
+        let messages = self.messages.clone();
+        let handle = Arc::clone(&self.handle);
         tokio::spawn(async move {
             let Ok(_place) = room.acquire().await else { return };
             let output = read_both(&mut operator, framework, task, agent).await;
@@ -84,7 +86,8 @@ impl<T: Send + 'static> Outputs<T> {
 
     /// Waits for an explanation in the background, and passes it to the scheduler.
     pub(crate) fn stalled(&self, asked: impl Future<Output = Option<proffer_framework::Explanation>> + Send + 'static) {
-        let (messages, handle) = (self.messages.clone(), Arc::clone(&self.handle));
+        let messages = self.messages.clone();
+        let handle = Arc::clone(&self.handle);
         tokio::spawn(async move {
             if let Some(explanation) = asked.await {
                 notify(&messages, &handle, Message::Stalled(explanation)).await;
@@ -133,7 +136,8 @@ impl Outages {
     /// Notes a failed read. One that has received data begins a new outage.
     fn allow_retry(&mut self, has_received: bool, now: Instant) -> bool {
         if has_received {
-            (self.since, self.breaks) = (None, self.breaks + 1);
+            self.since = None;
+            self.breaks = self.breaks + 1;
         }
         now - *self.since.get_or_insert(now) < FETCH_TIMEOUT && self.breaks <= BREAKS_MAX
     }
@@ -141,7 +145,8 @@ impl Outages {
 
 /// Reads a file, and retries while the agent or the master is unreachable.
 async fn read(operator: &mut Operator, wanted: &FileWanted) -> Result<Vec<u8>, FetchError> {
-    let (mut outages, path) = (Outages::default(), || wanted.path.clone());
+    let mut outages = Outages::default();
+    let path = || wanted.path.clone();
     loop {
         let mut content = Vec::new();
         match read_once(operator, wanted, &mut content).await {
@@ -158,7 +163,8 @@ async fn read(operator: &mut Operator, wanted: &FileWanted) -> Result<Vec<u8>, F
 
 /// Reads a file into `content` until it ends or exceeds `OUTPUT_BYTES_MAX`. Returns the number of missing bytes.
 async fn read_once(operator: &mut Operator, wanted: &FileWanted, content: &mut Vec<u8>) -> Result<u64, OperatorError> {
-    let (mut file, mut end) = (operator.read_output(wanted).await?, 0);
+    let mut file = operator.read_output(wanted).await?;
+    let mut end = 0;
     while let Some(chunk) = file.next().await? {
         content.extend_from_slice(&chunk.bytes);
         end = chunk.offset;
@@ -175,7 +181,8 @@ mod tests {
 
     #[test]
     fn each_outage_of_a_fetch_has_the_whole_timeout() {
-        let (mut outages, start) = (Outages::default(), Instant::now());
+        let mut outages = Outages::default();
+        let start = Instant::now();
         let failures = [(100, false), (159, false), (500, true), (559, false), (560, false)];
         let allowed = failures
             .map(|(second, has_received)| outages.allow_retry(has_received, start + Duration::from_secs(second)));
@@ -184,7 +191,8 @@ mod tests {
 
     #[test]
     fn a_transfer_that_always_breaks_is_given_up() {
-        let (mut outages, now) = (Outages::default(), Instant::now());
+        let mut outages = Outages::default();
+        let now = Instant::now();
         assert!((0..BREAKS_MAX).all(|_| outages.allow_retry(true, now)));
         assert!(!outages.allow_retry(true, now));
     }

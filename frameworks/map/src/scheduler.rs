@@ -268,7 +268,8 @@ impl Scheduler for MapScheduler<'_> {
     }
 
     fn update(&mut self, context: &mut Context<'_>, status: TaskStatus) {
-        let (launch, why) = (status.task.clone(), status.machine_fault().is_none().then(|| status.message.clone()));
+        let launch = status.task.clone();
+        let why = status.machine_fault().is_none().then(|| status.message.clone());
         let Some(status) = self.queue.update(context, status) else { return self.on_requeued(context, &launch, why) };
         if let Some(attempt) = self.attempts.get_mut(&status.task) {
             attempt.note(&status);
@@ -308,7 +309,8 @@ impl Scheduler for MapScheduler<'_> {
         }
         context.after(STALL_CHECK, STALL_TOKEN);
         if self.queue.running() == 0 && self.fetching == 0 && !self.queue.is_empty() {
-            let (handle, resources) = (context.handle(), self.needs.clone());
+            let handle = context.handle();
+            let resources = self.needs.clone();
             self.outputs.stalled(async move { handle.explain(Subject::Shape { resources, role: None }).await.ok() });
         }
     }
@@ -366,7 +368,8 @@ mod tests {
 
     /// The number of attempts and the message of two inputs whose tasks succeed, but whose output is never fetched.
     fn failures(error: fn() -> FetchError) -> Vec<(u32, String)> {
-        let (mut outcomes, mut runs) = (Vec::<Outcome>::new(), [0; 2]);
+        let mut outcomes = Vec::<Outcome>::new();
+        let mut runs = [0; 2];
         let (mut scheduler, _) = MapScheduler::new(two_inputs(), &[], &mut outcomes).unwrap();
         scheduler.fill_queue();
         while let Some((_, attempt)) = { scheduler.attempts.extract_if(|_, _| true).next() } {
@@ -389,7 +392,8 @@ mod tests {
 
     #[tokio::test]
     async fn the_inputs_of_an_unreachable_agent_run_elsewhere() {
-        let (mut outcomes, mut world) = (Vec::<Outcome>::new(), World::new());
+        let mut outcomes = Vec::<Outcome>::new();
+        let mut world = World::new();
         world.add_agent("a", "cpus:2;mem:1024");
         world.start(Framework::builder("map"), MapScheduler::new(two_inputs(), &[], &mut outcomes).unwrap().0);
         let first = world.running();

@@ -224,7 +224,9 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         self.streams.clear();
         self.waiting = Some(stream);
         self.discovery.forget(Some(master.to_owned()).filter(|master| !self.given.contains(master)));
-        let (discovery, found, inputs) = (self.discovery.clone(), self.found.clone(), self.inputs.clone());
+        let discovery = self.discovery.clone();
+        let found = self.found.clone();
+        let inputs = self.inputs.clone();
         let task = self.work.spawn(async move {
             let leader = find(&discovery, stream, &inputs).await;
             // Without a driver nobody is interested.
@@ -237,7 +239,8 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         if self.waiting.take_if(|waiting| *waiting == stream).is_none() {
             return;
         }
-        let (discovery, inputs) = (self.discovery.clone(), self.inputs.clone());
+        let discovery = self.discovery.clone();
+        let inputs = self.inputs.clone();
         if let Ok(leader) = &leader {
             self.client = Some(transport::client(leader.channel.clone()));
         }
@@ -261,7 +264,8 @@ impl<'a, S: Scheduler> Driver<'a, S> {
 
 /// Looks for the leader until the masters have elected one. The scheduler is notified of the first failure.
 async fn find(discovery: &Discovery, stream: StreamId, inputs: &mpsc::Sender<Input>) -> Result<Leader, String> {
-    let (mut retry, mut is_notified) = (Retry::new(None), false);
+    let mut retry = Retry::new(None);
+    let mut is_notified = false;
     loop {
         let missing = match discovery.connect().await {
             Ok(leader) => return Ok(leader),

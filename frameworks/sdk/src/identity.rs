@@ -117,7 +117,8 @@ impl IdFile {
 
 fn encode(identity: &Identity) -> Vec<u8> {
     let header = v1::Header { cluster_id: identity.cluster.to_string(), format: FORMAT, minimum_reader: FORMAT };
-    let (framework_id, incarnation) = (identity.framework.to_string(), identity.incarnation);
+    let framework_id = identity.framework.to_string();
+    let incarnation = identity.incarnation;
     v1::FrameworkIdentity { header: Some(header), framework_id, incarnation }.encode_to_vec()
 }
 
@@ -154,7 +155,8 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let file = IdFile::new(directory.path().join("id"));
         assert!(file.read().unwrap().is_none());
-        let (framework, cluster) = (FrameworkId::new("F-1").unwrap(), ClusterId::new("C-1").unwrap());
+        let framework = FrameworkId::new("F-1").unwrap();
+        let cluster = ClusterId::new("C-1").unwrap();
         let identity = Identity { framework, cluster, incarnation: 7 };
         file.write(&identity).unwrap();
         assert_eq!(file.read().unwrap(), Some(identity));

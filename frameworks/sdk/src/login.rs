@@ -11,7 +11,8 @@ use std::sync::LazyLock;
 #[must_use]
 pub fn own_login() -> Login {
     static OWN: LazyLock<Login> = LazyLock::new(|| {
-        let (uid, gid) = (Uid::effective(), Gid::effective());
+        let uid = Uid::effective();
+        let gid = Gid::effective();
         // A user without an entry, as in many containers, has not chosen the group.
         let is_chosen = User::from_uid(uid).ok().flatten().is_some_and(|user| user.gid != gid);
         // Setting the umask is the only portable way to read it. Other threads get a strict one meanwhile.

@@ -90,7 +90,8 @@ impl Stored {
                 stored.launches = number.parse().ok()?;
                 let id = launch_id(&task, stored.launches)?;
                 self.launches.insert(id.clone());
-                (stored.launch, stored.follows) = (Some((id, AgentId::new(*agent).ok()?)), TaskId::new(*follows).ok());
+                stored.launch = Some((id, AgentId::new(*agent).ok()?));
+                stored.follows = TaskId::new(*follows).ok();
             }
             (["wait", _], stored) => stored.launch = None,
             (["end", _], _) => *place = None,
@@ -111,14 +112,16 @@ impl QueueFile {
         let mut content = Vec::new();
         file.read_to_end(&mut content)?;
         let complete_size = content.windows(2).rposition(|pair| pair == b"\n\n").map_or(0, |at| at + 2);
-        let (mut stored, complete) = (Stored::default(), String::from_utf8_lossy(&content[..complete_size]));
+        let mut stored = Stored::default();
+        let complete = String::from_utf8_lossy(&content[..complete_size]);
         let mut records = complete.split('\n').skip(1).filter(|line| !line.is_empty());
         let has_header = content.iter().zip(HEADER.as_bytes()).all(|(byte, wanted)| byte == wanted);
         if !has_header || !records.all(|line| stored.replay(line).is_some()) {
             let why = format!("{} is not the file of a queue, or is damaged", path.display());
             return Err(io::Error::new(io::ErrorKind::InvalidData, why));
         }
-        let (ids, size) = (stored.positions.keys().cloned().collect(), content.len() as u64);
+        let ids = stored.positions.keys().cloned().collect();
+        let size = content.len() as u64;
         Ok((Self { path, file, records: String::new(), ids, size, complete_size: complete_size as u64 }, stored))
     }
 

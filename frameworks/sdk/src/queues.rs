@@ -18,7 +18,8 @@ pub(crate) struct Queues {
 impl Context<'_> {
     /// Tells the master what all queues wait for, after one has changed.
     pub(crate) fn state_waiting(&mut self, queue: &Arc<()>, waiting: Option<Waiting>) {
-        let (all, own) = (&mut self.queues.all, Arc::downgrade(queue));
+        let all = &mut self.queues.all;
+        let own = Arc::downgrade(queue);
         all.retain(|(queue, _)| queue.strong_count() > 0);
         match all.iter_mut().find(|(queue, _)| queue.ptr_eq(&own)) {
             Some((_, known)) => *known = waiting,

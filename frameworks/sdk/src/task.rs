@@ -461,7 +461,8 @@ mod tests {
 
     #[test]
     fn settings_can_be_read_from_the_task() {
-        let (plain, ipc) = (task("a").command(["true"]), PrivateIpc { shm_size: 64, name: Some("pod".to_owned()) });
+        let plain = task("a").command(["true"]);
+        let ipc = PrivateIpc { shm_size: 64, name: Some("pod".to_owned()) };
         let built =
             plain.clone().exclusive_cores().report_usage().report_output().private_ipc(ipc.clone()).keep_output(16);
         let built = built.env("PROFFER_KEEP_OUTPUT", "8").owner("ann").app_id("/web").job_id(7).build().unwrap();

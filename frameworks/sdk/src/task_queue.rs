@@ -248,7 +248,8 @@ impl TaskQueue {
             return Some(status);
         };
         entry.has_run |= status.state == TaskState::Running;
-        let (task, was_dropped) = (entry.task.id.clone(), entry.was_dropped(&status));
+        let task = entry.task.id.clone();
+        let was_dropped = entry.was_dropped(&status);
         if was_dropped && !has_ended(status.state) {
             self.kill(context, &status.task);
         }
@@ -263,7 +264,8 @@ impl TaskQueue {
         }
         let Some(entry) = self.launched.get_mut(&task) else { return Some(task) };
         let is_wrong = entry.reject(rejection.kind);
-        let (pushed, is_successor) = (entry.task.id.clone(), entry.follows.is_some());
+        let pushed = entry.task.id.clone();
+        let is_successor = entry.follows.is_some();
         // Old masters and agents refuse successors. If the task itself is wrong, its next launch shows that.
         if is_successor && matches!(rejection.kind, RejectionKind::Invalid | RejectionKind::Conflict) {
             self.chains.refuse();
@@ -336,10 +338,8 @@ impl TaskQueue {
     fn fill(&mut self, context: &Context<'_>, offer: &Offer) -> Launch {
         let is_plain = |next: &&Entry| next.task.resources.iter().all(|one| one.kind.reservation.is_none());
         let narrowed = self.waiting.front().filter(is_plain).and_then(|_| without_volume_reservations(offer));
-        let (mut packing, mut launch) = (
-            Packing::new(narrowed.as_ref().unwrap_or(offer)),
-            Launch { agent: offer.agent.clone(), tasks: Vec::new(), bytes: 0 },
-        );
+        let mut packing = Packing::new(narrowed.as_ref().unwrap_or(offer));
+        let mut launch = Launch { agent: offer.agent.clone(), tasks: Vec::new(), bytes: 0 };
         while let Some(next) = self.waiting.front()
             && let Some(resources) = packing.take(&next.task.resources)
             && launch.admits(&next.task)
@@ -384,7 +384,8 @@ impl TaskQueue {
         let mut task = TaskInfo { id: id.clone(), resources, ..entry.task.clone() };
         follows.iter().for_each(|first| task.follow(first));
         self.chains.add(follows.as_ref().unwrap_or(&id).clone(), context.now());
-        let (launches, first) = (entry.launches + 1, follows.as_ref().map_or("", TaskId::as_str));
+        let launches = entry.launches + 1;
+        let first = follows.as_ref().map_or("", TaskId::as_str);
         if let Some(file) = &mut self.file {
             file.add(&["launch", entry.task.id.as_str(), &launches.to_string(), agent.as_str(), first]);
         }

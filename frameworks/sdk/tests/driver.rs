@@ -121,11 +121,13 @@ async fn an_old_master_is_said_to_lack_named_frameworks() {
 
 #[tokio::test]
 async fn the_leader_is_followed() {
-    let (standby, leader) = (Master::start().await, Master::start().await);
+    let standby = Master::start().await;
+    let leader = Master::start().await;
     let framework = Framework::builder("test").master(&standby.address).build().unwrap();
     let handle = framework.handle();
     let script = {
-        let (standby, leader) = (standby.clone(), leader.clone());
+        let standby = standby.clone();
+        let leader = leader.clone();
         tokio::spawn(async move {
             let (_, events) = standby.subscription().await;
             events.send(Err(proffer_proto::convert::status::not_leader(Some(&leader.address)))).await.unwrap();

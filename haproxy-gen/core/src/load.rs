@@ -65,7 +65,8 @@ impl LoadMeter {
             let Some(new) = self.counted.get(&service.name) else { continue };
             // A new worker counts from zero, and so does one whose counters were cleared.
             let old = before.get(&service.name).filter(|old| pid == running.pid && old.total <= new.total);
-            let (old, load) = (old.copied().unwrap_or_default(), self.loads.entry(service.app.clone()).or_default());
+            let old = old.copied().unwrap_or_default();
+            let load = self.loads.entry(service.app.clone()).or_default();
             let responses = new.responses.saturating_sub(old.responses);
             load.requests += new.total - old.total;
             load.responses += responses;

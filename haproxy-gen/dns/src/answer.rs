@@ -52,7 +52,8 @@ impl Authority {
     pub(crate) fn new(options: &DnsOptions, ttl_s: u32, published: PublishedNames) -> Self {
         let started = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |age| age.as_secs());
         let serial_base = u32::try_from(started).unwrap_or_default();
-        let (domain, server) = (name(options.domain()), name(options.server()));
+        let domain = name(options.domain());
+        let server = name(options.server());
         let mailbox = domain.prepend_label("hostmaster").unwrap_or_else(|_| domain.clone());
         Self { domain, server, mailbox, ttl_s, serial_base, published }
     }
@@ -125,7 +126,8 @@ impl Authority {
     fn soa(&self, names: &Names) -> Record {
         let (refresh, retry, expire) = SOA_TIMERS_S;
         let serial = self.serial_base.wrapping_add(names.zone.serial());
-        let (server, mailbox) = (self.server.clone(), self.mailbox.clone());
+        let server = self.server.clone();
+        let mailbox = self.mailbox.clone();
         let soa = SOA::new(server, mailbox, serial, refresh, retry, expire, self.ttl_s);
         self.with_ttl(self.domain.clone(), RData::SOA(soa))
     }

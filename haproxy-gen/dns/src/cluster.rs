@@ -97,7 +97,8 @@ pub fn follow_for_agent(discovery: Discovery) -> watch::Receiver<Arc<Cluster>> {
 fn poll(discovery: Discovery, pauses: (Duration, Duration)) -> watch::Receiver<Arc<Cluster>> {
     let (sender, receiver) = watch::channel(Arc::<Cluster>::default());
     tokio::spawn(async move {
-        let (mut digest, mut backoff) = (String::new(), BACKOFF);
+        let mut digest = String::new();
+        let mut backoff = BACKOFF;
         while !sender.is_closed() {
             let Some(machines) = timeout(SILENCE_MAX, Box::pin(list(&discovery, &digest))).await.ok().flatten() else {
                 discovery.forget(None);

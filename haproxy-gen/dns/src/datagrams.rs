@@ -47,14 +47,16 @@ pub(crate) async fn serve(socket: UdpSocket, handler: Handler) -> io::Result<()>
 }
 
 fn receive(socket: &UdpSocket) -> io::Result<Datagram> {
-    let (mut bytes, mut control) = (vec![0; BYTES_MAX], nix::cmsg_space!(in6_pktinfo));
+    let mut bytes = vec![0; BYTES_MAX];
+    let mut control = nix::cmsg_space!(in6_pktinfo);
     let mut buffers = [IoSliceMut::new(&mut bytes)];
     let message = recvmsg::<SockaddrStorage>(socket.as_raw_fd(), &mut buffers, Some(&mut control), MsgFlags::empty())?;
     let client = message.address.and_then(|address| {
         let four = address.as_sockaddr_in().map(|four| SocketAddr::from(*four));
         four.or_else(|| address.as_sockaddr_in6().map(|six| SocketAddr::from(*six)))
     });
-    let (length, asked) = (message.bytes, message.cmsgs()?.next());
+    let length = message.bytes;
+    let asked = message.cmsgs()?.next();
     bytes.truncate(length);
     Ok(Datagram { bytes, client: client.ok_or(io::ErrorKind::InvalidData)?, asked })
 }
@@ -94,6 +96,7 @@ fn send(
         }
         _ => None,
     };
-    let (buffers, client) = ([IoSlice::new(bytes)], SockaddrStorage::from(client));
+    let buffers = [IoSlice::new(bytes)];
+    let client = SockaddrStorage::from(client);
     Ok(sendmsg(socket.as_raw_fd(), &buffers, source.as_slice(), MsgFlags::empty(), Some(&client))?)
 }

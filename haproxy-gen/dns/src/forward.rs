@@ -107,7 +107,8 @@ impl Forwarder {
             Forward::System => system(),
         };
         // Only a server on the standard port can be listed in resolv.conf.
-        let (is_system, is_listable) = (*forward == Forward::System, own.port() == PORT);
+        let is_system = *forward == Forward::System;
+        let is_listable = own.port() == PORT;
         let state_file = (is_system && is_listable).then(|| directory.join(STATE_FILE));
         let id = probe::random_id();
         let mut upstreams = Upstreams::new(id.clone(), state_file.as_deref().map(stored).unwrap_or_default());
@@ -218,7 +219,8 @@ impl Forwarder {
     }
 
     fn set_targets(&self, upstreams: &Upstreams) {
-        let (servers, timeout) = (without(self.own, &upstreams.in_use()), client_timeout());
+        let servers = without(self.own, &upstreams.in_use());
+        let timeout = client_timeout();
         let target = |address: &SocketAddr| Target::new(*address, upstreams.is_silent(address), timeout);
         let targets: Vec<Target> = servers.iter().map(target).collect();
         if !self.targets.load().iter().eq(&targets) {

@@ -27,7 +27,8 @@ pub(crate) fn router(parts: PageState) -> Router {
 }
 
 async fn page(State(parts): State<PageState>, request: PageRequest) -> Response {
-    let (frame, names) = (parts.console.frame(&request).await, parts.published.read());
+    let frame = parts.console.frame(&request).await;
+    let names = parts.published.read();
     let source = names.snapshot.findings();
     let facts = Body::facts([
         ("Marathon", console::source(source.away, source.apps)),

@@ -152,7 +152,9 @@ impl Publisher {
             Some(Master { address: address(&place.0)?, port: place.1, leading: cluster.leader.as_ref() == Some(place) })
         });
         let schedulers = cluster.schedulers.values().filter_map(|known| {
-            let (framework, (host, port), is_of_user) = (known.framework.clone(), &known.place, known.is_of_user);
+            let framework = known.framework.clone();
+            let (host, port) = &known.place;
+            let is_of_user = known.is_of_user;
             Some(Scheduler { framework, address: address(host)?, port: Some(*port), is_of_user })
         });
         let zone = &mut self.names.zone;
@@ -165,7 +167,8 @@ impl Publisher {
         self.unnamed_agents = unnamed;
         let mut addresses = found.clone();
         addresses.extend(agents.into_iter().map(|agent| (agent.host, agent.address)));
-        (self.cluster, self.found) = (cluster, found);
+        self.cluster = cluster;
+        self.found = found;
         self.names.zone.set_hosts(addresses);
         self.names.zone.set_discovered(&self.cluster.discovered.tasks);
     }

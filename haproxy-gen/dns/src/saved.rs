@@ -40,7 +40,9 @@ impl SavedRecords {
     }
 
     pub(crate) async fn save(&mut self, published: &PublishedNames) {
-        let (names, path, before) = (published.read(), self.path.clone(), self.written.clone());
+        let names = published.read();
+        let path = self.path.clone();
+        let before = self.written.clone();
         let write = move || {
             let text = names.zone.to_text();
             let hash = proffer_client::secrets::hash(&text);

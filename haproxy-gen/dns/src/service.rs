@@ -58,7 +58,8 @@ impl NameService {
         zone.set_server(&[outward.flatten().unwrap_or(own.ip())]);
         let (saved, text) = SavedRecords::open(directory);
         zone.restore(&text);
-        let (metrics, forwarder) = (Metrics::register(registry), Arc::new(Forwarder::new(forward, own, directory)));
+        let metrics = Metrics::register(registry);
+        let forwarder = Arc::new(Forwarder::new(forward, own, directory));
         let first = Names { zone, snapshot: Arc::default(), loaded: [].into(), problems: Vec::new() };
         let publisher = Publisher::new(first, snapshots, clusters, forwarder.faults(), metrics.clone(), announcer);
         let published = publisher.published();

@@ -66,7 +66,8 @@ impl Targets {
 /// Starts each query when the one before it has failed or is late. Returns the first final reply, or the last failure.
 async fn in_order(queries: Vec<(Target, impl Future<Output = Reply>)>) -> Reply {
     let one_works = queries.iter().any(|(target, _)| !target.is_silent);
-    let (mut running, mut failure) = (FuturesUnordered::new(), Reply::bare(ResponseCode::ServFail));
+    let mut running = FuturesUnordered::new();
+    let mut failure = Reply::bare(ResponseCode::ServFail);
     let count = queries.len();
     for (index, (target, query)) in queries.into_iter().enumerate() {
         let limit = if target.is_silent && one_works { SILENT_TIMEOUT } else { TOTAL_TIMEOUT };
@@ -109,7 +110,8 @@ async fn ask(pool: &Pool, message: &Message) -> Reply {
     match pool.send(DnsRequest::new(message.clone(), DnsRequestOptions::default())).next().await {
         Some(Ok(answer)) => {
             let Message { metadata, answers, authorities, additionals, .. } = answer.into_message();
-            let (code, authentic) = (metadata.response_code, metadata.authentic_data);
+            let code = metadata.response_code;
+            let authentic = metadata.authentic_data;
             Reply { code, authoritative: false, authentic, answers, authorities, additionals }
         }
         Some(Err(NetError::Dns(DnsError::NoRecordsFound(none)))) => {

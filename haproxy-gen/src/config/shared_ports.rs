@@ -45,7 +45,10 @@ impl SharedPorts {
     pub(super) fn of_other(&mut self) -> Binds {
         let Some(file) = &self.other_file else { return Binds::new() };
         match read(file) {
-            Ok(ports) => (self.other, self.is_unreadable) = (ports, false),
+            Ok(ports) => {
+                self.other = ports;
+                self.is_unreadable = false;
+            }
             Err(_) if self.is_unreadable => {}
             Err(error) => {
                 tracing::warn!(file = %file.display(), %error, "--other-haproxy-dir: cannot read the list of ports");
@@ -99,7 +102,8 @@ mod tests {
 
     #[test]
     fn a_link_is_not_followed_and_the_last_list_stays() {
-        let (own, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let own = tempfile::tempdir().unwrap();
+        let other = tempfile::tempdir().unwrap();
         let mut ports = SharedPorts::new(&Files::open(own.path()).unwrap(), Some(other.path()));
         fs::write(other.path().join(FILE), "1\n").unwrap();
         assert_eq!(ports.of_other(), binds("1"));

@@ -74,17 +74,28 @@ impl Templates {
             return render(self.first.insert(found?), model, params);
         };
         match found {
-            Ok(texts) if texts == good => (self.failed, self.fault) = (None, None),
+            Ok(texts) if texts == good => {
+                self.failed = None;
+                self.fault = None;
+            }
             Ok(texts)
                 if self.failed.as_ref().is_some_and(|(failed, until)| *failed == texts && *until > Instant::now()) => {}
             Ok(texts) => match self.check(&texts, &good, model, params).await {
                 Ok(rendered) => {
-                    (self.good, self.failed, self.fault) = (Some(texts), None, None);
+                    self.good = Some(texts);
+                    self.failed = None;
+                    self.fault = None;
                     return Ok(rendered);
                 }
-                Err(fault) => (self.failed, self.fault) = (Some((texts, Instant::now() + RETRY)), Some(fault)),
+                Err(fault) => {
+                    self.failed = Some((texts, Instant::now() + RETRY));
+                    self.fault = Some(fault);
+                }
             },
-            Err(fault) => (self.failed, self.fault) = (None, Some(fault)),
+            Err(fault) => {
+                self.failed = None;
+                self.fault = Some(fault);
+            }
         }
         render(&good, model, params)
     }

@@ -316,7 +316,9 @@ impl Driver {
             Err(_) => return Ok(()),
         };
         self.old_workers.redirect(master, &workers, model, rendered, running).await;
-        let (now, drains, timeout) = (Monotonic(self.start.elapsed()), &self.drains, self.parts.drain_timeout);
+        let now = Monotonic(self.start.elapsed());
+        let drains = &self.drains;
+        let timeout = self.parts.drain_timeout;
         self.old_workers.end_sessions(master, &workers, |worker| worker.expired(model, drains, now, timeout)).await;
         self.status.old_workers =
             workers.into_iter().map(|worker| Process { uptime: String::new(), ..worker }).collect();

@@ -25,7 +25,8 @@ pub(super) struct PendingChecks {
 
 impl PendingChecks {
     pub(super) fn start() -> Self {
-        let ((wanted, checks), (results, refused)) = (watch::channel(Checks::new()), watch::channel(Checks::new()));
+        let (wanted, checks) = watch::channel(Checks::new());
+        let (results, refused) = watch::channel(Checks::new());
         let mut task = JoinSet::new();
         task.spawn(keep_checking(checks, results));
         Self { wanted, refused, _task: task }

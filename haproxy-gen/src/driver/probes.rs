@@ -31,8 +31,8 @@ pub(super) struct Probes {
 
 impl Probes {
     pub(super) fn start() -> Self {
-        let ((targets, wanted), (results, unreachable)) =
-            (watch::channel(Targets::new()), watch::channel(Unreachable::new()));
+        let (targets, wanted) = watch::channel(Targets::new());
+        let (results, unreachable) = watch::channel(Unreachable::new());
         let mut task = JoinSet::new();
         task.spawn(keep_probing(wanted, results));
         Self { targets, unreachable, _task: task }
@@ -45,7 +45,8 @@ async fn keep_probing(targets: watch::Receiver<Targets>, results: watch::Sender<
     let mut last_round: BTreeMap<SocketAddr, u64> = BTreeMap::new();
     for round in 0..=u64::MAX {
         ticks.tick().await;
-        let (targets, mut unreachable) = (targets.borrow().clone(), results.borrow().clone());
+        let targets = targets.borrow().clone();
+        let mut unreachable = results.borrow().clone();
         last_round.retain(|server, _| targets.contains_key(server));
         unreachable.retain(|server, _| targets.contains_key(server));
         let mut due: Vec<SocketAddr> = targets.keys().copied().collect();

@@ -78,7 +78,8 @@ impl Driver {
         let files = self.parts.files.clone();
         let before = files.texts()?;
         // Should this process end now, the next one must not believe that all is as before.
-        let (loaded, fingerprint) = (self.loaded.take(), self.parts.saved.loaded.take());
+        let loaded = self.loaded.take();
+        let fingerprint = self.parts.saved.loaded.take();
         self.parts.generator.remember(&mut self.parts.saved);
         self.parts.saved.write(&files)?;
         files.accept(&generated.rendered)?;
@@ -96,7 +97,8 @@ impl Driver {
         };
         if error.error_output().is_some() {
             files.restore(&before)?;
-            (self.loaded, self.parts.saved.loaded) = (loaded, fingerprint);
+            self.loaded = loaded;
+            self.parts.saved.loaded = fingerprint;
         } else if is_absent(&error) {
             // Whoever runs it has it read the file when it starts.
             self.parts.saved.loaded = Some(new.fingerprint());

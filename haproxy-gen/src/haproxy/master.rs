@@ -138,7 +138,8 @@ mod tests {
     async fn starting_master(listener: UnixListener) {
         let mut requests = 0_u32;
         loop {
-            let (mut stream, mut line) = (BufReader::new(listener.accept().await.unwrap().0), String::new());
+            let mut stream = BufReader::new(listener.accept().await.unwrap().0);
+            let mut line = String::new();
             stream.read_line(&mut line).await.unwrap();
             requests += u32::from(line.starts_with("reload"));
             let reloads = requests.saturating_sub(2);

@@ -171,7 +171,8 @@ impl DrainReporter {
             return true;
         }
         let Some(count) = self.count().await else { return false };
-        let (api, name) = (&self.api, self.identity.balancer.as_deref().unwrap_or(crate::ROLE));
+        let api = &self.api;
+        let name = self.identity.balancer.as_deref().unwrap_or(crate::ROLE);
         let requests = stream::iter(due).map(|task| async { (api.drained(&task, name, count).await, task) });
         let answers: Vec<(Result<(), Error>, TaskId)> = requests.buffer_unordered(CONCURRENT_MAX).collect().await;
         let mut is_answered = true;

@@ -136,7 +136,8 @@ impl Follower {
 
     fn ask(&mut self, request: Request) -> BoxFuture<'static, Answered> {
         self.recent.clear();
-        let (api, listing) = (self.api.clone(), self.listing.clone());
+        let api = self.api.clone();
+        let listing = self.listing.clone();
         Box::pin(async move {
             let begun = Instant::now();
             let answer = match &request {
@@ -296,7 +297,8 @@ impl Follower {
         self.metrics.apps.set(i64::try_from(self.known.apps().len()).unwrap_or(i64::MAX));
         let apps = self.known.is_answered().then(|| self.known.apps().clone());
         let away = self.known.away().map(str::to_owned);
-        let (stable_range, unread) = (self.stable_range(), self.unread.clone());
+        let stable_range = self.stable_range();
+        let unread = self.unread.clone();
         self.snapshots.send_replace(Arc::new(Snapshot { apps, stable_range, unread, away }));
     }
 

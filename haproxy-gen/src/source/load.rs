@@ -70,7 +70,8 @@ fn render(name: &str, LoadReport { period, objections, unserved }: &LoadReport) 
     let entry = |(app, Objection { version, reason }): (&AppId, &Objection)| {
         (app.to_string(), json!({"version": version, "reason": reason}))
     };
-    let (apps, objections) = (render_loads(period), objections.iter().map(entry).collect::<Map<_, _>>());
+    let apps = render_loads(period);
+    let objections = objections.iter().map(entry).collect::<Map<_, _>>();
     let unserved: Map<_, _> = unserved.iter().map(|(app, why)| (app.to_string(), why.as_str().into())).collect();
     (!apps.is_empty() || !objections.is_empty() || !unserved.is_empty())
         .then(|| json!({"balancer": name, "apps": apps, "objections": objections, "unserved": unserved}))

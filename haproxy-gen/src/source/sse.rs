@@ -45,7 +45,8 @@ impl Frames {
             return Some(std::mem::take(&mut self.frame)).filter(|frame| !frame.data.is_empty());
         }
         let colon = line.iter().position(|byte| *byte == b':').unwrap_or(line.len());
-        let (field, value) = (&line[..colon], line.get(colon + 1..).unwrap_or_default());
+        let field = &line[..colon];
+        let value = line.get(colon + 1..).unwrap_or_default();
         let value = value.strip_prefix(b" ").unwrap_or(value);
         match field {
             b"id" => self.frame.id = Some(String::from_utf8_lossy(value).into_owned()),

@@ -22,8 +22,8 @@ pub(crate) fn bridges() -> BTreeSet<Ipv4Net> {
     let interfaces = nix::ifaddrs::getifaddrs().into_iter().flatten();
     let networks =
         interfaces.filter(|interface| is_container_bridge(&interface.interface_name)).filter_map(|interface| {
-            let (address, mask) =
-                (interface.address?.as_sockaddr_in()?.ip(), interface.netmask?.as_sockaddr_in()?.ip());
+            let address = interface.address?.as_sockaddr_in()?.ip();
+            let mask = interface.netmask?.as_sockaddr_in()?.ip();
             Ipv4Net::with_netmask(address, mask).ok()
         });
     networks.map(|network| network.trunc()).collect()

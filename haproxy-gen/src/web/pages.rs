@@ -34,7 +34,8 @@ pub(crate) fn router(console: Console, published: Arc<PublishedStatus>) -> Route
 }
 
 async fn services(State((console, published)): Shared, request: PageRequest) -> Response {
-    let (frame, status) = (console.frame(&request).await, published.read());
+    let frame = console.frame(&request).await;
+    let status = published.read();
     let columns = ["App", "Servers", "Service port", "Host names", "Backend"];
     let passes = |filter: &Filter, service: &&Service| {
         filter.admits(&[&service.app, &service.name, &service.vhosts.join(" "), &servers_of(service).1])
@@ -63,7 +64,8 @@ async fn services(State((console, published)): Shared, request: PageRequest) -> 
 }
 
 async fn servers(State((console, published)): Shared, request: PageRequest) -> Response {
-    let (frame, status) = (console.frame(&request).await, published.read());
+    let frame = console.frame(&request).await;
+    let status = published.read();
     let servers = status.services.iter().flat_map(|service| service.servers.iter().map(move |one| (service, one)));
     let address = |server: &Server| SocketAddr::new(server.address, server.port).to_string();
     let passes = |filter: &Filter, (service, server): &(&Service, &Server)| {

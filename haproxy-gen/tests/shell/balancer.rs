@@ -28,7 +28,8 @@ struct Arguments {
 
 /// What `proffer haproxy-gen` takes, for a HAProxy of a test.
 pub(crate) fn options(haproxy: &Path, directory: &Path, source: &str, http: u16, flags: &[&str]) -> Options {
-    let (dir, http) = (directory.display().to_string(), http.to_string());
+    let dir = directory.display().to_string();
+    let http = http.to_string();
     let haproxy = ["--haproxy", haproxy.to_str().expect("a plain path")];
     let own = ["x", "--dir", &dir, "--marathon", source, "--listen", "127.0.0.1:0", "--stats", "127.0.0.1:0"];
     let ports = ["--http-port", &http, "--appid-port", "0"];
@@ -167,11 +168,14 @@ pub(crate) struct SlowServer {
 
 impl SlowServer {
     pub(crate) async fn start() -> Self {
-        let (asked, may_answer) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
+        let asked = Arc::new(Notify::new());
+        let may_answer = Arc::new(Notify::new());
         let answer = {
-            let (asked, may_answer) = (Arc::clone(&asked), Arc::clone(&may_answer));
+            let asked = Arc::clone(&asked);
+            let may_answer = Arc::clone(&may_answer);
             move || {
-                let (asked, may_answer) = (Arc::clone(&asked), Arc::clone(&may_answer));
+                let asked = Arc::clone(&asked);
+                let may_answer = Arc::clone(&may_answer);
                 async move {
                     asked.notify_one();
                     may_answer.notified().await;

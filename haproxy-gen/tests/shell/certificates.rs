@@ -59,10 +59,13 @@ async fn the_last_good_certificate_stays_until_a_renewal_works() {
 
 async fn renewals(haproxy: PathBuf) {
     let directory = harness::directory("files").unwrap();
-    let (root, file) = (directory.path(), directory.path().join("web.pem"));
+    let root = directory.path();
+    let file = directory.path().join("web.pem");
     let [good, renewed, expired] = [90, 5, -1].map(|days| Issued::new(root, "web.org", days));
     fs::write(&file, good.both()).unwrap();
-    let (api, one, https) = (FakeApi::start().await, server("one").await, own_port().unwrap());
+    let api = FakeApi::start().await;
+    let one = server("one").await;
+    let https = own_port().unwrap();
     let web = app("web", &[one], json!({"HAPROXY_0_SSL_CERT": file}));
     api.has(std::slice::from_ref(&web));
     let flags = ["--certificate-root", root.to_str().unwrap(), "--https-port", &https.to_string()];
@@ -106,14 +109,17 @@ async fn a_broken_file_in_a_directory_does_not_hold_up_the_others() {
 
 async fn directories(haproxy: PathBuf) {
     let directory = harness::directory("files").unwrap();
-    let (root, sites) = (directory.path(), directory.path().join("sites"));
+    let root = directory.path();
+    let sites = directory.path().join("sites");
     let [a, b, renewed] = ["a.org", "b.org", "b.org"].map(|name| Issued::new(root, name, 90));
     fs::create_dir(&sites).unwrap();
     let write = |name: &str, text: &str| fs::write(sites.join(name), text).unwrap();
     write("a.pem", &a.certificate);
     write("a.pem.key", &a.key);
     write("b.pem", &b.both());
-    let (api, one, https) = (FakeApi::start().await, server("one").await, own_port().unwrap());
+    let api = FakeApi::start().await;
+    let one = server("one").await;
+    let https = own_port().unwrap();
     api.has(&[app("a", &[one], json!({})), app("b", &[one], json!({}))]);
     let flags = ["--certificate", sites.to_str().unwrap(), "--https-port", &https.to_string()];
     let balancer = Balancer::start(&haproxy, root, &api.address, &flags).await;

@@ -90,7 +90,8 @@ pub(crate) fn isolated_runtime() -> tokio::runtime::Runtime {
 
 async fn ipv4_is_served_until_ipv6_is_free(haproxy: PathBuf) {
     let directory = harness::directory("files").unwrap();
-    let (instance, service) = (server("one").await, own_port().unwrap());
+    let instance = server("one").await;
+    let service = own_port().unwrap();
     let other_program = std::net::TcpListener::bind(("::1", service)).unwrap();
     let api = FakeApi::start().await;
     api.has(&[app("web", &[instance], json!({"HAPROXY_0_PORT": service.to_string(), "HAPROXY_0_BIND_ADDR": "*"}))]);
@@ -108,7 +109,9 @@ async fn ipv4_is_served_until_ipv6_is_free(haproxy: PathBuf) {
 
 async fn requests_arrive_and_are_logged(haproxy: PathBuf) {
     let directory = harness::directory("files").unwrap();
-    let (instance, http, service) = (server("one").await, own_port().unwrap(), own_port().unwrap());
+    let instance = server("one").await;
+    let http = own_port().unwrap();
+    let service = own_port().unwrap();
     let api = FakeApi::start().await;
     api.has(&[app("web", &[instance], json!({"HAPROXY_0_PORT": service.to_string(), "HAPROXY_0_BIND_ADDR": "*"}))]);
     let syslog = UdpSocket::bind("127.0.0.1:0").await.unwrap();
@@ -131,7 +134,8 @@ async fn requests_arrive_and_are_logged(haproxy: PathBuf) {
     }
     balancer.stop().await;
 
-    let (directory, http) = (harness::directory("files").unwrap(), own_port().unwrap());
+    let directory = harness::directory("files").unwrap();
+    let http = own_port().unwrap();
     let _other_program = std::net::TcpListener::bind(("::1", http)).unwrap();
     api.has(&[app("web", &[instance], json!({}))]);
     let balancer = Balancer::start_at(&haproxy, directory.path(), &api.address, http, &flags).await;

@@ -16,10 +16,12 @@ async fn servers_that_do_not_work_are_avoided_and_reported() {
 
 async fn outages(haproxy: PathBuf) {
     let directory = harness::directory("files").unwrap();
-    let (api, one, dead) = (FakeApi::start().await, server("one").await, own_port().unwrap());
+    let api = FakeApi::start().await;
+    let one = server("one").await;
+    let dead = own_port().unwrap();
     // Nobody uses the port of /idle, and /empty has no instance although it should.
-    let (idle, mut empty) =
-        (app("idle", &[own_port().unwrap()], json!({"HAPROXY_0_VHOST": ""})), app("empty", &[], json!({})));
+    let idle = app("idle", &[own_port().unwrap()], json!({"HAPROXY_0_VHOST": ""}));
+    let mut empty = app("empty", &[], json!({}));
     empty["instances"] = json!(1);
     // It accepts connections, but does not speak TLS.
     let mut sick = app("sick", &[one], json!({}));
@@ -54,12 +56,14 @@ async fn a_server_is_not_deleted_while_a_request_waits_to_retry_it() {
 
 async fn deletion_during_retry(haproxy: PathBuf) {
     let directory = harness::directory("files").unwrap();
-    let (api, dead) = (FakeApi::start().await, own_port().unwrap());
+    let api = FakeApi::start().await;
+    let dead = own_port().unwrap();
     api.has(&[app("web", &[dead], json!({}))]);
     let balancer = Balancer::start(&haproxy, directory.path(), &api.address, &[]).await;
     let stream = api.stream().await;
     balancer.loads().await;
-    let (socket, server) = (directory.path().join("haproxy.sock"), format!("127_0_0_1_{dead}"));
+    let socket = directory.path().join("haproxy.sock");
+    let server = format!("127_0_0_1_{dead}");
     let ask = |line| ask_haproxy(&socket, line).expect("HAProxy has not crashed");
     // In state 3, a session pauses between two attempts to connect.
     let has_retry = || ask("show sess").contains(" scb=[3,");

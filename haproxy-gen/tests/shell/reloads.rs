@@ -35,7 +35,8 @@ async fn a_connection_outlasts_many_reloads() {
 
 async fn many_reloads(haproxy: PathBuf) {
     let directory = harness::directory("files").unwrap();
-    let (api, one) = (FakeApi::start().await, server("one").await);
+    let api = FakeApi::start().await;
+    let one = server("one").await;
     let mut apps = vec![app("db", &[one], json!({"HAPROXY_0_VHOST": ""}))];
     api.has(&apps);
     let flags = ["--reload-interval", "0s", "--maxconn", "100"];
@@ -65,7 +66,9 @@ async fn an_old_worker_sends_no_request_to_a_stopped_instance() {
 
 async fn last_requests(haproxy: PathBuf) {
     let directory = harness::directory("files").unwrap();
-    let (api, one, two) = (FakeApi::start().await, server("one").await, server("two").await);
+    let api = FakeApi::start().await;
+    let one = server("one").await;
+    let two = server("two").await;
     // A slow machine must not run into the limit for idle connections.
     let head = include_str!("../../core/templates/head.cfg").replace("http-request 30s", "http-request 10m");
     let templates = directory.path().join("templates");
@@ -80,7 +83,8 @@ async fn last_requests(haproxy: PathBuf) {
     let mut connection = connect(&web).await;
     let answer = request(&mut connection, "", "one").await;
     let cookie = answer.split_once("set-cookie: ").and_then(|(_, rest)| rest.split(';').next()).unwrap();
-    let (old, config) = (worker(&balancer, None).await, balancer.ask("/_haproxy_getconfig").await);
+    let old = worker(&balancer, None).await;
+    let config = balancer.ask("/_haproxy_getconfig").await;
     let variable = config.split_once("acl redirected var(").and_then(|(_, rest)| rest.split(')').next()).unwrap();
 
     api.has(&[web, app("other", &[two], json!({}))]);
@@ -91,7 +95,8 @@ async fn last_requests(haproxy: PathBuf) {
     let is_gone = async || (!balancer.ask("/_haproxy_getconfig").await.contains(&format!(":{one} "))).then_some(());
     until("the instance is gone", is_gone).await.unwrap();
     // An old worker that is slow to answer is only redirected in a later round.
-    let (master, question) = (directory.path().join("master.sock"), format!("@!{old} get var {variable};quit"));
+    let master = directory.path().join("master.sock");
+    let question = format!("@!{old} get var {variable};quit");
     let is_redirected = async || ask_haproxy(&master, &question)?.contains(&format!("_{two}>")).then_some(());
     until("the old worker is redirected", is_redirected).await.unwrap();
     let answer = request(&mut connection, &format!("cookie: {cookie}\r\n"), "two").await;
@@ -108,10 +113,13 @@ async fn restart(haproxy: PathBuf) {
     let directory = harness::directory("files").unwrap();
     let templates = directory.path().join("templates");
     fs::create_dir(&templates).unwrap();
-    let (api, one, two) = (FakeApi::start().await, server("one").await, server("two").await);
+    let api = FakeApi::start().await;
+    let one = server("one").await;
+    let two = server("two").await;
     let web = app("web", &[one], json!({}));
     api.has(std::slice::from_ref(&web));
-    let (flags, http) = (["--templates", templates.to_str().unwrap()], own_port().unwrap());
+    let flags = ["--templates", templates.to_str().unwrap()];
+    let http = own_port().unwrap();
     let balancer = Balancer::start_at(&haproxy, directory.path(), &api.address, http, &flags).await;
     balancer.serves("web.org", "one").await;
     balancer.stop().await;
@@ -137,7 +145,8 @@ async fn a_service_is_pending_until_its_reload() {
 
 async fn pending_service(haproxy: PathBuf) {
     let directory = harness::directory("files").unwrap();
-    let (api, one) = (FakeApi::start().await, server("one").await);
+    let api = FakeApi::start().await;
+    let one = server("one").await;
     let apps = ["old", "new"].map(|name| app(name, &[one], json!({})));
     api.has(&apps[..1]);
     let balancer = Balancer::start(&haproxy, directory.path(), &api.address, &["--reload-interval", "10m"]).await;

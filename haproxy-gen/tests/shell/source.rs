@@ -115,7 +115,8 @@ async fn what_is_wrong_here_is_set_right_although_nothing_changed_there() {
 
 #[harness::test]
 async fn garbage_takes_nothing_away_and_another_instance_is_asked() {
-    let (one, other) = (FakeApi::start().await, FakeApi::start().await);
+    let one = FakeApi::start().await;
+    let other = FakeApi::start().await;
     one.has(&[app("/a", &["a.1"])]);
     other.has(&[app("/a", &["a.1"])]);
     let mut watched = Watched::of(&[&one.address, &other.address], Duration::from_secs(1));

@@ -62,15 +62,19 @@ fn an_old_worker_closes_the_connections_to_an_instance_that_is_gone() {
 }
 
 async fn instance_goes_after_a_reload(haproxy: PathBuf) {
-    let (directory, api) = (harness::directory("files").unwrap(), FakeApi::start().await);
-    let (db, cache, later) = (Instance::start("db").await, Instance::start("cache").await, Instance::start("x").await);
+    let directory = harness::directory("files").unwrap();
+    let api = FakeApi::start().await;
+    let db = Instance::start("db").await;
+    let cache = Instance::start("cache").await;
+    let later = Instance::start("x").await;
     let mut apps = vec![db.app(), cache.app()];
     api.has(&apps);
     let flags = ["--stable-addresses", "127.18.0.0/16", "--drain-timeout", "0s", "--reload-interval", "0s"];
     let balancer = Balancer::start(&haproxy, directory.path(), &api.address, &flags).await;
     let stream = api.stream().await;
     balancer.loads().await;
-    let (mut to_db, mut to_cache) = (db.connect().await, cache.connect().await);
+    let mut to_db = db.connect().await;
+    let mut to_cache = cache.connect().await;
 
     apps.push(later.app());
     api.has(&apps);
@@ -95,7 +99,8 @@ fn a_program_on_all_addresses_blocks_a_whole_stable_address_until_it_listens_on_
 }
 
 async fn another_program_has_a_port(haproxy: PathBuf) {
-    let (directory, api) = (harness::directory("files").unwrap(), FakeApi::start().await);
+    let directory = harness::directory("files").unwrap();
+    let api = FakeApi::start().await;
     api.has(&[
         stable_app("web", &[server("web").await], "web:80 198.18.0.1 0, web:81 198.18.0.1 0"),
         stable_app("db", &[server("db").await], "db:81 198.18.0.2 0"),
@@ -126,7 +131,8 @@ fn an_excluded_port_stays_free_for_a_server_that_starts_later() {
 }
 
 async fn a_server_starts_after_the_proxy(haproxy: PathBuf) {
-    let (directory, api) = (harness::directory("files").unwrap(), FakeApi::start().await);
+    let directory = harness::directory("files").unwrap();
+    let api = FakeApi::start().await;
     api.has(&[
         stable_app("web", &[server("web").await], "web:80 198.18.0.1 0"),
         stable_app("db", &[server("db").await], "db:81 198.18.0.2 0"),
@@ -149,7 +155,8 @@ fn a_service_port_and_a_stable_address_keep_their_ports_whichever_haproxy_starts
 
 /// Only one HAProxy runs at a time, so no listener tells it of the other's ports.
 async fn two_teams_want_each_others_ports(haproxy: PathBuf) {
-    let (directory, api) = (harness::directory("files").unwrap(), FakeApi::start().await);
+    let directory = harness::directory("files").unwrap();
+    let api = FakeApi::start().await;
     let [of_balancer, of_proxy] = ["balancer", "proxy"].map(|name| directory.path().join(name));
     let start = async |own: &Path, other: &Path, flags: [&str; 2]| {
         let flags = [flags, ["--other-haproxy-dir", other.to_str().unwrap()]].concat();
@@ -184,7 +191,8 @@ async fn two_teams_want_each_others_ports(haproxy: PathBuf) {
     balancer.stop().await;
 
     api.has(&apps[2..]);
-    let (balancer, proxy) = (start_balancer().await, start_proxy().await);
+    let balancer = start_balancer().await;
+    let proxy = start_proxy().await;
     serves("127.0.0.1:82", "late-shop").await;
     serves("198.18.0.2:81", "late-db").await;
     tokio::join!(balancer.stop(), proxy.stop());

@@ -95,7 +95,8 @@ pub(crate) async fn worker(balancer: &Balancer, other: Option<Pid>) -> Pid {
 
 async fn servers_come_and_go_without_a_reload_and_a_restart_agrees(haproxy: PathBuf) {
     let directory = harness::directory("files").unwrap();
-    let (one, two) = (server("one").await, server("two").await);
+    let one = server("one").await;
+    let two = server("two").await;
     let api = FakeApi::start().await;
     api.has(&[app("web", &[one], json!({}))]);
     let balancer = Balancer::start(&haproxy, directory.path(), &api.address, &[]).await;
@@ -134,7 +135,8 @@ async fn servers_come_and_go_without_a_reload_and_a_restart_agrees(haproxy: Path
 
 /// The configuration that the first release wrote for one service: its frontend and its backend have the same name.
 fn earlier_config(directory: &Path, service: u16, server: u16) -> String {
-    let (socket, name) = (directory.join("haproxy.sock"), format!("web_{service}"));
+    let socket = directory.join("haproxy.sock");
+    let name = format!("web_{service}");
     format!(
         "global\n  stats socket {} mode 600 level admin expose-fd listeners\n\n\
          defaults\n  timeout connect 3s\n  timeout client 50s\n  timeout server 50s\n\n\
@@ -147,7 +149,8 @@ fn earlier_config(directory: &Path, service: u16, server: u16) -> String {
 async fn what_the_first_release_left_is_served_on(haproxy: PathBuf) {
     for is_running in [true, false] {
         let directory = harness::directory("files").unwrap();
-        let (one, two) = (server("one").await, server("two").await);
+        let one = server("one").await;
+        let two = server("two").await;
         let mut web = app("web", &[one], json!({"HAPROXY_0_VHOST": ""}));
         let service = u16::try_from(web["portDefinitions"][0]["port"].as_u64().unwrap()).unwrap();
         fs::write(directory.path().join("haproxy.cfg"), earlier_config(directory.path(), service, one)).unwrap();
@@ -186,7 +189,8 @@ async fn what_the_first_release_left_is_served_on(haproxy: PathBuf) {
 
 async fn haproxy_serves_on_while_haproxy_gen_restarts(haproxy: PathBuf) {
     let directory = harness::directory("files").unwrap();
-    let (one, two) = (server("one").await, server("two").await);
+    let one = server("one").await;
+    let two = server("two").await;
     let api = FakeApi::start().await;
     let web = app("web", &[one], json!({}));
     api.has(std::slice::from_ref(&web));
@@ -217,7 +221,8 @@ async fn haproxy_serves_on_while_haproxy_gen_restarts(haproxy: PathBuf) {
 
 async fn a_task_that_is_being_killed_is_let_go_once_nobody_uses_it(haproxy: PathBuf) {
     let directory = harness::directory("files").unwrap();
-    let (slow, other) = (SlowServer::start().await, server("other").await);
+    let slow = SlowServer::start().await;
+    let other = server("other").await;
     let api = FakeApi::start().await;
     let web = app("web", &[slow.port], json!({}));
     api.has(std::slice::from_ref(&web));
@@ -294,7 +299,8 @@ async fn templates_with_errors_change_nothing_and_servers_still_come(haproxy: Pa
     let directory = harness::directory("files").unwrap();
     let templates = directory.path().join("templates");
     fs::create_dir(&templates).unwrap();
-    let (one, two) = (server("one").await, server("two").await);
+    let one = server("one").await;
+    let two = server("two").await;
     let api = FakeApi::start().await;
     api.has(&[app("web", &[one], json!({}))]);
     let flags = ["--templates", templates.to_str().unwrap()];
@@ -370,7 +376,8 @@ impl Drop for Operated {
 
 async fn a_haproxy_of_somebody_else_is_steered_and_left_running(haproxy: PathBuf) {
     let directory = harness::directory("files").unwrap();
-    let (one, two) = (server("one").await, server("two").await);
+    let one = server("one").await;
+    let two = server("two").await;
     let api = FakeApi::start().await;
     let web = app("web", &[one], json!({}));
     api.has(std::slice::from_ref(&web));

@@ -43,8 +43,10 @@ async fn instance(finish: &CancellationToken) -> u16 {
 }
 
 async fn idle_and_busy(haproxy: PathBuf) {
-    let (directory, finish) = (harness::directory("files").unwrap(), CancellationToken::new());
-    let (instance, [http, tcp, patient]) = (instance(&finish).await, [(); 3].map(|()| own_port().unwrap()));
+    let directory = harness::directory("files").unwrap();
+    let finish = CancellationToken::new();
+    let instance = instance(&finish).await;
+    let [http, tcp, patient] = [(); 3].map(|()| own_port().unwrap());
     let service = |id: &str, port: u16, mut labels: Value| {
         labels["HAPROXY_0_PORT"] = port.to_string().into();
         app(id, &[instance], labels)

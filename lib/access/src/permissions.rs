@@ -124,7 +124,8 @@ mod tests {
     #[test]
     fn each_set_includes_the_smaller_ones() {
         for pair in SETS.windows(2) {
-            let (larger, smaller) = (read(pair[0].0), read(pair[1].0));
+            let larger = read(pair[0].0);
+            let smaller = read(pair[1].0);
             assert_eq!(larger.iter().count(), pair[0].1.split(',').count());
             assert!(larger.lack(&smaller).is_none() && smaller.lack(&larger).is_some(), "{pair:?}");
         }

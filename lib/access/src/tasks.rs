@@ -197,7 +197,8 @@ mod tests {
         let joe = Identity::new(Kind::User, "joe");
         let why = |command: Command| authorise_command(&joe, &command).err().map(|forbidden| forbidden.0);
         let fetching = |value: &str| {
-            let (output_file, sha256) = (None, None);
+            let output_file = None;
+            let sha256 = None;
             let uri = Uri { value: value.into(), extract: true, executable: false, cache: false, output_file, sha256 };
             Command { uris: vec![uri], ..Command::default() }
         };

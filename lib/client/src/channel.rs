@@ -100,7 +100,8 @@ pub async fn keep_tickets(leader: String, credential: Credential) {
 pub type Stream = Either<TcpStream, tls::QuietEof<tokio_rustls::client::TlsStream<TcpStream>>>;
 
 async fn open(address: http::Uri, credential: Option<Credential>) -> io::Result<TokioIo<Stream>> {
-    let (host, port) = (address.host().unwrap_or_default(), address.port_u16().unwrap_or(80));
+    let host = address.host().unwrap_or_default();
+    let port = address.port_u16().unwrap_or(80);
     stream(host, port, credential, Expected::Master).await.map(TokioIo::new)
 }
 

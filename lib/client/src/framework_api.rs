@@ -168,7 +168,9 @@ impl Servers {
         body: Option<&Value>,
         is_idempotent: bool,
     ) -> Result<Answer, Unanswered> {
-        let (mut retry, mut is_repeated, mut unsent) = (Retry::new(self.on_wait), false, NotFound::default());
+        let mut retry = Retry::new(self.on_wait);
+        let mut is_repeated = false;
+        let mut unsent = NotFound::default();
         loop {
             let (outcome, retry_for) = match self.instances.find().await {
                 // The framework would refuse the credential too, if the master told where it is.
@@ -245,7 +247,8 @@ impl Servers {
             };
             let answer = async {
                 let response = Box::pin(self.send(server, method, url, complete)).await?;
-                let (status, headers) = (response.status(), response.headers().clone());
+                let status = response.status();
+                let headers = response.headers().clone();
                 Ok(Answer {
                     status,
                     headers,

@@ -55,7 +55,8 @@ pub fn hide_in_arguments() {
         return;
     }
     let Some(arguments) = argument_list() else { return };
-    let (start, length) = (ptr::with_exposed_provenance_mut::<u8>(arguments.start), arguments.len());
+    let start = ptr::with_exposed_provenance_mut::<u8>(arguments.start);
+    let length = arguments.len();
     // SAFETY: the kernel says that this is where the arguments of this process are, and what stands there was read through
     // the kernel a moment ago. Nobody else writes there, and only letters are replaced, so that all texts keep their ends.
     #[expect(unsafe_code, reason = "the argument list that others see is memory of this process")]
@@ -102,7 +103,9 @@ fn secrets_of_tokens(text: &str) -> impl Iterator<Item = Range<usize>> {
 /// Where the passwords of addresses are in a text. An address ends at a letter that `ends` it.
 fn passwords(text: &str, ends: impl Fn(char) -> bool) -> impl Iterator<Item = Range<usize>> {
     // The end of the present address and its last at-sign are searched for once, however often it has `://` in it.
-    let (mut at, mut end, mut last_sign) = (0, 0, None);
+    let mut at = 0;
+    let mut end = 0;
+    let mut last_sign = None;
     std::iter::from_fn(move || {
         loop {
             let start = at + text[at..].find("://")? + 3;

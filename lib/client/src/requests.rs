@@ -128,7 +128,8 @@ impl Sender {
             return Ok(self.client(trust, None)?.request(method.clone(), url.clone()));
         };
         let client = self.client(Trust::Cluster(credential.token().cloned()), Some(credential))?;
-        let (mut secure, port) = (url.clone(), url.port_or_known_default());
+        let mut secure = url.clone();
+        let port = url.port_or_known_default();
         // These only fail for addresses without a host, which no request reaches anyway.
         let _ = secure.set_scheme("https").and(secure.set_port(port)).and(secure.set_password(None));
         let _ = secure.set_username("");

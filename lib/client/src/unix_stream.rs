@@ -81,7 +81,8 @@ mod tests {
     #[tokio::test]
     async fn more_than_the_socket_holds_arrives_in_order() {
         let (one, other) = tokio::net::UnixStream::pair().unwrap();
-        let (mut one, mut other) = (wrap(one).unwrap(), wrap(other).unwrap());
+        let mut one = wrap(one).unwrap();
+        let mut other = wrap(other).unwrap();
         let sent: Vec<u8> = (0..1_000_000_u32).flat_map(u32::to_le_bytes).collect();
         let mut received = Vec::new();
         let write = async {
@@ -96,7 +97,8 @@ mod tests {
     #[tokio::test]
     async fn a_waiting_write_fails_when_the_peer_is_gone() {
         let (one, other) = tokio::net::UnixStream::pair().unwrap();
-        let (mut one, bytes) = (wrap(one).unwrap(), vec![0; 4 << 20]);
+        let mut one = wrap(one).unwrap();
+        let bytes = vec![0; 4 << 20];
         let (written, ()) = tokio::join!(one.write_all(&bytes), async { drop(other) });
         written.unwrap_err();
     }

@@ -71,7 +71,8 @@ impl<R> Embedded<R> {
 impl<R: Record> Store<R> for Embedded<R> {
     fn begin(&self, candidate: Candidate) -> Pending<'_, Result<Term<R>, Error>> {
         Box::pin(async move {
-            let (store, file) = (self.clone(), self.file.clone());
+            let store = self.clone();
+            let file = self.file.clone();
             match task::spawn_blocking(move || store.begin_here(candidate)).await {
                 Ok(term) => term,
                 // A corrupt file can make the storage panic where it trusts its own structure.
@@ -96,7 +97,8 @@ impl<R: Record> Embedded<R> {
         let read = self.read(&database)?;
         let author = next_author(read.author.as_ref(), &candidate, new_cluster());
         let author = author.map_err(|unusable| unusable.at(self.file.clone()))?;
-        let (cluster, epoch) = (author.cluster.clone(), author.epoch);
+        let cluster = author.cluster.clone();
+        let epoch = author.epoch;
         let entry = author.seal(first::<R>(&candidate), Stamp::draw()).bytes;
         write(&database, read.next, &[entry], None).map_err(|error| self.storage(error.into()))?;
         sync(&self.directory).map_err(|source| Error::Directory { path: self.directory.clone(), source })?;
@@ -226,7 +228,9 @@ impl EmbeddedLog {
         }
         // Should the caller give up waiting, nobody knows what was written: the term has ended unless this says not.
         self.ended = true;
-        let (database, next, author) = (Arc::clone(&self.database), self.next, self.author.clone());
+        let database = Arc::clone(&self.database);
+        let next = self.next;
+        let author = self.author.clone();
         let written = task::spawn_blocking(move || {
             let contents = contents();
             // A snapshot has only what is stored already, maybe by a version without this limit.
@@ -340,7 +344,8 @@ mod tests {
     async fn a_term_begins_after_any_earlier_release() {
         for version in ["", "0.0.1", "0.1.0", "0.2.0"] {
             let header = Header { cluster_id: "c".to_owned(), format: 1, minimum_reader: 1 };
-            let (version, content) = (version.to_owned(), Some(beginning(String::new())));
+            let version = version.to_owned();
+            let content = Some(beginning(String::new()));
             let earlier = LogEntry { header: Some(header), epoch: 1, version, content, ..LogEntry::default() };
             let (_directory, store) = holding(entry::seal(&earlier));
             assert_eq!(store.begin(candidate()).await.unwrap().epoch.0, 2, "{}", earlier.version);

@@ -55,7 +55,8 @@ impl Author {
     pub fn seal(&self, content: Content, stamp: Stamp) -> EncodedEntry {
         let header = Header { cluster_id: self.cluster.to_string(), format: FORMAT, minimum_reader: MINIMUM_READER };
         let Stamp { nonce, written_ms } = stamp;
-        let (epoch, version) = (self.epoch.0, release::VERSION.to_owned());
+        let epoch = self.epoch.0;
+        let version = release::VERSION.to_owned();
         let entry = LogEntry { header: Some(header), epoch, nonce, written_ms, version, content: Some(content) };
         EncodedEntry { author: coordination_core::Author { epoch: self.epoch, nonce }, bytes: seal(&entry) }
     }
@@ -87,7 +88,8 @@ pub(crate) fn open(index: u64, bytes: &[u8]) -> Result<LogEntry, Corruption> {
     let entry = LogEntry::decode(encoding).map_err(|error| Corruption::Decode(index, error))?;
     let header = entry.header.clone().unwrap_or_default();
     if header.minimum_reader > FORMAT {
-        let (format, needed) = (header.format, header.minimum_reader);
+        let format = header.format;
+        let needed = header.minimum_reader;
         let too_new = Corruption::TooNew { entry: index, format, needed, here: FORMAT };
         return Err(release::Newer::of(&entry.version).map_or(too_new, Corruption::Newer));
     }
@@ -124,7 +126,8 @@ pub const fn beginning(address: String) -> Content {
 #[must_use]
 pub fn batches<R: Record>(changes: &[R], bytes_max: usize) -> Vec<Content> {
     let mut batches = Vec::new();
-    let (mut batch, mut bytes) = (Vec::new(), 0);
+    let mut batch = Vec::new();
+    let mut bytes = 0;
     for change in changes.iter().flat_map(|change| change.store(bytes_max)) {
         let length = change.encoded_len();
         if bytes + length > bytes_max && !batch.is_empty() {

@@ -139,7 +139,8 @@ impl<R: Record> Replay<R> {
 
     /// What was read.
     pub fn finish(self) -> Result<Read<R>, Corruption> {
-        let (author, next) = (self.author()?.cloned(), self.next());
+        let author = self.author()?.cloned();
+        let next = self.next();
         Ok(Read { author, next, changes: self.changes, growth: self.growth, leftovers: self.leftovers })
     }
 
@@ -167,7 +168,8 @@ impl<R: Record> Replay<R> {
             // never led, and the snapshot for whose sake that was removed comes after it.
             self.gap.get_or_insert(Gap { entry: index, why: "its epoch is lower than that of the entry before" });
         }
-        (last.index, last.epoch) = (index, epoch);
+        last.index = index;
+        last.epoch = epoch;
         last.author.epoch = last.author.epoch.max(epoch);
         Ok(())
     }
@@ -327,7 +329,8 @@ mod tests {
 
     #[test]
     fn pieces_that_are_left_of_an_older_snapshot_count_for_nothing() {
-        let (older, newer) = (pieces(&[gone(1), gone(2)], 7), pieces(&[gone(3)], CONTENT_BYTES_MAX));
+        let older = pieces(&[gone(1), gone(2)], 7);
+        let newer = pieces(&[gone(3)], CONTENT_BYTES_MAX);
         assert!(older.len() > 3);
         let log: Vec<_> = entries([begun()].into_iter().chain(older).chain(newer).chain([changes(&[gone(4)])]));
         for removed in [vec![1], vec![1, 2], vec![2], vec![1, 3]] {
@@ -392,7 +395,8 @@ mod tests {
 
     #[test]
     fn a_first_entry_where_one_was_compacted_away_counts_for_nothing_but_its_epoch() {
-        let (led, never_led) = (author(1), author(2));
+        let led = author(1);
+        let never_led = author(2);
         let snapshot = by(&led, pieces(&[gone(1), gone(2)], CONTENT_BYTES_MAX).remove(0));
         for stray in [2, 4] {
             let mut log = vec![(0, by(&led, begun())), (stray, by(&never_led, begun())), (5, snapshot.clone())];
@@ -426,7 +430,8 @@ mod tests {
     #[test]
     fn what_is_written_stays_below_a_mebibyte_and_is_whole() {
         let all: Vec<_> = (0..60_000).map(gone).collect();
-        let (batches, pieces) = (batches(&all, CONTENT_BYTES_MAX), pieces(&all, CONTENT_BYTES_MAX));
+        let batches = batches(&all, CONTENT_BYTES_MAX);
+        let pieces = pieces(&all, CONTENT_BYTES_MAX);
         assert!(batches.len() > 1 && pieces.len() > 1);
         for contents in [batches, pieces] {
             let log = entries(std::iter::once(begun()).chain(contents));

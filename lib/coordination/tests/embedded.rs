@@ -72,8 +72,10 @@ async fn what_was_appended_is_there_in_the_next_term() {
 
 #[tokio::test]
 async fn every_log_is_of_a_cluster_of_its_own() {
-    let (one, other) = (TempDir::new().unwrap(), TempDir::new().unwrap());
-    let (one, other) = (begin(one.path()).await.unwrap(), begin(other.path()).await.unwrap());
+    let one = TempDir::new().unwrap();
+    let other = TempDir::new().unwrap();
+    let one = begin(one.path()).await.unwrap();
+    let other = begin(other.path()).await.unwrap();
     assert_ne!(one.cluster, other.cluster);
 }
 
@@ -280,7 +282,8 @@ async fn a_directory_that_knows_a_log_refuses_an_empty_one() {
 #[tokio::test]
 async fn an_interrupted_restore_leaves_no_empty_store_and_can_be_repeated() {
     let directory = TempDir::new().unwrap();
-    let (store, id) = (Embedded::objects(directory.path()), ClusterId::new("c").unwrap());
+    let store = Embedded::objects(directory.path());
+    let id = ClusterId::new("c").unwrap();
     let is_unfinished = async || {
         let (objects, _) = Objects::begin(&store, Candidate::default()).await.unwrap();
         assert!(objects.epoch() > Epoch(7) && *objects.cluster() == id);

@@ -107,7 +107,8 @@ fn has_signed(root: &[u8], certificate: &X509Certificate<'_>) -> bool {
 }
 
 fn check_time(certificate: &X509Certificate<'_>, now: UnixTime) -> Result<(), CertificateError> {
-    let (now, validity) = (i64::try_from(now.as_secs()).unwrap_or(i64::MAX), certificate.validity());
+    let now = i64::try_from(now.as_secs()).unwrap_or(i64::MAX);
+    let validity = certificate.validity();
     if now < validity.not_before.timestamp() {
         return Err(CertificateError::NotValidYet);
     }

@@ -145,7 +145,8 @@ pub(crate) async fn follow<R: Record>(
     pause: Duration,
 ) -> Result<Infallible, Error> {
     let file = shared.local.open().await?;
-    let (mut store, mut after) = (String::new(), NEWEST);
+    let mut store = String::new();
+    let mut after = NEWEST;
     loop {
         let batch = peer.read(&file.store, &store, after).await.map_err(Error::peer)?;
         let is_last = !file.is_full(&batch.entries);

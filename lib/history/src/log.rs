@@ -151,7 +151,8 @@ impl<R: Record> Log<R> {
     /// # Errors
     /// The peer or the local file failed. The next pull continues where this one stopped.
     pub async fn pull(&self, peer: &impl Peer<R>) -> Result<(), Error> {
-        let (shared, file) = (&*self.shared, self.shared.local.open().await?);
+        let shared = &*self.shared;
+        let file = self.shared.local.open().await?;
         let receive = |sender: String, entries| async move { shared.receive(&sender, entries).await };
         exchange::pull((file, &file.store), &shared.last_pulled, peer, receive).await
     }

@@ -20,8 +20,10 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// Makes this process's clients use the credential and the known addresses in a role's directory, also after a renewal.
 /// Returns the way to the leading master.
 pub fn borrow(kind: Kind, options: &Options, directory: &Path, masters: Masters) -> Result<Discovery, Error> {
-    let (keyring, store) = (Arc::<Keyring>::default(), Store::of_server(directory));
-    let (files, options) = (Files::below(directory), options.clone());
+    let keyring = Arc::<Keyring>::default();
+    let store = Store::of_server(directory);
+    let files = Files::below(directory);
+    let options = options.clone();
     let mut held = read(kind, &options, &files)?;
     held.fill(&keyring);
     let credential = credential_of(&keyring);
@@ -41,7 +43,9 @@ pub fn borrow(kind: Kind, options: &Options, directory: &Path, masters: Masters)
 }
 
 fn read(kind: Kind, options: &Options, files: &Files) -> Result<Current, Error> {
-    let (state, issued, given) = (files.state()?, files.certificate()?, OperatorCertificate::read(options, kind)?);
+    let state = files.state()?;
+    let issued = files.certificate()?;
+    let given = OperatorCertificate::read(options, kind)?;
     Ok(Current { state, issued, given, ..Current::default() })
 }
 

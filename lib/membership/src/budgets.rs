@@ -10,7 +10,8 @@ pub fn to_wire(framework: &str, budgets: Budgets) -> v1::SetBudgetsRequest {
     let mut users = BTreeMap::<String, Vec<String>>::new();
     budgets.default_accounts.into_iter().for_each(|(user, account)| users.entry(account).or_default().push(user));
     let account = |(name, AccountBudget { parent, limits, per_user })| {
-        let (parent, users) = (parent.unwrap_or_default(), users.remove(&name).unwrap_or_default());
+        let parent = parent.unwrap_or_default();
+        let users = users.remove(&name).unwrap_or_default();
         (name, v1::AccountBudget { parent, users, limits: Some(budget(limits)), per_user: Some(budget(per_user)) })
     };
     let partition = |(name, PartitionAccess { hosts, constraints, allowed_accounts, is_closed })| {
@@ -31,7 +32,8 @@ pub fn from_wire(wire: v1::SetBudgetsRequest) -> Budgets {
     let budget = |wire: Option<v1::Budget>| {
         wire.map_or_else(Budget::default, |wire| Budget([wire.cpus_milli, wire.mem_milli, wire.gpus_milli]))
     };
-    let (mut accounts, mut default_accounts) = (BTreeMap::new(), BTreeMap::new());
+    let mut accounts = BTreeMap::new();
+    let mut default_accounts = BTreeMap::new();
     for (name, v1::AccountBudget { parent, users, limits, per_user }) in wire.accounts {
         default_accounts.extend(users.into_iter().map(|user| (user, name.clone())));
         let parent = Some(parent).filter(|parent| !parent.is_empty());

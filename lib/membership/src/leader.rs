@@ -44,7 +44,8 @@ impl Leader {
         let discovery = masters.map(|masters| match masters {
             Masters::Listed(masters) => Discovery::new(masters, store),
             Masters::Elected(address) => {
-                let (name, shared) = (address.to_string(), OnceLock::new());
+                let name = address.to_string();
+                let shared = OnceLock::new();
                 let election = move || {
                     let detector = Arc::clone(shared.get_or_init(|| Detector::shared(address.clone())));
                     async move { Ok(detector.leader(ELECTION_TIMEOUT).await?.address) }.boxed()

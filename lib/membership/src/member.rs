@@ -131,7 +131,8 @@ impl Member {
 
     /// Reads what the role has, without asking anybody.
     pub fn open(setup: &Setup<'_>) -> Result<Self, Error> {
-        let (options, files) = (setup.options.clone(), Files::below(setup.directory));
+        let options = setup.options.clone();
+        let files = Files::below(setup.directory);
         let (state, issued) = match files.state().and_then(|state| Ok((state, files.certificate()?))) {
             Err(error) if options.join.is_some() => {
                 tracing::warn!("joining again, because the stored credentials cannot be read: {error}");
@@ -140,7 +141,8 @@ impl Member {
             read => read?,
         };
         let given = OperatorCertificate::read(&options, setup.kind)?;
-        let (file, postgres) = (setup.directory.join("history/history.sqlite"), options.history.clone());
+        let file = setup.directory.join("history/history.sqlite");
+        let postgres = options.history.clone();
         let audit_log =
             AuditLog::start(history::Settings { file, postgres, keep: options.audit_keep(), size_max: ENTRIES_MAX })?;
         let events = crate::reporting::events::start(setup.kind, &options, setup.directory)?;
@@ -150,7 +152,8 @@ impl Member {
                 setup.listen
             );
         }
-        let (keyring, addresses) = (Arc::<Keyring>::default(), Store::of_server(setup.directory));
+        let keyring = Arc::<Keyring>::default();
+        let addresses = Store::of_server(setup.directory);
         let member = Self(Arc::new(Inner {
             kind: setup.kind,
             options,
@@ -282,7 +285,8 @@ impl Member {
     /// The same for a server that can check credentials by itself.
     #[must_use]
     pub fn gate_with(&self, table: Table, server: String, verifier: Arc<dyn Verifier>) -> Gate {
-        let (keyring, member) = (Arc::clone(&self.0.keyring), self.clone());
+        let keyring = Arc::clone(&self.0.keyring);
+        let member = self.clone();
         let record = Box::new(move |seen| {
             if let Some(mut action) = crate::reporting::actions::event(member.0.kind, &seen) {
                 let framework = member.current().framework.clone();

@@ -25,7 +25,8 @@ impl Member {
         // It can only fail if the keyring is gone, which is held here.
         let _ = self.0.keyring.trusted().wait_for(|trusted| !trusted.is_empty()).await;
         let is_agent = self.0.kind == Kind::Agent;
-        let (mut linked, mut backoff) = (self.0.linked.subscribe(), Backoff::new(PAUSE_MIN, PAUSE_MAX));
+        let mut linked = self.0.linked.subscribe();
+        let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
         if is_agent {
             let _ = linked.changed().await;
         }
@@ -85,12 +86,14 @@ impl Member {
         let mut state = self.current().state.clone();
         let is_news = state.fingerprints != standing.fingerprints || state.is_open != standing.is_open;
         if is_news && !standing.fingerprints.is_empty() && !state.principal.is_empty() {
-            (state.fingerprints, state.is_open) = (standing.fingerprints, standing.is_open);
+            state.fingerprints = standing.fingerprints;
+            state.is_open = standing.is_open;
             if let Err(error) = self.0.files.write_state(&state) {
                 warn!("cannot store the cluster's certificate authorities, so they are only kept in memory: {error}");
             }
             self.change(|current| {
-                (current.state.fingerprints, current.state.is_open) = (state.fingerprints, state.is_open)
+                current.state.fingerprints = state.fingerprints;
+                current.state.is_open = state.is_open;
             });
             self.0.renewal.notify_one();
         }
@@ -104,7 +107,8 @@ impl Member {
 pub(crate) fn check_clock(master_ms: u64) {
     let own_ms = datetime::now();
     if own_ms.abs_diff(master_ms) > CLOCK_DIFFERENCE_MAX_MS {
-        let (own, master) = (datetime::show(own_ms), datetime::show(master_ms));
+        let own = datetime::show(own_ms);
+        let master = datetime::show(master_ms);
         warn!(
             "this machine's clock says {own}, and the master's says {master}; set the clocks, or certificates will be refused"
         );

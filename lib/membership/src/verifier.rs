@@ -206,7 +206,8 @@ mod tests {
 
     #[test]
     fn without_a_master_only_answers_about_tasks_go_stale() {
-        let (answers, given) = (Answers::default(), Instant::now());
+        let answers = Answers::default();
+        let given = Instant::now();
         for (key, kind) in [("user", Kind::User), ("task", Kind::Task)] {
             let verified = Verified { identity: Arc::new(Identity::new(kind, key)), expires_ms: None };
             answers.keep(key.to_owned(), Some(Answer { verified, generation: 0, given }));

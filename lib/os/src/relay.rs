@@ -178,7 +178,8 @@ impl Relay {
     }
 
     pub fn spawn(mut self) -> io::Result<Background> {
-        let ((stopped, stop), (report, done)) = (io::pipe()?, oneshot::channel());
+        let (stopped, stop) = io::pipe()?;
+        let (report, done) = oneshot::channel();
         if !self.is_open() && !self.is_behind() {
             return Ok(Background { stop, done });
         }

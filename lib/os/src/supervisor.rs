@@ -175,7 +175,8 @@ mod tests {
     /// It needs a process of its own, because it would collect the children of other tests.
     #[harness::test]
     async fn the_end_by_a_real_time_signal_is_noticed() {
-        let (mut processes, mut command) = (Processes::new().unwrap(), Command::new("sh"));
+        let mut processes = Processes::new().unwrap();
+        let mut command = Command::new("sh");
         command.args(["-c", "kill -40 $$"]);
         processes.start("marathon", command).unwrap();
         let ended = processes.ended().await;

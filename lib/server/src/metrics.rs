@@ -37,7 +37,8 @@ pub fn answer(registry: &Registry, headers: &HeaderMap) -> Response {
 
 /// Gives every metric a name with the prefix, and keeps the others.
 fn with_prefix(text: &str) -> String {
-    let (mut prefixed, mut old) = (String::with_capacity(text.len() * 2), String::new());
+    let mut prefixed = String::with_capacity(text.len() * 2);
+    let mut old = String::new();
     for line in text.lines().filter(|line| *line != "# EOF") {
         let (comment, name, rest) = parts(line);
         if name.starts_with(PREFIX) {

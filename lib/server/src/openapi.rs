@@ -54,7 +54,8 @@ impl Description {
     /// Adds a route, such as `GET /v1/jobs/{id}`.
     pub fn route(&mut self, route: &str, summary: &str) -> Operation<'_> {
         let (method, path) = route.split_once(' ').unwrap_or(("GET", route));
-        let (method, path) = (method.to_lowercase(), path.to_owned());
+        let method = method.to_lowercase();
+        let path = path.to_owned();
         self.0["paths"][&path][&method] = json!({ "summary": summary });
         let mut operation = Operation { description: self, path, method };
         let content = json!({ "application/json": { "schema": reference("Error") } });

@@ -127,7 +127,8 @@ async fn serve_tcp(
     stop: CancellationToken,
 ) -> Option<()> {
     // A connection without them is closed already. The origin check needs to know where requests arrive.
-    let (peer, here) = (Peer(stream.peer_addr().ok()?), ArrivedAt(stream.local_addr().ok()?.ip()));
+    let peer = Peer(stream.peer_addr().ok()?);
+    let here = ArrivedAt(stream.local_addr().ok()?.ip());
     let mut first = [0];
     stop.run_until_cancelled(timeout(FIRST_BYTE_TIMEOUT, stream.peek(&mut first))).await?.ok()?.ok()?;
     let Some(acceptor) = acceptor.filter(|_| first == [FIRST_BYTE]) else {

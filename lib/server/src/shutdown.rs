@@ -57,7 +57,8 @@ impl Requests {
 
     fn listen(second: SecondInterrupt) -> std::io::Result<Self> {
         let hangup = if is_ignored(SignalKind::hangup()) { None } else { Some(signal(SignalKind::hangup())?) };
-        let (interrupt, terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+        let interrupt = signal(SignalKind::interrupt())?;
+        let terminate = signal(SignalKind::terminate())?;
         Ok(Self { interrupt, terminate, hangup, second, first: None })
     }
 
@@ -133,7 +134,8 @@ mod tests {
 
     #[test]
     fn only_a_second_interrupt_hurries_and_a_role_only_when_it_had_time() {
-        let (soon, later) = (Duration::from_secs(1), GRACE);
+        let soon = Duration::from_secs(1);
+        let later = GRACE;
         for second in [SecondInterrupt::EndsAtOnce, SecondInterrupt::Waits] {
             for request in [Request::Terminate, Request::Hangup] {
                 assert!(!counts(request, second, later * 100), "{request:?}");

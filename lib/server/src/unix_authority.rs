@@ -185,7 +185,8 @@ impl HeaderRewriter {
             return Ok(false);
         }
         let length = usize::from(arrived[0]) << 16 | usize::from(arrived[1]) << 8 | usize::from(arrived[2]);
-        let (kind, flags) = (arrived[3], arrived[4]);
+        let kind = arrived[3];
+        let flags = arrived[4];
         let begun = match std::mem::replace(&mut self.position, Position::Frame(0)) {
             Position::Block(block) => Some(block),
             _ => None,
@@ -226,7 +227,8 @@ impl HeaderRewriter {
     }
 
     fn rewrite(&mut self, block: &Block, ready: &mut BytesMut) -> io::Result<()> {
-        let (mut headers, mut size) = (Vec::new(), 0);
+        let mut headers = Vec::new();
+        let mut size = 0;
         let decoded = self.decoder.decode_with_cb(&block.bytes, |name, value| {
             // One byte may stand for a long header that was sent before.
             size += name.len() + value.len();
@@ -356,7 +358,8 @@ mod tests {
         sent.extend(&trailers);
         let mut read = BytesMut::from(renamed(&sent, 1000).await.unwrap().as_slice());
         read.advance(PREFACE.len());
-        let (mut block, mut kinds) = (Vec::new(), Vec::new());
+        let mut block = Vec::new();
+        let mut kinds = Vec::new();
         while !read.is_empty() {
             let length = usize::from(read[1]) << 8 | usize::from(read[2]);
             let frame = read.split_to(FRAME_HEADER_BYTES + length);

@@ -49,7 +49,8 @@ mod tests {
 
     #[tokio::test]
     async fn changes_are_told_until_a_source_ends() {
-        let (first, second) = (watch::Sender::new(0), watch::Sender::new(0));
+        let first = watch::Sender::new(0);
+        let second = watch::Sender::new(0);
         let mut events = changes([ticks(first.subscribe()), ticks(second.subscribe())]).into_body().into_data_stream();
         assert_eq!(events.next().await.unwrap().unwrap(), "data: changed\n\n");
         first.send_replace(1);

@@ -28,7 +28,8 @@ pub(crate) fn zone() -> String {
 }
 
 fn with_day(time_ms: u64, form: &str) -> String {
-    let (then, now) = (local(time_ms), local(proffer_client::datetime::now()));
+    let then = local(time_ms);
+    let now = local(proffer_client::datetime::now());
     let day = match (then.date() == now.date(), then.year() == now.year()) {
         (true, _) => "",
         (false, true) => "%b %-d, ",

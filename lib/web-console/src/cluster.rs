@@ -117,10 +117,11 @@ impl Cluster {
         framework: &str,
         within: Option<&Subject>,
     ) -> BTreeMap<String, v1::Usage> {
-        let (kind, framework_id, within) =
-            (kind.name().to_owned(), framework.to_owned(), within.cloned().map(Into::into));
-        let (mut request, mut usage) =
-            (v1::ListUsageRequest { kind, framework_id, within, ..Default::default() }, BTreeMap::new());
+        let kind = kind.name().to_owned();
+        let framework_id = framework.to_owned();
+        let within = within.cloned().map(Into::into);
+        let mut request = v1::ListUsageRequest { kind, framework_id, within, ..Default::default() };
+        let mut usage = BTreeMap::new();
         for _ in 0..USAGE_PAGES_MAX {
             let asked = &request;
             let call = |channel| async move { UsageServiceClient::new(channel).list_usage(asked.clone()).await };
@@ -183,7 +184,9 @@ impl Section {
     /// An object's latest events, or why they are not known, with a link to its whole history.
     pub fn timeline(subject: &Subject, events: Result<&[v1::HistoryEvent], impl ToString>, places: &Places) -> Self {
         let framework = subject.framework.as_ref().map_or("", |id| id.as_str());
-        let (kind, id, framework) = (subject.kind.name(), encode(&subject.id), encode(framework));
+        let kind = subject.kind.name();
+        let id = encode(&subject.id);
+        let framework = encode(framework);
         let all = places.on_master(&format!("/ui/history?kind={kind}&id={id}&framework={framework}"));
         let has_more = events.as_ref().is_ok_and(|events| events.len() >= EVENTS_SHOWN as usize);
         let body = events.map_or_else(Body::down, |events| Body::timeline(events, places));

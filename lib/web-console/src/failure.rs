@@ -123,7 +123,8 @@ mod tests {
 
     /// The challenge and the page that a stranger gets.
     async fn refusal(address: &str, plain_host: Option<&str>) -> (HeaderValue, String) {
-        let (uri, root) = (address.parse().unwrap(), String::new());
+        let uri = address.parse().unwrap();
+        let root = String::new();
         let asked = RequestedPage { uri, plain_host: plain_host.map(str::to_owned), root };
         let error =
             (StatusCode::UNAUTHORIZED, [(header::WWW_AUTHENTICATE, "Basic")], proffer_server::gate::NO_CREDENTIAL);

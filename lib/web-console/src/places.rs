@@ -178,7 +178,8 @@ impl Places {
     /// The address of an object's page, if it has one on a known server.
     #[must_use]
     pub fn page(&self, subject: &v1::Subject) -> Option<String> {
-        let (kind, framework) = (SubjectKind::named(&subject.kind)?, &subject.framework_id);
+        let kind = SubjectKind::named(&subject.kind)?;
+        let framework = &subject.framework_id;
         let path = path(kind, framework, &subject.id)?;
         match kind {
             SubjectKind::App | SubjectKind::Deployment => self.on_framework(MARATHON, framework, &path),
@@ -200,7 +201,9 @@ mod tests {
     use proto_types::{FrameworkId, subject::Subject};
 
     fn server(url: &str, framework: &str, is_standby: bool) -> v1::ServerRecord {
-        let (role, url, framework_id) = (MARATHON.to_owned(), url.to_owned(), framework.to_owned());
+        let role = MARATHON.to_owned();
+        let url = url.to_owned();
+        let framework_id = framework.to_owned();
         let announced = v1::Announcement { role, url, framework_id, is_standby, ..v1::Announcement::default() };
         v1::ServerRecord { announcement: Some(announced), ..v1::ServerRecord::default() }
     }
@@ -241,12 +244,14 @@ mod tests {
 
     #[test]
     fn no_link_leads_to_the_visitors_own_machine() {
-        let (local, remote) = (PageRequest::at("http://localhost:5050/"), PageRequest::at("http://m1:5050/"));
+        let local = PageRequest::at("http://localhost:5050/");
+        let remote = PageRequest::at("http://m1:5050/");
         let on = |machine: &str| v1::ServerRecord {
             machine: machine.to_owned(),
             ..server("http://127.0.0.1:9092", "", false)
         };
-        let (here, mut elsewhere) = (on("127.0.0.1"), on("10.0.0.7"));
+        let here = on("127.0.0.1");
+        let mut elsewhere = on("10.0.0.7");
         assert_eq!(pages_of(&here, &local), Some("http://127.0.0.1:9092"));
         assert_eq!([pages_of(&here, &remote), pages_of(&elsewhere, &remote), pages_of(&elsewhere, &local)], [None; 3]);
         elsewhere.announcement.as_mut().unwrap().console_url = "https://proxy/lb/".to_owned();

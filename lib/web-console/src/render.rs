@@ -57,8 +57,9 @@ struct Context<'a> {
 
 /// The page as an answer with the status 200.
 pub(crate) fn answer(page: &Page, frame: Navigation, refresh: Refresh, viewer: Text, root: &str) -> Response {
-    let (now, zone, version) =
-        (clock::second(proffer_client::datetime::now()), clock::zone(), env!("CARGO_PKG_VERSION"));
+    let now = clock::second(proffer_client::datetime::now());
+    let zone = clock::zone();
+    let version = env!("CARGO_PKG_VERSION");
     let headers = [
         (header::CONTENT_TYPE, "text/html; charset=utf-8"),
         (header::CONTENT_SECURITY_POLICY, POLICY),

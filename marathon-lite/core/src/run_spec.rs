@@ -365,7 +365,8 @@ impl RunSpec {
         if self.is_exclusive() {
             return (0, wanted);
         }
-        let (strategy, instances) = (self.upgrade_strategy(), f64::from(wanted));
+        let strategy = self.upgrade_strategy();
+        let instances = f64::from(wanted);
         let minimum = (instances * strategy.minimum_health_capacity).ceil() as u32;
         let maximum = (instances * (1.0 + strategy.maximum_over_capacity)) as u32;
         // Unlike in a deployment, any allowance is enough for one more, so that small apps move without a gap too.

@@ -32,7 +32,9 @@ pub(crate) fn start(term: &Arc<Term>, server: Option<Server>, cipher: Cipher, st
     if server.is_none() && stored.is_empty() {
         return;
     }
-    let (mut state, mut orders, now) = (term.certificates.lock(), BTreeMap::new(), clock::timestamp());
+    let mut state = term.certificates.lock();
+    let mut orders = BTreeMap::new();
+    let now = clock::timestamp();
     let url = server.as_ref().map(|server| server.url.as_str());
     state.renewals.follow(&term.view().root, now);
     for (key, sealed) in stored {
@@ -70,7 +72,8 @@ impl Renewer {
     async fn run(mut self) {
         let mut views = self.term.views();
         loop {
-            let (view, now) = (Arc::clone(&views.borrow_and_update()), clock::timestamp());
+            let view = Arc::clone(&views.borrow_and_update());
+            let now = clock::timestamp();
             let (unused, due, for_advice, is_idle) = {
                 let mut state = self.term.certificates.lock();
                 state.renewals.follow(&view.root, now);

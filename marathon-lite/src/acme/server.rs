@@ -158,7 +158,8 @@ async fn send(
     *server.latest.lock().unwrap_or_else(PoisonError::into_inner) = latest;
     let mut answer = answer?;
     let (mut parts, ()) = http::Response::new(()).into_parts();
-    (parts.status, parts.headers) = (answer.status(), answer.headers().clone());
+    parts.status = answer.status();
+    parts.headers = answer.headers().clone();
     let mut body = BytesMut::new();
     while let Some(piece) = answer.chunk().await? {
         body.extend_from_slice(&piece);

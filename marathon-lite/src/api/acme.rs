@@ -60,7 +60,8 @@ pub(super) fn certificates(term: &Term, call: &Call) -> Answered {
 
 /// The certificates of the apps that the caller sees.
 pub(crate) fn visible(term: &Term, call: &Call) -> Vec<ListedCertificate> {
-    let (view, mut all) = (call.view(term), term.certificates.list(crate::clock::timestamp()));
+    let view = call.view(term);
+    let mut all = term.certificates.list(crate::clock::timestamp());
     all.retain(|certificate| view.visibility.shows(&certificate.app));
     all
 }

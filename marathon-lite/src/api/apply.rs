@@ -49,7 +49,8 @@ pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
 
 /// Everything that would change, as it was and as it would be; null: it is not there.
 pub(super) fn changes(plan: &Deployment) -> Vec<Value> {
-    let (before, after) = (&plan.original, &plan.target);
+    let before = &plan.original;
+    let after = &plan.target;
     let groups = after.changed_groups(before).into_iter().filter(is_changed).map(|change| {
         let shown = |group: Option<&Group>| {
             let mut shown = json!({"dependencies": ids(group?)});

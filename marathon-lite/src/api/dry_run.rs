@@ -52,7 +52,9 @@ impl DryRunContext {
         plan: Box<Deployment>,
     ) -> Result<Vec<Placement>, String> {
         let permit = Permit::acquire().await;
-        let (view, config, now) = (term.view(), Arc::clone(&term.config), clock::timestamp());
+        let view = term.view();
+        let config = Arc::clone(&term.config);
+        let now = clock::timestamp();
         let roles = DryRun { view: &view, config: &config, now }.roles(&plan);
         let scenario = dry_run::cluster_without(&mut self.operator(), BTreeSet::new(), &roles).await;
         let scenario = scenario.map_err(|why| why.to_string())?;
@@ -89,7 +91,8 @@ pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
     let permit = Permit::acquire().await;
     let scenario = dry_run::scenario(&mut api.dry_runs.operator(), &call.body).await;
     let scenario = scenario.map_err(|why| Failure::new(why.status(), why.to_string()))?;
-    let (view, config) = (term.view(), Arc::clone(&term.config));
+    let view = term.view();
+    let config = Arc::clone(&term.config);
     api.write(move || {
         let task_outcomes =
             permit.run(|| DryRun { view: &view, config: &config, now: clock::timestamp() }.drain(scenario));

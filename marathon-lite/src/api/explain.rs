@@ -23,7 +23,8 @@ pub(crate) async fn answer(dry_runs: &DryRunContext, term: &Term, call: &Call) -
     if call.method != "GET" {
         return Err(Failure::method("GET, HEAD"));
     }
-    let (view, now) = (call.view(term), clock::timestamp());
+    let view = call.view(term);
+    let now = clock::timestamp();
     if call.segments.len() == 2 {
         let of_one = |spec: RunSpec| {
             let mut out = Map::new();

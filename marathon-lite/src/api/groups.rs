@@ -38,7 +38,8 @@ pub(crate) async fn answer(api: &Api, term: &Arc<Term>, call: &Call) -> Answered
         ("GET", [group @ .., "apps"]) => apps(&call.view(term), call, &readable(group)?),
         ("GET", [group @ .., "versions"]) => versions(&call.view(term), &readable(group)?),
         ("GET", [group @ .., "versions", version]) => {
-            let (id, version) = (readable(group)?, timestamp(version)?);
+            let id = readable(group)?;
+            let version = timestamp(version)?;
             let view = call.view(term);
             let root = view
                 .root_versions
@@ -50,7 +51,8 @@ pub(crate) async fn answer(api: &Api, term: &Arc<Term>, call: &Call) -> Answered
             shown(&view, part.as_ref().unwrap_or(root), call, &id).map_err(|_| missing())
         }
         ("GET", _) => {
-            let (id, view) = (readable(below)?, call.view(term));
+            let id = readable(below)?;
+            let view = call.view(term);
             let query = call.query.clone();
             api.write(move || render(&view, &view.root, embeds::group(&query), &id)).await
         }

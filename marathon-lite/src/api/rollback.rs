@@ -32,7 +32,8 @@ pub(super) async fn answer(term: &Term, call: &Call) -> Answered {
     let target = version.or_else(|| Some(term.view().rollback_target(spec.as_ref()?)?.version()));
     let notice =
         spec.map(|spec| if spec.is_pod() { Notice::pod(call, pod_updated) } else { Notice::of_app(call, &id) });
-    let (edit, dry_run) = (Edit::RollBack { id, version }, call.query.flag("dryRun", false));
+    let edit = Edit::RollBack { id, version };
+    let dry_run = call.query.flag("dryRun", false);
     match call.ask(term, Command::Edit { edit, force: call.force(), dry_run }, notice).await? {
         Answer::Deployed { deployment, version, .. } => deployment_result(StatusCode::OK, &deployment, version),
         Answer::Planned(plan) => {

@@ -128,7 +128,8 @@ async fn begin(api: &Api, term: &Term, call: &Call, path: PathId) -> Answered {
         return Err(Failure::not_found(format!("there is no app, pod or group {path}")));
     }
     let permit = Permit::acquire().await;
-    let (view, config) = (term.view(), Arc::clone(&term.config));
+    let view = term.view();
+    let config = Arc::clone(&term.config);
     let roles = DryRun { view: &view, config: &config, now: clock::timestamp() }.all_roles();
     let scenario = dry_run::cluster_without(&mut api.dry_runs.operator(), BTreeSet::new(), &roles).await;
     let scenario = scenario.map_err(|why| Failure::new(why.status(), why.to_string()))?;

@@ -103,7 +103,8 @@ pub(super) async fn take_those_in(term: &Term, call: &Call, edit: &Edit) -> Resu
         // Most rollbacks need no secret. The core refuses one that lacks its own.
         drop(masters.take_again(term, None).await);
     }
-    let (mut open, mut names) = (Vec::from_iter(edit.body()), BTreeSet::new());
+    let mut open = Vec::from_iter(edit.body());
+    let mut names = BTreeSet::new();
     while let Some(value) = open.pop() {
         names.extend(value["source"].as_str().and_then(Name::in_source));
         let inner =
@@ -144,7 +145,8 @@ pub(super) async fn value(api: &Api, term: &Term, call: &Call, kind: Kind) -> An
     let name = name_of(kind, &call.parts()[2..])?;
     call.caller.set_audit_object(&name.path);
     may_read_value(&call.caller, &name).map_err(|forbidden| call.refuse(forbidden))?;
-    let (view, version) = (term.view(), wanted_version(call)?);
+    let view = term.view();
+    let version = wanted_version(call)?;
     // The caller's permissions are checked above.
     let of_masters = match masters_for(term, &name) {
         Some(masters) => masters.read(&Identity::unchecked(), &name, version).await?,
@@ -217,7 +219,8 @@ pub(crate) async fn visible(term: &Term, call: &Call, kind: Kind) -> Result<Vec<
         let of_masters = masters.list(None).await?.into_iter().filter(|(name, _)| name.kind == kind);
         all.extend(of_masters.map(|(name, record)| (name, entry_of(&record))));
     }
-    let (view, users) = (term.view(), users(term, call));
+    let view = term.view();
+    let users = users(term, call);
     all.extend(view.secrets.list(kind).map(|(name, entry)| (name.clone(), entry.clone())));
     let shown = all.iter().filter(|(name, _)| is_visible(&call.caller, &name.path));
     Ok(shown.map(|(name, entry)| render(&view, name, entry, &users)).collect())
@@ -239,7 +242,8 @@ async fn show(term: &Term, call: &Call, name: &Name) -> Answered {
 
 /// Only those that the caller sees.
 fn users(term: &Term, call: &Call) -> Users {
-    let (view, mut users) = (call.view(term), Users::new());
+    let view = call.view(term);
+    let mut users = Users::new();
     for one in secrets::uses(&view.root) {
         users.entry((one.name, one.version)).or_default().insert(one.user);
     }

@@ -23,7 +23,8 @@ use web_console::{Action, Failure, Fields, clock, go_to};
 
 /// The buttons of an app or pod that the viewer may use.
 pub(super) fn of_spec(context: &PageContext<'_>, spec: &RunSpec, has_problem: bool) -> Vec<Action> {
-    let (id, instances) = (spec.id(), spec.instances());
+    let id = spec.id();
+    let instances = spec.instances();
     if deploys(&context.page_request.caller, id).is_err() {
         return Vec::new();
     }
@@ -46,8 +47,10 @@ pub(super) fn of_spec(context: &PageContext<'_>, spec: &RunSpec, has_problem: bo
             .confirm(format!("Restart {}", count(instances.into(), "instance")))
     });
     let rollback = context.view.rollback_target(spec).map(|target| {
-        let (version, fields) = (target.version(), listed(&changed_fields(spec, &target)));
-        let (time, instances) = (clock::second(version.millis()), count(target.instances().into(), "instance"));
+        let version = target.version();
+        let fields = listed(&changed_fields(spec, &target));
+        let time = clock::second(version.millis());
+        let instances = count(target.instances().into(), "instance");
         let changes = if fields.is_empty() { String::new() } else { format!(" That changes {fields}.") };
         let explanation = format!("Returns {id} to its version from {time}, and keeps its {instances}.{changes}");
         let label = format!("Roll back to {}", clock::minute(version.millis()));

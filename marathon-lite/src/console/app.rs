@@ -58,7 +58,8 @@ fn heading(id: &PathId) -> Page {
 
 /// Its own problem, and that of its deployment if the deployment waits for it.
 fn problems(context: &PageContext<'_>, spec: &RunSpec) -> Vec<Problem> {
-    let (view, id) = (&context.view, spec.id());
+    let view = &context.view;
+    let id = spec.id();
     let stuck = view.deployment_of(id).and_then(|deployment| view.stuck(deployment, context.now));
     let names_it = |problem: &Problem| problem.subjects.iter().any(|subject| subject.id == id.as_str());
     view.problem_of(spec, context.now)
@@ -77,7 +78,8 @@ fn why(context: &PageContext<'_>, id: &PathId, demand: Option<String>) -> Sectio
     let section = Section::new("Why", Body::sentences(sentences));
     match context.view.deployment_of(id) {
         Some(deployment) => {
-            let (step, steps) = (deployment.current_step + 1, deployment.steps.len());
+            let step = deployment.current_step + 1;
+            let steps = deployment.steps.len();
             let label = format!("Deployment {}, step {step} of {steps}", deployment.id.short());
             section.more(&label, Some(page_path(SubjectKind::Deployment, &deployment.id.0)))
         }

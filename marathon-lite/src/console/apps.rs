@@ -73,7 +73,8 @@ fn passes(filter: &Filter, one: &AppState) -> bool {
 }
 
 fn row(context: &PageContext<'_>, one: &AppState, used: Option<&v1::Usage>) -> Vec<Cell> {
-    let (spec, active) = (&one.spec, u64::from(one.counts.active));
+    let spec = &one.spec;
+    let active = u64::from(one.counts.active);
     let each = spec.resources();
     vec![
         app_link(spec.id()).note(if spec.is_pod() { "pod" } else { "" }),

@@ -20,7 +20,8 @@ use web_console::{Body, Cell, Failure, Filter, List, Page, Section, Tone, clock}
 /// # Errors
 /// The viewer sees no such deployment.
 pub(super) async fn page(context: &PageContext<'_>, whole: &View, id: &str) -> Result<Response, Failure> {
-    let (view, id) = (&context.view, DeploymentId(id.to_owned()));
+    let view = &context.view;
+    let id = DeploymentId(id.to_owned());
     let subject = view.subject(SubjectKind::Deployment, &id);
     let events = context.events(&subject).await;
     let page = Page::new(format!("Deployment {}", id.short())).crumb(Cell::link(TABS[1].0, TABS[1].1));
@@ -51,7 +52,8 @@ fn names_an_app(event: &v1::HistoryEvent) -> bool {
 }
 
 fn heading(context: &PageContext<'_>, page: Page, entry: Entry<'_>) -> Page {
-    let ((tone, state), (started, ended)) = (entry.state(), entry.times());
+    let (tone, state) = entry.state();
+    let (started, ended) = entry.times();
     let took = span(ended.unwrap_or(context.now).since(started));
     page.state(tone, state).summary(match entry {
         Entry::Running { deployment, .. } => {

@@ -84,7 +84,8 @@ pub(super) fn link(id: &DeploymentId) -> Cell {
 
 pub(super) fn page(context: &PageContext<'_>) -> Response {
     let view = &context.view;
-    let (mut entries, mut problems) = (Vec::new(), Vec::<Problem>::new());
+    let mut entries = Vec::new();
+    let mut problems = Vec::<Problem>::new();
     for deployment in view.deployments.values() {
         let stuck = view.stuck(deployment, context.now);
         entries.push(Entry::Running { deployment, is_stuck: stuck.is_some() });
@@ -107,7 +108,9 @@ pub(super) fn page(context: &PageContext<'_>) -> Response {
 }
 
 fn row(context: &PageContext<'_>, entry: Entry<'_>) -> Vec<Cell> {
-    let ((tone, state), (started, ended), outline) = (entry.state(), entry.times(), entry.outline());
+    let (tone, state) = entry.state();
+    let (started, ended) = entry.times();
+    let outline = entry.outline();
     let step = match entry {
         Entry::Running { deployment, .. } => {
             format!("step {} of {}", deployment.current_step + 1, deployment.steps.len())

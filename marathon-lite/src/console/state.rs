@@ -19,7 +19,8 @@ pub(super) struct AppState {
 impl AppState {
     /// `problem` is the worst one that names the app or pod.
     pub(super) fn of(view: &View, spec: RunSpec, problem: Option<&Problem>, now: Timestamp) -> Self {
-        let (id, wanted) = (spec.id(), spec.instances());
+        let id = spec.id();
+        let wanted = spec.instances();
         let counts = Counts::sum(view.instances_of(id));
         let waits = view.queue.contains_key(id);
         let over = view.ended_runs(&spec).filter(|(succeeded, failed)| succeeded.saturating_add(*failed) >= wanted);

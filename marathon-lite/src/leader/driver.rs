@@ -153,7 +153,8 @@ impl MarathonShell {
 
     fn publish_notice(&self, notice: Notice, created: Option<&AppDefinition>) {
         let Notice { subject, client, uri } = notice;
-        let (events, now) = (self.term.events(), clock::timestamp());
+        let events = self.term.events();
+        let now = clock::timestamp();
         match subject {
             Subject::Pod(event) => events.publish(&event(now, &client, &uri)),
             Subject::Apps(apps) => {

@@ -23,7 +23,8 @@ pub(crate) fn admit(usage: &StoreUsage, caller: &Identity, edit: &Edit) -> Resul
     };
     let Some(body) = edit.body().filter(adds) else { return Ok(()) };
     // A definition is stored as the current one, and as a version.
-    let (bytes, named) = (2 * body.to_string().len() as u64, edit.named());
+    let bytes = 2 * body.to_string().len() as u64;
+    let named = edit.named();
     let mut own = named.specs.iter().chain(&named.groups).filter(|id| deploys(caller, id).is_ok());
     own.try_for_each(|id| usage.admit(top_level(id.as_str()), bytes))
 }

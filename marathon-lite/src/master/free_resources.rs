@@ -8,7 +8,8 @@ use proto_types::Role;
 use std::collections::BTreeSet;
 
 pub(crate) fn list(masters: &[MasterAddress], inbox: &Inbox<Message>, asked: Timestamp, roles: BTreeSet<Role>) {
-    let (inbox, mut operator) = (inbox.clone(), Operator::of(masters.to_vec()));
+    let inbox = inbox.clone();
+    let mut operator = Operator::of(masters.to_vec());
     tokio::spawn(async move {
         match dry_run::cluster_without(&mut operator, BTreeSet::new(), &roles).await {
             Ok(scenario) => {

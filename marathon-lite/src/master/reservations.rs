@@ -9,7 +9,8 @@ use tracing::{debug, warn};
 
 /// Has the master make or change one.
 pub(crate) fn claim(framework: Handle, inbox: &Inbox<Message>, agent: AgentId, info: ReservationInfo) {
-    let (inbox, reservation) = (inbox.clone(), info.id.clone());
+    let inbox = inbox.clone();
+    let reservation = info.id.clone();
     tokio::spawn(async move {
         let answer = framework.reserve(agent.clone(), info).await;
         report(&inbox, agent, reservation, answer.map(|()| ReservationOutcome::Made)).await;

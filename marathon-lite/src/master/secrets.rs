@@ -66,7 +66,8 @@ fn record_of(view: &View, name: &Name) -> Option<v1::SecretRecord> {
         let principal = principal.clone().unwrap_or_default();
         v1::SecretVersion { number, created_ms: created.millis(), principal, replaced: *replaced }
     });
-    let (name, taken_by) = (name.to_string(), view.framework.as_ref()?.to_string());
+    let name = name.to_string();
+    let taken_by = view.framework.as_ref()?.to_string();
     Some(v1::SecretRecord { name, current: entry.current, last: entry.last, versions: versions.collect(), taken_by })
 }
 
@@ -144,7 +145,8 @@ impl ClusterSecrets {
 
     /// Says whether the masters have made the change.
     pub(crate) async fn change(&self, user: &Identity, name: &Name, change: Change) -> Result<bool, Failure> {
-        let (name, on_behalf_of) = (name.to_string(), user.principal.to_string());
+        let name = name.to_string();
+        let on_behalf_of = user.principal.to_string();
         let request = &v1::ChangeSecretRequest { name, on_behalf_of, change: Some(change) };
         Ok(self.ask(|mut client| async move { client.change_secret(request.clone()).await }).await?.is_some())
     }
@@ -158,7 +160,8 @@ impl ClusterSecrets {
             Err(missing) if missing.status == StatusCode::NOT_FOUND => None,
             taken => taken?,
         };
-        let (Some(record), mut contents) = (taken, Vec::new()) else { return Ok(()) };
+        let Some(record) = taken else { return Ok(()) };
+        let mut contents = Vec::new();
         for version in &record.versions {
             let Some(read) = self.read(&user, name, Some(version.number)).await? else { return Ok(()) };
             let is_secret = name.kind == Kind::Secret;
@@ -230,7 +233,8 @@ impl ClusterSecrets {
     async fn follow(&self, term: &Term) -> Result<(), Failure> {
         let mut views = term.views();
         let _ = views.wait_for(|view| view.framework.is_some()).await.map(drop);
-        let (mut known, until) = (self.list(None).await?, tokio::time::Instant::now() + COMPARE_EVERY);
+        let mut known = self.list(None).await?;
+        let until = tokio::time::Instant::now() + COMPARE_EVERY;
         self.take_own(term, &known).await?;
         let mut published = Catalog::default();
         loop {

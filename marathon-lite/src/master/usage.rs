@@ -24,7 +24,8 @@ pub(crate) fn list(masters: &[MasterAddress], inbox: &Inbox<Message>, framework:
         app_ids: if apps.len() > NAMED_APPS_MAX { Vec::new() } else { apps.iter().map(PathId::to_string).collect() },
         ..Default::default()
     };
-    let (inbox, mut operator) = (inbox.clone(), Operator::of(masters.to_vec()));
+    let inbox = inbox.clone();
+    let mut operator = Operator::of(masters.to_vec());
     tokio::spawn(async move {
         match tokio::time::timeout(TIMEOUT, cpu_usage(&mut operator, request)).await {
             Ok(Ok(milli)) => {

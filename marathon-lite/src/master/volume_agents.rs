@@ -19,7 +19,8 @@ pub(crate) async fn describe(term: &Term, caller: &Identity, edit: &Edit) {
     }
     let view = term.view();
     let roles = view.root.roles().chain([term.config.launch.role.as_str()]).filter_map(|role| Role::new(role).ok());
-    let (mut operator, roles) = (Operator::of(term.masters.clone()), roles.collect::<BTreeSet<_>>());
+    let mut operator = Operator::of(term.masters.clone());
+    let roles = roles.collect::<BTreeSet<_>>();
     let asked = tokio::time::timeout(TIMEOUT, dry_run::cluster_without(&mut operator, BTreeSet::new(), &roles));
     if let Ok(Ok(mut scenario)) = asked.await {
         scenario.agents.retain(|id, _| wanted.contains(id));

@@ -19,7 +19,8 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The core always gets an answer, because it asks one question at a time.
 pub(crate) fn list(masters: &[MasterAddress], inbox: &Inbox<Message>, role: String) {
-    let (inbox, mut operator) = (inbox.clone(), Operator::of(masters.to_vec()));
+    let inbox = inbox.clone();
+    let mut operator = Operator::of(masters.to_vec());
     tokio::spawn(async move {
         let list = match tokio::time::timeout(TIMEOUT, Box::pin(read(&mut operator, &role))).await {
             Ok(answer) => answer.map_err(|error| error.to_string()),

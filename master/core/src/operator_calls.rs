@@ -89,7 +89,9 @@ impl Master {
             OperatorCall::DrainAgent { agent, max_grace, deadline, mark_gone, let_jobs_finish } => {
                 let mut drain = Drain::default();
                 drain.deadline = deadline.map(|left| Wall(self.now.wall.0.saturating_add(millis(left))));
-                (drain.max_grace, drain.mark_gone, drain.let_jobs_finish) = (max_grace, mark_gone, let_jobs_finish);
+                drain.max_grace = max_grace;
+                drain.mark_gone = mark_gone;
+                drain.let_jobs_finish = let_jobs_finish;
                 return self.on_agents(call, &[agent], "agent_id", |master, id| master.drain(id, principal, drain));
             }
             OperatorCall::ReactivateAgent(id) => {
@@ -243,7 +245,8 @@ impl Master {
 
     /// Where the caller says that the task ran: it may have been over before this master led. The agent knows.
     fn locate_by_hint(&self, framework: Option<FrameworkId>, agent: Option<AgentId>) -> Option<OperatorReply> {
-        let (framework, agent) = (framework?, agent?);
+        let framework = framework?;
+        let agent = agent?;
         let link = self.agents.get(&agent)?.link;
         Some(OperatorReply::Located { framework, agent, link })
     }

@@ -26,7 +26,8 @@ pub(super) fn of_agent(context: &PageContext, id: &AgentId, agent: &AgentView) -
     if !context.request.caller.may(&Permission::Operate) || agent.state == AgentState::Gone {
         return Vec::new();
     }
-    let (name, mut actions) = (&agent.info.hostname, Vec::new());
+    let name = &agent.info.hostname;
+    let mut actions = Vec::new();
     let button = |label, path, verb, explanation: String| {
         Action::post(label, path, explanation).hidden("agent", id).command(command(context, verb, id, name))
     };
@@ -52,7 +53,8 @@ pub(super) fn of_agent(context: &PageContext, id: &AgentId, agent: &AgentView) -
 }
 
 pub(super) fn drain(context: &PageContext, id: &AgentId, agent: &AgentView) -> Action {
-    let (name, tasks) = (&agent.info.hostname, count(agent.tasks.into(), "task"));
+    let name = &agent.info.hostname;
+    let tasks = count(agent.tasks.into(), "task");
     let explanation = format!(
         "Moves or stops {tasks} on {name}, and starts no new ones there. Services start their replacements first \
          if there is room."
@@ -82,7 +84,8 @@ pub(super) fn of_task(context: &PageContext, key: &TaskKey, task: &TaskView) -> 
 pub(super) fn of_framework(context: &PageContext, id: &FrameworkId, framework: &FrameworkView) -> Option<Action> {
     let may =
         context.request.caller.may(&Permission::Operate) || context.visibility.owns_framework(&context.snapshot, id);
-    let (name, tasks) = (&framework.info.name, count(framework.tasks.into(), "task"));
+    let name = &framework.info.name;
+    let tasks = count(framework.tasks.into(), "task");
     let explanation = format!("Removes {name} permanently and kills {tasks}. This cannot be undone.");
     let remove = Action::post("Remove", TEARDOWN, explanation).confirm(format!("Remove {name} and kill {tasks}"));
     (may && !framework.removed)

@@ -31,13 +31,15 @@ pub(super) async fn list_page(context: PageContext) -> Response {
 }
 
 pub(super) fn matches_filter(filter: &Filter, id: &AgentId, agent: &AgentView) -> bool {
-    let (info, attributes) = (&agent.info, agent.info.attributes.to_string());
+    let info = &agent.info;
+    let attributes = agent.info.attributes.to_string();
     let [region, zone] = [&info.region, &info.zone].map(|place| place.as_deref().unwrap_or_default());
     filter.admits(&[id.as_str(), &info.hostname, state(agent).1, &attributes, region, zone, &info.version])
 }
 
 fn row(context: &PageContext, id: &AgentId, agent: &AgentView) -> Vec<Cell> {
-    let (info, (tone, state)) = (&agent.info, state(agent));
+    let info = &agent.info;
+    let (tone, state) = state(agent);
     let used = context.used(&Subject::agent(id, ""));
     let [cpus, memory] = amounts(used.as_ref(), |name| info.resources.scalar(name));
     let requested = proffer_proto::v1::Usage::requested(|name| agent.used.scalar(name));
@@ -79,7 +81,8 @@ pub(super) fn find<'a>(snapshot: &'a Snapshot, id: &str) -> Result<(&'a AgentId,
 
 pub(super) async fn page(context: PageContext, Path(id): Path<String>) -> Result<Response, Failure> {
     let (id, agent) = find(&context.snapshot, &id)?;
-    let (subject, (tone, state)) = (Subject::agent(id, &agent.info.hostname), state(agent));
+    let subject = Subject::agent(id, &agent.info.hostname);
+    let (tone, state) = state(agent);
     let (why, timeline) = tokio::join!(context.why(Question::AgentId(id.to_string())), context.timeline(&subject));
     let mut figures = vec![Figure::new("Tasks", agent.tasks).note(offers::of_agent(agent))];
     let used = context.used(&subject).unwrap_or_default();

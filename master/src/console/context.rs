@@ -31,7 +31,9 @@ impl FromRequestParts<Shared> for PageContext {
     type Rejection = Failure;
 
     async fn from_request_parts(parts: &mut Parts, shared: &Shared) -> Result<Self, Failure> {
-        let (request, model, status) = (PageRequest::of(parts), shared.handle.model()?, shared.monitor.status()?);
+        let request = PageRequest::of(parts);
+        let model = shared.handle.model()?;
+        let status = shared.monitor.status()?;
         Ok(Self {
             shared: shared.clone(),
             visibility: Visibility::of(request.caller.identity()),

@@ -46,7 +46,9 @@ impl Location {
     /// A `length` of 0 reads all.
     async fn read(&self, context: &PageContext, action: FileAction, length: usize) -> Result<Chunks, Failure> {
         let Task { framework: framework_id, id: task_id, agent: agent_id } = self.task.clone();
-        let (path, action, length) = (self.path.clone(), action.into(), length as u64);
+        let path = self.path.clone();
+        let action = action.into();
+        let length = length as u64;
         let request = v1::FileRequest { framework_id, task_id, agent_id, path, action, length, ..Default::default() };
         Ok(context.read(request).await?)
     }
@@ -54,7 +56,8 @@ impl Location {
 
 pub(super) async fn page(context: PageContext) -> Result<Response, Failure> {
     let location = Location::of(&context)?;
-    let (mut chunks, mut entries) = (location.read(&context, FileAction::List, 0).await?, Vec::new());
+    let mut chunks = location.read(&context, FileAction::List, 0).await?;
+    let mut entries = Vec::new();
     while entries.len() <= ENTRIES_MAX
         && let Some(chunk) = chunks.try_next().await?
     {
@@ -112,7 +115,8 @@ async fn contents(context: &PageContext, location: &Location, file: &v1::FileEnt
     if file.mode & READABLE_BY_OTHERS == 0 {
         return note("Only its owner may read this file, so it may be a secret. It is not shown.");
     }
-    let (mut chunks, mut bytes) = (location.read(context, FileAction::Read, SHOWN_BYTES).await?, Vec::new());
+    let mut chunks = location.read(context, FileAction::Read, SHOWN_BYTES).await?;
+    let mut bytes = Vec::new();
     while bytes.len() < SHOWN_BYTES
         && let Some(chunk) = chunks.try_next().await?
     {

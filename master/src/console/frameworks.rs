@@ -98,7 +98,8 @@ pub(super) async fn page(context: PageContext, Path(name): Path<String>) -> Resu
     let found = found.filter(|(id, framework)| context.sees_framework(id, framework));
     let (id, framework) =
         found.ok_or_else(|| context.missing(format!("there is no framework {name} that you may see")))?;
-    let (subject, (tone, state)) = (Subject::new(SubjectKind::Framework, id), state(framework));
+    let subject = Subject::new(SubjectKind::Framework, id);
+    let (tone, state) = state(framework);
     let (why, timeline) = tokio::join!(context.why(Question::FrameworkId(name.clone())), context.timeline(&subject));
     let last_hour = match may_inspect(&context, id) {
         true => context.last_hour(Some(&subject)),

@@ -14,7 +14,8 @@ pub(super) async fn page(context: PageContext) -> Response {
     let value = |name| context.request.query.get(name).unwrap_or_default().to_owned();
     let subject =
         v1::Subject { kind: value("kind"), id: value("id"), framework_id: value("framework"), name: String::new() };
-    let (subject, only) = (Some(subject).filter(|subject| !subject.id.is_empty()), value("only"));
+    let subject = Some(subject).filter(|subject| !subject.id.is_empty());
+    let only = value("only");
     let request = v1::ListEventsRequest {
         subject: subject.clone(),
         words: context.request.words().to_owned(),

@@ -56,7 +56,8 @@ async fn ask(shared: &Shared, leader: &str, request: Request) -> Result<Response
     let request =
         TO_MASTERS.request(credential.as_ref(), &parts.method, &url).map_err(|error| failed(error.to_string()))?;
     let answer = request.headers(headers).body(form).send().await.map_err(|error| failed(last_cause(&error)))?;
-    let (status, mut headers) = (answer.status(), answer.headers().clone());
+    let status = answer.status();
+    let mut headers = answer.headers().clone();
     for name in [header::CONNECTION, header::TRANSFER_ENCODING] {
         headers.remove(name);
     }

@@ -65,7 +65,8 @@ pub(super) async fn page(
 
 /// The task that a request for its files or its terminal names, if the viewer has the permissions of `proffer exec`.
 pub(super) fn entered(context: &PageContext) -> Result<output::Task, Failure> {
-    let (task, caller) = (output::Task::of(&context.request)?, &context.request.caller);
+    let task = output::Task::of(&context.request)?;
+    let caller = &context.request.caller;
     let key = key_of(&task.framework, &task.id).ok_or_else(|| Failure::not_found("there is no such task"))?;
     caller.set_audit_object(&key);
     exec::check_permissions(&context.shared, caller, &context.snapshot, &key).map_err(|why| caller.refused(why))?;
@@ -92,13 +93,15 @@ fn with_tabs(page: Page, task: &output::Task, current: &str) -> Page {
 /// A task with its agent, if only the history knows that.
 fn located(context: &PageContext, key: &TaskKey, end: Option<&v1::HistoryEvent>) -> output::Task {
     let agent = end.and_then(|end| end.details.get("agent_id")).filter(|_| !context.snapshot.tasks.contains_key(key));
-    let (framework, agent) = (key.framework.to_string(), agent.cloned().unwrap_or_default());
+    let framework = key.framework.to_string();
+    let agent = agent.cloned().unwrap_or_default();
     output::Task { framework, id: key.task.to_string(), agent }
 }
 
 /// The latest report of a task as an event, unless the history has it. The history records no starts.
 fn latest_report(task: &TaskView) -> Option<v1::HistoryEvent> {
-    let (status, host) = (&task.latest, &task.hostname);
+    let status = &task.latest;
+    let host = &task.hostname;
     let summary = match (status.state, status.healthy) {
         (TaskState::Staging, _) => format!("Launched on {host}"),
         (TaskState::Starting, _) => format!("Began to start on {host}"),
@@ -110,7 +113,8 @@ fn latest_report(task: &TaskView) -> Option<v1::HistoryEvent> {
         _ => return None,
     };
     let subjects = vec![Subject::agent(&task.agent, host).into()];
-    let (time_ms, is_failure) = (status.timestamp.0, status.healthy == Some(false));
+    let time_ms = status.timestamp.0;
+    let is_failure = status.healthy == Some(false);
     Some(v1::HistoryEvent { time_ms, summary, subjects, is_failure, ..v1::HistoryEvent::default() })
 }
 
@@ -138,7 +142,8 @@ fn remembered(key: &TaskKey, end: &v1::HistoryEvent) -> Page {
 fn facts(context: &PageContext, key: &TaskKey, task: &TaskView) -> Body {
     let info = task.info.iter();
     let command = info.clone().flat_map(|info| {
-        let (command, words) = (&info.command, info.command.arguments.iter().map(|word| shell_word(word)));
+        let command = &info.command;
+        let words = info.command.arguments.iter().map(|word| shell_word(word));
         let line = if command.shell || command.arguments.is_empty() {
             command.value.clone()
         } else {

@@ -35,13 +35,16 @@ pub(super) fn list<'a>(
 }
 
 pub(super) fn matches_filter(context: &PageContext, filter: &Filter, key: &TaskKey, task: &TaskView) -> bool {
-    let (name, parent) = (task.info.as_ref().map_or("", |info| &info.name), parent(key, task));
-    let (parent, framework) = (parent.as_ref().map_or("", |parent| &parent.id), context.framework_name(&key.framework));
+    let name = task.info.as_ref().map_or("", |info| &info.name);
+    let parent = parent(key, task);
+    let parent = parent.as_ref().map_or("", |parent| &parent.id);
+    let framework = context.framework_name(&key.framework);
     filter.admits(&[key.task.as_str(), name, state(task).1, &task.hostname, parent, framework, task.role.as_str()])
 }
 
 fn row(context: &PageContext, key: &TaskKey, task: &TaskView) -> Vec<Cell> {
-    let (subject, (tone, state)) = (Subject::task(key), state_on_agent(context, task));
+    let subject = Subject::task(key);
+    let (tone, state) = state_on_agent(context, task);
     let used = context.used(&subject).filter(|_| !task.latest.state.is_terminal());
     let [cpus, memory] = match &task.info {
         Some(info) => amounts(used.as_ref(), |name| info.resources.scalar(name)),

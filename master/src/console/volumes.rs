@@ -37,7 +37,8 @@ pub(super) async fn list_page(context: PageContext) -> Response {
 
 /// The volumes of every marathon-lite by name, and a sentence for each that does not answer.
 async fn volumes_of_apps(context: &PageContext) -> (BTreeMap<String, AppVolume>, Vec<String>) {
-    let (mut all, mut gaps) = (BTreeMap::new(), Vec::new());
+    let mut all = BTreeMap::new();
+    let mut gaps = Vec::new();
     let asker = Asker { caller: &context.request.caller, security: &context.shared.security };
     let servers: Vec<_> = leaders(&context.status).filter(|(_, said)| said.role == MARATHON).collect();
     for (server, said) in servers {

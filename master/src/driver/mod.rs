@@ -278,7 +278,8 @@ impl Driver {
         self.handle(Input::Tick);
         let missing_agents = self.core.many_missing_agents();
         if let Some(missing_agents) = missing_agents.filter(|_| self.missing_agents.is_none()) {
-            let (missing, agents) = (missing_agents.missing, missing_agents.agents);
+            let missing = missing_agents.missing;
+            let agents = missing_agents.agents;
             tracing::warn!(
                 missing,
                 agents,

@@ -75,7 +75,8 @@ mod tests {
     }
 
     fn answer_and_end_a_task(pacing: &mut Pacing) {
-        (pacing.awaits_answer, pacing.has_ended_task) = (false, true);
+        pacing.awaits_answer = false;
+        pacing.has_ended_task = true;
     }
 
     #[test]

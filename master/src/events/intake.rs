@@ -59,7 +59,8 @@ mod tests {
         let mut snapshot = Snapshot::default();
         snapshot.agents.insert("A1".parse().unwrap(), agent(AgentState::Connected).into());
         let admit = |caller: &Identity, event| admit(caller, &snapshot, 5, event);
-        let (one, two) = (Identity::new(Kind::Agent, "one"), Identity::new(Kind::Agent, "two"));
+        let one = Identity::new(Kind::Agent, "one");
+        let two = Identity::new(Kind::Agent, "two");
         let lines = admit(&one, event("x", "task_output", "A1")).unwrap();
         assert!(lines.id.starts_with(OWN_IDS) && lines.subjects.is_empty() && lines.time_ms == 5, "{lines:?}");
         assert_eq!(admit(&two, event("x", "task_output", "A1")), None);

@@ -69,7 +69,8 @@ fn conditions(old: &AgentView, new: &AgentView) -> Vec<(&'static str, String, bo
     if new.state != AgentState::Connected {
         return Vec::new();
     }
-    let (before, after) = (old.condition_kinds(), new.condition_kinds());
+    let before = old.condition_kinds();
+    let after = new.condition_kinds();
     let begun = new.conditions.iter().filter(|one| !before.contains(&one.kind));
     let begun = begun.map(|one| (one.kind.name(), format!("{}. {}", one.kind.title(), one.message), true));
     let ended = before.difference(&after).map(|kind| match kind {
@@ -104,7 +105,8 @@ impl Frameworks {
             }
             _ => return None,
         };
-        let (name, is_once) = (&new.info.name, matches!(state, "added" | "removed"));
+        let name = &new.info.name;
+        let is_once = matches!(state, "added" | "removed");
         let subject = Subject::new(SubjectKind::Framework, id).named(name);
         let summary = format!("Framework {} ({id}) {words}", proffer_client::printable::line(name, 100));
         Some(v1::HistoryEvent {

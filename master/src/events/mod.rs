@@ -57,7 +57,8 @@ impl Events {
         let is_full = found.len() >= filter.limit as usize;
         // An event is found twice if two of its subjects have the same id.
         found.dedup_by(|one, other| one.id == other.id);
-        let (mut page, mut bytes) = (v1::ListEventsResponse::default(), 0);
+        let mut page = v1::ListEventsResponse::default();
+        let mut bytes = 0;
         for event in found {
             if bytes >= PAGE_BYTES_MAX {
                 return Ok(page);
@@ -119,7 +120,8 @@ impl Events {
     /// This master does not lead, or cannot write. The server keeps its events then.
     pub(crate) async fn receive(&self, caller: &Caller, request: v1::ReportEventsRequest) -> Result<String, Status> {
         self.handle.inputs().await?;
-        let (snapshot, now_ms) = (self.handle.model()?.snapshot(), proffer_client::datetime::now());
+        let snapshot = self.handle.model()?.snapshot();
+        let now_ms = proffer_client::datetime::now();
         let admit = |event| intake::admit(caller, &snapshot, now_ms, wire::read_event(event));
         let events = request.events.into_iter().filter_map(admit).collect();
         self.log.receive(&request.store, events).await.map_err(|error| failed(&error))

@@ -43,7 +43,9 @@ pub(super) async fn run(handle: Arc<Handle>, member: Member) {
 }
 
 async fn record_term(TransitionReceiver { mut receiver, lost }: TransitionReceiver, member: Member) {
-    let (mut tasks, mut frameworks, mut batch) = (Tasks::default(), Frameworks::default(), Vec::new());
+    let mut tasks = Tasks::default();
+    let mut frameworks = Frameworks::default();
+    let mut batch = Vec::new();
     while receiver.recv_many(&mut batch, BATCH_MAX).await > 0 {
         let record = |event| member.record_event(event);
         for transition in batch.drain(..) {
@@ -74,7 +76,8 @@ async fn record_term(TransitionReceiver { mut receiver, lost }: TransitionReceiv
 }
 
 fn elected(model: &ReadModel) -> v1::HistoryEvent {
-    let (leader, epoch) = (&model.leader, model.epoch);
+    let leader = &model.leader;
+    let epoch = model.epoch;
     let summary = format!("Master {leader} became the leader in epoch {epoch}");
     v1::HistoryEvent {
         id: format!("{OWN_IDS}{LEADER_ELECTED}:{}:{epoch}", model.cluster),

@@ -79,7 +79,8 @@ pub(super) fn id(kind: &str, key: &TaskKey, agent: &AgentId, moment: Wall) -> St
 }
 
 fn described(kind: &str, moment: Wall, key: &TaskKey, task: &TaskView, ran_ms: Option<u64>) -> v1::HistoryEvent {
-    let (info, status) = (task.info.as_deref(), &task.latest);
+    let info = task.info.as_deref();
+    let status = &task.latest;
     let subjects = [
         Some(Subject::task(key).named(name(task))),
         info.and_then(|info| Subject::parent(&key.framework, &info.options)),

@@ -22,7 +22,8 @@ pub fn openapi() -> Description {
     }});
     let about = "The state of the cluster as JSON, from `proffer master`. Times are in milliseconds since 1970, and \
         durations in milliseconds.";
-    let (mut api, schemas) = (Description::new("Master API", about, error), Schemas::read());
+    let mut api = Description::new("Master API", about, error);
+    let schemas = Schemas::read();
     for (name, schema) in schemas.records() {
         api.define(name, schema);
     }

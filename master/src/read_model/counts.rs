@@ -43,7 +43,8 @@ impl Counts {
             *self.duties.entry(new.duty.name()).or_default() += 1;
         }
         let connected = |view: &&AgentView| view.state == AgentState::Connected;
-        let (old, new) = (old.filter(connected), new.filter(connected));
+        let old = old.filter(connected);
+        let new = new.filter(connected);
         let same = old.zip(new).is_some_and(|(old, new)| Arc::ptr_eq(&old.info, &new.info));
         if let Some(old) = old {
             old.condition_kinds().into_iter().for_each(|kind| *self.conditions.entry(kind).or_default() -= 1);

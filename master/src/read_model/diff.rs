@@ -57,7 +57,8 @@ mod tests {
 
     #[test]
     fn the_difference_leads_from_one_version_to_the_other() {
-        let (mut old, new) = (holding(&["a", "b"]), holding(&["b", "c", "d"]));
+        let mut old = holding(&["a", "b"]);
+        let new = holding(&["b", "c", "d"]);
         let changes = difference(&old, &new);
         assert_eq!(changes.len(), 3, "one is gone, two are new, one is the same");
         assert!(changes.contains(&removed("a")));

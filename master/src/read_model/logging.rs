@@ -5,13 +5,15 @@ use proto_types::{AgentId, FrameworkId, agent::AdminState};
 
 pub(crate) fn agent(id: &AgentId, old: Option<&AgentView>, new: &AgentView) {
     if old.map(|old| old.duty.name()).unwrap_or(AdminState::Active.name()) != new.duty.name() {
-        let (hostname, duty) = (&new.info.hostname, new.duty.name());
+        let hostname = &new.info.hostname;
+        let duty = new.duty.name();
         tracing::info!(agent = %id, %hostname, tasks = new.tasks, "an agent is {duty}");
     }
     if old.is_some_and(|old| old.state == new.state) {
         return;
     }
-    let (hostname, state) = (&new.info.hostname, new.state.name());
+    let hostname = &new.info.hostname;
+    let state = new.state.name();
     match new.state {
         AgentState::Connected => {
             tracing::info!(agent = %id, %hostname, resources = %new.info.resources, "an agent is connected");

@@ -118,7 +118,8 @@ impl ReadModel {
         }
         let mut shown = self.shown();
         let snapshot = Arc::make_mut(&mut shown);
-        let (is_watched, mut watched) = (self.watchers.receiver_count() > 0, Vec::new());
+        let is_watched = self.watchers.receiver_count() > 0;
+        let mut watched = Vec::new();
         for change in changes {
             if let Some(transition) = snapshot.apply(change) {
                 self.transitions.push(transition);
@@ -206,7 +207,8 @@ impl Snapshot {
 
     /// Keeps the tasks of agents. Tasks hardly ever change their agent, so this is mostly a comparison.
     fn place(&mut self, key: &TaskKey, old: Option<&TaskView>, new: Option<&TaskView>) {
-        let (old, new) = (old.map(|view| &view.agent), new.map(|view| &view.agent));
+        let old = old.map(|view| &view.agent);
+        let new = new.map(|view| &view.agent);
         if old == new {
             return;
         }

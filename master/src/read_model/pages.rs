@@ -81,7 +81,9 @@ impl PageRequest {
         K: ToString,
         R: Message,
     {
-        let (mut items, mut bytes, mut last) = (Vec::new(), 0, None);
+        let mut items = Vec::new();
+        let mut bytes = 0;
+        let mut last = None;
         for (key, record) in records {
             bytes += record.encoded_len();
             let full = items.len() == self.size || bytes > BYTES_MAX;
@@ -153,7 +155,8 @@ mod tests {
     }
 
     fn all(texts: &[String], size: usize) -> Vec<usize> {
-        let (mut sizes, mut token) = (Vec::new(), String::new());
+        let mut sizes = Vec::new();
+        let mut token = String::new();
         loop {
             let page = page(texts, size, &token).unwrap();
             sizes.push(page.items.len());

@@ -65,7 +65,8 @@ pub(crate) struct TransitionReceiver {
 
 impl Transitions {
     pub(super) fn new() -> Self {
-        let ((sender, receiver), lost) = (mpsc::channel(WAITING_MAX), Arc::default());
+        let (sender, receiver) = mpsc::channel(WAITING_MAX);
+        let lost = Arc::default();
         Self { sender, reading: Mutex::new(Some(TransitionReceiver { receiver, lost: Arc::clone(&lost) })), lost }
     }
 

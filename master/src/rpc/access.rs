@@ -114,7 +114,8 @@ fn name_in<'a>(directory: &Directory, text: &'a str) -> &'a str {
 }
 
 fn access_of(access: &AccessStore, caller: &Caller, with_machines: bool) -> v1::Access {
-    let (directory, operates) = (access.directory(), caller.may(&Permission::Operate));
+    let directory = access.directory();
+    let operates = caller.may(&Permission::Operate);
     let is_shown = |kind: Kind, name: &str| operates || kind == Kind::User && directory.is_user(caller, name);
     let users = directory.accounts.keys().filter(|name| is_shown(Kind::User, name));
     let tokens = directory.tokens.iter().filter(|(_, token)| is_shown(token.kind, &token.name));
@@ -146,7 +147,8 @@ fn access_of(access: &AccessStore, caller: &Caller, with_machines: bool) -> v1::
 #[tonic::async_trait]
 impl AccessService for AccessHandler {
     async fn who_am_i(&self, request: Request<v1::WhoAmIRequest>) -> Answer<v1::WhoAmIResponse> {
-        let (identity, access) = (Some(wire::identity(&caller(&request)?.0)), self.security.access().await?);
+        let identity = Some(wire::identity(&caller(&request)?.0));
+        let access = self.security.access().await?;
         Ok(Response::new(v1::WhoAmIResponse {
             identity,
             standing: Some(access.security_state()),
@@ -160,7 +162,8 @@ impl AccessService for AccessHandler {
     }
 
     async fn create_token(&self, request: Request<v1::CreateTokenRequest>) -> Answer<v1::CreatedToken> {
-        let ((caller, by), request) = (caller(&request)?, request.into_inner());
+        let (caller, by) = caller(&request)?;
+        let request = request.into_inner();
         let kind = Kind::named(&request.kind)
             .ok_or_else(|| Status::invalid_argument("kind: must be agent, master, service or user"))?;
         let is_own = kind == Kind::User && request.name.is_empty();
@@ -168,7 +171,8 @@ impl AccessService for AccessHandler {
             caller.require(&Permission::Operate).map_err(forbidden)?;
             return Err(Status::invalid_argument("name the user: proffer token create user NAME"));
         }
-        let (name, account) = (if is_own { caller.name() } else { &request.name }, account_change(request.account)?);
+        let name = if is_own { caller.name() } else { &request.name };
+        let account = account_change(request.account)?;
         let what = described(format!("{kind} {name}").trim_end(), &account);
         caller.set_audit_object(&what);
         let access = self.security.access().await?;
@@ -189,7 +193,8 @@ impl AccessService for AccessHandler {
     }
 
     async fn withdraw(&self, request: Request<v1::WithdrawRequest>) -> Answer<v1::WithdrawResponse> {
-        let ((caller, by), id) = (caller(&request)?, id_of(request.into_inner().id));
+        let (caller, by) = caller(&request)?;
+        let id = id_of(request.into_inner().id);
         caller.set_audit_object(&id);
         let changes = self.security.access().await?.change(&by, |directory| directory.withdraw(&caller, &id)).await?;
         let machines = changes.iter().filter(|change| matches!(change, Change::Machine(..))).count();
@@ -197,7 +202,8 @@ impl AccessService for AccessHandler {
     }
 
     async fn close_token(&self, request: Request<v1::CloseTokenRequest>) -> Answer<v1::CloseTokenResponse> {
-        let ((caller, by), id) = (caller(&request)?, id_of(request.into_inner().id));
+        let (caller, by) = caller(&request)?;
+        let id = id_of(request.into_inner().id);
         caller.set_audit_object(&id);
         let access = self.security.access().await?;
         access.change(&by, |directory| directory.close_token(&caller, &id, datetime::now())).await?;
@@ -206,15 +212,18 @@ impl AccessService for AccessHandler {
     }
 
     async fn add_user(&self, request: Request<v1::UserRequest>) -> Answer<v1::CreatedToken> {
-        let ((caller, by), request) = (caller(&request)?, request.into_inner());
-        let (name, account) = (request.name, account_change(request.account)?);
+        let (caller, by) = caller(&request)?;
+        let request = request.into_inner();
+        let name = request.name;
+        let account = account_change(request.account)?;
         caller.set_audit_object(described(&name, &account));
         let access = self.security.access().await?;
         // Nothing is bootstrapped for a request that is wrong.
         Directory::default().add_user(&caller, &name, &account).map_err(refused)?;
         access.bootstrap(&by).await?;
         let (token, new) = new_token(Kind::User, &name, trusted(&access));
-        let (hash, new) = (new.hash.clone(), NewToken { expires_ms: expiry(request.valid_ms), ..new });
+        let hash = new.hash.clone();
+        let new = NewToken { expires_ms: expiry(request.valid_ms), ..new };
         let mut administrator = None;
         let add = |directory: &Directory| {
             let mut changes = Vec::from_iter(request.restore.then(|| directory.restore_user(&name)).transpose()?);
@@ -240,8 +249,10 @@ impl AccessService for AccessHandler {
     }
 
     async fn change_user(&self, request: Request<v1::UserRequest>) -> Answer<v1::Identity> {
-        let ((caller, by), request) = (caller(&request)?, request.into_inner());
-        let (name, account) = (request.name, account_change(request.account)?);
+        let (caller, by) = caller(&request)?;
+        let request = request.into_inner();
+        let name = request.name;
+        let account = account_change(request.account)?;
         caller.set_audit_object(described(&name, &account));
         let access = self.security.access().await?;
         let name = name_in(&access.directory(), &name);
@@ -250,11 +261,12 @@ impl AccessService for AccessHandler {
     }
 
     async fn remove_user(&self, request: Request<v1::RemoveUserRequest>) -> Answer<v1::RemoveUserResponse> {
-        let ((caller, by), v1::RemoveUserRequest { name, successor, even_if_unknown }) =
-            (caller(&request)?, request.into_inner());
+        let (caller, by) = caller(&request)?;
+        let v1::RemoveUserRequest { name, successor, even_if_unknown } = request.into_inner();
         let successor = Some(successor.as_str()).filter(|successor| !successor.is_empty());
         caller.set_audit_object(successor.map_or_else(|| name.clone(), |other| format!("{name} in favour of {other}")));
-        let (access, mut id) = (self.security.access().await?, String::new());
+        let access = self.security.access().await?;
+        let mut id = String::new();
         if even_if_unknown {
             access.change(&by, |directory| directory.mark_as_removed(&caller, &name)).await?;
         }
@@ -270,7 +282,8 @@ impl AccessService for AccessHandler {
         &self,
         request: Request<v1::ChangeAuthorityRequest>,
     ) -> Answer<v1::ChangeAuthorityResponse> {
-        let ((caller, by), access) = (caller(&request)?, self.security.access().await?);
+        let (caller, by) = caller(&request)?;
+        let access = self.security.access().await?;
         match request.into_inner().step.ok_or_else(|| Status::invalid_argument("step: is missing"))? {
             Step::Replace(_) => {
                 caller.set_audit_object("replace");
@@ -290,14 +303,16 @@ impl AccessService for AccessHandler {
     }
 
     async fn explain_missing(&self, request: Request<v1::ExplainMissingRequest>) -> Answer<v1::ExplainMissingResponse> {
-        let ((caller, _), access) = (caller(&request)?, self.security.access().await?);
+        let (caller, _) = caller(&request)?;
+        let access = self.security.access().await?;
         super::denied::would_see(&caller, &access.model.snapshot(), request.get_ref()).map_err(forbidden)?;
         Ok(Response::new(v1::ExplainMissingResponse {}))
     }
 
     async fn list_audit(&self, request: Request<v1::ListAuditRequest>) -> Answer<v1::ListAuditResponse> {
         self.security.access().await?;
-        let (request, given) = (request.into_inner(), |text: String| Some(text).filter(|text| !text.is_empty()));
+        let request = request.into_inner();
+        let given = |text: String| Some(text).filter(|text| !text.is_empty());
         let filter = history::Filter {
             by: given(request.by),
             since_ms: request.since_ms,

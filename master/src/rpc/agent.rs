@@ -57,8 +57,10 @@ type Inputs = Pin<Box<dyn Stream<Item = Result<v1::MasterData, Status>> + Send>>
 impl AgentHandler {
     async fn linked(&self, request: Request<Streaming<v1::AgentMessage>>) -> Result<Messages, Status> {
         let (caller, principal) = caller(&request)?;
-        let (inputs, link) = (self.handle.inputs().await?, self.handle.next_link());
-        let (epoch, access) = (self.handle.model()?.epoch, self.security.access().await?);
+        let inputs = self.handle.inputs().await?;
+        let link = self.handle.next_link();
+        let epoch = self.handle.model()?.epoch;
+        let access = self.security.access().await?;
         if let Some(why) = caller.gone() {
             // Only now may it end its tasks.
             let refused = ToAgent::Refused { reason: RefusedReason::Gone, message: why.to_owned() };

@@ -41,7 +41,8 @@ impl BackupService for BackupHandler {
         // With the key in a backup, its reader could become anybody.
         caller.require_all(&Permissions::all()).map_err(|lack| Status::permission_denied(caller.refused(lack).0))?;
         let Shared { handle, security, .. } = &self.0;
-        let (inputs, model) = (handle.inputs().await?, handle.model()?);
+        let inputs = handle.inputs().await?;
+        let model = handle.model()?;
         let (answer, snapshot) = oneshot::channel();
         inputs.send(Message::Snapshot(answer)).await.map_err(|_| handle.not_leader())?;
         let snapshot = snapshot.await.map_err(|_| handle.not_leader())?;
@@ -54,7 +55,8 @@ impl BackupService for BackupHandler {
         };
         let registry = tokio::task::spawn_blocking(move || restore::encode(&snapshot));
         let registry = registry.await.map_err(|error| failed(&error))?;
-        let ((chunks, stream), member) = (mpsc::channel(1), security.member.clone());
+        let (chunks, stream) = mpsc::channel(1);
+        let member = security.member.clone();
         tokio::spawn(async move {
             if let Err(status) = Box::pin(send_all(&chunks, cluster, &registry, &member)).await {
                 // The caller may have hung up.
@@ -73,19 +75,24 @@ async fn send_all(chunks: &Chunks, cluster: BackupCluster, registry: &[u8], memb
     }
     member.flush().await;
     // A busy cluster adds entries all the time, so each log ends with the first batch that is newer than the backup.
-    let (mut store, mut after, mut goes_on) = (String::new(), 0, true);
+    let mut store = String::new();
+    let mut after = 0;
+    let mut goes_on = true;
     while goes_on {
         let batch = member.audit_log().read(READER, &store, after).await.map_err(|error| failed(&error))?;
         goes_on = batch.entries.iter().any(|entry| entry.time_ms <= created_ms);
-        (store, after) = (batch.store, batch.position);
+        store = batch.store;
+        after = batch.position;
         let audit = batch.entries.into_iter().map(wire::entry).collect();
         send(chunks, BackupChunk { audit, ..BackupChunk::default() }).await?;
     }
-    (after, goes_on) = (0, true);
+    after = 0;
+    goes_on = true;
     while goes_on {
         let batch = member.events().read(READER, &store, after).await.map_err(|error| failed(&error))?;
         goes_on = batch.entries.iter().any(|event| event.time_ms <= created_ms);
-        (store, after) = (batch.store, batch.position);
+        store = batch.store;
+        after = batch.position;
         let events = batch.entries.into_iter().map(wire::event).collect();
         send(chunks, BackupChunk { events, ..BackupChunk::default() }).await?;
     }

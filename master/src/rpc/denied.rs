@@ -93,7 +93,8 @@ fn to_reach(snapshot: &Snapshot, name: &str) -> Option<Permission> {
     if last.starts_with(|first: char| first.is_ascii_digit()) && last.chars().all(|one| "0123456789_.".contains(one)) {
         return Some(Permission::AllJobs);
     }
-    let (id, frameworks) = (last.parse::<proto_types::TaskId>().ok()?, snapshot.frameworks.keys());
+    let id = last.parse::<proto_types::TaskId>().ok()?;
+    let frameworks = snapshot.frameworks.keys();
     let keys = frameworks.map(|framework| proto_types::TaskKey { framework: framework.clone(), task: id.clone() });
     keys.map(|key| to_control(snapshot, &key)).find(|permission| *permission != Permission::Operate)
 }

@@ -35,7 +35,8 @@ impl DiscoveryService for DiscoveryHandler {
 
     async fn list_machines(&self, request: Request<v1::ListMachinesRequest>) -> Result<Response<v1::Machines>, Status> {
         self.0.security.access().await?;
-        let (snapshot, addresses) = (self.0.handle.model()?.snapshot(), self.0.monitor.addresses()?.borrow().clone());
+        let snapshot = self.0.handle.model()?.snapshot();
+        let addresses = self.0.monitor.addresses()?.borrow().clone();
         Ok(Response::new(self.1.answer(&snapshot, &addresses.masters, &request.get_ref().known_digest)))
     }
 

@@ -34,7 +34,8 @@ impl MachineList {
 
 fn list(snapshot: &Snapshot, masters: &[String]) -> v1::Machines {
     let agents = snapshot.agents.iter().filter(|(_, agent)| !agent.is_away()).map(|(id, agent)| {
-        let (hostname, address) = (agent.info.hostname.clone(), agent.info.address.clone());
+        let hostname = agent.info.hostname.clone();
+        let address = agent.info.address.clone();
         let info = Some(v1::AgentInfo { hostname, address, ..v1::AgentInfo::default() });
         v1::AgentRecord { id: id.to_string(), info, ..v1::AgentRecord::default() }
     });

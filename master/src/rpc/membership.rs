@@ -100,7 +100,8 @@ impl MembershipService for MembershipHandler {
     type FollowStream = SecurityStates;
 
     async fn enrol(&self, request: Request<v1::EnrolRequest>) -> Answer<v1::Enrolment> {
-        let (caller, request) = (Caller::of(request.extensions()), request.into_inner());
+        let caller = Caller::of(request.extensions());
+        let request = request.into_inner();
         if !caller.has_tls() {
             return Err(Status::unauthenticated("certificates are only issued over TLS"));
         }
@@ -118,7 +119,8 @@ impl MembershipService for MembershipHandler {
     }
 
     async fn follow(&self, request: Request<v1::FollowRequest>) -> Answer<SecurityStates> {
-        let (caller, access) = (Caller::of(request.extensions()), self.security.access().await?);
+        let caller = Caller::of(request.extensions());
+        let access = self.security.access().await?;
         let ended = access.ended.clone().cancelled_owned();
         let following = Following::begin(access, caller.principal.to_string(), request.into_inner());
         let states = WatchStream::new(self.security.changes()).map(move |_| Ok(following.security_state()));
@@ -149,7 +151,8 @@ impl MembershipService for MembershipHandler {
     }
 
     async fn report(&self, request: Request<v1::ReportRequest>) -> Answer<v1::ReportResponse> {
-        let (caller, request) = (Caller::of(request.extensions()), request.into_inner());
+        let caller = Caller::of(request.extensions());
+        let request = request.into_inner();
         self.security.access().await?;
         let is_admitted = caller.permissions.include_a_framework()
             || self.reported.lock().unwrap_or_else(PoisonError::into_inner).admit(

@@ -71,7 +71,8 @@ impl OperatorHandler {
     /// Without `view`, callers only get explanations of what is theirs.
     async fn may_explain(&self, caller: &Caller, principal: &Principal, call: &OperatorCall) -> Result<(), Status> {
         self.handle.inputs().await?;
-        let (visibility, snapshot) = (Visibility::of(caller.identity()), self.handle.model()?.snapshot());
+        let visibility = Visibility::of(caller.identity());
+        let snapshot = self.handle.model()?.snapshot();
         let is_own = match call {
             _ if visibility.is_complete() => true,
             OperatorCall::ExplainFramework(id, _) => visibility.owns_framework(&snapshot, id),
@@ -416,7 +417,8 @@ impl OperatorService for OperatorHandler {
         if request.framework_id.is_empty()
             && let Some((framework, task)) = request.task_id.clone().split_once('/')
         {
-            (request.framework_id, request.task_id) = (framework.to_owned(), task.to_owned());
+            request.framework_id = framework.to_owned();
+            request.task_id = task.to_owned();
         }
         Ok(Response::new(self.transfers.read(&self.handle, caller, request).await?))
     }

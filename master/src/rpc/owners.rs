@@ -87,7 +87,8 @@ fn task_users(access: &AccessStore, setting: TaskUsers) -> v1::TaskUsers {
 #[tonic::async_trait]
 impl OwnerService for OwnerHandler {
     async fn set_task_users(&self, request: Request<v1::SetTaskUsersRequest>) -> Answer<v1::TaskUsers> {
-        let ((caller, by), request) = (caller(&request)?, request.into_inner());
+        let (caller, by) = caller(&request)?;
+        let request = request.into_inner();
         let access = self.security.access().await?;
         let present = access.directory().task_users;
         let uids = if request.uids.is_empty() { present.uids } else { request.uids.parse().map_err(refused)? };
@@ -108,7 +109,8 @@ impl OwnerService for OwnerHandler {
     }
 
     async fn set_group_user(&self, request: Request<v1::SetGroupUserRequest>) -> Answer<v1::SetGroupUserResponse> {
-        let ((caller, by), v1::SetGroupUserRequest { path, unix_user }) = (caller(&request)?, request.into_inner());
+        let (caller, by) = caller(&request)?;
+        let v1::SetGroupUserRequest { path, unix_user } = request.into_inner();
         caller.set_audit_object(format_args!("{path} as {unix_user}"));
         let user = Some(unix_user.as_str()).filter(|user| !user.is_empty());
         self.security.access().await?.change(&by, |all| all.set_group_user(&caller, &path, user)).await?;
@@ -116,11 +118,14 @@ impl OwnerService for OwnerHandler {
     }
 
     async fn set_budgets(&self, request: Request<v1::SetBudgetsRequest>) -> Answer<v1::SetBudgetsResponse> {
-        let ((caller, by), request) = (caller(&request)?, request.into_inner());
+        let (caller, by) = caller(&request)?;
+        let request = request.into_inner();
         caller.set_audit_object(&request.framework);
         require_framework(&caller, &*self.security.access().await?, &request.framework)?;
-        let (framework, budgets) = (request.framework.clone(), budgets::from_wire(request));
-        let (access, wanted) = (self.security.access().await?, Some(budgets).filter(|budgets| !budgets.is_empty()));
+        let framework = request.framework.clone();
+        let budgets = budgets::from_wire(request);
+        let access = self.security.access().await?;
+        let wanted = Some(budgets).filter(|budgets| !budgets.is_empty());
         // Without a key there are no users, so the batch framework's own limits are all that can apply.
         let replace = |directory: &Directory| {
             let is_new = access.has_key() && directory.budgets.get(&framework) != wanted.as_ref();

@@ -160,7 +160,8 @@ impl SecretHandler {
 #[tonic::async_trait]
 impl SecretService for SecretHandler {
     async fn list_secrets(&self, request: Request<v1::ListSecretsRequest>) -> Answer<v1::ListSecretsResponse> {
-        let ((caller, _), request) = (caller(&request)?, request.into_inner());
+        let (caller, _) = caller(&request)?;
+        let request = request.into_inner();
         let directory = self.store(true, false).await?.directory();
         if !request.name.is_empty() {
             let name = Name::parse(&request.name).map_err(refused)?;
@@ -178,7 +179,8 @@ impl SecretService for SecretHandler {
     }
 
     async fn change_secret(&self, request: Request<v1::ChangeSecretRequest>) -> Answer<v1::SecretRecord> {
-        let ((caller, by), request) = (caller(&request)?, request.into_inner());
+        let (caller, by) = caller(&request)?;
+        let request = request.into_inner();
         let name = Name::parse(&request.name).map_err(refused)?;
         caller.set_audit_object(&request.name);
         let change = request.change.ok_or_else(|| Status::invalid_argument("change: is missing"))?;
@@ -209,7 +211,8 @@ impl SecretService for SecretHandler {
     }
 
     async fn read_secret(&self, request: Request<v1::ReadSecretRequest>) -> Answer<v1::SecretValue> {
-        let ((caller, _), request) = (caller(&request)?, request.into_inner());
+        let (caller, _) = caller(&request)?;
+        let request = request.into_inner();
         let name = Name::parse(&request.name).map_err(refused)?;
         let user = Some(request.on_behalf_of.as_str()).filter(|user| !user.is_empty());
         caller.set_audit_object(format_args!("{} for {}", request.name, user.unwrap_or(caller.principal.as_str())));
@@ -228,7 +231,8 @@ impl SecretService for SecretHandler {
     }
 
     async fn hold_secrets(&self, request: Request<v1::HoldSecretsRequest>) -> Answer<v1::HoldSecretsResponse> {
-        let ((caller, by), v1::HoldSecretsRequest { framework, holds }) = (caller(&request)?, request.into_inner());
+        let (caller, by) = caller(&request)?;
+        let v1::HoldSecretsRequest { framework, holds } = request.into_inner();
         require_framework(&caller, &*self.0.security.access().await?, &framework)?;
         let access = self.store(false, false).await?;
         let is_elsewhere = |source: &String| {
@@ -246,7 +250,8 @@ impl SecretService for SecretHandler {
     }
 
     async fn take_secret(&self, request: Request<v1::TakeSecretRequest>) -> Answer<v1::SecretRecord> {
-        let ((caller, by), request) = (caller(&request)?, request.into_inner());
+        let (caller, by) = caller(&request)?;
+        let request = request.into_inner();
         let name = Name::parse(&request.name).map_err(refused)?;
         require_trusted(&caller, name)?;
         let access = self.store(false, false).await?;
@@ -262,11 +267,13 @@ impl SecretService for SecretHandler {
     }
 
     async fn publish_secret(&self, request: Request<v1::PublishSecretRequest>) -> Answer<v1::PublishSecretResponse> {
-        let ((caller, by), v1::PublishSecretRequest { secret, value }) = (caller(&request)?, request.into_inner());
+        let (caller, by) = caller(&request)?;
+        let v1::PublishSecretRequest { secret, value } = request.into_inner();
         let wire = secret.ok_or_else(|| Status::invalid_argument("secret: is missing"))?;
         let name = Name::parse(&wire.name).map_err(refused)?;
         require_trusted(&caller, name)?;
-        let (access, mut response) = (self.store(false, false).await?, v1::PublishSecretResponse::default());
+        let access = self.store(false, false).await?;
+        let mut response = v1::PublishSecretResponse::default();
         let publish = |directory: &Directory| {
             if directory.secrets.get(name).is_ok_and(|known| known.taken_by.as_ref() != Some(&wire.taken_by)) {
                 require_free(&access, directory, name)?;

@@ -35,7 +35,8 @@ impl StatusService for StatusHandler {
         &self,
         request: Request<v1::RemoveServerRequest>,
     ) -> Result<Response<v1::RemoveServerResponse>, Status> {
-        let ((caller, by), request) = (caller(&request)?, request.into_inner());
+        let (caller, by) = caller(&request)?;
+        let request = request.into_inner();
         caller.set_audit_object(&request.address);
         self.0.security.access().await?;
         Ok(Response::new(v1::RemoveServerResponse { servers: self.0.monitor.remove_servers(by, &request).await? }))

@@ -44,7 +44,8 @@ impl UsageService for UsageHandler {
         &self,
         request: Request<v1::ListUsageRequest>,
     ) -> Result<Response<v1::ListUsageResponse>, Status> {
-        let (visibility, request) = (visibility(&request), request.into_inner());
+        let visibility = visibility(&request);
+        let request = request.into_inner();
         let selection = Selection {
             kind: (request.kind != "cluster").then(|| kind(&request.kind, "kind")).transpose()?,
             framework: optional(&request.framework_id, "framework_id")?,
@@ -59,7 +60,8 @@ impl UsageService for UsageHandler {
         &self,
         request: Request<v1::GetUsageSeriesRequest>,
     ) -> Result<Response<v1::UsageSeries>, Status> {
-        let (visibility, snapshot) = (visibility(&request), self.0.handle.model()?.snapshot());
+        let visibility = visibility(&request);
+        let snapshot = self.0.handle.model()?.snapshot();
         let subject = request.into_inner().subject.map(|wire| subject(wire, "subject")).transpose()?;
         // An empty answer does not reveal whether the object exists.
         let is_visible = self.0.usages.is_visible(&snapshot, &visibility, subject.as_ref());

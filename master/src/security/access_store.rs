@@ -134,7 +134,8 @@ impl AccessStore {
         changes: &[RegistryChange],
         model: Arc<ReadModel>,
     ) -> Result<Self, Error> {
-        let (member, policy) = (security.member.clone(), security.policy.clone());
+        let member = security.member.clone();
+        let policy = security.policy.clone();
         let mut records = records_in(changes);
         let is_restored = records.is_empty() && member.has_joined();
         if is_restored {
@@ -213,7 +214,8 @@ impl AccessStore {
                 sealed.push((OPEN.to_owned(), settings.is_open.then(Arc::default)));
             }
         }
-        let (access, by) = (Arc::clone(self), by.clone());
+        let access = Arc::clone(self);
+        let by = by.clone();
         let stored = tokio::spawn(async move {
             if access.ended.is_cancelled() {
                 return Err(access.handle.not_leader());

@@ -194,7 +194,8 @@ fn may_accept(caller: &Identity, snapshot: &Snapshot, id: &FrameworkId) -> Resul
 }
 
 fn may_add_framework(caller: &Identity, snapshot: &Snapshot) -> Result<(), Forbidden> {
-    let (limit, principal) = (caller.limits.frameworks, &caller.principal);
+    let limit = caller.limits.frameworks;
+    let principal = &caller.principal;
     let own = snapshot.frameworks.values().filter(|framework| !framework.removed && framework.principal == *principal);
     if limit == 0 || (own.count() as u64) < limit {
         return Ok(());
@@ -209,7 +210,8 @@ fn may_add_framework(caller: &Identity, snapshot: &Snapshot) -> Result<(), Forbi
 
 /// Leaves out the tasks that the caller may not launch. Their verdicts say why.
 pub(crate) fn leave_out_forbidden(directory: &Directory, caller: &Caller, accept: &mut Accept, left_out: &mut LeftOut) {
-    let (mut first, mut others) = (None, 0);
+    let mut first = None;
+    let mut others = 0;
     left_out.forbid(accept, |task, executor| {
         let of_executor = || executor.map_or(Ok(()), |executor| tasks::authorise_command(caller, &executor.command));
         let of_owner = || authorise_owner(directory, caller, task, executor);

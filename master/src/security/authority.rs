@@ -72,7 +72,8 @@ fn issuer(authority: &Authority) -> Result<Issuer<'static, KeyPair>, Error> {
 fn parameters(hosts: Vec<String>, now_ms: u64, lifetime: Duration) -> Result<CertificateParams, Error> {
     let mut parameters = CertificateParams::new(hosts)?;
     let now = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_millis(now_ms);
-    (parameters.not_before, parameters.not_after) = (now - BACKDATING, now + lifetime);
+    parameters.not_before = now - BACKDATING;
+    parameters.not_after = now + lifetime;
     parameters.distinguished_name = DistinguishedName::new();
     parameters.serial_number = Some(SerialNumber::from_slice(&proffer_client::secrets::random::<16>()));
     parameters.use_authority_key_identifier_extension = true;

@@ -20,7 +20,8 @@ const ADMINISTRATOR: &str = "admin";
 /// A token with a new secret that never expires, and the request to store it.
 pub(crate) fn new_token(kind: Kind, name: &str, fingerprints: Vec<String>) -> (Token, NewToken) {
     let secret = hex::encode(secrets::random::<{ SECRET_DIGITS / 2 }>());
-    let (hash, account) = (secrets::hash(&secret), AccountChange::default());
+    let hash = secrets::hash(&secret);
+    let account = AccountChange::default();
     (
         Token { kind, fingerprints, secret },
         NewToken { hash, kind, name: name.to_owned(), account, expires_ms: None, uses: None, label: String::new() },
@@ -35,7 +36,8 @@ impl AccessStore {
     /// Creates the authority, unless there is one. Returns the administrator's token if it did.
     pub(crate) async fn bootstrap(self: &Arc<Self>, by: &Principal) -> Result<Option<Token>, Status> {
         // Half of it would be of no use, so it goes on if the caller hangs up.
-        let (access, by) = (Arc::clone(self), by.clone());
+        let access = Arc::clone(self);
+        let by = by.clone();
         tokio::spawn(async move { access.create_authority(&by).await }).await.map_err(failed)?
     }
 
@@ -61,7 +63,8 @@ impl AccessStore {
             TaskUsers { is_separate: !settings.is_open && !self.policy.is_insecure, ..TaskUsers::default() };
         let (name, unix_user) = administrator(settings.is_open);
         let (token, new) = new_token(Kind::User, &name, settings.trusted());
-        let (mut changes, mut directory) = (Directory::found(settings, &name, unix_user), Directory::default());
+        let mut changes = Directory::found(settings, &name, unix_user);
+        let mut directory = Directory::default();
         changes.push(Addition::TaskUsers(task_users).into());
         changes.iter().for_each(|change| directory.apply(change.clone()));
         let founder = Identity { principal: by.clone(), ..Identity::unchecked() };

@@ -59,7 +59,8 @@ impl AccessStore {
     pub(super) async fn certify_itself(self: &Arc<Self>, turn: WriteLock) -> Result<(), Status> {
         let failed = |error: membership::Error| Status::internal(error.to_string());
         let (request, key) = self.member.certificate_request().map_err(failed)?;
-        let (directory, principal) = (self.directory(), self.member.principal());
+        let directory = self.directory();
+        let principal = self.member.principal();
         let name = self
             .member
             .operator_name()
@@ -82,8 +83,10 @@ impl AccessStore {
         request: &EnrolRequest,
         certified: Option<&Certified>,
     ) -> Result<(Enrolment, WriteLock), Status> {
-        let (chain, now_ms) = (self.sign(&mut admission, request, certified)?, datetime::now());
-        let (key, machine) = (self.key()?, &admission.machine);
+        let chain = self.sign(&mut admission, request, certified)?;
+        let now_ms = datetime::now();
+        let key = self.key()?;
+        let machine = &admission.machine;
         let principal = machine.kind.join(&admission.name);
         let runs_frameworks = machine.kind == Kind::Service && machine.account.permissions.include_a_framework();
         let master_key = if machine.kind == Kind::Master { key.bytes().to_vec() } else { Vec::new() };
@@ -102,7 +105,9 @@ impl AccessStore {
         request: &EnrolRequest,
         certified: Option<&Certified>,
     ) -> Result<String, Status> {
-        let (directory, now_ms, machine) = (self.directory(), datetime::now(), &mut admission.machine);
+        let directory = self.directory();
+        let now_ms = datetime::now();
+        let machine = &mut admission.machine;
         let settings = directory
             .settings
             .as_ref()
@@ -114,7 +119,8 @@ impl AccessStore {
             let why = "a --certificate that names a role replaces the token; leave out --join, and give the \
                 masters the same --ca";
             let kept = kept.ok_or_else(|| Status::invalid_argument(why))?;
-            (machine.authority, machine.expires_ms) = (kept.authority.clone(), kept.expires_ms);
+            machine.authority = kept.authority.clone();
+            machine.expires_ms = kept.expires_ms;
             return Ok(String::new());
         }
         let unit = match machine.kind {

@@ -102,7 +102,8 @@ mod tests {
 
     #[test]
     fn a_record_opens_only_with_its_key_and_under_its_name() {
-        let (own, other) = (MasterKey::new(vec![1; 32]), MasterKey::new(vec![2; 32]));
+        let own = MasterKey::new(vec![1; 32]);
+        let other = MasterKey::new(vec![2; 32]);
         let change = Change::Account("joe".to_owned(), Some(Account::default()));
         let (name, Some(sealed)) = own.seal(&change) else { panic!("it is stored") };
         assert_eq!(own.open(&name, &sealed), Some(change));
@@ -118,7 +119,8 @@ mod tests {
     fn the_token_of_one_task_cannot_be_made_that_of_another() {
         let key = MasterKey::new(vec![1; 32]);
         let token = |secret: String| Token { kind: Kind::Task, fingerprints: Vec::new(), secret };
-        let (first, second) = (key.task_secret("F1", "a"), key.task_secret("F1", "b"));
+        let first = key.task_secret("F1", "a");
+        let second = key.task_secret("F1", "b");
         let forged = format!("{}{}", &first[..SECRET_DIGITS], &second[SECRET_DIGITS..]);
         assert_eq!(key.task_of(&token(first)).unwrap().to_string(), "F1/a");
         assert_eq!(key.task_of(&token(forged)), None);

@@ -53,7 +53,8 @@ impl AccessStore {
 
     /// Logs the user in who started the master, and says how to go on.
     fn print_next_steps(&self, token: Token) {
-        let (master, file) = (&self.model.leader, self.policy.directory.join(ADMINISTRATOR_FILE));
+        let master = &self.model.leader;
+        let file = self.policy.directory.join(ADMINISTRATOR_FILE);
         let login = Login { token, addresses: Addresses { master: master.clone(), ..Addresses::default() } };
         let here = match login.save() {
             Ok(_) => "You are logged in as its administrator on this machine.".to_owned(),
@@ -73,7 +74,9 @@ impl AccessStore {
 
     /// Keeps certificates, revocations and the copy up to date, for ever.
     pub(crate) async fn keep_renewing(self: &Arc<Self>) {
-        let (mut copied, mut gone, mut said) = (Records::new(), 0, String::new());
+        let mut copied = Records::new();
+        let mut gone = 0;
+        let mut said = String::new();
         for round in (0..FULL_SCAN_ROUNDS).cycle() {
             let now_gone = self.model.snapshot().counts.agents.get(&AgentState::Gone).copied().unwrap_or(0);
             let is_thorough = std::mem::replace(&mut gone, now_gone) != now_gone || round == 0;
@@ -105,7 +108,8 @@ impl AccessStore {
 
     /// Writes the present records into this master's directory, if it can read them.
     pub(crate) async fn write_copy(&self) -> Result<(), Status> {
-        let (directory, state) = (self.policy.directory.clone(), self.state.load_full());
+        let directory = self.policy.directory.clone();
+        let state = self.state.load_full();
         if state.directory.settings.is_none() {
             return Ok(());
         }
@@ -137,7 +141,8 @@ impl AccessStore {
     }
 
     fn new_settings(&self, directory: &Directory) -> Option<Change> {
-        let (old, own) = (directory.settings.as_ref()?, self.member.operator_fingerprints());
+        let old = directory.settings.as_ref()?;
+        let own = self.member.operator_fingerprints();
         let is_open = old.is_open && !self.policy.is_strict;
         let operator_fingerprints = if own.is_empty() { old.operator_fingerprints.clone() } else { own };
         let is_same = is_open == old.is_open && operator_fingerprints == old.operator_fingerprints;

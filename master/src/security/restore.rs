@@ -30,7 +30,8 @@ pub(crate) fn later_certificates(
 }
 
 fn additions(key: &MasterKey, restored: &Directory, present: &Directory) -> Option<Vec<RegistryChange>> {
-    let (old, new) = (restored.settings.as_ref()?, present.settings.as_ref()?);
+    let old = restored.settings.as_ref()?;
+    let new = present.settings.as_ref()?;
     // A standby's copy can be older than the backup.
     let is_known = |fingerprint: &str| old.authorities.iter().any(|known| known.fingerprint == fingerprint);
     let expires_ms = |settings: &Settings| settings.authorities.last().map(|signing| signing.expires_ms);

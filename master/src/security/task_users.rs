@@ -116,7 +116,8 @@ impl AccessStore {
     }
 
     pub(crate) fn limited_agents(&self) -> LimitedAgents {
-        let (snapshot, mut limited) = (self.model.snapshot(), LimitedAgents::default());
+        let snapshot = self.model.snapshot();
+        let mut limited = LimitedAgents::default();
         for agent in snapshot.agents.values().filter(|agent| agent.state == AgentState::Connected) {
             limited.note(&agent.info.hostname, agent.capabilities);
         }
@@ -144,7 +145,8 @@ mod tests {
 
     #[test]
     fn a_user_chooses_neither_the_owner_nor_the_app_or_job_of_a_task() {
-        let (owner, app_id) = (Some("ann".to_owned()), Some("/shop/web".to_owned()));
+        let owner = Some("ann".to_owned());
+        let app_id = Some("/shop/web".to_owned());
         let sent = TaskOptions { owner, app_id, job_id: Some(1), ..TaskOptions::default() };
         let of = |kind| recorded(&Directory::default(), &Identity::new(kind, "bob"), &sent, false);
         assert_eq!(of(Kind::User), Some(TaskOptions { owner: Some("bob".to_owned()), ..TaskOptions::default() }));

@@ -169,7 +169,8 @@ impl Finding {
     fn problem(self, since: Wall) -> Problem {
         let WarningKind { kind, severity, title, advice, command, .. } = *self.topic;
         let reason = if advice.is_empty() { self.message } else { format!("{}. To fix it: {advice}.", self.message) };
-        let (title, remedy) = (title.to_owned(), command.to_owned());
+        let title = title.to_owned();
+        let remedy = command.to_owned();
         Problem { kind, severity, since, subjects: Vec::new(), title, reason, remedy }
     }
 }
@@ -340,7 +341,8 @@ mod tests {
     #[test]
     fn the_authority_is_named_in_its_last_year_and_after_it() {
         let authority = crate::security::authority::create(None, DAY_MS).unwrap();
-        let (end, mut directory) = (authority.expires_ms, Directory::default());
+        let end = authority.expires_ms;
+        let mut directory = Directory::default();
         directory.settings = Some(access::directory::Settings { authorities: vec![authority], ..Default::default() });
         let at = |now_ms| {
             of_expiry(&directory, &BTreeSet::new(), now_ms).into_iter().flatten().next().map(|one| one.topic.title)
@@ -373,7 +375,8 @@ mod tests {
 
     #[test]
     fn the_obstacles_to_separate_ids_name_each_limited_agent_once() {
-        let (mut agents, root) = (LimitedAgents::default(), Capabilities::AGENT.with(Capability::SwitchesUsers));
+        let mut agents = LimitedAgents::default();
+        let root = Capabilities::AGENT.with(Capability::SwitchesUsers);
         agents.note("n1", Capabilities::default());
         agents.note("n2", Capabilities::AGENT);
         agents.note("n3", root);

@@ -120,7 +120,10 @@ mod tests {
     #[test]
     fn a_second_framework_of_the_same_name_is_kept_apart() {
         let leading = |address: &str, id: &str| {
-            server("batch", address, |said| (said.framework_name, said.framework_id) = ("batch".into(), id.into()))
+            server("batch", address, |said| {
+                said.framework_name = "batch".into();
+                said.framework_id = id.into();
+            })
         };
         let listed = |servers: Vec<v1::ServerRecord>| -> Vec<String> {
             let status = v1::ClusterStatus { servers, ..Default::default() };
@@ -136,7 +139,10 @@ mod tests {
         let servers = vec![
             v1::ServerRecord { heard_ms: 0, ..server("master", "gone:1", |_| {}) },
             server("master", "standby:1", |_| {}),
-            server("marathon", "standby:2", |said| (said.framework_name, said.is_standby) = ("shop".into(), true)),
+            server("marathon", "standby:2", |said| {
+                said.framework_name = "shop".into();
+                said.is_standby = true;
+            }),
             server("marathon", "earlier-release:2", |said| said.framework_id = "F1".into()),
             server("marathon", "nameless:2", |_| {}),
             server("dns", "dns:3", |_| {}),

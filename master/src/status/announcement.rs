@@ -46,7 +46,8 @@ pub(super) fn check(caller: &Caller, mut announcement: v1::Announcement) -> Resu
     require(server_id.is_empty() || is_word(server_id), "server_id: must be a short word in lower case")?;
     let framework = Some(framework_id).filter(|id| !id.is_empty()).map(|id| id.parse::<FrameworkId>()).transpose();
     let framework = framework.map_err(|error| Status::invalid_argument(format!("framework_id: {error}")))?;
-    let (principal, machine) = (caller.principal.to_string(), caller.address().to_owned());
+    let principal = caller.principal.to_string();
+    let machine = caller.address().to_owned();
     let key = ServerKey { role: role.clone(), address: address.clone(), principal, machine };
     announcement.version = printable::line(&announcement.version, WORD_MAX).into_owned();
     let report = report(&announcement, framework);

@@ -45,7 +45,8 @@ impl HostNames {
     /// Empty: the lookup has failed.
     pub(crate) async fn look_up(&self, name: &str) -> Vec<IpAddr> {
         let lookup = async {
-            let (name, permit) = (name.to_owned(), Arc::clone(&self.threads).acquire_owned().await.ok()?);
+            let name = name.to_owned();
+            let permit = Arc::clone(&self.threads).acquire_owned().await.ok()?;
             // The thread keeps the permit, because a timeout does not stop it.
             spawn_blocking(move || ((name, 0).to_socket_addrs(), permit)).await.ok()?.0.ok()
         };

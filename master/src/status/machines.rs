@@ -44,7 +44,8 @@ impl StatusMonitor {
         let mut live = BTreeSet::from([host_of(&model.leader).to_owned()]);
         hosts.extend(live.clone());
         for (id, view) in &model.snapshot().agents {
-            let (host, address) = (agent_host(&view.info).map(str::to_owned), self.usages.address_of(id));
+            let host = agent_host(&view.info).map(str::to_owned);
+            let address = self.usages.address_of(id);
             let address = address.filter(|address| address.parse::<IpAddr>().is_ok_and(|one| !one.is_loopback()));
             if !view.is_away() {
                 live.extend(host.into_iter().chain(address));

@@ -111,7 +111,8 @@ impl StatusMonitor {
     }
 
     pub(crate) fn receive_announcement(&self, caller: &Caller, announcement: v1::Announcement) -> Result<(), Status> {
-        let (checked, model) = (announcement::check(caller, announcement)?, self.handle.model()?);
+        let checked = announcement::check(caller, announcement)?;
+        let model = self.handle.model()?;
         // This master sent it while it stood by.
         if checked.key.role == announcement::MASTER && checked.key.address == model.leader {
             return Ok(());
@@ -177,7 +178,9 @@ impl StatusMonitor {
         };
         let faulty = observations.zookeeper.iter().filter(is_faulty).count();
         let servers = address.servers();
-        let (hosts, path, all) = (servers.join(","), address.path(), servers.len());
+        let hosts = servers.join(",");
+        let path = address.path();
+        let all = servers.len();
         format!("ZooKeeper at {hosts}{path}, {} of {all} servers available", all.saturating_sub(faulty))
     }
 

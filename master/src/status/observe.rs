@@ -49,7 +49,8 @@ impl StatusMonitor {
 
     /// Announces this master until its next term begins.
     async fn stand_by(&self, terms: &mut watch::Receiver<Epoch>) {
-        let (announcements, stop) = (watch::Sender::new(self.as_standby()), CancellationToken::new());
+        let announcements = watch::Sender::new(self.as_standby());
+        let stop = CancellationToken::new();
         let _ends_announcing = stop.clone().drop_guard();
         self.security.member.announce(announcements.subscribe(), &stop);
         // Its pages move to https when the cluster is secured.
@@ -59,7 +60,9 @@ impl StatusMonitor {
     }
 
     pub(super) fn as_standby(&self) -> v1::Announcement {
-        let (role, address, url) = (MASTER.to_owned(), self.security.member.advertised().to_owned(), self.url());
+        let role = MASTER.to_owned();
+        let address = self.security.member.advertised().to_owned();
+        let url = self.url();
         v1::Announcement {
             role,
             address,
@@ -83,7 +86,8 @@ impl StatusMonitor {
     }
 
     async fn follow(&self, model: &ReadModel, access: &AccessStore) {
-        let (mut versions, mut directory) = (model.versions(), access.changes.subscribe());
+        let mut versions = model.versions();
+        let mut directory = access.changes.subscribe();
         let mut next_poll = Instant::now();
         loop {
             let begin = Instant::now();
@@ -113,7 +117,8 @@ impl StatusMonitor {
             let host = snapshot.agents.get(&id)?.info.hostname.clone();
             Some(Clock { subject: Subject::agent(&id, &host), host, ahead_ms, since })
         });
-        let (clocks, security) = (clocks.collect(), access.problems(Wall(datetime::now())));
+        let clocks = clocks.collect();
+        let security = access.problems(Wall(datetime::now()));
         let history_error = self.events.error();
         let is_proxy =
             |server: &v1::ServerRecord| server.announcement.as_ref().is_some_and(|one| one.role == VIP_PROXY);
@@ -121,7 +126,8 @@ impl StatusMonitor {
         let setups = [self.usages.setups(&snapshot, has_proxies), self.host_names.problems(&snapshot)].concat();
         self.with_term(model, |term| {
             let observations = &mut term.observations;
-            (observations.clocks, observations.security) = (clocks, security);
+            observations.clocks = clocks;
+            observations.security = security;
             observations.history_error = history_error;
             observations.setups = setups;
         });
@@ -130,7 +136,8 @@ impl StatusMonitor {
     async fn read_elections(&self, model: &ReadModel) {
         let own = election(model);
         let window_ms = u64::try_from(ELECTION_WINDOW.as_millis()).unwrap_or(u64::MAX);
-        let (kinds, since_ms) = (vec!["leader_elected".to_owned()], Some(own.time.0.saturating_sub(window_ms)));
+        let kinds = vec!["leader_elected".to_owned()];
+        let since_ms = Some(own.time.0.saturating_sub(window_ms));
         let request = v1::ListEventsRequest { kinds, since_ms, ..v1::ListEventsRequest::default() };
         for pause in ELECTION_PAUSES {
             sleep(pause).await;
@@ -162,6 +169,7 @@ impl StatusMonitor {
 }
 
 fn recorded_election(event: &v1::HistoryEvent) -> Option<Election> {
-    let (epoch, leader) = (event.details.get("epoch")?.parse().ok()?, event.details.get("leader")?.clone());
+    let epoch = event.details.get("epoch")?.parse().ok()?;
+    let leader = event.details.get("leader")?.clone();
     Some(Election { time: Wall(event.time_ms), epoch: Epoch(epoch), leader })
 }

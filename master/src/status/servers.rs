@@ -19,7 +19,8 @@ impl StatusMonitor {
         by: Principal,
         request: &v1::RemoveServerRequest,
     ) -> Result<Vec<v1::ServerRecord>, Status> {
-        let (model, access) = (self.handle.model()?, self.security.access().await?);
+        let model = self.handle.model()?;
+        let access = self.security.access().await?;
         let address = &request.address;
         if address.is_empty() {
             return Err(Status::invalid_argument("address: must be HOST:PORT"));

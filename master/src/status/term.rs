@@ -64,14 +64,16 @@ impl Term {
     }
 
     fn now(&mut self) -> Now {
-        let ((time, read), instant) = (self.clock, Instant::now());
+        let (time, read) = self.clock;
+        let instant = Instant::now();
         self.clock = (time + instant.duration_since(read).min(STEP_MAX), instant);
         Now { monotonic: self.clock.0, wall: Wall(proffer_client::datetime::now()) }
     }
 
     /// Notes an announcement, and says whether it differs from the server's previous one.
     pub(super) fn receive_announcement(&mut self, checked: Checked) -> Result<bool, Status> {
-        let (Checked { key, report, announcement }, now) = (checked, self.now());
+        let Checked { key, report, announcement } = checked;
+        let now = self.now();
         let noted = self.detector.note_server(key.clone(), report, now);
         noted.map_err(|full| Status::resource_exhausted(full.to_string()))?;
         let previous = self.announcements.insert(key, announcement.clone());
@@ -105,15 +107,16 @@ impl Term {
     /// The servers other than the leader. Their records still have their problems.
     fn servers(&self) -> impl Iterator<Item = (&ServerKey, v1::ServerRecord)> {
         self.detector.servers().filter_map(|(key, last_seen, down)| {
-            let (announcement, down) =
-                (Some(self.announcements.get(key)?.clone()), down.unwrap_or_default().to_owned());
+            let announcement = Some(self.announcements.get(key)?.clone());
+            let down = down.unwrap_or_default().to_owned();
             Some((key, v1::ServerRecord { announcement, heard_ms: last_seen.0, down, machine: key.machine.clone() }))
         })
     }
 
     /// Catches up with the agents, frameworks and tasks that have changed.
     pub(super) fn follow(&mut self, snapshot: Arc<Snapshot>) {
-        let (now, seen) = (self.now(), std::mem::replace(&mut self.seen, Arc::clone(&snapshot)));
+        let now = self.now();
+        let seen = std::mem::replace(&mut self.seen, Arc::clone(&snapshot));
         for (id, old, new) in changes(&seen.agents, &snapshot.agents) {
             self.detector.note_agent(id, old, new, now);
             self.count_versions(old, new.map(Arc::as_ref));

@@ -130,9 +130,11 @@ impl Transfers {
     ) -> Result<BoxStream<'static, Result<v1::ExecOutput, Status>>, Status> {
         let slot = self.streams.take(&place.agent, caller, true)?;
         // An agent that knows no sessions answers this harmless request, so the caller does not wait for a timeout.
-        let (key, path) = (place.key.clone(), String::new());
+        let key = place.key.clone();
+        let path = String::new();
         let request = FileRequest { key, path, action: FileAction::List, offset: 0, length: None, whole: false };
-        let (answer, agent) = (self.open(handle, place, request, Some(inputs)).await?, place.agent.clone());
+        let answer = self.open(handle, place, request, Some(inputs)).await?;
+        let agent = place.agent.clone();
         if !answer.is_session {
             let why = format!("agent {agent} is too old for exec and cp; upgrade it (its tasks keep running)");
             return Err(Status::failed_precondition(why));
@@ -147,7 +149,8 @@ impl Transfers {
         request: FileRequest,
         inputs: Option<ToAgent>,
     ) -> Result<OpenedStream, Status> {
-        let (agent, link) = (&place.agent, place.link()?);
+        let agent = &place.agent;
+        let link = place.link()?;
         self.request(handle, (agent, link), |token| LinkMessage::OpenData(OpenData { token, request }), inputs).await
     }
 

@@ -86,11 +86,14 @@ mod tests {
         let user =
             |name: &str| Identity { principal: name.parse().unwrap(), kind: Kind::User, ..Identity::unchecked() };
         let [agent, other] = ["A1", "A2"].map(|id| AgentId::new(id).unwrap());
-        let (streams, ann, bob) = (OpenStreams::default(), user("user:ann"), user("user:bob"));
+        let streams = OpenStreams::default();
+        let ann = user("user:ann");
+        let bob = user("user:bob");
         let fill = |caller: &Identity, is_session: bool| -> Vec<StreamSlot> {
             std::iter::from_fn(|| streams.take(&agent, caller, is_session).ok()).collect()
         };
-        let (mut sessions, files) = (fill(&ann, true), fill(&ann, false));
+        let mut sessions = fill(&ann, true);
+        let files = fill(&ann, false);
         assert_eq!((sessions.len(), files.len()), (32, 168));
         assert!(streams.take(&agent, &bob, true).is_ok() && streams.take(&other, &ann, true).is_ok());
         assert_eq!(fill(&Identity::unchecked(), true).len(), 56);

@@ -57,7 +57,8 @@ impl Usages {
             [agent, framework, id] => [agent, framework, id],
             _ => return Err(Status::invalid_argument("page_token: this is not a token of this list; leave it out")),
         };
-        let (snapshot, now) = (self.handle.model()?.snapshot(), self.now().monotonic);
+        let snapshot = self.handle.model()?.snapshot();
+        let now = self.now().monotonic;
         let listing = Listing { usages: self, snapshot: &snapshot, visibility, selection, after, now };
         Ok(match selection.kind {
             None => page(self.record(&snapshot, None, now).into_iter().filter(|_| visibility.is_complete())),
@@ -90,7 +91,8 @@ impl Listing<'_> {
             parent.is_some_and(|parent| parent.kind == within.kind && parent.id == within.id)
                 && within.framework.as_ref().is_none_or(|framework| *framework == key.framework)
         };
-        let (apps, app) = (&self.selection.apps, task.info.as_ref().and_then(|info| info.options.app_id.as_ref()));
+        let apps = &self.selection.apps;
+        let app = task.info.as_ref().and_then(|info| info.options.app_id.as_ref());
         self.wants_framework(key.framework.as_str())
             && (apps.is_empty() || app.is_none_or(|app| apps.contains(app)))
             && self.wants_agent(&task.agent)
@@ -143,7 +145,8 @@ impl Listing<'_> {
 }
 
 fn page(records: impl Iterator<Item = v1::UsageRecord>) -> v1::ListUsageResponse {
-    let (mut page, mut bytes) = (v1::ListUsageResponse::default(), 0);
+    let mut page = v1::ListUsageResponse::default();
+    let mut bytes = 0;
     for record in records {
         bytes += record.encoded_len();
         if let Some(subject) = record.subject.as_ref().filter(|_| bytes > PAGE_BYTES) {

@@ -27,7 +27,8 @@ impl Collector for Metrics {
 
 impl Metrics {
     fn largest(&self, snapshot: &Snapshot, kind: SubjectKind) -> Vec<v1::UsageRecord> {
-        let (sums, now) = (self.0.sums(), self.0.now().monotonic);
+        let sums = self.0.sums();
+        let now = self.0.now().monotonic;
         let all = sums.beginning_at(Subject::new(kind, ""));
         let mut current: Vec<_> = all.filter(|(_, sum)| sum.track.latest.is_current(now)).collect();
         current.sort_by_key(|(_, sum)| Reverse(sum.track.latest.requested.cpus_milli));
@@ -40,8 +41,8 @@ fn encode(encoder: &mut DescriptorEncoder<'_>, kind: &str, records: &[v1::UsageR
         return Ok(());
     }
     for metric in v1::Usage::METRICS {
-        let (name, help) =
-            (format!("proffer_{kind}_{}", metric.name), format!("{} of the {kind}'s tasks.", metric.help));
+        let name = format!("proffer_{kind}_{}", metric.name);
+        let help = format!("{} of the {kind}'s tasks.", metric.help);
         let mut family = encoder.encode_descriptor(&name, &help, None, MetricType::Gauge)?;
         for record in records {
             let value = (metric.value)(&record.requested.unwrap_or_default(), &record.used.unwrap_or_default());

@@ -130,7 +130,8 @@ impl Usages {
     async fn keep_summing(self: Arc<Self>) {
         loop {
             let _ = timeout(REFRESH, self.reported.notified()).await;
-            let (usages, began) = (Arc::clone(&self), Instant::now());
+            let usages = Arc::clone(&self);
+            let began = Instant::now();
             let summing = spawn_blocking(move || match usages.handle.model() {
                 Ok(model) => usages.sum(&model.snapshot(), usages.now()),
                 Err(_) => usages.forget_all(),

@@ -82,7 +82,8 @@ impl Reports {
         let lifetime = interval.max(pause(snapshot)) * MISSED_MAX;
         for record in &report.records {
             let Some(subject) = &record.subject else { continue };
-            let (requested, used) = (record.requested.unwrap_or_default(), record.used.unwrap_or_default());
+            let requested = record.requested.unwrap_or_default();
+            let used = record.used.unwrap_or_default();
             let latest = Latest { requested, used, time: now, lifetime };
             match SubjectKind::named(&subject.kind) {
                 Some(SubjectKind::Agent) => {

@@ -95,7 +95,8 @@ impl<const N: usize> Series<N> {
 
 impl<const N: usize> Point<N> {
     fn merge(&mut self, later: &Self) {
-        let (weight, later_weight) = (u128::from(self.measurements), u128::from(later.measurements));
+        let weight = u128::from(self.measurements);
+        let later_weight = u128::from(later.measurements);
         let total = weight + later_weight;
         for (own, other) in self.amounts.iter_mut().zip(later.amounts) {
             *own = Amount::new(match (own.get(), other.get()) {

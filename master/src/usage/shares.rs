@@ -20,7 +20,8 @@ pub(super) struct Shares(BTreeMap<Role, Series<3>>);
 impl Shares {
     /// Adds a sample of all roles, and forgets the roles that no longer exist.
     fn note(&mut self, sample: Vec<RoleShare>, now: Wall) {
-        let (mut before, points_max) = (std::mem::take(&mut self.0), points_max(sample.len()));
+        let mut before = std::mem::take(&mut self.0);
+        let points_max = points_max(sample.len());
         for RoleShare { role, held, fair, guaranteed } in sample {
             let mut series = before.remove(&role).unwrap_or_default();
             series.push_amounts(now, [held, fair, guaranteed].map(Some), points_max);

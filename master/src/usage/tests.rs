@@ -131,7 +131,8 @@ impl World {
 
     /// The requested and used thousandths of cpus, after this many seconds.
     fn cpus(&self, subject: Option<&Subject>, seconds: u64) -> Option<(Option<u64>, Option<u64>)> {
-        let (snapshot, mut now) = (self.model.snapshot(), self.usages.now());
+        let snapshot = self.model.snapshot();
+        let mut now = self.usages.now();
         now.monotonic.0 += Duration::from_secs(seconds);
         self.usages.sum(&snapshot, now);
         let record = self.usages.record(&snapshot, subject, now.monotonic)?;
@@ -146,8 +147,10 @@ fn sums_contain_the_current_values_of_active_tasks() {
     world.task("2", "b", TaskState::Running);
     world.report(&Caller::unchecked(), "a", &["1"], 0).unwrap();
     world.report(&Caller::unchecked(), "b", &["2"], 0).unwrap();
-    let (app, task) = (Subject::new(SubjectKind::App, "/web"), Subject::task(&key("2")));
-    let (role, framework) = (Subject::new(SubjectKind::Role, "shop"), Subject::new(SubjectKind::Framework, "f"));
+    let app = Subject::new(SubjectKind::App, "/web");
+    let task = Subject::task(&key("2"));
+    let role = Subject::new(SubjectKind::Role, "shop");
+    let framework = Subject::new(SubjectKind::Framework, "f");
     for subject in [None, Some(&app), Some(&role), Some(&framework)] {
         assert_eq!(world.cpus(subject, 0), Some((Some(1000), Some(200))), "{subject:?}");
     }
@@ -205,7 +208,8 @@ fn a_list_leaves_out_other_frameworks_and_apps() {
     world.task("one", "a", TaskState::Running);
     world.report(&Caller::unchecked(), "a", &["one"], 0).unwrap();
     let count = |framework: &str, apps: &[&str]| {
-        let (framework, apps) = (framework.parse().ok(), apps.iter().map(|app| (*app).to_owned()).collect());
+        let framework = framework.parse().ok();
+        let apps = apps.iter().map(|app| (*app).to_owned()).collect();
         let selection = Selection { kind: Some(SubjectKind::Task), framework, apps, ..Selection::default() };
         world.usages.list(&Visibility::of(Caller::unchecked().identity()), &selection, "").unwrap().records.len()
     };

@@ -271,7 +271,8 @@ async fn operators_take_agents_out_of_use_and_errors_name_what_is_wrong() {
     let directory = tempfile::tempdir().unwrap();
     let master = Running::start(directory.path()).await;
     let mut agent = Agent::register(&master.channel, "", "one", 2).await;
-    let (mut operator, agent_id) = (master.operator(), agent.id.clone());
+    let mut operator = master.operator();
+    let agent_id = agent.id.clone();
     let planned = Some(v1::Unavailability { start_ms: u64::MAX - 1, end_ms: Some(u64::MAX) });
     let schedule = |agent_ids: &[&str], unavailability| v1::ScheduleMaintenanceRequest {
         agent_ids: agent_ids.iter().map(ToString::to_string).collect(),
@@ -320,7 +321,8 @@ async fn a_framework_is_listed_when_its_announcement_is_answered() {
     let mut status = v1::status_service_client::StatusServiceClient::new(master.channel.clone());
     let mut discovery = v1::discovery_service_client::DiscoveryServiceClient::new(master.channel.clone());
     for number in 1..=5 {
-        let (name, address) = (format!("queue-{number}"), format!("127.0.0.1:{number}"));
+        let name = format!("queue-{number}");
+        let address = format!("127.0.0.1:{number}");
         let own = v1::Announcement { role: "batch".into(), framework_name: name.clone(), ..Default::default() };
         status.announce(v1::Announcement { address: address.clone(), ..own }).await.unwrap();
         let mut lists = discovery.discover(v1::DiscoverRequest::default()).await.unwrap().into_inner();

@@ -90,7 +90,8 @@ async fn a_master_waits_for_room_on_its_disk_once_it_has_led() {
     }
     master.stop().await;
     gate.full.store(true, Ordering::SeqCst);
-    let (store, options) = (Gated::new(directory.path(), &gate), crate::world::options(directory.path(), &[]).unwrap());
+    let store = Gated::new(directory.path(), &gate);
+    let options = crate::world::options(directory.path(), &[]).unwrap();
     let error = master::run_on(&store, options, CancellationToken::new(), |_| {}).await.unwrap_err();
     assert!(error.is_usage(), "whoever starts it has to know at once: {error}");
 }
@@ -114,7 +115,9 @@ async fn a_restarted_master_knows_its_agents_and_frameworks() {
     let master = Running::start(directory.path()).await;
     let agent = Agent::register(&master.channel, "", "one", 2).await;
     let scheduler = Scheduler::subscribe(&master.channel, framework("", "test")).await.unwrap();
-    let (agent, framework_id, epoch) = (agent.id.clone(), scheduler.id.clone(), scheduler.epoch);
+    let agent = agent.id.clone();
+    let framework_id = scheduler.id.clone();
+    let epoch = scheduler.epoch;
     let cluster = master.operator().get_cluster(v1::GetClusterRequest {}).await.unwrap().into_inner().cluster_id;
     master.stop().await;
     let master = Running::start(directory.path()).await;
@@ -131,7 +134,8 @@ async fn a_restarted_master_knows_its_agents_and_frameworks() {
 #[tokio::test]
 async fn a_registry_that_was_restored_from_a_backup_gets_its_agents_back() {
     let directory = tempfile::tempdir().unwrap();
-    let (file, backup) = (directory.path().join("registry.redb"), directory.path().join("backup"));
+    let file = directory.path().join("registry.redb");
+    let backup = directory.path().join("backup");
     let master = Running::start(directory.path()).await;
     master.stop().await;
     std::fs::copy(&file, &backup).unwrap();

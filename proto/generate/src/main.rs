@@ -48,7 +48,8 @@ fn main() -> Result<()> {
 /// The generated files by name.
 fn compile() -> Result<[(&'static str, Vec<u8>); 3]> {
     let descriptors = protox::compile(PROTOS, ["."])?;
-    let (encoded, scratch) = (prost::Message::encode_to_vec(&descriptors), tempfile::tempdir()?);
+    let encoded = prost::Message::encode_to_vec(&descriptors);
+    let scratch = tempfile::tempdir()?;
     let builder = tonic_prost_build::configure().out_dir(scratch.path());
     builder.bytes(".proffer.v1.FileChunk.bytes").btree_map(".").compile_fds(descriptors)?;
     let code = |name| fs::read(scratch.path().join(name));

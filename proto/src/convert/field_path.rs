@@ -134,7 +134,8 @@ mod tests {
     #[test]
     fn paths_read_like_the_message() {
         let root = FieldPath::root();
-        let (tasks, labels) = (root.field("tasks"), root.field("labels"));
+        let tasks = root.field("tasks");
+        let labels = root.field("labels");
         let task = tasks.index(2);
         assert_eq!(task.field("name").to_string(), "tasks[2].name");
         assert_eq!(labels.key("a.b").to_string(), r#"labels["a.b"]"#);

@@ -112,7 +112,8 @@ fn fact(wire: Change, at: &FieldPath<'_>) -> Result<Fact, Invalid> {
         Change::AgentReserved(wire) => {
             let at = at.field("agent_reserved");
             let reservation = reservation_info(wire.reservation, &at.field("reservation"))?;
-            let (agent, by_scheduler) = (agent_id(&wire.agent_id, &at)?, wire.by_scheduler);
+            let agent = agent_id(&wire.agent_id, &at)?;
+            let by_scheduler = wire.by_scheduler;
             let framework = optional_id(&wire.framework_id, &at.field("framework_id"))?;
             Fact::AgentReserved { agent, reservation: Arc::new(reservation), by_scheduler, framework }
         }
@@ -176,7 +177,8 @@ fn framework_registered(wire: v1::FrameworkRegistered, at: &FieldPath<'_>) -> Re
     if info.id.is_none() {
         return Err(at.field("info").field("id").missing());
     }
-    let (registered, drain_policy) = (Wall(wire.registered_ms), drain::drain_policy(wire.drain_policy));
+    let registered = Wall(wire.registered_ms);
+    let drain_policy = drain::drain_policy(wire.drain_policy);
     let periods = list(wire.periods, &at.field("periods"), super::offer::demand::demand)?;
     Ok(Fact::FrameworkRegistered {
         info: Arc::new(info),

@@ -172,7 +172,8 @@ pub(crate) fn check_size(thing: &impl prost::Message, most: usize, at: &FieldPat
 /// The bytes of a message between a scheduler and an executor.
 pub(crate) fn message_data(data: Vec<u8>, at: &FieldPath<'_>) -> Result<Vec<u8>, Invalid> {
     if data.len() > super::MESSAGE_BYTES_MAX {
-        let (length, most) = (data.len(), super::MESSAGE_BYTES_MAX);
+        let length = data.len();
+        let most = super::MESSAGE_BYTES_MAX;
         return Err(at.invalid(format_args!("has {length} bytes, at most {most} are allowed")));
     }
     Ok(data)

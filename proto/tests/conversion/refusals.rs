@@ -258,7 +258,8 @@ fn uris() {
     refuses_command(uri("http://host/a", Some("../b"), None), "uris[0].output_file", "leads out");
     refuses_command(uri("http://host/a", None, Some("12")), "uris[0].sha256", "64 hexadecimal");
     let secret = |value: &str, path: Option<&str>| {
-        let (value, output_file) = (value.to_owned(), path.map(str::to_owned));
+        let value = value.to_owned();
+        let output_file = path.map(str::to_owned);
         let uri = v1::Uri { value, output_file, secret: Some(b"hush".to_vec()), ..Default::default() };
         move |command: &mut v1::Command| command.uris = vec![uri]
     };
@@ -678,7 +679,8 @@ fn items_of_lists_are_read_for_themselves() {
 
 #[test]
 fn arguments_and_variables_have_the_limit_of_the_kernel() {
-    let (text, limit) = (|bytes| "x".repeat(bytes), "has 131072 bytes, but Linux allows at most 131071");
+    let text = |bytes| "x".repeat(bytes);
+    let limit = "has 131072 bytes, but Linux allows at most 131071";
     refuses_command(|command| command.value = text(131_072), "value", limit);
     refuses_command(|command| command.arguments = vec![text(131_071), text(131_072)], "arguments[1]", limit);
     let variables = [("A".to_owned(), text(131_069)), ("B".to_owned(), text(131_070))];

@@ -93,7 +93,8 @@ proptest! {
         prop_assert_eq!(&answered::<v1::KillResponse>(&answers), &answers);
         prop_assert_eq!(&answered::<v1::ReconcileResponse>(&answers), &answers);
         prop_assert_eq!(&answered::<v1::ExplainResponse>(&explanation), &explanation);
-        let (declined, was_sent) = (Reply::Declined(declined), Reply::Sent(was_sent));
+        let declined = Reply::Declined(declined);
+        let was_sent = Reply::Sent(was_sent);
         prop_assert_eq!(&answered::<v1::DeclineResponse>(&declined), &declined);
         prop_assert_eq!(&answered::<v1::SendMessageResponse>(&was_sent), &was_sent);
     }

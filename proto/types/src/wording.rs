@@ -27,7 +27,8 @@ pub fn span(duration: Duration) -> String {
 pub fn bytes(bytes: u64) -> String {
     const UNITS: [&str; 7] = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"];
     let power = bytes.max(1).ilog2() / 10;
-    let (tenths, unit) = (u128::from(bytes) * 10 / (1 << (10 * power)), UNITS[power as usize]);
+    let tenths = u128::from(bytes) * 10 / (1 << (10 * power));
+    let unit = UNITS[power as usize];
     match tenths < 100 && tenths % 10 != 0 {
         true => format!("{}.{} {unit}", tenths / 10, tenths % 10),
         false => format!("{} {unit}", tenths / 10),

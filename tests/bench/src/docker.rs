@@ -60,8 +60,10 @@ async fn measure(figures: &Figures, security: Security, runs: usize) -> Result<(
 
 /// Containers per second through the front, and at the engine.
 async fn start_rates(pool: &Pool, runs: usize) -> Result<(f64, f64)> {
-    let (front, direct) = (api_of(&pool.docker)?, pool.engines[0].client()?);
-    let (mut rates, mut floors) = (Vec::new(), Vec::new());
+    let front = api_of(&pool.docker)?;
+    let direct = pool.engines[0].client()?;
+    let mut rates = Vec::new();
+    let mut floors = Vec::new();
     for _ in 0..runs {
         floors.push(engine::containers_per_second(&direct, BUSYBOX, STARTED).await?);
         rates.push(engine::containers_per_second(&front, BUSYBOX, STARTED).await?);
@@ -73,9 +75,11 @@ async fn start_rates(pool: &Pool, runs: usize) -> Result<(f64, f64)> {
 async fn throughput(figures: &Figures, pool: &Pool, runs: usize) -> Result<()> {
     let id = pool.docker.run("docker run -d -p 8000:80 $IMAGE httpd -f -p 80 -h /tmp").await?;
     pool.docker.run(&format!("head -c {FILE_MIB}M /dev/urandom >file")).await?;
-    let (copy_in, copy_out) = (format!("docker cp file {id}:/tmp"), format!("docker cp {id}:/tmp/file - >/dev/null"));
+    let copy_in = format!("docker cp file {id}:/tmp");
+    let copy_out = format!("docker cp {id}:/tmp/file - >/dev/null");
     let fetch = |host: &str| format!("curl --silent --show-error --fail http://{host}:8000/file >/dev/null");
-    let (relayed, direct) = (fetch(TEST_HOST), fetch(&pool.machines[0].address));
+    let relayed = fetch(TEST_HOST);
+    let direct = fetch(&pool.machines[0].address);
     for (name, scripts) in [("cp_in", [&*copy_in; 2]), ("cp_out", [&*copy_out; 2]), ("port", [&*relayed, &*direct])] {
         let (front, direct) = seconds(pool, runs, scripts).await?;
         print(figures, name, (FILE_MIB as f64 / front, FILE_MIB as f64 / direct), "MiB/s");

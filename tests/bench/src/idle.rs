@@ -27,7 +27,8 @@ pub(crate) async fn run(figures: &Figures) -> Result<()> {
 
 async fn report(figures: &Figures, cluster: &Cluster, name: &str) -> Result<()> {
     let family = family(cluster)?;
-    let (before, start) = (processor_seconds(&family), Instant::now());
+    let before = processor_seconds(&family);
+    let start = Instant::now();
     tokio::time::sleep(WATCH).await;
     let used = (processor_seconds(&family) - before) / start.elapsed().as_secs_f64();
     figures.print(&format!("{name}_percent_of_a_core"), used * 100.0, "%");

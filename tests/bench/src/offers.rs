@@ -33,8 +33,12 @@ const TASKS: usize = size(60_000);
 pub(crate) async fn run(figures: &Figures, zookeeper: bool, runs: usize) -> Result<()> {
     let mut backend = RegistryBackend::prepare(zookeeper).await?;
     let figures = backend.figures(figures);
-    let (mut rates, mut unary, mut stream, mut pairs) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
-    let (has_tls, mut secured) = (clusters::has_tls()?, Vec::new());
+    let mut rates = Vec::new();
+    let mut unary = Vec::new();
+    let mut stream = Vec::new();
+    let mut pairs = Vec::new();
+    let has_tls = clusters::has_tls()?;
+    let mut secured = Vec::new();
     for _ in 0..runs {
         let echoes = floor().await?;
         unary.push(echoes.unary);
@@ -45,7 +49,8 @@ pub(crate) async fn run(figures: &Figures, zookeeper: bool, runs: usize) -> Resu
             secured.push(rate(&mut backend, Security::Secured).await?);
         }
     }
-    let (rate, secured) = (median(&mut rates), median(&mut secured));
+    let rate = median(&mut rates);
+    let secured = median(&mut secured);
     figures.print("round_trips_per_second", rate, "1/s");
     if has_tls {
         figures.print("round_trips_per_second_tls", secured, "1/s");

@@ -34,7 +34,8 @@ pub(crate) async fn run(figures: &Figures) -> Result<()> {
     for _ in 0..AT_ONCE {
         channels.push(connect(&leader).await?);
     }
-    let (mut admitted, mut writes) = (0, Vec::new());
+    let mut admitted = 0;
+    let mut writes = Vec::new();
     for size in SIZES {
         admit(&channels, admitted..size).await?;
         let start = Instant::now();
@@ -62,7 +63,8 @@ pub(crate) async fn run(figures: &Figures) -> Result<()> {
 async fn admit(channels: &[Channel], agents: Range<usize>) -> Result<()> {
     let mut working = JoinSet::new();
     for (number, channel) in channels.iter().enumerate() {
-        let (mine, channel) = (agents.clone().skip(number).step_by(channels.len()), channel.clone());
+        let mine = agents.clone().skip(number).step_by(channels.len());
+        let channel = channel.clone();
         working.spawn(async move {
             for index in mine {
                 Agent::new(index, 1).register(channel.clone()).await?;

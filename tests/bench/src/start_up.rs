@@ -15,12 +15,14 @@ const CALLS: usize = size(200);
 
 pub(crate) fn run(figures: &Figures, runs: usize) -> Result<()> {
     let binary = clusters::binary()?;
-    let (mut versions, mut floors) = (Vec::new(), Vec::new());
+    let mut versions = Vec::new();
+    let mut floors = Vec::new();
     for _ in 0..runs * CALLS {
         floors.push(milliseconds(&mut Command::new("/bin/true"))?);
         versions.push(milliseconds(Command::new(&binary).arg("--version"))?);
     }
-    let (version, floor) = (median(&mut versions), median(&mut floors));
+    let version = median(&mut versions);
+    let floor = median(&mut floors);
     figures.print("version", version, "ms");
     figures.print("floor", floor, "ms");
     figures.print("ratio_to_floor", version / floor, "1");

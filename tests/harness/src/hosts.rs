@@ -44,7 +44,8 @@ pub(crate) fn add_names(directory: &Path, command: &mut Command) -> io::Result<(
     let file = directory.join("etc-hosts");
     fs::write(&file, format!("{original}\n{HEADING}\n{}", lines.concat()))?;
     fs::set_permissions(&file, PermissionsExt::from_mode(0o644))?;
-    let (binds, current) = ([(file, HOSTS.into())], env::current_dir()?);
+    let binds = [(file, HOSTS.into())];
+    let current = env::current_dir()?;
     // SAFETY: this only makes system calls. Paths of this length need no allocation.
     unsafe {
         command.pre_exec(move || Ok(bind_privately(&binds, &current)?));

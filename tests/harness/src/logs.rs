@@ -32,7 +32,8 @@ pub(crate) fn read(log: &Path) -> String {
 fn find(directory: &Path, depth: usize) -> Vec<PathBuf> {
     let mut logs = Vec::new();
     for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
-        let (path, Ok(kind)) = (entry.path(), entry.file_type()) else { continue };
+        let path = entry.path();
+        let Ok(kind) = entry.file_type() else { continue };
         // The files of an agent's journal also end in `.log`, but are not text.
         if kind.is_dir() && depth > 0 && entry.file_name() != "journal" {
             logs.extend(find(&path, depth - 1));

@@ -259,7 +259,11 @@ const SOAK_WORLDS: [(Frameworks, &str); 13] = [
 fn soak(length: Duration, first: u64, agents: u32) -> ExitCode {
     let begun = Instant::now();
     let mut seed = first;
-    let (mut events, mut tasks, mut faults, mut changes, mut jobs) = (0, 0, 0, 0, 0);
+    let mut events = 0;
+    let mut tasks = 0;
+    let mut faults = 0;
+    let mut changes = 0;
+    let mut jobs = 0;
     while begun.elapsed() < length {
         let (frameworks, names) = SOAK_WORLDS[(seed % SOAK_WORLDS.len() as u64) as usize];
         let kinds = parse_kinds(names).unwrap_or_default();
@@ -273,7 +277,8 @@ fn soak(length: Duration, first: u64, agents: u32) -> ExitCode {
         world.run(None);
         if !world.is_sound() {
             report(&world, seed, started.elapsed());
-            let (hours, frameworks) = (seconds as f64 / 3600.0, frameworks.name());
+            let hours = seconds as f64 / 3600.0;
+            let frameworks = frameworks.name();
             println!(
                 "again: sim run --agents {agents} --hours {hours} --seed {seed} --frameworks {frameworks} --faults {names}"
             );

@@ -207,7 +207,8 @@ impl Settings {
 
     /// Gives the batch framework a policy, and more jobs than its limits let run.
     pub(crate) fn load_with_policy(&mut self) {
-        (self.job_policy, self.request_mean) = (true, Duration::from_millis(700));
+        self.job_policy = true;
+        self.request_mean = Duration::from_millis(700);
     }
 
     /// How long a write takes now.
@@ -359,7 +360,8 @@ impl Header {
     #[must_use]
     pub fn print(&self) -> String {
         let sabotage = self.sabotage.map_or("none", Switch::name);
-        let (frameworks, faults) = (self.frameworks.name(), print_kinds(&self.faults));
+        let frameworks = self.frameworks.name();
+        let faults = print_kinds(&self.faults);
         let Self { seed, agents, masters, seconds, .. } = self;
         format!(
             "{MAGIC} seed={seed} agents={agents} masters={masters} seconds={seconds} frameworks={frameworks} \

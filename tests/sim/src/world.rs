@@ -95,7 +95,8 @@ impl World {
     /// A world at its beginning. Nothing has happened yet.
     #[must_use]
     pub fn new(settings: Settings, record: Record) -> Self {
-        let (offer_timeout, ping_interval) = (settings.master.offer_timeout, settings.master.ping_interval);
+        let offer_timeout = settings.master.offer_timeout;
+        let ping_interval = settings.master.ping_interval;
         let mut world = Self {
             kernel: Kernel::new(settings.seed, settings.quality, record),
             coordination: Coordination::new(settings.masters, settings.session_timeout),
@@ -357,7 +358,8 @@ impl World {
         let now = self.kernel.now.now(self.master(leader).skew_ms);
         let snapshot = core.snapshot();
         let again = Master::recover(self.settings.master.clone(), cluster.clone(), core.epoch(), snapshot.clone(), now);
-        let (before, after) = (lasting(snapshot), lasting(again.snapshot()));
+        let before = lasting(snapshot);
+        let after = lasting(again.snapshot());
         if before != after {
             let first = before.iter().zip(&after).find(|(one, other)| one != other);
             let detail = format!("{} facts become {}; first {first:?}", before.len(), after.len());

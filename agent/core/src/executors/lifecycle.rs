@@ -73,7 +73,8 @@ impl Agent {
     pub(crate) fn orphan_tasks(&mut self, framework: &FrameworkId, id: &ExecutorId) {
         for key in self.tasks_of(framework, id) {
             let Some(task) = self.frameworks.change_task(&key) else { continue };
-            (task.number, task.outlived) = (0, true);
+            task.number = 0;
+            task.outlived = true;
             if task.delivery == Delivery::Sent {
                 task.delivery = Delivery::Orphaned;
             }
@@ -144,7 +145,8 @@ impl Agent {
             self.connections.remove(&connection);
             self.close_executor(connection, crate::ExecutorCloseReason::Superseded);
         }
-        let (framework_id, executor_id) = (framework.clone(), id.clone());
+        let framework_id = framework.clone();
+        let executor_id = id.clone();
         self.out.push(None, Body::KillExecutor { framework: framework_id, executor: executor_id, token });
         self.set_phase(framework, id, Phase::Killing, Some(self.config.shutdown_grace));
     }
@@ -248,7 +250,8 @@ impl Agent {
     /// is tried on.
     fn restart_or_remove(&mut self, framework: &FrameworkId, id: &ExecutorId, message: &str) {
         let Some(executor) = self.frameworks.executor(framework, id) else { return };
-        let (restarts, restart_delay) = (executor.restarts, executor.restart_delay(self.config.restart_backoff));
+        let restarts = executor.restarts;
+        let restart_delay = executor.restart_delay(self.config.restart_backoff);
         if self.conditions.is_disk_full() && restarts > 1 {
             let why = format!("the agent's disk is full, and the built-in executor keeps ending: {message}");
             self.fail_queued(framework, id, (Reason::ExecutorTerminated, &why), None);
@@ -305,7 +308,9 @@ impl Agent {
         let held = self.take_held_launches(framework, id);
         self.remove_executor(framework, id);
         if !id.is_built_in() && framework_state != FrameworkState::Abandoned {
-            let (framework, executor, message) = (framework.clone(), id.clone(), message.to_owned());
+            let framework = framework.clone();
+            let executor = id.clone();
+            let message = message.to_owned();
             self.send_to_master(None, FromAgent::ExecutorExited { framework, executor, message });
         }
         held.into_iter().for_each(|order| self.launch(order));

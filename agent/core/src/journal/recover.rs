@@ -113,7 +113,8 @@ impl Agent {
     }
 
     fn replay_start(&mut self, start: ExecutorStart) {
-        let (framework, id) = (start.framework.clone(), start.info.id.clone());
+        let framework = start.framework.clone();
+        let id = start.info.id.clone();
         self.orphan_tasks(&framework, &id);
         match self.frameworks.change_executor(&framework, &id) {
             Some(executor) => executor.token = start.token,
@@ -131,7 +132,9 @@ impl Agent {
             let staging = TaskStatus::new(info.id.clone(), TaskState::Staging, Source::Agent, self.now.wall);
             let mut task = Task::new(launch.executor.clone(), launch.role.clone(), staging);
             task.gpus = launch.gpus.remove(&info.id).unwrap_or_default();
-            (task.info, task.group, task.user) = (Some(info), group, launch.user.clone());
+            task.info = Some(info);
+            task.group = group;
+            task.user = launch.user.clone();
             task.delivery = Delivery::Sent;
             self.frameworks.insert_task(&key, task);
         }

@@ -216,7 +216,8 @@ impl Agent {
     fn refuse_executor(&mut self, framework: &FrameworkId, executor: &ExecutorId) {
         if !executor.is_built_in() && self.frameworks.executor(framework, executor).is_none() {
             let message = "none of its tasks was accepted".to_owned();
-            let (framework, executor) = (framework.clone(), executor.clone());
+            let framework = framework.clone();
+            let executor = executor.clone();
             self.send_to_master(None, FromAgent::ExecutorExited { framework, executor, message });
         }
     }
@@ -248,7 +249,10 @@ impl Agent {
             let staging = TaskStatus::new(info.id.clone(), TaskState::Staging, Source::Agent, self.now.wall);
             let mut task = Task::new(executor.clone(), role.clone(), staging);
             task.gpus = gpus.remove(&info.id).unwrap_or_default();
-            (task.info, task.group, task.user, task.written) = (Some(info), group, user.clone(), written);
+            task.info = Some(info);
+            task.group = group;
+            task.user = user.clone();
+            task.written = written;
             self.frameworks.insert_task(&key, task);
             keys.push(key);
         }
@@ -282,7 +286,10 @@ impl Agent {
             if task.delivery == Delivery::Queued {
                 task.delivery = Delivery::Sent;
             }
-            let (group, written, user, gpus) = (task.group, task.written, task.user.clone(), task.gpus.clone());
+            let group = task.group;
+            let written = task.written;
+            let user = task.user.clone();
+            let gpus = task.gpus.clone();
             let part = parts.entry(group).or_default();
             part.0 = part.0.max(written);
             let task = self.show_gpus(info, &gpus);

@@ -129,7 +129,8 @@ impl Agent {
         status.agent = id;
         status.executor = Some(task.executor.clone());
         let past = status.state.is_terminal().then(|| {
-            let (executor, role) = (task.executor.clone(), task.role.clone());
+            let executor = task.executor.clone();
+            let role = task.role.clone();
             Box::new(PastTask::new(key.clone(), executor, role, task.info.as_deref(), status.clone()))
         });
         let record =
@@ -184,7 +185,8 @@ impl Agent {
     fn after_task_end(&mut self, key: &TaskKey) {
         let Some(framework) = self.frameworks.all.get(&key.framework) else { return };
         let Some(task) = framework.tasks.get(&key.task).filter(|task| task.is_over()) else { return };
-        let (executor, sequence) = (task.executor.clone(), task.sequence);
+        let executor = task.executor.clone();
+        let sequence = task.sequence;
         if framework.state == FrameworkState::Abandoned {
             self.acknowledge(key, sequence);
         }
@@ -242,7 +244,8 @@ impl Agent {
         if !task.unacknowledged.is_empty() {
             return;
         }
-        let (timer, over) = (task.retry.take(), task.is_over());
+        let timer = task.retry.take();
+        let over = task.is_over();
         self.timers.cancel(timer);
         if over {
             if let Some(framework) = self.frameworks.all.get_mut(&key.framework) {
@@ -254,7 +257,8 @@ impl Agent {
 
     /// Sets the time at which a task's updates are sent again: if `anew`, as if they had just been sent first.
     pub(crate) fn arm_retry(&mut self, key: &TaskKey, anew: bool) {
-        let (first, now) = (self.config.retry_min, self.now.monotonic);
+        let first = self.config.retry_min;
+        let now = self.now.monotonic;
         let Some(task) = self.frameworks.change_task(key) else { return };
         if task.retry.is_some() && !anew {
             return;
@@ -269,7 +273,8 @@ impl Agent {
         if self.breaks(Switch::NeverRetry) {
             return;
         }
-        let (backoff, now) = (Backoff::new(self.config.retry_min, self.config.retry_max), self.now.monotonic);
+        let backoff = Backoff::new(self.config.retry_min, self.config.retry_max);
+        let now = self.now.monotonic;
         let Some(task) = self.frameworks.change_task(key) else { return };
         task.retries = task.retries.saturating_add(1);
         task.retry = Some(self.timers.set(now + backoff.pause_after(task.retries), Timer::Retry(key.clone())));

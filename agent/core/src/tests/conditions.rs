@@ -79,7 +79,9 @@ fn the_unknown_user_of_a_custom_executor_is_a_condition() {
     let mut world = World::new();
     world.launch_on(Some(custom("mine", "cpus:1")), &[task("a", "cpus:1")], false);
     world.done();
-    let (executor, token, unknown_user) = ("mine".parse().unwrap(), world.token("mine"), Some("ann".to_owned()));
+    let executor = "mine".parse().unwrap();
+    let token = world.token("mine");
+    let unknown_user = Some("ann".to_owned());
     world.give(Input::ExecutorCannotStart {
         framework: framework(),
         executor,

@@ -80,7 +80,8 @@ fn only_a_machines_fault_with_a_sandbox_keeps_work_away() {
     for is_machine_fault in [false, true] {
         let (mut world, connection) = idle();
         launch(&mut world, "cpus:1", "a");
-        let (tasks, message) = (vec![id("a")], "no space left".to_owned());
+        let tasks = vec![id("a")];
+        let message = "no space left".to_owned();
         world.give(Input::SandboxesFailed { connection, tasks, message, is_machine_fault });
         assert!(world.done().iter().any(|line| line.starts_with("master: a#1 FAILED ContainerLaunchFailed")));
         assert_eq!(world.agent.conditions.list().len(), usize::from(is_machine_fault));

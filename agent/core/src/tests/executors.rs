@@ -70,7 +70,8 @@ fn a_full_disk_fails_waiting_tasks_at_once_and_spares_running_ones() {
     world.exit("built-in");
     world.launch(&[task("b", "cpus:1")]);
     world.done();
-    let (executor, token) = ("built-in".parse().unwrap(), world.token("built-in"));
+    let executor = "built-in".parse().unwrap();
+    let token = world.token("built-in");
     world.give(Input::ExecutorCannotStart {
         framework: framework(),
         executor,
@@ -159,7 +160,8 @@ fn a_token_does_not_give_away_those_of_other_executors() {
     let mut world = World::new();
     world.launch(&[task("a", "cpus:1")]);
     world.launch_on(Some(custom("mine", "cpus:1")), &[task("b", "cpus:1")], false);
-    let (one, other) = (world.token("built-in"), world.token("mine"));
+    let one = world.token("built-in");
+    let other = world.token("mine");
     assert!(one.bytes().zip(other.bytes()).take_while(|(one, other)| one == other).count() < 4, "{one} {other}");
 }
 

@@ -51,7 +51,9 @@ fn a_launch_takes_one_place_of_equal_amounts() {
 
 #[test]
 fn places_are_bounded_and_launches_of_others_take_none() {
-    let (mut places, now, task) = (Places::default(), Monotonic::default(), keeping("t", "cpus:1", 5));
+    let mut places = Places::default();
+    let now = Monotonic::default();
+    let task = keeping("t", "cpus:1", 5);
     for number in 0..=1024 {
         places.on_ended(&key(&format!("t{number}")), &Role::any(), &task, now);
     }
@@ -66,7 +68,8 @@ fn a_reclaimed_task_says_so_and_keeps_no_place() {
     let mut world = World::new();
     world.launch(&[keeping("a", "cpus:1", 5)]);
     let connection = world.attach("built-in", &[], vec![]);
-    let (tasks, policy) = (vec![key("a").task], KillPolicy::default());
+    let tasks = vec![key("a").task];
+    let policy = KillPolicy::default();
     world.master(ToAgent::Kill { framework: framework(), tasks, policy, max_grace: None, reclaims: true });
     world.report(connection, 1, status("a", TaskState::Killed));
     assert!(world.done().iter().any(|line| line.ends_with("ContainerPreempted")));

@@ -130,7 +130,9 @@ fn a_large_registration_keeps_all_updates() {
     world.launch(&names.iter().map(|name| task(name, "cpus:0.01")).collect::<Vec<_>>());
     let connection = world.attach("built-in", &[], vec![]);
     // The world around the agent compares all that there is after each input, which takes too long for so much.
-    let (agent, now, mut effects) = (&mut world.agent, world.now, Vec::new());
+    let agent = &mut world.agent;
+    let now = world.now;
+    let mut effects = Vec::new();
     for number in [1, 2] {
         let report = |name: &String| NumberedStatus {
             number,
@@ -163,9 +165,11 @@ fn a_requested_output_is_passed_on_and_not_kept() {
         status.set_output(&output);
         NumberedStatus { number, status }
     });
-    let (message, mut effects) = (FromExecutor::Updates(updates.into()), Vec::new());
+    let message = FromExecutor::Updates(updates.into());
+    let mut effects = Vec::new();
     world.agent.handle(world.now, Input::FromExecutor { connection, message }, &mut effects);
-    let (mut sent, mut kept) = (Vec::new(), world.agent.snapshot());
+    let mut sent = Vec::new();
+    let mut kept = world.agent.snapshot();
     for effect in effects {
         match effect.body {
             Body::ToMaster(_, FromAgent::Updates(updates)) => sent.extend(updates.iter().map(|(_, one)| one.output())),

@@ -188,7 +188,8 @@ impl World {
     }
 
     pub(crate) fn master(&mut self, message: ToAgent) {
-        let (link, epoch) = (LinkId(self.links), Epoch(self.epoch));
+        let link = LinkId(self.links);
+        let epoch = Epoch(self.epoch);
         self.give(Input::FromMaster { link, epoch, message });
     }
 

@@ -18,8 +18,10 @@ impl Executor {
     pub(crate) fn on_agent(&mut self, message: ToExecutor) {
         match message {
             ToExecutor::Subscribed { agent, kill_grace, .. } => {
-                (self.agent, self.kill_grace) = (Some(agent), kill_grace);
-                (self.subscribed, self.unknown) = (true, false);
+                self.agent = Some(agent);
+                self.kill_grace = kill_grace;
+                self.subscribed = true;
+                self.unknown = false;
             }
             ToExecutor::Launch { tasks, group } => self.on_launch(tasks, group),
             ToExecutor::Kill { tasks, policy } => {
@@ -66,7 +68,8 @@ impl Executor {
     pub(crate) fn begin(&mut self, id: &TaskId) {
         let Some(task) = self.tasks.get_mut(id) else { return };
         let launch = Arc::clone(&task.launch);
-        let (Command { uris, directories, .. }, is_contained) = (&launch.task.command, launch.task.container.is_some());
+        let Command { uris, directories, .. } = &launch.task.command;
+        let is_contained = launch.task.container.is_some();
         // Engines mount directories; processes find them in their sandbox when they begin.
         // A process with private IPC starts as root, so its sandbox must be given to its user before.
         let is_plain = directories.is_empty() && launch.task.private_ipc() == Ok(None);

@@ -32,7 +32,8 @@ impl Executor {
     }
 
     pub(crate) fn on_connected(&mut self) {
-        (self.connected, self.subscribed) = (true, false);
+        self.connected = true;
+        self.subscribed = false;
         self.fresh.clear();
         let running = self.tasks.iter().filter(|(_, task)| !task.is_over());
         let subscription = Subscription {

@@ -195,7 +195,8 @@ impl Executor {
             status.set_usage(usage);
         }
         status.data = std::mem::take(&mut task.termination_report);
-        let (group, well) = (task.group, status.state == TaskState::Finished);
+        let group = task.group;
+        let well = status.state == TaskState::Finished;
         self.remember_ended(id.clone());
         self.report(id, status);
         let Some(group) = group.filter(|_| !well) else { return };
@@ -212,7 +213,10 @@ fn note(status: &mut TaskStatus, exit: &Exit) {
         }
         Exit::Signal(signal) => status.signal = Some(*signal),
         Exit::OutOfMemory(_) => status.signal = Some(SIGKILL),
-        Exit::AfterOomKill { code, signal, .. } => (status.exit_code, status.signal) = (*code, *signal),
+        Exit::AfterOomKill { code, signal, .. } => {
+            status.exit_code = *code;
+            status.signal = *signal;
+        }
         Exit::Unknown(_) => {}
     }
 }

@@ -165,7 +165,8 @@ fn a_task_runs_and_finishes() {
 
 #[test]
 fn a_failed_start_names_the_fault_of_the_machine() {
-    let (mut world, mut info) = (World::new(), task("t"));
+    let mut world = World::new();
+    let mut info = task("t");
     info.command.user = Some("ann".to_owned());
     world.launch(&[info], false, false);
     let kind = proto_types::ConditionKind::UnknownUser;
@@ -388,7 +389,8 @@ fn a_task_that_cannot_be_read_is_told_once_and_what_runs_of_it_ends() {
 #[test]
 fn only_the_tasks_of_a_group_share_volumes() {
     let tasks = ["a", "b", "alone"].map(|name| {
-        let (mut task, source) = (task(name), DirectorySource::Volume("v".parse().unwrap()));
+        let mut task = task(name);
+        let source = DirectorySource::Volume("v".parse().unwrap());
         task.command.directories.push(Directory { source, path: "data".to_owned(), read_only: false });
         task
     });

@@ -138,7 +138,8 @@ fn deny_by_program(directory: &Path, denied: &[DeviceNumber]) -> io::Result<()> 
         kind: u32,
         flags: u32,
     }
-    let (cgroup, instructions) = (File::open(directory)?, program(denied));
+    let cgroup = File::open(directory)?;
+    let instructions = program(denied);
     let load = Load {
         kind: PROG_TYPE_CGROUP_DEVICE,
         count: u32::try_from(instructions.len()).map_err(io::Error::other)?,

@@ -36,7 +36,8 @@ impl Hierarchy {
         if !self.has("cpu") {
             return Ok(());
         }
-        let (cgroup, quota) = (self.base("cpu").join(name), if milli == 0 { 0 } else { cpu_quota(milli) });
+        let cgroup = self.base("cpu").join(name);
+        let quota = if milli == 0 { 0 } else { cpu_quota(milli) };
         if matches!(self, Self::V2 { .. }) {
             return fs::write(cgroup.join("cpu.max"), format!("{} {CPU_PERIOD}", text(quota, "max")));
         }
@@ -90,7 +91,8 @@ fn limit_unified_memory(cgroup: &Path, bytes: u64) -> io::Result<()> {
 }
 
 fn limit_memory(cgroup: &Path, bytes: u64) -> io::Result<()> {
-    let (limit, with_swap) = (text(bytes, "-1"), cgroup.join("memory.memsw.limit_in_bytes"));
+    let limit = text(bytes, "-1");
+    let with_swap = cgroup.join("memory.memsw.limit_in_bytes");
     if !with_swap.exists() {
         // The kernel does not count swap. With this, it kills at the limit instead of swapping.
         fs::write(cgroup.join("memory.swappiness"), "0")?;

@@ -287,7 +287,8 @@ mod tests {
     #[test]
     fn processes_make_way_for_controllers() {
         let directory = tempfile::tempdir().unwrap();
-        let (from, to) = (directory.path(), directory.path().join(OTHERS));
+        let from = directory.path();
+        let to = directory.path().join(OTHERS);
         fs::write(from.join("cgroup.procs"), "0\n12\n").unwrap();
         move_processes(from, &to).unwrap();
         assert_eq!(fs::read_to_string(to.join("cgroup.procs")).unwrap(), "12");
@@ -309,7 +310,8 @@ mod tests {
     #[test]
     fn the_scope_of_systemd_is_preferred_and_groups_from_before_are_found() {
         let directory = tempfile::tempdir().unwrap();
-        let (scope, before) = (directory.path().join(SLICE).join(SCOPE), directory.path().join(BASE));
+        let scope = directory.path().join(SLICE).join(SCOPE);
+        let before = directory.path().join(BASE);
         delegate(&scope, "cpu memory pids");
         for cgroup in [before.join("launcher-1/1"), before.join("launcher-2-1"), scope.join("proffer/launcher-3-1")] {
             fs::create_dir_all(cgroup).unwrap();

@@ -39,8 +39,10 @@ impl Tree {
 
     /// The trees in which another process is in another group than this one. Their [`Tree::own`] is that process's group.
     pub(crate) fn of_process(pid: i32) -> io::Result<Vec<Self>> {
-        let (own, mounts) = (fs::read_to_string("/proc/self/cgroup")?, fs::read_to_string("/proc/self/mountinfo")?);
-        let (own, other) = (groups(&own), groups(&fs::read_to_string(format!("/proc/{pid}/cgroup"))?));
+        let own = fs::read_to_string("/proc/self/cgroup")?;
+        let mounts = fs::read_to_string("/proc/self/mountinfo")?;
+        let own = groups(&own);
+        let other = groups(&fs::read_to_string(format!("/proc/{pid}/cgroup"))?);
         let tree = |(controllers, path): &(String, String)| {
             Self::find(controllers, path, &mounts).map_or_else(|| Self::attach(controllers, path), Ok)
         };

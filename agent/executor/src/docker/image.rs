@@ -35,7 +35,8 @@ impl Engine {
         spec: &Spec,
         progress: &(dyn Fn(String) + Send + Sync),
     ) -> Result<Image, Error> {
-        let (name, pinned) = (spec.docker.image.as_str(), spec.task.options.pinned_image.as_deref());
+        let name = spec.docker.image.as_str();
+        let pinned = spec.task.options.pinned_image.as_deref();
         // A pull cannot change what a pinned image is, so the task must not depend on the registry.
         let present = match find(docker, spec).await {
             found if spec.docker.force_pull && pinned.is_none() => found.ok().flatten().map(|image| image.resolved.id),
@@ -82,14 +83,17 @@ async fn note_pull(spec: &Spec, image: &ResolvedImage, had_login: bool) {
 }
 
 pub(super) async fn note_use(spec: &Spec, image: &ResolvedImage) {
-    let (layout, task, image) = (Layout::around(&spec.sandbox), Arc::clone(&spec.task), image.clone());
+    let layout = Layout::around(&spec.sandbox);
+    let task = Arc::clone(&spec.task);
+    let image = image.clone();
     if let Ok(Err(error)) = spawn_blocking(move || image_notes::note_use(&layout, &task, &image)).await {
         tracing::warn!(%error, task = %spec.task.id, "cannot note which images an app needs");
     }
 }
 
 async fn find(docker: &Docker, spec: &Spec) -> Result<Option<Image>, Error> {
-    let (name, pinned) = (spec.docker.image.as_str(), spec.task.options.pinned_image.as_deref());
+    let name = spec.docker.image.as_str();
+    let pinned = spec.task.options.pinned_image.as_deref();
     // The name comes first, because `docker ps` shows the reference.
     let references = [Some(name.to_owned()), by_digest(name, pinned), pinned.map(|pinned| pinned.id.clone())];
     find_among(docker, spec, references.into_iter().flatten().collect()).await
@@ -114,7 +118,8 @@ async fn find_by_content(docker: &Docker, spec: &Spec) -> Result<Option<Image>, 
 }
 
 async fn find_among(docker: &Docker, spec: &Spec, references: Vec<String>) -> Result<Option<Image>, Error> {
-    let (name, pinned) = (spec.docker.image.as_str(), spec.task.options.pinned_image.as_deref());
+    let name = spec.docker.image.as_str();
+    let pinned = spec.task.options.pinned_image.as_deref();
     for reference in references {
         let found = match call(SHORT_TIMEOUT, docker.inspect_image(&reference, None::<InspectImageOptions>)).await? {
             Ok(found) => found,

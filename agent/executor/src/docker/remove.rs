@@ -35,7 +35,8 @@ impl Engine {
 pub(super) async fn discard(docker: &Docker, id: &str) {
     if let Err(error) = remove(docker, id).await {
         tracing::warn!(container = id, %error, "cannot remove an unneeded container; retrying later");
-        let (docker, id) = (docker.clone(), id.to_owned());
+        let docker = docker.clone();
+        let id = id.to_owned();
         tokio::spawn(async move { remove_with_retries(&docker, &id).await });
     }
 }

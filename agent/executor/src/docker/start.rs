@@ -132,7 +132,8 @@ impl Engine {
 
     /// Everything on disk that a container needs.
     async fn prepare(&self, spec: &Spec, engine_kind: EngineKind) -> Result<ContainerCreateBody, Error> {
-        let (owned, rotation) = (spec.clone(), self.rotation(&spec.task));
+        let owned = spec.clone();
+        let rotation = self.rotation(&spec.task);
         let work = move || {
             // Made now, so that a sandbox that cannot be written fails the start and not the output.
             Output::open(&staging::place(&owned.sandbox, &owned.docker), rotation)
@@ -161,7 +162,8 @@ impl Engine {
         add_init(&mut body, &image.config);
         let permit = unless_cancelled(cancelled, self.permit(&self.shared.starts)).await.map_err(Failure::Other)?;
         let (answer, launched) = oneshot::channel();
-        let (docker, name) = (docker.clone(), spec.name.clone());
+        let docker = docker.clone();
+        let name = spec.name.clone();
         let id = spec.user.as_deref().and_then(UnixId::parse).filter(|_| user_name::is_possible(&body));
         let volumes = Unowned::of(spec, body.user.as_deref().or(image.config.user.as_deref()));
         tokio::spawn(async move {
@@ -283,7 +285,8 @@ mod tests {
 
     /// Reports the request of a connection, and answers it unless its path contains `silent_at`.
     async fn answer(connection: UnixStream, silent_at: &str, requests: UnboundedSender<String>) -> std::io::Result<()> {
-        let (mut connection, mut request) = (BufReader::new(connection), String::new());
+        let mut connection = BufReader::new(connection);
+        let mut request = String::new();
         connection.read_line(&mut request).await?;
         let is_silent = request.contains(silent_at);
         let _ = requests.send(request);
@@ -300,14 +303,16 @@ mod tests {
         for silent_at in ["/create", "/start"] {
             let directory = tempfile::tempdir().unwrap();
             let socket = directory.path().join("socket");
-            let (listener, (sender, mut requests)) = (UnixListener::bind(&socket).unwrap(), unbounded_channel());
+            let listener = UnixListener::bind(&socket).unwrap();
+            let (sender, mut requests) = unbounded_channel();
             tokio::spawn(async move {
                 while let Ok((connection, _)) = listener.accept().await {
                     tokio::spawn(answer(connection, silent_at, sender.clone()));
                 }
             });
             let engine = Engine::new(crate::docker::Settings { socket: Some(socket), ..Default::default() });
-            let (docker, limit) = (engine.docker().unwrap(), Duration::from_secs(1));
+            let docker = engine.docker().unwrap();
+            let limit = Duration::from_secs(1);
             let started =
                 Box::pin(try_to_start(&docker, "box", &BeforeStart::default(), ContainerCreateBody::default(), limit))
                     .await;

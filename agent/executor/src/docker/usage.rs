@@ -47,7 +47,8 @@ impl Engine {
 
 /// The usage after one more sample. None for the empty samples of a container that has ended.
 fn updated(before: Option<Usage>, sample: &ContainerStatsResponse) -> Option<Usage> {
-    let (cpu, memory) = (sample.cpu_stats.as_ref()?.cpu_usage.as_ref()?, sample.memory_stats.as_ref()?);
+    let cpu = sample.cpu_stats.as_ref()?.cpu_usage.as_ref()?;
+    let memory = sample.memory_stats.as_ref()?;
     let total = cpu.total_usage.filter(|total| *total > 0)?;
     let in_kernel = cpu.usage_in_kernelmode.unwrap_or(0).min(total);
     // The kernel's own peak includes the file cache.

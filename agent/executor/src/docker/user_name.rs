@@ -43,7 +43,8 @@ async fn upload(docker: &Docker, container: &str, id: &UnixId) -> Result<(), Err
     let mut archive = tar::Builder::new(Vec::new());
     for (name, line) in unix_ids::entries(id, SANDBOX) {
         let Some(text) = download(docker, container, name).await? else { continue };
-        let (text, mut header) = (unix_ids::with_entry(text, &line), tar::Header::new_gnu());
+        let text = unix_ids::with_entry(text, &line);
+        let mut header = tar::Header::new_gnu();
         header.set_size(text.len() as u64);
         header.set_mode(0o644);
         header.set_uid(0);
@@ -57,7 +58,8 @@ async fn upload(docker: &Docker, container: &str, id: &UnixId) -> Result<(), Err
 /// The text of a file, which is empty if it is missing. None: it is too large, or no regular file.
 pub(super) async fn download(docker: &Docker, container: &str, name: &str) -> Result<Option<Vec<u8>>, Error> {
     let options = DownloadFromContainerOptions { path: format!("{DIRECTORY}/{name}") };
-    let (mut pieces, mut bytes) = (Box::pin(docker.download_from_container(container, Some(options))), Vec::new());
+    let mut pieces = Box::pin(docker.download_from_container(container, Some(options)));
+    let mut bytes = Vec::new();
     loop {
         match pieces.try_next().await {
             Ok(Some(piece)) if bytes.len() + piece.len() <= BYTES_MAX => bytes.extend(piece),
@@ -67,7 +69,8 @@ pub(super) async fn download(docker: &Docker, container: &str, name: &str) -> Re
             Err(error) => return Err(error),
         }
     }
-    let (mut archive, mut text) = (tar::Archive::new(bytes.as_slice()), Vec::new());
+    let mut archive = tar::Archive::new(bytes.as_slice());
+    let mut text = Vec::new();
     let file = archive.entries()?.next().transpose()?.filter(|file| file.header().entry_type().is_file());
     Ok(file.map(|mut file| file.read_to_end(&mut text)).transpose()?.map(|_| text))
 }

@@ -24,7 +24,8 @@ pub(crate) fn events(message: ExecutorEvent) -> Result<Vec<Event>, Invalid> {
 
 fn launches(launch: ExecutorLaunch) -> Vec<Event> {
     let group = launch.group;
-    let (mut tasks, mut unreadable) = (Vec::new(), Vec::new());
+    let mut tasks = Vec::new();
+    let mut unreadable = Vec::new();
     for wire in launch.tasks {
         let id = wire.task.as_ref().map(|task| task.id.clone()).unwrap_or_default();
         match (TaskLaunch::try_from(wire), TaskId::new(id)) {

@@ -64,13 +64,15 @@ impl OomWatch {
 
     fn poll(&self, mut before: Seen) -> (Vec<Input>, Seen) {
         let running = self.running().clone();
-        let (mut inputs, mut seen) = (Vec::new(), Seen::new());
+        let mut inputs = Vec::new();
+        let mut seen = Seen::new();
         for (task, container) in running {
             let known = before.remove(&task).or_else(|| Some((self.cgroup(&container)?, 0)));
             let Some((cgroup, reported)) = known else { continue };
             let kills = OomKills::read(&cgroup);
             if kills.count > reported {
-                let (count, is_machine_full) = (kills.count, kills.is_machine_full());
+                let count = kills.count;
+                let is_machine_full = kills.is_machine_full();
                 inputs.push(Input::OomKilled { task: task.clone(), count, is_machine_full });
             }
             seen.insert(task, (cgroup, kills.count));

@@ -95,7 +95,9 @@ impl Runtimes {
     }
 
     pub(crate) fn run_script(&self, script: Script, launch: Arc<TaskLaunch>) {
-        let (scripts, host, events) = (self.scripts.clone(), self.context.hostname.clone(), self.events.clone());
+        let scripts = self.scripts.clone();
+        let host = self.context.hostname.clone();
+        let events = self.events.clone();
         tokio::spawn(async move {
             let task = launch.task.id.clone();
             let result = scripts.run(script, launch, host).await;
@@ -110,7 +112,8 @@ impl Runtimes {
     pub(crate) fn prepare(&mut self, group: Vec<Arc<TaskLaunch>>, launch: Arc<TaskLaunch>) {
         // The other tasks of its pod may end during the fetch, and their memory has to stay. The start reports errors.
         let _ = self.open_namespaces(&launch);
-        let (events, cache) = (self.events.clone(), self.options.cache.clone());
+        let events = self.events.clone();
+        let cache = self.options.cache.clone();
         let task = launch.task.id.clone();
         let fetch = tokio::spawn(async move {
             let task = launch.task.id.clone();
@@ -149,7 +152,9 @@ impl Runtimes {
             Err(error) => return self.fail(error.to_input(launch.task.id.clone())),
         };
         self.rotations.add(launch.task.id.clone(), launch.sandbox.clone(), rotation);
-        let (client, events, context) = (self.processes().clone(), self.events.clone(), self.context.clone());
+        let client = self.processes().clone();
+        let events = self.events.clone();
+        let context = self.context.clone();
         // The launcher only makes a sandbox for the right user if it switches to that user itself.
         let needs_sandbox = self.launcher_lacks.namespaces && namespaces.of_user.is_some();
         let lacks = self.launcher_lacks;
@@ -170,8 +175,8 @@ impl Runtimes {
 
     fn open_namespaces(&mut self, launch: &TaskLaunch) -> Result<TaskNamespaces, process::Error> {
         let of_user = self.owners.open(launch)?;
-        let (ipc, of_user) =
-            (self.namespaces.open(&launch.task, of_user.as_deref())?, of_user.as_deref().map(ipc::path_of));
+        let ipc = self.namespaces.open(&launch.task, of_user.as_deref())?;
+        let of_user = of_user.as_deref().map(ipc::path_of);
         // A launcher of 0.3 can only enter a namespace in the way that it enters those for IPC.
         let for_old_launcher = of_user.clone().filter(|_| self.launcher_lacks.namespaces);
         let ipc = ipc.or_else(|| Some(["/proc/self/ns/ipc".to_owned(), for_old_launcher?]));
@@ -198,7 +203,8 @@ impl Runtimes {
         let otherwise = self.options.docker.rotation;
         let rotation = otherwise.of(&launch.task).unwrap_or(otherwise);
         self.rotations.add(launch.task.id.clone(), launch.sandbox.clone(), rotation);
-        let (client, events) = (self.processes().clone(), self.events.clone());
+        let client = self.processes().clone();
+        let events = self.events.clone();
         tokio::spawn(async move {
             let (adoption, usage) = process::adopt(&client, &launch).await;
             if let Some(usage) = usage {
@@ -233,7 +239,8 @@ impl Runtimes {
 
     pub(crate) fn probe(&self, launch: Arc<TaskLaunch>, container: ContainerStatus) {
         let Some(check) = launch.task.health_check.clone() else { return };
-        let (target, events) = (self.target(&launch, &container), self.events.clone());
+        let target = self.target(&launch, &container);
+        let events = self.events.clone();
         tokio::spawn(async move {
             let asked = async {
                 match target {
@@ -298,7 +305,8 @@ impl Runtimes {
     }
 
     fn processes(&mut self) -> &Client {
-        let (isolation, events) = (self.options.isolation, &self.events);
+        let isolation = self.options.isolation;
+        let events = &self.events;
         self.processes.get_or_insert_with(|| Client::new(isolation, events.clone()))
     }
 }

@@ -89,7 +89,9 @@ pub(super) async fn supervised(request: &Request, size: Option<TerminalSize>) ->
 }
 
 async fn with_pipes(request: &Request) -> io::Result<ExecSession> {
-    let (input, output, errors) = (io::pipe()?, io::pipe()?, io::pipe()?);
+    let input = io::pipe()?;
+    let output = io::pipe()?;
+    let errors = io::pipe()?;
     let end = Helper::start(request, [input.0.into(), output.1.into(), errors.1.into()]).await?.end().boxed().shared();
     let read = |from: OwnedFd, kind| pipe::Receiver::from_owned_fd(from).map(|from| chunks(from, kind, end.clone()));
     let both = stream::select(read(output.0.into(), Output::Stdout)?, read(errors.0.into(), Output::Stderr)?);

@@ -264,7 +264,8 @@ fn keep_capabilities(kept: u64) -> io::Result<()> {
     /// The version of the call with 64 capabilities, and this process.
     const HEADER: [u32; 2] = [0x2008_0522, 0];
     // Effective, permitted and inheritable, for each half.
-    let (mut header, mut sets) = (HEADER, [[0_u32; 3]; 2]);
+    let mut header = HEADER;
+    let mut sets = [[0_u32; 3]; 2];
     // SAFETY: both pointers are to places with the layout that the kernel expects.
     #[expect(unsafe_code, reason = "there is no safe form of these calls")]
     unsafe {

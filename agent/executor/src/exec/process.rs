@@ -28,7 +28,8 @@ pub async fn start_in_process(
         Some(Action::Command(command)) => command.terminal,
         _ => None,
     };
-    let (run, sandbox) = (layout.run(&key.framework, executor), layout.sandbox(&key.framework, &key.task));
+    let run = layout.run(&key.framework, executor);
+    let sandbox = layout.sandbox(&key.framework, &key.task);
     let planned = tokio::task::spawn_blocking(move || request(&run, &sandbox, &task, only_user.as_deref())).await;
     let request = planned??;
     supervised(&Request { start: Some(start), ..request }, size).await

@@ -36,7 +36,8 @@ pub(super) fn unpack(archive: &Path, name: &Path, address: &[String], sandbox: &
     match kind {
         Kind::Other => Ok(()),
         Kind::Gzip => {
-            let (mut content, mode) = (MultiGzDecoder::new(open(archive)?), Some(FILE_MODE));
+            let mut content = MultiGzDecoder::new(open(archive)?);
+            let mode = Some(FILE_MODE);
             sandbox.add(
                 &name.with_extension(""),
                 Member::File(&mut content),
@@ -98,7 +99,8 @@ fn no_archive(file: &Path) -> io::Result<io::Error> {
 
 fn untar(mut reader: impl Read, sandbox: &mut Sandbox) -> io::Result<()> {
     for_each_entry(&mut reader, None, &mut |entry| {
-        let (path, attributes) = (entry.path()?.into_owned(), Attributes::of(entry, PERMISSIONS)?);
+        let path = entry.path()?.into_owned();
+        let attributes = Attributes::of(entry, PERMISSIONS)?;
         let refused = || io::Error::other(format!("{} is neither a file, a directory nor a link", path.display()));
         let member = Member::of(entry)?.filter(|member| !matches!(member, Member::Pipe)).ok_or_else(refused)?;
         sandbox.add(&path, member, attributes)

@@ -98,7 +98,8 @@ mod tests {
     #[test]
     fn the_longest_unused_go_first() {
         let place = tempfile::tempdir().unwrap();
-        let (cache, source) = (place.path().join("cache"), place.path().join("source"));
+        let cache = place.path().join("cache");
+        let source = place.path().join("source");
         fs::write(&source, [0; 10]).unwrap();
         let at = |seconds| SystemTime::UNIX_EPOCH + Duration::from_secs(seconds);
         for (name, used) in [("one", 3), ("two", 1), ("three", 2)] {

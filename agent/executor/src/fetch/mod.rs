@@ -144,7 +144,8 @@ impl Fetch {
         source.download(target, self.owner).await?;
         // What is wrong must not be kept: every later fetch would fail by it.
         self.check(target).await?;
-        let (cache, from) = (self.cache.clone(), target.to_owned());
+        let cache = self.cache.clone();
+        let from = target.to_owned();
         let keep = move || Ok(cache::keep(&cache, &kept, &from, cache::BYTES_MAX));
         // A copy that cannot be kept is no reason to fail the task.
         if let Err(error) = blocking(keep).await? {
@@ -156,7 +157,8 @@ impl Fetch {
 
     /// Takes a copy that was kept, if there is a good one.
     async fn take(&self, kept: &Path, target: &Path) -> Result<bool, FetchError> {
-        let (from, to) = (kept.to_owned(), target.to_owned());
+        let from = kept.to_owned();
+        let to = target.to_owned();
         if !blocking(move || Ok(cache::take(&from, &to))).await? {
             return Ok(false);
         }

@@ -51,7 +51,8 @@ impl Sandbox {
     }
 
     pub(super) fn add(&mut self, path: &Path, member: Member<'_>, attributes: Attributes) -> io::Result<()> {
-        let (names, attributes) = (checked(path)?, Attributes { owner: self.owner, ..attributes });
+        let names = checked(path)?;
+        let attributes = Attributes { owner: self.owner, ..attributes };
         let named = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
         match member {
             Member::File(content) => {

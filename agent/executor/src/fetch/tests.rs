@@ -23,7 +23,8 @@ fn uri(value: impl Into<String>) -> Uri {
 }
 
 async fn get(uri: Uri, place: &TempDir) -> Result<(), String> {
-    let (sandbox, cache) = (place.path().join("sandbox"), place.path().join("cache"));
+    let sandbox = place.path().join("sandbox");
+    let cache = place.path().join("cache");
     fs::create_dir_all(&sandbox).unwrap();
     fetch(&[uri], &sandbox, None, &cache).await.map_err(|error| error.to_string())
 }
@@ -396,7 +397,8 @@ async fn what_is_fetched_belongs_to_its_owner() {
     harness::require!(Root);
     let place = tempfile::tempdir().unwrap();
     fs::set_permissions(place.path(), fs::Permissions::from_mode(0o755)).unwrap();
-    let (sandbox, cache) = (place.path().join("sandbox"), place.path().join("cache"));
+    let sandbox = place.path().join("sandbox");
+    let cache = place.path().join("cache");
     let owner = Owner { uid: 65534, gid: 65534 };
     let archive = file(&place, "a.tar", &tar(&[File("deep/er/one", b"1"), Symlink("deep/link", "er/one")]));
     let uris = [Uri { output_file: Some("new/a.tar".to_owned()), ..uri(archive) }];
@@ -412,7 +414,8 @@ async fn an_owner_gets_no_file_that_only_root_may_read() {
     harness::require!(Root);
     let place = tempfile::tempdir().unwrap();
     fs::set_permissions(place.path(), fs::Permissions::from_mode(0o755)).unwrap();
-    let (sandbox, cache) = (place.path().join("sandbox"), place.path().join("cache"));
+    let sandbox = place.path().join("sandbox");
+    let cache = place.path().join("cache");
     let secret = file(&place, "secret", b"secret");
     fs::set_permissions(&secret, fs::Permissions::from_mode(0o600)).unwrap();
     let uris = [Uri { cache: true, ..uri(&secret) }];
@@ -503,7 +506,8 @@ async fn many_keep_the_same_at_once() {
     let place = tempfile::tempdir().unwrap();
     let bytes = vec![b'x'; 4 << 20];
     let value = file(&place, "data", &bytes);
-    let (sandbox, cache) = (place.path().join("sandbox"), place.path().join("cache"));
+    let sandbox = place.path().join("sandbox");
+    let cache = place.path().join("cache");
     let named = |number: usize| Uri { cache: true, output_file: Some(number.to_string()), ..uri(&value) };
     let uris: Vec<_> = (0..24).map(named).collect();
     fetch(&uris, &sandbox, None, &cache).await.unwrap();

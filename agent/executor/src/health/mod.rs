@@ -268,7 +268,8 @@ struct Execution<'a> {
 impl Drop for Execution<'_> {
     fn drop(&mut self) {
         let (Some(exec), Ok(runtime)) = (self.exec.take(), tokio::runtime::Handle::try_current()) else { return };
-        let (docker, container) = (self.docker.clone(), self.container.to_owned());
+        let docker = self.docker.clone();
+        let container = self.container.to_owned();
         runtime.spawn(async move {
             let Ok(state) = docker.inspect_exec(&exec).await else { return };
             let pid = state.pid.and_then(|pid| i32::try_from(pid).ok()).filter(|pid| *pid > 1);

@@ -223,7 +223,8 @@ async fn nobody_is_left(line: &str, broken_off: bool) {
         let _ = started.send(());
         pipe.read_to_end(&mut Vec::new()).unwrap();
     });
-    let (asked, target) = (shell(line), at(&sandbox));
+    let asked = shell(line);
+    let target = at(&sandbox);
     let asking = probe(&asked, &target);
     if broken_off {
         tokio::select! {

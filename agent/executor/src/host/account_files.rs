@@ -96,7 +96,8 @@ mod tests {
 
     #[test]
     fn a_failed_write_is_an_error_only_without_old_copies() {
-        let (root, id) = (tempfile::tempdir().unwrap(), UnixId::new("user-ann", 70_000));
+        let root = tempfile::tempdir().unwrap();
+        let id = UnixId::new("user-ann", 70_000);
         AccountFiles::write(root.path(), &id).unwrap();
         fs::remove_file(root.path().join(ID)).unwrap();
         fs::create_dir(root.path().join(ID)).unwrap();

@@ -60,7 +60,8 @@ impl FileMounts {
     pub(super) fn new(directory: &Path, originals: &[&'static str]) -> Self {
         let file = |&original: &&'static str| {
             let copy = copy_of(directory, original);
-            let (original_id, copy_id) = (id_of(fs::symlink_metadata(original)), id_of(fs::metadata(&copy)));
+            let original_id = id_of(fs::symlink_metadata(original));
+            let copy_id = id_of(fs::metadata(&copy));
             FileMount { original, original_id, copy, copy_id }
         };
         let marker = directory.canonicalize().unwrap_or_else(|_| directory.to_owned()).join("mounted");
@@ -116,7 +117,9 @@ pub fn repair(all: &[FileMounts]) -> io::Result<()> {
     if all.is_empty() {
         return Ok(());
     }
-    let (users, mut seen, mut repaired) = (fs::read_link("/proc/self/ns/user")?, BTreeSet::new(), Ok(()));
+    let users = fs::read_link("/proc/self/ns/user")?;
+    let mut seen = BTreeSet::new();
+    let mut repaired = Ok(());
     for process in fs::read_dir("/proc")?.flatten().map(|entry| entry.path()) {
         // In another user namespace, a task could have prepared the mounts.
         if let Ok(namespace) = File::open(process.join("ns/mnt"))

@@ -68,7 +68,8 @@ pub fn boot_id() -> String {
 
 /// Kills all processes that were started with this variable, in whichever session they are now; says how many.
 pub fn kill_all_with(name: &str, value: &str) -> usize {
-    let (variable, marked) = (format!("{name}={value}"), format!("{}\n", process_name_for(name, value)));
+    let variable = format!("{name}={value}");
+    let marked = format!("{}\n", process_name_for(name, value));
     // The name is read first, because exec replaces it with the variable.
     let matches = |pid: i32| {
         std::fs::read(format!("/proc/{pid}/comm")).is_ok_and(|found| found == marked.as_bytes())
@@ -135,7 +136,9 @@ mod tests {
         let start = |value: &str| {
             Command::new("sleep").arg("1000").env("PROFFER_TEST_KILL", value).process_group(0).spawn().unwrap()
         };
-        let (mut one, mut another, mut other) = (start(&value), start(&value), start("else"));
+        let mut one = start(&value);
+        let mut another = start(&value);
+        let mut other = start("else");
         // `spawn` returns before the kernel has set up the environment.
         let variable = format!("PROFFER_TEST_KILL={value}");
         let is_set = |child: &std::process::Child| has(child.id().cast_signed(), variable.as_bytes());
@@ -151,7 +154,8 @@ mod tests {
     #[test]
     fn many_questions_about_descendants_share_one_look() {
         let mut child = Command::new("sleep").arg("1000").spawn().unwrap();
-        let (own, pid) = (std::process::id().cast_signed(), child.id().cast_signed());
+        let own = std::process::id().cast_signed();
+        let pid = child.id().cast_signed();
         let parents = Parents::default();
         assert!(parents.descendants(own).contains(&pid));
         child.kill().unwrap();

@@ -80,7 +80,8 @@ mod tests {
 
     #[test]
     fn a_user_is_looked_up_again_after_a_while_or_a_change() {
-        let (mut recent, now) = (Recent(BTreeMap::new()), Moment::now());
+        let mut recent = Recent(BTreeMap::new());
+        let now = Moment::now();
         recent.insert("ann".to_owned(), now, None);
         assert_eq!([recent.get("ann", now), recent.get("bob", now)], [Some(None), None]);
         assert_eq!(recent.get("ann", Moment { files: FileVersions([Some((0, 0, 0, 0)); 2]), ..now }), None);

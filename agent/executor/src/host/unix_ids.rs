@@ -15,7 +15,8 @@ const FIRST_PERSONAL_ID: u32 = 1000;
 /// # Errors
 /// This machine has given the number to somebody else, who could then read the owner's files, and they theirs.
 pub(super) fn account(id: &UnixId) -> Result<Account, Error> {
-    let (user, group) = (Uid::from_raw(id.number()), Gid::from_raw(id.number()));
+    let user = Uid::from_raw(id.number());
+    let group = Gid::from_raw(id.number());
     if let Some(other) = other_use(id.number()) {
         return Err(Error::Clash { id: id.clone(), other });
     }
@@ -54,7 +55,8 @@ fn range_with(number: u32, text: &str, fields: fn(&str) -> Vec<&str>) -> Option<
 
 /// The line that names an id in `/etc/passwd`, and the one in `/etc/group`.
 pub(crate) fn entries(id: &UnixId, home: &str) -> [(&'static str, String); 2] {
-    let (name, number) = (id.name(), id.number());
+    let name = id.name();
+    let number = id.number();
     [("passwd", format!("{name}:x:{number}:{number}::{home}:/bin/sh\n")), ("group", format!("{name}:x:{number}:\n"))]
 }
 
@@ -85,7 +87,8 @@ fn admit_without_root(layout: &Layout, user: &str, owner: Option<&str>) -> Resul
     }
     // One person's tasks may both have their id and name the agent's account. So the note has the id's name too.
     let person = owner.filter(|_| is_account).map(|owner| UnixId::new(&format!("user-{owner}"), 0));
-    let (person, note) = (person.as_ref().map(UnixId::name), layout.sole_owner());
+    let person = person.as_ref().map(UnixId::name);
+    let note = layout.sole_owner();
     let noted = first_note(&note, &person.map_or_else(|| user.to_owned(), |person| format!("{user} {person}")))?;
     let (first, first_person) = noted.split_once(' ').map_or((&*noted, None), |(first, person)| (first, Some(person)));
     let first_id = UnixId::parse(first);
@@ -159,7 +162,9 @@ mod tests {
     #[test]
     fn its_owner_may_also_name_the_agents_account() {
         let own = users::own().to_string();
-        let (of_ann, of_bob, with_id) = ((&*own, Some("ann")), (&*own, Some("bob")), ("user-ann=70000", Some("ann")));
+        let of_ann = (&*own, Some("ann"));
+        let of_bob = (&*own, Some("bob"));
+        let with_id = ("user-ann=70000", Some("ann"));
         for tasks in [[with_id, of_ann, of_bob], [of_ann, with_id, of_bob], [of_ann, of_bob, with_id]] {
             let directory = tempfile::tempdir().unwrap();
             let layout = Layout::new(directory.path());

@@ -210,7 +210,8 @@ mod tests {
         assert_eq!(find_other(&own().to_string()).unwrap(), None, "its own user is no other");
         let error = find("nobody-of-this-name").unwrap_err().to_string();
         assert!(error.contains("nobody-of-this-name"), "{error}");
-        let (named, numbered) = (find("root").unwrap(), find("0").unwrap());
+        let named = find("root").unwrap();
+        let numbered = find("0").unwrap();
         assert_eq!(named, numbered);
         assert!(named.groups.contains(&named.group));
     }

@@ -128,7 +128,8 @@ async fn rotate_all(files: Vec<(PathBuf, Rotation)>) -> Vec<PathBuf> {
 fn rotate(path: &Path, rotation: Rotation) -> io::Result<()> {
     let Some(mut file) = open(path)? else { return Ok(()) };
     segments::recover(path)?;
-    let (from, metadata) = (segments::position_of(path)?, file.metadata()?);
+    let from = segments::position_of(path)?;
+    let metadata = file.metadata()?;
     let length = metadata.len();
     if length.saturating_sub(from.hole) <= rotation.size {
         return Ok(());
@@ -299,7 +300,8 @@ mod tests {
         let all: Vec<u8> = (0..20_000_u32).flat_map(u32::to_be_bytes).collect();
         for (cut, renamed) in [(false, false), (true, false), (true, true)] {
             let _ = fs::remove_file(directory.path().join("stdout.1"));
-            let (from, to) = (Position::default(), Position { before: 40_960, hole: 0 });
+            let from = Position::default();
+            let to = Position { before: 40_960, hole: 0 };
             // As far as an executor came before it was killed.
             fs::write(directory.path().join(".stdout.parts"), "0 0 40960 0 80000\n").unwrap();
             fs::write(&path, if cut { &all[40_960..] } else { &all[..] }).unwrap();

@@ -122,7 +122,9 @@ fn older(path: &Path, current: Position, position: u64, most: usize) -> io::Resu
 
 /// The older segments that hold something, the newest first, and where each begins.
 fn older_segments(path: &Path, current: Position) -> io::Result<Vec<(u64, PathBuf)>> {
-    let (mut segments, mut begin, mut missing) = (Vec::new(), current.begin(), 0);
+    let mut segments = Vec::new();
+    let mut begin = current.begin();
+    let mut missing = 0;
     if begin == 0 {
         return Ok(segments);
     }

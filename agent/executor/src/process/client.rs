@@ -187,7 +187,8 @@ impl Connection {
 
     async fn fail(&self, request: Request, error: &Error) {
         if let Request::Start(spec) = request {
-            let (kind, message) = (ConditionKind::CannotLaunch, chain(error));
+            let kind = ConditionKind::CannotLaunch;
+            let message = chain(error);
             report(&self.events, &spec.task_id, |task| Input::MachineFailed { task, kind, message }).await;
         }
     }

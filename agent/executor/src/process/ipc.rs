@@ -44,7 +44,8 @@ impl Namespaces {
             return Ok(None);
         }
         let Some(PrivateIpc { shm_size, name }) = task.private_ipc()? else { return Ok(None) };
-        let (owner, path) = (task.owner().map(str::to_owned), task.app_id().map(str::to_owned));
+        let owner = task.owner().map(str::to_owned);
+        let path = task.app_id().map(str::to_owned);
         let name = name.map(|text| Name { text, owner, path });
         let namespace = match self.by_task.get(&task.id).or_else(|| self.by_name.get(name.as_ref()?)) {
             Some(known) => Arc::clone(known),
@@ -77,7 +78,8 @@ fn create(shm_size: u32, base: Option<&File>) -> io::Result<[File; 2]> {
         unshare(CloneFlags::CLONE_NEWIPC | CloneFlags::CLONE_FS)?;
         base.map_or(Ok(()), private_tmp::enter)?;
         separate_mounts()?;
-        let (flags, options) = (MsFlags::MS_NOSUID | MsFlags::MS_NODEV, format!("mode=1777,size={shm_size}m"));
+        let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV;
+        let options = format!("mode=1777,size={shm_size}m");
         mount(Some("shm"), "/dev/shm", Some("tmpfs"), flags, Some(options.as_str()))?;
         Ok([File::open("/proc/thread-self/ns/ipc")?, File::open("/proc/thread-self/ns/mnt")?])
     })

@@ -46,7 +46,8 @@ mod tests {
 
     async fn applied(uid: u32, gid: u32, home: Option<&str>) -> Result<(u32, Option<String>, Option<u32>), Error> {
         let groups = [100, 200].map(Gid::from_raw).to_vec();
-        let (user, home) = (Uid::from_raw(1000), home.map(Into::into));
+        let user = Uid::from_raw(1000);
+        let home = home.map(Into::into);
         let mut ann = Account { user, group: groups[0], groups, variables: [].into(), home };
         let umask = apply(Login::new(uid, Some(gid), 0o027), ("ann", true), &mut ann).await?;
         Ok((ann.group.as_raw(), ann.variables.remove("HOME"), umask))

@@ -73,7 +73,8 @@ pub(crate) fn wrap(spec: &mut ProcessSpec, launch: &TaskLaunch, ipc: Option<Name
     }
     arguments.extend([END.to_owned(), user_text(spec.user.take().as_ref()), std::mem::take(&mut spec.program)]);
     arguments.append(&mut spec.arguments);
-    (spec.program, spec.arguments) = (OWN_PROGRAM.to_owned(), arguments);
+    spec.program = OWN_PROGRAM.to_owned();
+    spec.arguments = arguments;
     for environment in spec.devices.iter_mut().map(|devices| &mut devices.environment).chain([&mut spec.environment]) {
         *environment = std::mem::take(environment).into_iter().map(|(name, value)| (held(name), value)).collect();
     }
@@ -110,7 +111,8 @@ fn environment() -> Result<Vec<CString>, NulError> {
 pub fn mounted(arguments: &[String]) -> io::Result<std::convert::Infallible> {
     let wrong = || io::Error::other("usage: mounted SOURCE TARGET rw|ro ... -- USER PROGRAM ARGUMENTS...");
     let end = arguments.iter().step_by(3).position(|argument| argument == END).ok_or_else(wrong)? * 3;
-    let (mounts, program) = (&arguments[..end], &arguments[end + 1..]);
+    let mounts = &arguments[..end];
+    let program = &arguments[end + 1..];
     let [user, program, arguments @ ..] = program else { return Err(wrong()) };
     let mounts = match mounts {
         [flag, of_ipc, of_mounts, rest @ ..] if flag == IPC => {
@@ -142,7 +144,8 @@ pub fn mounted(arguments: &[String]) -> io::Result<std::convert::Infallible> {
 fn enter_again_as(account: &Account) -> io::Result<()> {
     let directory = std::env::current_dir()?;
     setgroups(&account.groups)?;
-    let (group, user) = (setfsgid(account.group), setfsuid(account.user));
+    let group = setfsgid(account.group);
+    let user = setfsuid(account.user);
     let entered = std::env::set_current_dir(&directory);
     setfsuid(user);
     setfsgid(group);
@@ -185,7 +188,8 @@ fn account(text: &str) -> Option<Option<Account>> {
         return Some(None);
     }
     let mut parts = text.splitn(3, ':');
-    let (uid, gid) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
+    let uid = parts.next()?.parse().ok()?;
+    let gid = parts.next()?.parse().ok()?;
     let groups = parts.next()?.split(',').filter(|group| !group.is_empty());
     let groups = groups.map(|group| group.parse().ok().map(Gid::from_raw)).collect::<Option<Vec<_>>>()?;
     Some(Some(Account {

@@ -130,8 +130,10 @@ impl OwnerNamespaces {
             return Ok(self.of(&launch.task.id));
         };
         let new = || User { namespaces: [None, None], tasks: 0, last_end: Instant::now() };
-        let (user, has_tmp) = (self.by_user.entry(name.clone()).or_insert_with(new), !needs_machine_tmp(launch));
-        let (slot, versions) = (&mut user.namespaces[usize::from(has_tmp)], FileVersions::now());
+        let user = self.by_user.entry(name.clone()).or_insert_with(new);
+        let has_tmp = !needs_machine_tmp(launch);
+        let slot = &mut user.namespaces[usize::from(has_tmp)];
+        let versions = FileVersions::now();
         let namespace = match slot {
             Some((known, namespace)) => {
                 if *known != versions {

@@ -36,7 +36,8 @@ pub(crate) fn keep_mounted(pid: u32, launch: &TaskLaunch) {
     }
     // The descriptor never leads to a later process with the same pid.
     let Ok(process) = refer(Path::new(&format!("/proc/{pid}"))) else { return };
-    let (mut task, mut checked) = (Mounted { process, launch: launch.clone() }, Versions::new());
+    let mut task = Mounted { process, launch: launch.clone() };
+    let mut checked = Versions::new();
     tokio::spawn(async move {
         while path_of(&task.process).join("ns/mnt").exists() {
             sleep(INTERVAL).await;
@@ -86,7 +87,8 @@ impl Mounted {
 /// Mounts the source if the namespace shows the machine's file at the target. Other mounts on either path stay.
 fn restore(namespace: &File, source: &Path, target: &str, is_read_only: bool) -> io::Result<()> {
     let Ok(uncovered) = fs::metadata(target).map(|file| id_of(&file)) else { return Ok(()) };
-    let (wanted, descriptors) = (id_of(&fs::metadata(source)?), refer(Path::new("/proc/self/fd"))?);
+    let wanted = id_of(&fs::metadata(source)?);
+    let descriptors = refer(Path::new("/proc/self/fd"))?;
     on_own_thread(|| {
         unshare(CloneFlags::CLONE_FS)?;
         enter(namespace)?;

@@ -35,7 +35,8 @@ pub(crate) async fn spec(
     namespaces: TaskNamespaces,
     lacks: Lacks,
 ) -> Result<ProcessSpec, Error> {
-    let (task, sandbox) = (&launch.task, launch.sandbox.as_path());
+    let task = &launch.task;
+    let sandbox = launch.sandbox.as_path();
     let command = &task.command;
     if command.value.is_empty() {
         return Err(Error::NoCommand);

@@ -45,7 +45,8 @@ pub(crate) fn chown_contents(directory: &Path, previous: Option<u32>, owner: Own
             || found.nlink() == 1
             || *names_seen.entry(inode).and_modify(|seen| *seen += 1).or_insert(1) == found.nlink();
         if is_only_here && previous.is_none_or(|previous| previous == found.uid()) {
-            let (user, group) = (Uid::from_raw(owner.uid), Gid::from_raw(owner.gid));
+            let user = Uid::from_raw(owner.uid);
+            let group = Gid::from_raw(owner.gid);
             fchownat(&file, "", Some(user), Some(group), AtFlags::AT_EMPTY_PATH | AtFlags::AT_SYMLINK_NOFOLLOW)?;
         }
         if found.is_dir() {

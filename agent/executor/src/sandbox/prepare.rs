@@ -126,7 +126,8 @@ mod tests {
         let sandbox = place.path().join("sandboxes/f/t");
         let server = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let launch = launch(&sandbox, format!("http://{}/file", server.local_addr().unwrap()));
-        let (own, user) = (nix::unistd::geteuid().as_raw(), Access::to(&launch).unwrap().owner());
+        let own = nix::unistd::geteuid().as_raw();
+        let user = Access::to(&launch).unwrap().owner();
         let state = || sandbox.metadata().map(|found| (found.uid(), found.mode() & 0o777)).unwrap();
         let serve = async {
             let (mut stream, _) = server.accept().await.unwrap();
@@ -144,7 +145,8 @@ mod tests {
     async fn no_user_reaches_a_sandbox_before_the_engine_has_mounted_its_directory() {
         harness::require!(Root);
         let place = harness::directory("agent").unwrap();
-        let (layout, file) = (crate::layout::Layout::new(place.path()), place.path().join("file"));
+        let layout = crate::layout::Layout::new(place.path());
+        let file = place.path().join("file");
         std::fs::write(layout.secured(), "").and_then(|()| std::fs::write(&file, "hi")).unwrap();
         let sandbox = layout.sandboxes().join("f/t");
         let mount = Mount { source: "./data".to_owned(), container_path: "/data".to_owned(), read_only: false };

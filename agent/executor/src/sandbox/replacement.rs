@@ -140,7 +140,8 @@ mod tests {
     #[test]
     fn a_volume_has_its_old_or_its_new_files_and_nothing_else_stays() {
         let home = tempfile::tempdir().unwrap();
-        let (layout, id) = (Layout::new(home.path()), "v".parse::<VolumeId>().unwrap());
+        let layout = Layout::new(home.path());
+        let id = "v".parse::<VolumeId>().unwrap();
         let begin = |text: &str| {
             let replacement = Replacement::begin(&layout, &id).unwrap();
             fs::write(replacement.files().join("file"), text).unwrap();

@@ -127,7 +127,8 @@ mod tests {
     #[test]
     fn a_used_volume_without_its_data_is_refused() {
         let directory = tempfile::tempdir().unwrap();
-        let (layout, id) = (Layout::new(directory.path()), VolumeId::new("v").unwrap());
+        let layout = Layout::new(directory.path());
+        let id = VolumeId::new("v").unwrap();
         check_data(&layout, &id).unwrap();
         make(&layout.volumes().join("v"), &layout.volume_files(), "rows");
         describe(&layout, VolumeInfo::new(id.clone()));

@@ -335,7 +335,8 @@ mod tests {
     #[test]
     fn missing_directories_of_the_machine_are_made() {
         let place = tempfile::tempdir().unwrap();
-        let (sandbox, missing) = (place.path().join("sandboxes/f/t"), place.path().join("srv/new/data"));
+        let sandbox = place.path().join("sandboxes/f/t");
+        let missing = place.path().join("srv/new/data");
         fs::create_dir_all(&sandbox).unwrap();
         let source = DirectorySource::Host(missing.display().to_string());
         let directories = vec![Directory { source, path: "data".to_owned(), read_only: false }];
@@ -371,7 +372,8 @@ mod tests {
     #[test]
     fn what_outlives_a_task_is_found_after_the_work_directory_was_moved() {
         let home = tempfile::tempdir().unwrap();
-        let (before, after) = (home.path().join("before"), home.path().join("after"));
+        let before = home.path().join("before");
+        let after = home.path().join("after");
         let run = |root: &Path, task: &str| {
             let sandbox = root.join("sandboxes/f").join(task);
             fs::create_dir_all(&sandbox).unwrap();
@@ -420,7 +422,8 @@ mod tests {
                 prepare(task, &group, Access::to(task).unwrap()).unwrap();
             }
             fs::write(files.join("kept"), "").unwrap();
-            let (volume, kept) = (files.metadata().unwrap(), files.join("kept").metadata().unwrap());
+            let volume = files.metadata().unwrap();
+            let kept = files.join("kept").metadata().unwrap();
             (volume.mode() & 0o777, volume.uid(), kept.uid())
         };
         let [nobody, daemon] = ["nobody", "daemon"].map(|name| users::find(name).unwrap().user.as_raw());
@@ -449,7 +452,8 @@ mod tests {
     /// A volume whose change from `nobody` to `daemon` has stopped halfway, at a file that was read-only then.
     fn half_changed_volume() -> tempfile::TempDir {
         let place = tempfile::tempdir().unwrap();
-        let (root, row) = (place.path(), place.path().join("volumes/v/files/table/row"));
+        let root = place.path();
+        let row = place.path().join("volumes/v/files/table/row");
         fs::write(Layout::new(root).secured(), "").unwrap();
         start(root, &["root"]).unwrap();
         fs::create_dir(row.parent().unwrap()).unwrap();

@@ -87,7 +87,8 @@ impl Scripts {
     /// Runs a script for a task on the agent of this name.
     pub(crate) async fn run(&self, script: Script, launch: Arc<TaskLaunch>, host: String) -> Result<(), ScriptError> {
         let Some(path) = self.path(script) else { return Ok(()) };
-        let (owned, job) = (path.to_owned(), launch.task.job_id().unwrap_or_default());
+        let owned = path.to_owned();
+        let job = launch.task.job_id().unwrap_or_default();
         // Both may wait for a file server or a directory server.
         let prepare = move || {
             let variables = variables::of(script, &launch, &host)?;
@@ -125,7 +126,8 @@ async fn execute(
         .usual_signals()
         .spawn()?;
     let group = child.id().and_then(|pid| i32::try_from(pid).ok()).map(Pid::from_raw);
-    let (mut errors, mut tail) = (child.stderr.take().ok_or(io::ErrorKind::BrokenPipe)?, Vec::new());
+    let mut errors = child.stderr.take().ok_or(io::ErrorKind::BrokenPipe)?;
+    let mut tail = Vec::new();
     let reading = async {
         keep_tail(&mut errors, &mut tail).await;
         std::future::pending().await

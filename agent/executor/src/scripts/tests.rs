@@ -85,7 +85,8 @@ async fn a_failure_says_how_the_script_ended() {
 #[tokio::test]
 async fn a_script_that_others_can_replace_is_not_run() {
     let (directory, scripts) = prolog(r#"touch "$0.ran""#);
-    let (path, elsewhere) = (directory.path().join("prolog"), tempfile::tempdir().unwrap());
+    let path = directory.path().join("prolog");
+    let elsewhere = tempfile::tempdir().unwrap();
     set_mode(elsewhere.path(), 0o755);
     let link = elsewhere.path().join("link");
     symlink(&path, &link).unwrap();

@@ -13,14 +13,16 @@ const CHARACTERS_MAX: usize = 200;
 
 /// The variables for a task on the agent of this name. It looks up the task's user, which may block.
 pub(super) fn of(script: Script, launch: &TaskLaunch, host: &str) -> Result<Variables, ScriptError> {
-    let (task, user) = (&launch.task, user(launch)?);
+    let task = &launch.task;
+    let user = user(launch)?;
     let job = task.job_id().map(|job| job.to_string());
     let details = task.options.job_details.as_deref().cloned().unwrap_or_default();
     let number = |number: Option<u64>| number.map(|number| number.to_string());
     let name = |name: Option<String>| name.filter(|name| is_plain(name));
     let gpus: Vec<String> = launch.gpus.iter().map(ToString::to_string).collect();
     let context = if script == Script::Prolog { "prolog_slurmd" } else { "epilog_slurmd" };
-    let (id, index) = (number(details.number).or_else(|| job.clone()), number(details.index));
+    let id = number(details.number).or_else(|| job.clone());
+    let index = number(details.index);
     let all = [
         ("PATH", Some(PATH.to_owned())),
         ("SLURM_SCRIPT_CONTEXT", Some(context.to_owned())),
@@ -45,7 +47,8 @@ pub(super) fn of(script: Script, launch: &TaskLaunch, host: &str) -> Result<Vari
 /// The task's user as this machine knows it. A script would fail for an invented user, and take the node out of service.
 fn user(launch: &TaskLaunch) -> Result<users::Account, ScriptError> {
     let own = || {
-        let (user, group) = (nix::unistd::geteuid(), nix::unistd::getegid());
+        let user = nix::unistd::geteuid();
+        let group = nix::unistd::getegid();
         users::Account { user, group, groups: Vec::new(), variables: users::variables(None), home: None }
     };
     let Some(name) = launch.task.command.user.as_ref().or(launch.user.as_ref()) else { return Ok(own()) };

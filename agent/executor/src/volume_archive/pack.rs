@@ -33,7 +33,8 @@ pub fn pack(directory: Option<&Path>, to: &mut dyn Write, warn: &mut dyn FnMut(S
     let mut first_names = HashMap::<(u64, u64), (PathBuf, u64)>::new();
     let mut has_warned = false;
     let mut add = |path: &Path, name: &Path, found: &Metadata| {
-        let (none, inode) = (Path::new(""), (found.dev(), found.ino()));
+        let none = Path::new("");
+        let inode = (found.dev(), found.ino());
         if !has_warned && has_attributes(path) {
             has_warned = true;
             warn(format!(

@@ -74,7 +74,8 @@ fn check_supported(entry: &mut Entry<'_, '_>) -> io::Result<()> {
 
 /// An archive ends with at least two blocks of zeros, of which the first was read. Other data would be lost silently.
 fn check_end(mut rest: impl Read) -> io::Result<()> {
-    let (mut buffer, mut zeros) = ([0; BLOCK_BYTES as usize], 0);
+    let mut buffer = [0; BLOCK_BYTES as usize];
+    let mut zeros = 0;
     while let count @ 1.. = rest.read(&mut buffer)? {
         if buffer[..count].iter().any(|byte| *byte != 0) {
             return Err(io::Error::other("the archive has data after its end, so it is damaged or concatenated"));

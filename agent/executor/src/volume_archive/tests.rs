@@ -87,7 +87,8 @@ fn files_survive_in_both_directions_between_proffer_and_gnu_tar() {
         "(find . -type d; find . ! -type d; echo ./hard; echo ./closed/inner/file) | tar -c --no-recursion -T -",
     ];
     for (index, writer) in writers.into_iter().enumerate() {
-        let (archive, root) = (shell(&at("source"), writer), at(&index.to_string()));
+        let archive = shell(&at("source"), writer);
+        let root = at(&index.to_string());
         assert_eq!(import(&archive, &root).expect(writer), [""; 0]);
         assert_eq!(listing(&root), expected, "{writer}");
         assert_eq!(content_bytes(decompress(io::Cursor::new(archive)).unwrap()).unwrap(), 103_902, "{writer}");
@@ -132,7 +133,8 @@ fn nothing_outside_the_volume_changes() {
     let home = tempfile::tempdir().unwrap();
     shell(home.path(), "mkdir out; echo kept >out/file");
     let outside = home.path().join("out");
-    let (before, absolute) = (listing(&outside), format!("{}/file", outside.display()));
+    let before = listing(&outside);
+    let absolute = format!("{}/file", outside.display());
     let cases = [
         (false, vec![(Regular, "../out/file", "")]),
         (false, vec![(Regular, absolute.as_str(), "")]),

@@ -24,7 +24,8 @@ pub fn unpack(
     admit: &mut dyn FnMut(u64) -> io::Result<()>,
     warn: &mut dyn FnMut(String),
 ) -> io::Result<()> {
-    let (mut tree, mut of_root) = (Tree::open(root, Existing::Replace, None)?, Attributes::default());
+    let mut tree = Tree::open(root, Existing::Replace, None)?;
+    let mut of_root = Attributes::default();
     for_each_member(from, |names, entry| {
         admit(entry.size())?;
         let path = entry.path()?.into_owned();

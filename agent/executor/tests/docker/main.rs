@@ -431,7 +431,8 @@ async fn a_staged_sandbox_keeps_its_mounts_when_it_moves() {
     require!(Root, Docker);
     let bench = Bench::new().await;
     let layout = agent_executor::layout::Layout::new(bench.sandbox.path());
-    let (sandbox, staged) = (layout.sandboxes().join("f/t"), layout.staged_sandboxes().join("f/t"));
+    let sandbox = layout.sandboxes().join("f/t");
+    let staged = layout.staged_sandboxes().join("f/t");
     std::fs::create_dir_all(&sandbox).and_then(|()| std::fs::create_dir_all(&staged)).unwrap();
     std::os::unix::fs::chown(&staged, Some(1234), Some(1234)).unwrap();
     std::fs::write(layout.secured(), "").unwrap();
@@ -541,7 +542,8 @@ async fn a_container_waits_for_the_one_whose_network_it_joins() {
         tokio::task::yield_now().await;
         bench.start(&first).await
     });
-    let (joining, joined) = (joining.unwrap(), joined.unwrap());
+    let joining = joining.unwrap();
+    let joined = joined.unwrap();
     assert!(joined.ip_address.is_some());
     assert_eq!(joining.ip_address, joined.ip_address);
     assert_eq!(bench.wait(&joining.id).await.code, 0);
@@ -709,7 +711,8 @@ async fn a_start_that_nobody_waits_for_leaves_nothing() {
         let event = async { while events.next().await.unwrap().unwrap().action.as_deref() != Some(action) {} };
         timeout(WAIT_TIMEOUT, event).await.unwrap_or_else(|_| panic!("the container does not {action}"));
     };
-    let (spec, unwanted) = (bench.spec("sleep 1000"), CancellationToken::new());
+    let spec = bench.spec("sleep 1000");
+    let unwanted = CancellationToken::new();
     // Given up as soon as there is a container.
     tokio::select! {
         biased;

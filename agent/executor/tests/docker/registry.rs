@@ -62,7 +62,8 @@ impl Registry {
 /// Moves the bench's image into the registry: its name there.
 async fn publish(bench: &Bench, registry: &Registry) -> String {
     let docker = bench.engine.docker().unwrap();
-    let (repository, tag) = (format!("localhost:{}/private", registry.port), "1");
+    let repository = format!("localhost:{}/private", registry.port);
+    let tag = "1";
     let named = TagImageOptionsBuilder::default().repo(&repository).tag(tag).build();
     docker.tag_image(&bench.image, Some(named)).await.unwrap();
     let credentials = DockerCredentials {
@@ -91,13 +92,16 @@ fn engine_of_an_agent(file: &Path) -> Engine {
 #[harness::test(multi_thread)]
 async fn a_task_runs_its_pinned_image_or_fails() {
     harness::require!(Docker);
-    let (bench, other, registry) = (Bench::new().await, Bench::new().await, Registry::start().await);
+    let bench = Bench::new().await;
+    let other = Bench::new().await;
+    let registry = Registry::start().await;
     let mut pinned = other.start(&other.spec("true")).await.unwrap().image;
     // Both benches have built the same content, which would make their images one.
     pinned.content = None;
     let with_pin = |image: &str| {
         let mut spec = bench.spec("true");
-        (spec.docker.image, spec.docker.credentials) = (image.to_owned(), Some(registry.login()));
+        spec.docker.image = image.to_owned();
+        spec.docker.credentials = Some(registry.login());
         std::sync::Arc::make_mut(&mut spec.task).options.pinned_image = Some(Box::new(pinned.clone()));
         spec
     };
@@ -123,8 +127,10 @@ async fn a_pinned_image_is_found_by_its_content_when_its_tag_and_its_id_do_not_l
     harness::require!(Docker);
     let bench = Bench::new().await;
     // The images of other tests have the same content as the bench's.
-    let (unique, mut spec) = (format!("{}-unique", bench.image), bench.spec("true"));
-    let (container, mark) = (bench.start(&spec).await.unwrap().id, format!("ENV MARK={unique}"));
+    let unique = format!("{}-unique", bench.image);
+    let mut spec = bench.spec("true");
+    let container = bench.start(&spec).await.unwrap().id;
+    let mark = format!("ENV MARK={unique}");
     assert!(
         Command::new("docker").args(["commit", "--change", &mark, &container, &unique]).status().unwrap().success()
     );
@@ -139,7 +145,8 @@ async fn a_pinned_image_is_found_by_its_content_when_its_tag_and_its_id_do_not_l
     assert_eq!(bench.start(&spec).await.unwrap().image.content, pinned.content);
     bench.clear().await;
 
-    let (planted, context) = (format!("{unique}-planted"), harness::directory("files").unwrap());
+    let planted = format!("{unique}-planted");
+    let context = harness::directory("files").unwrap();
     fs::write(context.path().join("Dockerfile"), format!("FROM {unique}\nHEALTHCHECK CMD true\n")).unwrap();
     assert!(
         Command::new("docker").args(["build", "-q", "-t", &planted]).arg(context.path()).status().unwrap().success()
@@ -195,15 +202,18 @@ async fn private_images_are_pulled_as_who_the_task_or_the_agent_is() {
 #[harness::test(multi_thread)]
 async fn a_pulled_image_is_removed_only_if_it_is_unused_and_can_be_pulled_again() {
     harness::require!(Docker);
-    let (bench, registry) = (Bench::new().await, Registry::start().await);
-    let (layout, mut spec) = (Layout::new(bench.sandbox.path()), bench.spec("true"));
+    let bench = Bench::new().await;
+    let registry = Registry::start().await;
+    let layout = Layout::new(bench.sandbox.path());
+    let mut spec = bench.spec("true");
     spec.sandbox = layout.root().join("sandboxes/framework/task");
     [&spec.sandbox, &layout.pulled_images()].into_iter().for_each(|path| fs::create_dir_all(path).unwrap());
     let container = bench.start(&spec).await.unwrap().id;
     assert_eq!(PulledImage::list(&layout), [], "it was there before");
 
     // An image with one name, which no other test has.
-    let (name, login) = (format!("localhost:{}/private:1", registry.port), layout.root().join("config.json"));
+    let name = format!("localhost:{}/private:1", registry.port);
+    let login = layout.root().join("config.json");
     fs::write(&login, registry.login()).unwrap();
     let docker = |words: &[&str]| {
         let output = Command::new("docker").arg("--config").arg(layout.root()).args(words).output().unwrap();
@@ -215,7 +225,8 @@ async fn a_pulled_image_is_removed_only_if_it_is_unused_and_can_be_pulled_again(
     forget(&bench, &name).await;
 
     let agent = engine_of_an_agent(&login);
-    (spec.docker.image, spec.docker.credentials) = (name.clone(), Some(registry.login()));
+    spec.docker.image = name.clone();
+    spec.docker.credentials = Some(registry.login());
     let pull = async || {
         bench.start(&spec).await.unwrap();
         PulledImage::list(&layout).remove(0)

@@ -186,10 +186,12 @@ async fn a_process_with_mounts_gains_no_privileges() {
 async fn one_mount_does_not_change_the_source_of_the_next() {
     require!(Root, Mounts);
     let mut world = secured().await;
-    let (host, target) = (harness::directory("files").unwrap(), harness::directory("files").unwrap());
+    let host = harness::directory("files").unwrap();
+    let target = harness::directory("files").unwrap();
     fs::create_dir(host.path().join("inner")).unwrap();
     fs::write(host.path().join("inner/file"), "meant").unwrap();
-    let (covered, target) = (host.path().to_str().unwrap(), target.path().to_str().unwrap());
+    let covered = host.path().to_str().unwrap();
+    let target = target.path().to_str().unwrap();
     let mounts = [(volume("v"), covered), (DirectorySource::Host(format!("{covered}/inner")), target)];
     world.outcome(task_of("nobody", &format!("cat {target}/file"), &mounts)).await;
     assert_eq!(world.file("nobody", "stdout"), "meant", "{}", world.file("nobody", "stderr"));
@@ -200,7 +202,8 @@ async fn a_secret_returns_after_the_file_under_it_is_replaced() {
     require!(Root, Mounts);
     let mut world = secured().await;
     let machine = harness::directory("files").unwrap();
-    let (path, next) = (machine.path().join("key"), machine.path().join("next"));
+    let path = machine.path().join("key");
+    let next = machine.path().join("next");
     fs::write(&path, "placeholder").unwrap();
     let mut task = task_of("nobody", "echo >started; exec sleep 600", &[]);
     task.command.uris = vec![Uri::secret(path.to_str().unwrap(), b"secret")];

@@ -135,7 +135,8 @@ async fn what_ends_while_nobody_is_there_is_told_truthfully() {
     let mut world = World::new().await;
     world.launch(waiting("t", 3)).await;
     world.running("t").await;
-    let (pid, launcher) = (world.pid_of("t").await, world.launcher_pid());
+    let pid = world.pid_of("t").await;
+    let launcher = world.launcher_pid();
     world.kill_executor();
     kill(Pid::from_raw(launcher), Signal::SIGKILL).unwrap();
     until_gone(launcher).await;
@@ -153,7 +154,8 @@ async fn a_shutdown_leaves_nothing() {
     let mut world = World::new().await;
     world.launch(shell("t", "echo $$; exec sleep 1000")).await;
     world.running("t").await;
-    let (pid, launcher) = (world.pid_of("t").await, world.launcher_pid());
+    let pid = world.pid_of("t").await;
+    let launcher = world.launcher_pid();
     world.end().await;
     until_gone(pid).await;
     until_gone(launcher).await;
@@ -163,7 +165,8 @@ async fn an_executor_whose_directory_is_removed_ends() {
     let mut world = World::new().await;
     world.launch(shell("t", "echo $$; exec sleep 1000")).await;
     world.running("t").await;
-    let (pid, launcher) = (world.pid_of("t").await, world.launcher_pid());
+    let pid = world.pid_of("t").await;
+    let launcher = world.launcher_pid();
     fs::remove_dir_all(world.run_directory()).unwrap();
     world.leave();
     world.until_executor_ends().await;

@@ -85,7 +85,8 @@ async fn a_process_finds_directories_at_absolute_paths() {
         path: path.display().to_string(),
         read_only,
     };
-    let (at, read_only_at) = (target.path().display(), other.path().display());
+    let at = target.path().display();
+    let read_only_at = other.path().display();
     let line = format!(
         "id -un; cat {at}/file; echo > {at}/new || exit 1; echo > {read_only_at}/never; ls {at} | wc -l; \
         echo $LD_LIBRARY_PATH; grep SigIgn /proc/self/status"

@@ -47,7 +47,8 @@ impl ExecutorService for Service {
     async fn attach(&self, request: Request<Streaming<ExecutorCall>>) -> Result<Response<Self::AttachStream>, Status> {
         let (events, outgoing) = mpsc::channel(64);
         *self.events.lock().unwrap() = Some(events);
-        let (mut incoming, calls) = (request.into_inner(), self.calls.clone());
+        let mut incoming = request.into_inner();
+        let calls = self.calls.clone();
         tokio::spawn(async move {
             while let Ok(Some(call)) = incoming.message().await {
                 if calls.send(FromExecutor::try_from(call).unwrap()).await.is_err() {

@@ -63,7 +63,8 @@ impl Ages {
     pub(super) fn collect(&mut self, layout: &Layout, model: &Model, keep: Duration) -> (u32, BTreeSet<TaskKey>) {
         let is_old = |changed: SystemTime| changed.elapsed().is_ok_and(|age| age >= keep);
         let due: Vec<_> = self.by_time.iter().take_while(|(changed, _)| is_old(*changed)).cloned().collect();
-        let (mut removed, mut gone) = (0, BTreeSet::new());
+        let mut removed = 0;
+        let mut gone = BTreeSet::new();
         for entry in due {
             self.by_time.remove(&entry);
             let (_, key) = entry;
@@ -112,7 +113,8 @@ mod tests {
 
     #[test]
     fn executors_are_looked_at_rarely_unless_the_disk_is_full() {
-        let (mut ages, week) = (Ages::default(), Duration::from_secs(7 * 86_400));
+        let mut ages = Ages::default();
+        let week = Duration::from_secs(7 * 86_400);
         assert_eq!([week, week, Duration::ZERO].map(|keep| ages.are_executors_due(keep)), [true, false, true]);
     }
 }

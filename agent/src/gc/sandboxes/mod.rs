@@ -63,10 +63,13 @@ pub(crate) async fn run(
     completed_tasks: CompletedTasks,
     policy: Policy,
 ) {
-    let (mut marks, mut ages, mut pressure) = (Vec::new(), Ages::default(), Pressure::default());
+    let mut marks = Vec::new();
+    let mut ages = Ages::default();
+    let mut pressure = Pressure::default();
     let mut ticker = tokio::time::interval(policy.interval);
     loop {
-        let (layout, completed_tasks) = (layout.clone(), completed_tasks.clone());
+        let layout = layout.clone();
+        let completed_tasks = completed_tasks.clone();
         tokio::select! {
             count = retired.recv_many(&mut marks, MARKS_MAX) => {
                 if count == 0 {
@@ -175,7 +178,8 @@ fn has_members(common: &Path, sandboxes: &Path) -> bool {
 
 /// Removes a directory that tasks had in common, unless another one has just joined.
 fn remove_shared(common: &Path, layout: &Layout, sandboxes: &Path) -> u32 {
-    let (files, trash) = (leads_to(common, &layout.shared_files()), &layout.root().join(TRASH));
+    let files = leads_to(common, &layout.shared_files());
+    let trash = &layout.root().join(TRASH);
     if trash.exists() && remove(trash) == 0 || fs::rename(common, trash).is_err() {
         return 0;
     }
@@ -332,7 +336,8 @@ mod tests {
     fn what_tasks_had_in_common_goes_with_the_last_of_their_sandboxes() {
         let directory = tempfile::tempdir().unwrap();
         let layout = Layout::new(directory.path());
-        let (common, files) = (layout.shared().join("f/both"), layout.shared_files().join("secret"));
+        let common = layout.shared().join("f/both");
+        let files = layout.shared_files().join("secret");
         fs::create_dir_all(&files).unwrap();
         fs::create_dir_all(common.join(MEMBERS).join("a")).unwrap();
         std::os::unix::fs::symlink(&files, common.join(FILES)).unwrap();
@@ -365,7 +370,8 @@ mod tests {
             fs::File::open(&path).unwrap().set_modified(SystemTime::now() - 8 * DAY).unwrap();
             path
         };
-        let (ended, lives) = (make(&ExecutorId::built_in()), make(&lives));
+        let ended = make(&ExecutorId::built_in());
+        let lives = make(&lives);
         collect(&layout, &model, Policy { delay: 7 * DAY, headroom: 0.0, interval: DAY });
         assert_eq!((ended.exists(), lives.exists()), (false, true));
         collect_executors(&layout.runs(), &layout.root().join(TRASH), &Model::empty(), 7 * DAY);
@@ -375,7 +381,8 @@ mod tests {
     #[test]
     fn what_is_wanted_again_while_it_is_removed_is_there() {
         let directory = tempfile::tempdir().unwrap();
-        let (path, trash) = (directory.path().join("run"), directory.path().join(TRASH));
+        let path = directory.path().join("run");
+        let trash = directory.path().join(TRASH);
         let make = |name: &str| {
             fs::create_dir_all(&path).unwrap();
             fs::write(path.join(name), "").unwrap();
@@ -422,7 +429,8 @@ mod tests {
     #[test]
     fn between_scans_only_sandboxes_that_are_due_are_looked_at() {
         let directory = tempfile::tempdir().unwrap();
-        let (layout, mut ages) = (Layout::new(directory.path()), Ages::default());
+        let layout = Layout::new(directory.path());
+        let mut ages = Ages::default();
         for (task, days) in [("young", 1), ("written", 8), ("running", 8)] {
             sandbox(&layout, task, days * DAY);
         }

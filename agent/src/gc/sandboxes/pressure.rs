@@ -43,8 +43,8 @@ impl Pressure {
         ages: &mut Ages,
         has_less_than: &dyn Fn(f64) -> bool,
     ) -> Relief {
-        let (is_short, is_urgent) =
-            (|| has_less_than(policy.headroom), || has_less_than(policy.headroom * URGENT_PART));
+        let is_short = || has_less_than(policy.headroom);
+        let is_urgent = || has_less_than(policy.headroom * URGENT_PART);
         if is_short() {
             remove_caches(layout, model);
         }
@@ -115,7 +115,8 @@ mod tests {
     /// What is left on a disk that has `free` before, and gains 0.03 with each file but the small one.
     fn left(free: f64, interval: Duration) -> Vec<&'static str> {
         let directory = tempfile::tempdir().unwrap();
-        let (layout, mut ages) = (Layout::new(directory.path()), Ages::default());
+        let layout = Layout::new(directory.path());
+        let mut ages = Ages::default();
         let path = |name| layout.root().join(name);
         for (name, age) in FILES.into_iter().zip((0..5).rev()) {
             let parent = path(name).parent().unwrap().to_owned();

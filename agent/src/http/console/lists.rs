@@ -42,7 +42,8 @@ pub(super) fn tasks(model: &Model, current: &Current, places: &Places, request: 
 
 /// The filter of the tasks also applies here.
 pub(super) fn executors(model: &Model, current: &Current, places: &Places, request: &PageRequest) -> Section {
-    let (data, filter) = (model.read(), request.filter());
+    let data = model.read();
+    let filter = request.filter();
     let row = |(key, view): (&(FrameworkId, ExecutorId), &ExecutorView)| {
         let used = current.executors.get(key).map(|amounts| amounts.used).unwrap_or_default();
         let (tone, state) = if view.connected { (Tone::Good, "connected") } else { (Tone::Busy, "connecting") };

@@ -37,7 +37,8 @@ pub(super) fn page(agent: Option<&AgentView>, current: &Current, places: &Places
 
 fn problems(agent: &AgentView, current: &Current) -> Vec<v1::Problem> {
     let Some(id) = &agent.id else { return Vec::new() };
-    let (subject, argument) = (Subject::agent(id, &agent.info.hostname), shell_word(id.as_str()));
+    let subject = Subject::agent(id, &agent.info.hostname);
+    let argument = shell_word(id.as_str());
     let since = |kind| current.conditions_since.get(&kind).copied().unwrap_or(Wall(0));
     let problems = agent
         .conditions
@@ -47,7 +48,8 @@ fn problems(agent: &AgentView, current: &Current) -> Vec<v1::Problem> {
 }
 
 fn figures(agent: &AgentView, current: &Current) -> Body {
-    let (requested, used) = (current.machine.requested, current.machine.used);
+    let requested = current.machine.requested;
+    let used = current.machine.used;
     let whole = v1::Usage::requested(|name| agent.info.resources.scalar(name));
     let shares = |label, amount: fn(&v1::Usage) -> Option<u64>, show| {
         Figure::shares(label, amount(&requested).unwrap_or(0), amount(&used), amount(&whole).unwrap_or(0), show)

@@ -24,7 +24,8 @@ impl Claim {
 
     fn take_named(prefix: &str, candidates: Vec<u32>, count: usize) -> Self {
         let count = count.min(candidates.len());
-        let (mut cores, mut marks) = (Vec::new(), Vec::new());
+        let mut cores = Vec::new();
+        let mut marks = Vec::new();
         for others in 0..=u8::MAX {
             // Agents that share cores start far apart: at the beginning, the half, a quarter, three quarters and so on.
             let start = candidates.len() * usize::from(others.reverse_bits()) / 256;

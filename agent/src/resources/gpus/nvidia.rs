@@ -131,7 +131,8 @@ fn run(root: &Path, name: &str, arguments: &[&str]) -> Option<String> {
     let installed = Some(root.join("usr/bin").join(name)).filter(|path| path.exists());
     let mut command = Command::new(installed.unwrap_or_else(|| name.into()));
     let started = command.args(arguments).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn();
-    let (mut program, deadline) = (started.ok()?, Instant::now() + NVIDIA_SMI_TIMEOUT);
+    let mut program = started.ok()?;
+    let deadline = Instant::now() + NVIDIA_SMI_TIMEOUT;
     while matches!(program.try_wait(), Ok(None)) {
         if Instant::now() > deadline {
             // It is not waited for: with a broken GPU it may hang in the kernel.

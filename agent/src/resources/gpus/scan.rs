@@ -119,7 +119,8 @@ impl DetectedGpus {
 /// A device file with its number, or with the number that it will have once it exists.
 pub(super) fn device(path: &Path, expected: Option<DeviceNumber>) -> GpuFile {
     let number = fs::metadata(path).map_or(expected, |file| {
-        let (major, minor) = (u32::try_from(major(file.rdev())).ok()?, u32::try_from(minor(file.rdev())).ok()?);
+        let major = u32::try_from(major(file.rdev())).ok()?;
+        let minor = u32::try_from(minor(file.rdev())).ok()?;
         file.file_type().is_char_device().then_some(DeviceNumber { major, minor })
     });
     GpuFile { path: path.display().to_string(), number }

@@ -47,7 +47,8 @@ pub(crate) async fn show<T: Listed>(
         output.list(&fetch(&mut operator).await?)?;
         return Ok(ExitCode::SUCCESS);
     }
-    let (mut seen, mut away) = (false, false);
+    let mut seen = false;
+    let mut away = false;
     loop {
         let mut shown = false;
         let watched = watch(&mut operator, kind, &fetch, &output, &mut shown).await;

@@ -115,7 +115,8 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
             }
         };
     }
-    let (framework_id, agent_id) = (filter.framework.clone(), filter.agent.clone());
+    let framework_id = filter.framework.clone();
+    let agent_id = filter.agent.clone();
     let request = v1::ListUsageRequest { framework_id, agent_id, ..usage::request(SubjectKind::Task) };
     let fetch = async |operator: &mut Operator| {
         let tasks = operator.tasks(&filter).await?;

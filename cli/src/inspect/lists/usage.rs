@@ -30,7 +30,8 @@ pub(crate) async fn fetch(
     operator: &mut Operator,
     request: &v1::ListUsageRequest,
 ) -> Result<Option<Vec<v1::UsageRecord>>, OperatorError> {
-    let (mut request, mut records) = (request.clone(), Vec::new());
+    let mut request = request.clone();
+    let mut records = Vec::new();
     loop {
         let asked = &request;
         let call = |channel| async move {
@@ -99,7 +100,8 @@ pub(crate) fn bytes(bytes: u64) -> String {
 
 /// The amounts for programs. An unknown one is null.
 pub(crate) fn json(record: &v1::UsageRecord) -> Value {
-    let (requested, used) = (record.requested.unwrap_or_default(), record.used.unwrap_or_default());
+    let requested = record.requested.unwrap_or_default();
+    let used = record.used.unwrap_or_default();
     let cpus = |usage: v1::Usage| usage.cpus_milli.map(|milli| milli as f64 / 1000.0);
     json!({
         "time_ms": record.time_ms,

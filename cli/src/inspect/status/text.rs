@@ -91,10 +91,13 @@ fn resources(cluster: &v1::Cluster, status: &v1::ClusterStatus) -> Vec<(&'static
     let read = |wire: &[v1::Resource]| -> Quantities {
         proffer_proto::convert::quantities_from_wire(wire.to_vec(), "resources").unwrap_or_default()
     };
-    let (total, requested) = (read(&cluster.total), read(&cluster.used));
+    let total = read(&cluster.total);
+    let requested = read(&cluster.used);
     let line = |name: ResourceName, show: fn(u64) -> String, used: Option<String>| {
-        let (total, requested) = (total.get(&name).milli(), requested.get(&name).milli());
-        let (free, used) = (total.saturating_sub(requested), used.map(|used| format!(", {used} used")));
+        let total = total.get(&name).milli();
+        let requested = requested.get(&name).milli();
+        let free = total.saturating_sub(requested);
+        let used = used.map(|used| format!(", {used} used"));
         let text = format!("{} of {} free, {} requested", show(free), show(total), show(requested));
         if total == 0 { String::new() } else { text + &used.unwrap_or_default() }
     };

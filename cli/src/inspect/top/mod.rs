@@ -136,7 +136,8 @@ async fn keep_showing(
     mut table: Table,
     mut operator: Operator,
 ) -> Result<ExitCode> {
-    let (mut shown, mut is_away) = (String::new(), false);
+    let mut shown = String::new();
+    let mut is_away = false;
     loop {
         let screen = || [table.text()].into_iter().chain(table.remark()).collect::<Vec<_>>().join("\n");
         let text = if options.json { table.json().to_string() } else { screen() };
@@ -154,7 +155,8 @@ async fn keep_showing(
                 if !std::mem::replace(&mut is_away, true) {
                     eprintln!("proffer: lost the connection to the master ({error}); reconnecting");
                 }
-                (shown, operator) = (String::new(), options.master.operator());
+                shown = String::new();
+                operator = options.master.operator();
             }
             Err(error) => return Err(error.into()),
         }

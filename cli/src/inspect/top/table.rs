@@ -58,7 +58,8 @@ impl Table {
         records.sort_by_cached_key(|record| (Reverse(self.order.amount(record)), self.names(record)));
         let all = records.len();
         records.truncate(self.limit.unwrap_or(all));
-        (self.left_out, self.rows) = (all - records.len(), records);
+        self.left_out = all - records.len();
+        self.rows = records;
         let agents = || self.rows.iter().map(|row| &row.agent_id).filter(|id| !id.is_empty());
         if agents().any(|id| !self.hostnames.contains_key(id)) {
             let unnamed = agents().map(|id| (id.clone(), String::new()));
@@ -97,7 +98,8 @@ impl Table {
 
     pub(super) fn json(&self) -> Value {
         let row = |record: &v1::UsageRecord| {
-            let (mut row, subject) = (usage::json(record), record.subject.clone().unwrap_or_default());
+            let mut row = usage::json(record);
+            let subject = record.subject.clone().unwrap_or_default();
             let names = [
                 ("kind", subject.kind),
                 ("id", subject.id),

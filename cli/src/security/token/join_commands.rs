@@ -56,7 +56,8 @@ pub(crate) fn print(tokens: &[v1::CreatedToken], known: &[v1::Announcement]) -> 
 /// A sentence that says where to run the commands, and one command for each role that may use the token.
 fn commands(created: &v1::CreatedToken, known: &[v1::Announcement]) -> (&'static str, Vec<String>) {
     let record = created.record.clone().unwrap_or_default();
-    let (token, zookeeper) = (&created.token, created.zookeeper.as_str());
+    let token = &created.token;
+    let zookeeper = created.zookeeper.as_str();
     let masters = created.masters.join(",");
     let join = |role: &str| format!("proffer {role} --join {token} --master {}", quoted(&masters));
     // The servers of a cluster on one machine stay closed to other machines.

@@ -145,7 +145,8 @@ async fn create_for_login_node(options: &Create, account: v1::AccountChange) -> 
     if options.name.is_some() || options.uses.is_some() {
         return Err(usage("the token of a login node takes neither a name nor --uses"));
     }
-    let (kind, name) = ("user".to_owned(), ANY_UNIX_USER.to_owned());
+    let kind = "user".to_owned();
+    let name = ANY_UNIX_USER.to_owned();
     let label = options.label.clone().unwrap_or_default();
     let request =
         v1::CreateTokenRequest { kind, name, valid_ms: options.valid, uses: None, account: Some(account), label };
@@ -177,8 +178,8 @@ async fn create_one(options: &Create, kind: Kind, account: v1::AccountChange) ->
 pub(super) fn show_for_user(created: &v1::CreatedToken, is_quiet: bool) -> Result<()> {
     output::text(&created.token)?;
     if !is_quiet {
-        let (record, master) =
-            (created.record.clone().unwrap_or_default(), created.masters.first().map_or("MASTER", String::as_str));
+        let record = created.record.clone().unwrap_or_default();
+        let master = created.masters.first().map_or("MASTER", String::as_str);
         eprintln!(
             "This token for {} is shown only once (expires: {}). To store it, run `proffer login {master}` and paste \
              it.",

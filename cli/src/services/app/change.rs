@@ -62,7 +62,8 @@ pub(super) async fn update(Described { change, id, fields }: Described) -> Resul
 /// A reset is not sent, so the server cannot notice a mistake in its name.
 async fn refuse_unknown_resets(marathon: &Marathon, app: &Value, fields: &[Field]) -> Result<()> {
     for probe in fields.iter().filter_map(|field| field.probe(app)) {
-        let (name, mut app) = (probe.name(), app.clone());
+        let name = probe.name();
+        let mut app = app.clone();
         fields::update(&mut app, &[probe])?;
         if let Err(Refusal::Invalid(problems)) = check(marathon, app).await
             && problems.iter().flat_map(|problem| &problem.errors).any(|error| error.contains("no such field"))

@@ -38,7 +38,8 @@ impl App {
     /// The runs that are over, and whether any failed for good; those of a service are not counted.
     fn over(&self) -> Option<(u64, bool)> {
         let count = |key: &str| self.0["runs"][key].as_u64();
-        let (succeeded, failed) = (count("succeeded")?, count("failed")?);
+        let succeeded = count("succeeded")?;
+        let failed = count("failed")?;
         Some((succeeded + failed, failed > 0))
     }
 

@@ -58,7 +58,8 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         placements::print(&changes, &planned, options.json)?;
     }
     notes::print(&planned);
-    let (sources, wait) = (documents.sources(), &options.change.wait);
+    let sources = documents.sources();
+    let wait = &options.change.wait;
     let is_retry = changes.is_empty() && planned["steps"].as_array().is_some_and(|steps| !steps.is_empty());
     let is_unchanged = changes.is_empty() && !is_retry;
     if is_retry {

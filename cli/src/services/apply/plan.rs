@@ -42,7 +42,8 @@ pub(crate) fn changes(planned: &Value) -> Vec<Change> {
 
 /// The same with what becomes of their persistent volumes.
 pub(crate) async fn changes_with_volumes(marathon: &Marathon, planned: &Value) -> Result<Vec<Change>, Refusal> {
-    let (mut changes, volumes) = (changes(planned), VolumePlan::new(planned));
+    let mut changes = changes(planned);
+    let volumes = VolumePlan::new(planned);
     if !volumes.is_empty() {
         let known = apps::read(marathon).await?;
         changes.iter_mut().for_each(|change| change.details.extend(volumes.describe(&change.id, known.as_ref())));
@@ -58,7 +59,8 @@ impl Change {
 
     fn of(planned: &Value) -> Option<Self> {
         let (what, id) = ["app", "pod", "group"].into_iter().find_map(|what| Some((what, planned[what].as_str()?)))?;
-        let (before, after) = (&planned["before"], &planned["after"]);
+        let before = &planned["before"];
+        let after = &planned["after"];
         let kind = match (before.is_null(), after.is_null()) {
             (true, _) => Kind::New,
             (_, true) => Kind::Removed,

@@ -67,7 +67,8 @@ impl ProgressDisplay {
     /// Shows how far it is now.
     pub(super) fn show(&mut self, parts: &[Part]) {
         let lines = |parts: &[Part]| parts.iter().map(ToString::to_string).collect::<Vec<_>>();
-        let (before, now) = (lines(&self.parts), lines(parts));
+        let before = lines(&self.parts);
+        let now = lines(parts);
         self.parts = parts.to_vec();
         if let Some(bar) = &self.bar {
             bar.set_message(now.join("\n  "));
@@ -81,7 +82,8 @@ impl ProgressDisplay {
             }
             return;
         }
-        (self.moved, self.explained) = (Instant::now(), None);
+        self.moved = Instant::now();
+        self.explained = None;
         if self.bar.is_none() {
             now.iter().filter(|line| !before.contains(line)).for_each(|line| eprintln!("{line}"));
         }
@@ -165,7 +167,8 @@ mod tests {
     #[test]
     fn an_app_is_one_line() {
         let part = |instances, launched, running, serving, old| {
-            let (id, reasons) = ("/web".to_owned(), Vec::new());
+            let id = "/web".to_owned();
+            let reasons = Vec::new();
             Part {
                 id,
                 instances,

@@ -61,7 +61,8 @@ pub(super) async fn print_warnings(marathon: &Marathon, apps: &[String]) {
 
 /// An error if any of these apps and pods does not run.
 pub(super) async fn check(marathon: &Marathon, apps: &[String]) -> Result<()> {
-    let (start, mut open) = (Instant::now(), apps.iter().map(|app| (app, false)).collect::<Vec<_>>());
+    let start = Instant::now();
+    let mut open = apps.iter().map(|app| (app, false)).collect::<Vec<_>>();
     while !open.is_empty() {
         sleep(RECHECK_DELAY).await;
         for (app, was_well) in std::mem::take(&mut open) {

@@ -122,7 +122,8 @@ impl WaitOptions {
 
     /// Waits until these apps and pods run, without changing them.
     pub(crate) async fn until_running(&self, running: &[String]) -> Result<ExitCode> {
-        let (mut interrupts, marathon) = (Interrupts::listen()?, self.marathon.client()?);
+        let mut interrupts = Interrupts::listen()?;
+        let marathon = self.marathon.client()?;
         if self.no_wait {
             for deployment in running::deployments_of(&marathon, running).await? {
                 crate::output::text(&deployment)?;
@@ -148,7 +149,8 @@ pub(crate) async fn wait(
     running: &[String],
     done: &str,
 ) -> Result<ExitCode> {
-    let (start, mut followed) = (Instant::now(), deployment.map(str::to_owned));
+    let start = Instant::now();
+    let mut followed = deployment.map(str::to_owned);
     let waiting = async {
         // This comes first, because it outlasts a change of the leader and obeys the timeout.
         if let Some(id) = deployment {
@@ -222,7 +224,8 @@ pub(crate) async fn follow(marathon: &Marathon, deployment: &str) -> Result<()> 
 }
 
 async fn follow_within(marathon: &Marathon, deployment: &str, limits: Limits, start: Instant) -> Result<()> {
-    let (mut shown, mut id) = (ProgressDisplay::new(), deployment.to_owned());
+    let mut shown = ProgressDisplay::new();
+    let mut id = deployment.to_owned();
     let following = Box::pin(poll(marathon, &mut id, &mut shown, limits, OUTAGE_TIMEOUT));
     let Some(limit) = limits.timeout else { return following.await };
     if let Ok(followed) = timeout(limit.saturating_sub(start.elapsed()), following).await {

@@ -34,8 +34,10 @@ impl Store<'_> {
 
     /// The entry of one path, or all.
     pub(super) async fn list(&mut self, path: Option<&Id>) -> Result<Vec<Value>> {
-        let (name, prefix) = (path.map(|path| self.name(path)).unwrap_or_default(), format!("{}:", self.kind));
-        let (mut request, mut all) = (v1::ListSecretsRequest { name, after: prefix.clone() }, Vec::new());
+        let name = path.map(|path| self.name(path)).unwrap_or_default();
+        let prefix = format!("{}:", self.kind);
+        let mut request = v1::ListSecretsRequest { name, after: prefix.clone() };
+        let mut all = Vec::new();
         loop {
             let asked = &request;
             let list = |channel| async move { SecretServiceClient::new(channel).list_secrets(asked.clone()).await };

@@ -174,7 +174,8 @@ async fn submit(
     change: (Request, Change),
     done: &str,
 ) -> Result<ExitCode> {
-    let ((request, change), done) = (change, format!("{kind} {path} {done}"));
+    let (request, change) = change;
+    let done = format!("{kind} {path} {done}");
     let of_marathon = async { options.submit(request, &users(kind, options, path).await?, &done).await };
     let of_master = async |store: &mut Store<'_>| {
         store.change(path, change).await?;

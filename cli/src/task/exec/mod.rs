@@ -74,7 +74,8 @@ async fn run_session(mut session: Session) -> Result<ExitCode> {
         let _ = io::copy(&mut BufReader::with_capacity(CHUNK_BYTES, io::stdin()), &mut sender);
         sender.end();
     })?;
-    let (mut output, mut errors) = (tokio::io::stdout(), tokio::io::stderr());
+    let mut output = tokio::io::stdout();
+    let mut errors = tokio::io::stderr();
     loop {
         match session.next().await? {
             Event::Output(bytes) => show(&mut output, &bytes).await?,

@@ -79,7 +79,9 @@ pub(super) async fn follow(master: &MasterOption, tasks: &Tasks, output: Output)
     let mut readers: FuturesUnordered<_> =
         started.map(|task| start(TaskOutput::new(task, output, has_prefix))).collect();
     let mut interrupted = BTreeMap::new();
-    let (mut operator, mut polls, mut is_complete) = (master.operator(), interval(POLL), true);
+    let mut operator = master.operator();
+    let mut polls = interval(POLL);
+    let mut is_complete = true;
     loop {
         tokio::select! {
             Some(shown) = readers.next() => {
@@ -139,7 +141,8 @@ enum Shown {
 
 impl TaskOutput {
     fn new(task: &TaskRecord, output: Output, has_prefix: bool) -> Self {
-        let (place, prefix) = (Place::from(task), if has_prefix { format!("{} | ", task.id) } else { String::new() });
+        let place = Place::from(task);
+        let prefix = if has_prefix { format!("{} | ", task.id) } else { String::new() };
         Self {
             reader: output.reader(&place),
             place,

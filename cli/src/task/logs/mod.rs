@@ -54,7 +54,8 @@ pub(crate) struct Output {
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let mut operator = options.master.operator();
-    let (output, mut lines) = (options.output, Lines::new(Screen::new(), String::new()));
+    let output = options.output;
+    let mut lines = Lines::new(Screen::new(), String::new());
     let tasks = match history::locate(&mut operator, &options.task).await? {
         Located::Listed(tasks) => tasks,
         Located::Past(place) => {
@@ -105,8 +106,8 @@ impl Output {
     }
 
     fn reader(self, place: &Place) -> Reader {
-        let (Place { framework, task, agent }, offset) =
-            (place.clone(), self.tail.map_or(0, |bytes| -i64::from(bytes)));
+        let Place { framework, task, agent } = place.clone();
+        let offset = self.tail.map_or(0, |bytes| -i64::from(bytes));
         Reader::new(FileWanted { framework, task, agent, path: self.path().to_owned(), offset })
     }
 }
@@ -119,8 +120,11 @@ async fn read(
     reader: &mut Reader,
     lines: &mut Lines,
 ) -> Result<usize> {
-    let (Output { stderr, follow, .. }, path) = (output, output.path());
-    let (mut begun, mut outage, mut count) = (reader.has_begun(), Outage::default(), 0);
+    let Output { stderr, follow, .. } = output;
+    let path = output.path();
+    let mut begun = reader.has_begun();
+    let mut outage = Outage::default();
+    let mut count = 0;
     loop {
         let show = |bytes: &[u8], missing: u64| {
             outage.end();
@@ -165,7 +169,8 @@ async fn stored(operator: &mut Operator, place: &Place, stderr: bool, error: Ope
         ([], false) => "The history has only lines of its standard error; add --stderr",
         _ => "These are its last lines from the history",
     };
-    let (why, ended) = (error.to_string(), datetime::show(end.time_ms));
+    let why = error.to_string();
+    let ended = datetime::show(end.time_ms);
     eprintln!(
         "proffer: the task ended at {ended}, and its files cannot be read: {}. {stored}",
         printable::line(&why, 500)

@@ -24,7 +24,8 @@ pub(super) struct Outage {
 impl Outage {
     /// Notes that the stream works.
     pub(super) fn end(&mut self) {
-        (self.since, self.has_worked) = (None, true);
+        self.since = None;
+        self.has_worked = true;
     }
 
     /// `open_for` is the age of the stream that has failed, or zero if it did not open.
@@ -74,7 +75,8 @@ mod tests {
 
     #[test]
     fn the_time_without_a_master_does_not_count_against_the_agent() {
-        let (mut outage, mut now) = (Outage::default(), Instant::now());
+        let mut outage = Outage::default();
+        let mut now = Instant::now();
         outage.end();
         for error in [OperatorError::NoLeader { master: String::new() }, failed()] {
             assert!(outage.may_pass(&error, Duration::ZERO, now));

@@ -54,7 +54,8 @@ impl Follower {
             offset: 0,
         });
         let mut lines = Lines::new(Screen::with_colours(self.sink), self.prefix.clone());
-        let (mut over_since, mut complete) = (None, true);
+        let mut over_since = None;
+        let mut complete = true;
         loop {
             // What is written before the task is over is seen by whoever begins to read after.
             let Progress { ran, over } = *self.progress.borrow();

@@ -288,7 +288,8 @@ impl RunScheduler {
 
     fn ask_why(&mut self) {
         let Some(task) = self.waiting.front() else { return };
-        let (handle, answers) = (self.handle.clone(), self.explanations.0.clone());
+        let handle = self.handle.clone();
+        let answers = self.explanations.0.clone();
         let resources = task.resources.clone();
         tokio::spawn(async move {
             if let Ok(explanation) = handle.explain(Subject::Shape { resources, role: None }).await

@@ -291,7 +291,8 @@ impl BatchClient {
     }
 
     pub async fn hold(&self, job: JobId, elements: Option<&Array>, is_held: bool) -> Result<Value, Refusal> {
-        let (job, action) = (job.to_string(), if is_held { "hold" } else { "release" });
+        let job = job.to_string();
+        let action = if is_held { "hold" } else { "release" };
         let Some(elements) = elements else { return self.ask(Method::POST, &[&job, action], &[], None).await };
         // Earlier releases would ignore the elements in those routes, and change the whole array.
         let body = serde_json::to_value(Update::of_hold(elements.clone(), is_held)).unwrap_or_default();

@@ -32,7 +32,8 @@ pub async fn with_reasons<T>(
 }
 
 async fn print_reasons(client: &BatchClient, job: JobId, command: &str) -> Infallible {
-    let (jobs, states) = (vec![Target { number: job, elements: None }], Some(vec![State::Pending]));
+    let jobs = vec![Target { number: job, elements: None }];
+    let states = Some(vec![State::Pending]);
     let selection = Selection { jobs, states, details: true, ..Selection::default() };
     // An array at its limit is running as it should.
     let mut said = vec![Reason::JobArrayTaskLimit];

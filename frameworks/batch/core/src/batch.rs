@@ -282,7 +282,8 @@ impl Batch {
             SchedulerEvent::Subscribed { framework, resumed } => self.on_subscribed(framework, resumed),
             SchedulerEvent::Disconnected { .. } => {
                 // The next master may be of another release.
-                (self.view.subscribed, self.holds_offers) = (false, false);
+                self.view.subscribed = false;
+                self.holds_offers = false;
                 self.view.refused_periods = None;
             }
             SchedulerEvent::DemandsUnsupported => self.holds_offers = true,

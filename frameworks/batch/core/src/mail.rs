@@ -95,7 +95,8 @@ impl Batch {
             self.time_warnings.checked_ms.entry(id).or_insert(self.now.wall.0);
         }
         if let Some(event) = event {
-            let (state, end) = (element.state(), element.end.as_ref());
+            let state = element.state();
+            let end = element.end.as_ref();
             self.send_mail(event, &Topic { element: Some((id.index, element)), state, end, ..whole });
         }
     }
@@ -176,7 +177,8 @@ impl Topic<'_> {
         let ran = clock(now_ms.saturating_sub(begun_ms.unwrap_or(now_ms)));
         let mut hosts: Vec<&str> = element.iter().flat_map(|(_, one)| &one.ranks).map(|rank| &*rank.host).collect();
         hosts.dedup();
-        let (name, code) = (one_line(job.spec.title(), 200), end.and_then(|end| end.exit_code));
+        let name = one_line(job.spec.title(), 200);
+        let code = end.and_then(|end| end.exit_code);
         let rest = match (event, code) {
             ("Began", _) => format!("Queued time {queued}"),
             (_, Some(code)) => format!("Run time {ran}, {state}, ExitCode {code}"),
@@ -200,7 +202,8 @@ impl Topic<'_> {
             ("Run time", "SLURM_JOB_RUN_TIME", Some(ran)),
             ("Exit code", "SLURM_JOB_EXIT_CODE", code.map(|code| code.to_string())),
         ];
-        let (mut lines, mut variables) = (Vec::new(), Vec::new());
+        let mut lines = Vec::new();
+        let mut variables = Vec::new();
         for (label, variable, value) in facts {
             let Some(value) = value.map(|value| one_line(&value, 1000)) else { continue };
             // No line starts with a user's text: `mail` would take `~!` for a command.

@@ -61,7 +61,8 @@ pub async fn run(options: Options) -> Result<ExitCode> {
     let started = datetime::now() / 1000;
     // A prolog may have used some of the time, and --time-min may have shortened it.
     let left = timeout(SQUEUE_TIMEOUT, slurm::seconds_left(job)).await.ok().and_then(Result::ok);
-    let (end, margin) = (started + left.unwrap_or(options.seconds), margin(options.seconds));
+    let end = started + left.unwrap_or(options.seconds);
+    let margin = margin(options.seconds);
     let mut interrupts = Requests::of_user()?;
     let directory = TemporaryDirectory::new("proffer-pilot-").context("cannot write to TMPDIR")?;
     let mut command = command(&options, job, cpus, end.saturating_sub(margin), directory.path())?;

@@ -121,7 +121,8 @@ impl Pool {
         let are_more_coming = needed().any(|pilot| pilot.state != State::Idle);
         let mut stopped = Vec::new();
         for pilot in pilots {
-            let (record, is_needed) = (self.records.entry(pilot.job).or_default(), needed().any(|one| one == pilot));
+            let record = self.records.entry(pilot.job).or_default();
+            let is_needed = needed().any(|one| one == pilot);
             let cause = match pilot.state {
                 State::Busy | State::Stopping => None,
                 State::OutOfService => Some(Cause::Unneeded),
@@ -194,7 +195,8 @@ mod tests {
 
     /// One check at this second. `needed` says it of all empty pilots.
     fn check(pool: &mut Pool, second: u64, states: &[State], needed: bool, is_short: bool) -> Vec<(u64, Cause)> {
-        let (pilots, now_ms) = (pilots(states), second * 1000);
+        let pilots = pilots(states);
+        let now_ms = second * 1000;
         pool.observe(&pilots, now_ms);
         let empty: Vec<Pilot> = empty(&pilots, 0, now_ms).into_iter().map(|(pilot, _)| pilot).collect();
         let plan = PilotPlan { needed: vec![needed; empty.len()], is_short, ..PilotPlan::default() };

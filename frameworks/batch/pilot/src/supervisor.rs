@@ -45,7 +45,8 @@ pub(super) struct Supervisor {
 impl Supervisor {
     /// Checks that pilots can be submitted, and that no other command looks after them.
     pub(super) async fn start(mut options: Options) -> Result<Self> {
-        let (mut operator, batch) = (Operator::of(options.batch.masters()?), options.batch.client()?);
+        let mut operator = Operator::of(options.batch.masters()?);
+        let batch = options.batch.client()?;
         let about = operator.cluster().await?;
         let masters = Some(operator.discovery().masters()).filter(|all| !all.is_empty()).unwrap_or(vec![about.leader]);
         let mut cluster = Cluster { operator, prefix: name::prefix(&about.cluster_id, &unix_user(), &options.name) };
@@ -71,7 +72,8 @@ impl Supervisor {
         let limit = humantime::format_duration(Duration::from_secs(self.submission.job_seconds()));
         say(&format!("waiting for jobs with a time limit of up to {limit}"));
         loop {
-            let (mut notes, stops) = (BTreeSet::new(), *is_stopping.borrow_and_update());
+            let mut notes = BTreeSet::new();
+            let stops = *is_stopping.borrow_and_update();
             let checked = match slurm::jobs(&self.cluster.prefix).await {
                 Ok(jobs) if stops && jobs.is_empty() => Ok(self.stop_all(&jobs).await?),
                 Ok(jobs) if stops => self.stop_all(&jobs).await,
@@ -232,7 +234,8 @@ fn lock(path: &Path, name: &str) -> Result<File> {
 }
 
 fn last_line(log: &Path) -> Option<String> {
-    let (mut file, mut end) = (File::open(log).ok()?, Vec::new());
+    let mut file = File::open(log).ok()?;
+    let mut end = Vec::new();
     let length = file.metadata().ok()?.len();
     file.seek(SeekFrom::Start(length.saturating_sub(1000))).ok()?;
     file.take(1000).read_to_end(&mut end).ok()?;

@@ -39,7 +39,8 @@ pub(crate) struct Accounting {
 
 impl Accounting {
     pub(crate) fn new(options: &Options) -> Result<Self, history::Error> {
-        let (file, framework) = (options.instance.dir.join(FILE), &options.instance.framework_name);
+        let file = options.instance.dir.join(FILE);
+        let framework = &options.instance.framework_name;
         let store = JobStore::new(&file, options.instance.membership.history.as_deref(), framework)?;
         Ok(Self {
             store,

@@ -126,7 +126,8 @@ impl Accounting {
             Unread::Database(format!("the accounting database still lacks {waiting} records; try again in a moment"))
         };
         let written = async {
-            let (mut views, asked_ms) = (term.views(), now().wall.0);
+            let mut views = term.views();
+            let asked_ms = now().wall.0;
             drop(views.wait_for(|view| !view.step_files().any(|file| (1..=asked_ms).contains(&file.key.end_ms))).await);
             self.unless_down(self.write(term)).await
         };
@@ -134,7 +135,8 @@ impl Accounting {
     }
 
     async fn unless_down<T>(&self, work: impl Future<Output = Result<T, history::Error>>) -> Result<T, Unread> {
-        let (outage, work) = (self.outage.borrow().clone(), Box::pin(work));
+        let outage = self.outage.borrow().clone();
+        let work = Box::pin(work);
         let Some((_, why)) = outage else { return Ok(work.await?) };
         Ok(timeout(OUTAGE_TIMEOUT, work).await.map_err(|_| Unread::Database(why))??)
     }

@@ -22,7 +22,8 @@ const BYTES_MAX: usize = 16 << 20;
 impl Accounting {
     /// Writes in the background until the term ends.
     pub(crate) fn write_during(self: &Arc<Self>, term: &Arc<Term>) {
-        let (accounting, own) = (Arc::clone(self), Arc::clone(term));
+        let accounting = Arc::clone(self);
+        let own = Arc::clone(term);
         self.outage.send_replace(None);
         tokio::spawn(term.over().run_until_cancelled_owned(async move {
             loop {
@@ -37,7 +38,8 @@ impl Accounting {
     /// derives the same records.
     pub(super) async fn write(&self, term: &Term) -> Result<(), history::Error> {
         let _writing = self.writing.lock().await;
-        let (view, periods) = (term.view(), term.other_work.unbilled());
+        let view = term.view();
+        let periods = term.other_work.unbilled();
         for period in periods.iter().filter(|period| term.other_work.is_own(period)) {
             self.store.insert(&rows_of_period(&view.policy, period)).await?;
         }
@@ -65,7 +67,9 @@ impl Accounting {
 }
 
 fn next_batch(records: &mut impl Iterator<Item = (RecordKey, JobRecord)>) -> (Vec<RecordKey>, Vec<JobRecord>) {
-    let (mut keys, mut rows, mut bytes) = (Vec::new(), Vec::new(), 0);
+    let mut keys = Vec::new();
+    let mut rows = Vec::new();
+    let mut bytes = 0;
     while rows.len() < RECORDS_MAX
         && bytes < BYTES_MAX
         && let Some((key, row)) = records.next()

@@ -16,7 +16,8 @@ pub(super) async fn answer(Extension(term): LeaderTerm, body: Body) -> JsonResul
     let permit = Permit::acquire().await;
     let scenario = dry_run::scenario(&mut term.operator.clone(), &body).await;
     let scenario = scenario.map_err(|error| Failure::new(error.status(), error.to_string()))?;
-    let (view, role) = (term.view(), term.role.clone());
+    let view = term.view();
+    let role = term.role.clone();
     let answer =
         spawn_blocking(move || permit.run(|| dry_run::answer(&view.dry_run(scenario, &role, now().wall)))).await;
     answer.map(Json).map_err(|error| Failure::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))

@@ -108,7 +108,8 @@ pub(crate) async fn list(
     Extension(audited): Extension<proffer_server::gate::Caller>,
     Query(filter): Query<Filter>,
 ) -> Result<Json<Vec<JobSummary>>, Failure> {
-    let (view, now) = (term.view(), now());
+    let view = term.view();
+    let now = now();
     caller.require_lists(&view)?;
     if let Some(state) = &filter.state
         && !JobSummary::states().any(|known| known.eq_ignore_ascii_case(state))

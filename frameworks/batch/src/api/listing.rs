@@ -56,7 +56,8 @@ pub(super) async fn list(
     for (job, _) in selection.jobs.iter().filter_map(|target| view.resolve(target.number)) {
         audit::require_view(audited, caller, &view, job)?;
     }
-    let (caller, selection) = (caller.clone(), selection.clone());
+    let caller = caller.clone();
+    let selection = selection.clone();
     in_background(move || {
         let agents: Vec<_> = agents.iter().map(|agent| &agent.info).collect();
         let listing = view.list(&caller, &selection, &agents, now());
@@ -72,10 +73,12 @@ async fn with_matches(
     caller: &Caller,
     selection: &Selection,
 ) -> Result<Arc<View>, Failure> {
-    let (now_ms, owner) = (now().wall.0, caller.only_user(&view).map(str::to_owned));
+    let now_ms = now().wall.0;
+    let owner = caller.only_user(&view).map(str::to_owned);
     let filter =
         ArchiveFilter { from_ms: selection.period.first_and_last(now_ms).0, owner, ..ArchiveFilter::default() };
-    let (numbers, mut all) = (term.archive.search(&view, filter).await?, View::clone(&view));
+    let numbers = term.archive.search(&view, filter).await?;
+    let mut all = View::clone(&view);
     let add = |job: Job| {
         if selection.admits_job(&job, now_ms) {
             all.add_archived(job);

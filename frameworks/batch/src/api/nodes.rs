@@ -62,7 +62,8 @@ async fn agents(term: &Term) -> Result<Arc<[Agent]>, Failure> {
 fn node(view: &View, Agent { info, record }: &Agent) -> Node {
     let total = amounts(&info.resources);
     let in_use = resources_from_wire(record.used.clone(), "used").unwrap_or_default();
-    let (used, quantities) = (amounts(&in_use), info.resources.quantities());
+    let used = amounts(&in_use);
+    let quantities = info.resources.quantities();
     let custom = quantities.iter().filter(|(name, _)| matches!(name, ResourceName::Custom(_))).map(|(name, all)| {
         (name.as_str().to_owned(), (all.milli() / 1000, in_use.scalar(name).milli().div_ceil(1000)))
     });

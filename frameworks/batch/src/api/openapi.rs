@@ -26,7 +26,8 @@ pub fn openapi() -> Description {
     let count =
         json!({ "type": "integer", "description": "The affected elements, or 1 for a setting of the whole job." });
     api.define("Changed", json!({ "type": "object", "required": ["elements"], "properties": { "elements": count } }));
-    let (jobs, nodes) = (list_of(&api.schema::<JobSummary>()), list_of(&api.schema::<Node>()));
+    let jobs = list_of(&api.schema::<JobSummary>());
+    let nodes = list_of(&api.schema::<Node>());
 
     route(api, "GET /v1/caller", "Shows how the framework identifies the client.")
         .answer::<CallerIdentity>(200, "The caller.");
@@ -60,7 +61,8 @@ pub fn openapi() -> Description {
     change(api, "POST /v1/jobs/{id}/update", "Changes all given settings of a job, or none.").body::<Update>();
     change(api, "POST /v1/jobs/{id}/steps", "Records a job's steps. Only its supervisor calls it.")
         .body::<StepReport>();
-    let (shares, priorities) = (list_of(&api.schema::<ShareRow>()), list_of(&api.schema::<PriorityRow>()));
+    let shares = list_of(&api.schema::<ShareRow>());
+    let priorities = list_of(&api.schema::<PriorityRow>());
     route(api, "GET /v1/shares", "Lists the fair shares of accounts and users.").answer_with(
         200,
         "The shares.",

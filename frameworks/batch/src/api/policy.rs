@@ -39,8 +39,10 @@ pub(super) async fn apply(
     if change.dry_run {
         audited.set_audit_object("job policy (dry run)");
     }
-    let (before, policy) = (term.view(), change.policy.clone());
-    let (is_dry_run, command) = (change.dry_run, caller.command(Command::ApplyPolicy(Box::new(change))));
+    let before = term.view();
+    let policy = change.policy.clone();
+    let is_dry_run = change.dry_run;
+    let command = caller.command(Command::ApplyPolicy(Box::new(change)));
     if is_dry_run {
         term.ask(command).await?;
     } else {

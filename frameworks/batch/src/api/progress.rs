@@ -52,7 +52,8 @@ pub(crate) async fn wait(
     Path(id): Path<JobId>,
     Query(ProgressQuery { until }): Query<ProgressQuery>,
 ) -> Result<Json<Progress>, Failure> {
-    let (mut views, start) = (term.views(), Instant::now());
+    let mut views = term.views();
+    let start = Instant::now();
     // A client that waits for the end starts no steps.
     let derive_key = (!matches!(until, Until::Over)).then(|| Arc::clone(&term.derive_key));
     let archive = term.archive.clone();
@@ -78,7 +79,9 @@ pub(crate) async fn wait(
 
 /// The reply to the submission of a waiting job, with all that its submitter should know.
 pub(super) async fn submit_reply(term: &Term, job: &Job) -> Submitted {
-    let (view, spec, fit) = (term.view(), &job.spec, check_agents(term, job).await);
+    let view = term.view();
+    let spec = &job.spec;
+    let fit = check_agents(term, job).await;
     let warnings = [view.unused_options(spec), view.shortened_grace(spec), spec.home_warning(), fit.warning];
     let warning = warnings.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"));
     Submitted { warning, ..fit }

@@ -44,7 +44,8 @@ pub(super) async fn answer(
         )
     });
     let answer = timeout(TIMEOUT, asked).await.map_err(|late| failed(late.to_string()))?;
-    let ((cluster, agents), view) = (answer.map_err(|error| failed(error.to_string()))?, term.view());
+    let (cluster, agents) = answer.map_err(|error| failed(error.to_string()))?;
+    let view = term.view();
     let estimate = spawn_blocking(move || {
         let in_service = agents.iter().filter(|agent| view.is_in_service(&agent.info.hostname));
         let agents: Vec<_> = in_service.map(|agent| (agent, agent.rest())).collect();

@@ -29,7 +29,8 @@ const CLEANUP_PAUSE: Duration = Duration::from_secs(60);
 impl Archive {
     /// Moves jobs in the background until the term ends.
     pub(crate) fn write_during(self: &Arc<Self>, term: &Arc<Term>, is_elected: bool) {
-        let (archive, own) = (Arc::clone(self), Arc::clone(term));
+        let archive = Arc::clone(self);
+        let own = Arc::clone(term);
         self.outage.send_replace(None);
         // Standbys may need some time to find the new leader.
         self.copies.send_replace(is_elected.then(|| (String::new(), (0, Instant::now()))).into_iter().collect());
@@ -76,7 +77,8 @@ impl Archive {
         if jobs.is_empty() {
             return Ok(());
         }
-        let (reader, chosen) = (term.archive.clone(), jobs.clone());
+        let reader = term.archive.clone();
+        let chosen = jobs.clone();
         let Ok(rows) = spawn_blocking(move || chosen.iter().map(|job| row(&reader, job)).collect::<Vec<_>>()).await
         else {
             return Ok(());
@@ -103,7 +105,8 @@ impl Archive {
 }
 
 fn row(reader: &ArchiveReader, job: &Job) -> ArchivedJob {
-    let (PackedJob { body, input }, ended_ms) = (PackedJob::of(job), job.ended_ms().unwrap_or_default());
+    let PackedJob { body, input } = PackedJob::of(job);
+    let ended_ms = job.ended_ms().unwrap_or_default();
     ArchivedJob {
         queue: reader.queue.clone(),
         job: job.id.0,

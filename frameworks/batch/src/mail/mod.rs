@@ -98,7 +98,8 @@ impl Mailer {
     pub(crate) fn start(options: &MailOptions) -> Self {
         options.mail_program.as_deref().into_iter().for_each(warn_about);
         let queue = options.is_enabled().then(|| {
-            let (queue, (wake, woken)) = (Arc::<Mutex<Queue>>::default(), mpsc::channel(1));
+            let queue = Arc::<Mutex<Queue>>::default();
+            let (wake, woken) = mpsc::channel(1);
             tokio::spawn(deliver_all(options.clone(), Arc::clone(&queue), woken));
             (queue, wake)
         });

@@ -25,7 +25,8 @@ pub(super) struct Deferred {
 
 impl Deferred {
     pub(super) fn on_failure(&mut self, mut mail: Mail, error: &Error) {
-        let (subject, is_first) = (mail.message.subject.clone(), mail.first_failure.is_none());
+        let subject = mail.message.subject.clone();
+        let is_first = mail.first_failure.is_none();
         let is_recent = mail.first_failure.get_or_insert_with(Instant::now).elapsed() < GIVE_UP_AFTER;
         if !error.is_temporary() || !is_recent {
             warn!(%error, subject, "a mail is lost");
@@ -50,7 +51,8 @@ impl Deferred {
         }
         sleep_until(self.next_round?).await;
         std::mem::swap(&mut self.due, &mut self.waiting);
-        (self.next_round, self.rounds) = (None, self.rounds.saturating_add(1));
+        self.next_round = None;
+        self.rounds = self.rounds.saturating_add(1);
         Some(())
     }
 }
@@ -68,7 +70,8 @@ mod tests {
     };
 
     fn message(subject: &str) -> MailMessage {
-        let (owner, subject) = ("ann".to_owned(), subject.to_owned());
+        let owner = "ann".to_owned();
+        let subject = subject.to_owned();
         MailMessage { recipients: vec![owner.clone()], owner, subject, body: String::new(), variables: Vec::new() }
     }
 
@@ -106,7 +109,8 @@ mod tests {
 
     #[test]
     fn the_attempts_end_after_a_day() {
-        let (mut deferred, error) = (Deferred::default(), Error::Failed(ExitStatus::from_raw(EX_TEMPFAIL << 8)));
+        let mut deferred = Deferred::default();
+        let error = Error::Failed(ExitStatus::from_raw(EX_TEMPFAIL << 8));
         for (hours, is_kept) in [(23, true), (25, false)] {
             let first_failure = Instant::now().checked_sub(Duration::from_hours(hours));
             deferred.on_failure(Mail { first_failure, ..message("any").into() }, &error);

@@ -49,7 +49,9 @@ fn parse(text: &str) -> Option<Vec<Host>> {
     let host = |part: &str| {
         // A name may be an address with colons of its own.
         let mut fields = part.rsplitn(3, ':');
-        let (slots, port, name) = (fields.next()?, fields.next()?, fields.next()?);
+        let slots = fields.next()?;
+        let port = fields.next()?;
+        let name = fields.next()?;
         Some(Host { name: name.to_owned(), port: port.parse().ok()?, slots: slots.parse().ok()? })
     };
     text.split(',').map(host).collect()

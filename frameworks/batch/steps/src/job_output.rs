@@ -97,9 +97,11 @@ async fn release_other_agents() {
 }
 
 fn start(command: &[String]) -> io::Result<(Pid, Relay)> {
-    let (mut output, mut errors) = (duplicate(io::stdout())?, duplicate(io::stderr())?);
+    let mut output = duplicate(io::stdout())?;
+    let mut errors = duplicate(io::stderr())?;
     let relay = Relay::insert([&mut output, &mut errors])?;
-    let (mut shell, score) = (Command::new("/bin/sh"), oom::ChildScore::new());
+    let mut shell = Command::new("/bin/sh");
+    let score = oom::ChildScore::new();
     // SAFETY: between fork and exec, this only makes system calls.
     unsafe {
         shell.pre_exec(move || {

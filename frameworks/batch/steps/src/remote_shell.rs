@@ -86,9 +86,11 @@ fn start_each(
     line: &str,
     places: Vec<(usize, BTreeMap<String, String>)>,
 ) -> JoinSet<Result<i32, Error>> {
-    let (job, mut running) = (Arc::new(job), JoinSet::new());
+    let job = Arc::new(job);
+    let mut running = JoinSet::new();
     for (node, environment) in places {
-        let (job, line) = (Arc::clone(&job), line.to_owned());
+        let job = Arc::clone(&job);
+        let line = line.to_owned();
         running.spawn(async move { run(&job, node, line, environment).await });
     }
     running
@@ -143,7 +145,8 @@ async fn run_here(line: &str, environment: &BTreeMap<String, String>) -> io::Res
 
 /// Shows the output of a task, and returns its exit code.
 pub(crate) async fn relay(mut stream: Link) -> io::Result<i32> {
-    let (mut output, mut errors) = (tokio::io::stdout(), tokio::io::stderr());
+    let mut output = tokio::io::stdout();
+    let mut errors = tokio::io::stderr();
     loop {
         let (kind, bytes) = wire::read(&mut stream).await?;
         match kind {

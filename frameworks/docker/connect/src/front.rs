@@ -172,7 +172,8 @@ async fn connect(front: &Instances) -> Result<Stream> {
 
 async fn open(address: &ApiAddress) -> io::Result<Stream> {
     let url = address.url();
-    let (host, port) = (url.host_str().unwrap_or_default(), url.port_or_known_default().unwrap_or_default());
+    let host = url.host_str().unwrap_or_default();
+    let port = url.port_or_known_default().unwrap_or_default();
     let stream = timeout(CONNECT_TIMEOUT, channel::stream(host, port, None, Expected::Framework)).await??;
     let tcp: &TcpStream = match &stream {
         Stream::Left(plain) => plain,

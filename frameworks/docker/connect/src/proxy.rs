@@ -100,7 +100,8 @@ async fn answer(
     let client = hyper::upgrade::on(&mut request);
     let mut response = front.send(request).await?;
     if response.status() == StatusCode::SWITCHING_PROTOCOLS {
-        let (server, cause) = (hyper::upgrade::on(&mut response), Box::pin(report_cut(front.another())));
+        let server = hyper::upgrade::on(&mut response);
+        let cause = Box::pin(report_cut(front.another()));
         upgraded.spawn(async move {
             if let Ok((client, server)) = tokio::try_join!(client, server) {
                 let mut client = TokioIo::new(client);

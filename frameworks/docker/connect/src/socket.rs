@@ -119,7 +119,8 @@ mod tests {
     #[tokio::test]
     async fn it_is_private_and_only_replaces_a_stale_socket() {
         let directory = tempfile::tempdir().unwrap();
-        let (path, file) = (directory.path().join("socket"), directory.path().join("file"));
+        let path = directory.path().join("socket");
+        let file = directory.path().join("file");
         fs::write(&file, "kept").unwrap();
         assert!(open_at(&file).await.unwrap_err().ends_with("is not a socket"));
         assert_eq!(fs::read_to_string(&file).unwrap(), "kept");

@@ -65,7 +65,8 @@ impl Pool {
     }
 
     pub(crate) fn on_update(&mut self, status: TaskStatus) {
-        let (key, now) = (key_of(&status.task), self.now.monotonic);
+        let key = key_of(&status.task);
+        let now = self.now.monotonic;
         let has_ended = status.state.is_terminal() || status.state == TaskState::Unknown;
         self.note_drain(&key, &status);
         match (self.claim_state(&key, &status.task), status.state) {
@@ -115,7 +116,8 @@ impl Pool {
     }
 
     fn on_task_end(&mut self, task: &TaskId, failure: Option<&str>) {
-        let (key, now) = (key_of(task), self.now.monotonic);
+        let key = key_of(task);
+        let now = self.now.monotonic;
         self.claims.orphans.remove(task);
         let Some(state) = self.claim_state(&key, task) else {
             return failure.into_iter().for_each(|why| self.on_executor_task_failed(task, why));

@@ -153,7 +153,8 @@ impl Pool {
         if let Some(port) = self.taken_port(&container) {
             return Err(Refusal::PortTaken(port));
         }
-        let (now, deadline) = (self.now.monotonic, self.wait_deadline());
+        let now = self.now.monotonic;
+        let deadline = self.wait_deadline();
         let progress = self.containers.progress.entry(key.clone()).or_default();
         progress.starts.push((request, deadline));
         progress.starting_until = now + START_WITHIN;
@@ -175,7 +176,8 @@ impl Pool {
     }
 
     fn rename(&mut self, key: &Key, name: &str) -> Result<(), Refusal> {
-        let (container, name) = (self.container(key)?, names::container_name(name)?);
+        let container = self.container(key)?;
+        let name = names::container_name(name)?;
         if container.name != name {
             self.check_name_is_free(&container.owner, name)?;
             self.change(key, |container| name.clone_into(&mut container.name));

@@ -105,7 +105,8 @@ impl Condition {
         let operator = ["==", "!="].into_iter().filter_map(|operator| expression.find(operator)).min();
         let (key, rest) = expression.split_at(operator.ok_or_else(|| invalid("write KEY==VALUE or KEY!=VALUE"))?);
         let is_wish = rest[2..].starts_with('~');
-        let (key, value) = (key.trim(), rest[2 + usize::from(is_wish)..].trim());
+        let key = key.trim();
+        let value = rest[2 + usize::from(is_wish)..].trim();
         if key.is_empty() || value.is_empty() {
             return Err(invalid("it needs a key and a value"));
         }

@@ -45,7 +45,10 @@ pub fn assign(host_config: &mut Value, gpus: &[String], engine: &Engine) {
         // With NVIDIA's hook, `systemctl daemon-reload` takes the GPUs from a running container.
         match names.iter().map(|name| cdi_name(name, engine)).collect::<Option<Vec<_>>>() {
             Some(names) => *request = json!({"Driver": "cdi", "DeviceIDs": names}),
-            None => (request["Count"], request["DeviceIDs"]) = (0.into(), names.into()),
+            None => {
+                request["Count"] = 0.into();
+                request["DeviceIDs"] = names.into();
+            }
         }
     }
 }
@@ -106,7 +109,8 @@ impl Pool {
         if !container.id.is_empty() || !container.lacks_gpus() {
             return None;
         }
-        let (keys, mut users) = (self.containers.on_agent(&container.agent), BTreeMap::<&str, (bool, usize)>::new());
+        let keys = self.containers.on_agent(&container.agent);
+        let mut users = BTreeMap::<&str, (bool, usize)>::new();
         for other in keys.iter().filter_map(|key| self.view.containers.get(key)) {
             for gpu in &other.gpus {
                 let (restarts, count) = users.entry(gpu).or_default();

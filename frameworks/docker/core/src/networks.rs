@@ -31,7 +31,8 @@ impl Pool {
         if names::BUILT_IN_NETWORKS.contains(&name.as_str()) || holder.is_some() {
             return Err(Refusal::Conflict(format!("network with name {name} already exists")));
         }
-        let (id, created_ms) = (self.ids.digits(64), self.now.wall.0);
+        let id = self.ids.digits(64);
+        let created_ms = self.now.wall.0;
         Ok(self.put_network(Network {
             id,
             name,
@@ -75,11 +76,14 @@ impl Pool {
     }
 
     pub(crate) fn connect_network(&mut self, id: &str, key: &Key) -> Result<Arc<Network>, Refusal> {
-        let (network, container) = (self.network(id)?, self.container(key)?);
+        let network = self.network(id)?;
+        let container = self.container(key)?;
         let node = self.view.ready(&container.agent)?;
-        let (name, here) = (&container.name, &node.hostname);
+        let name = &container.name;
+        let here = &node.hostname;
         if let Some(agent) = network.agent.as_ref().filter(|agent| **agent != container.agent) {
-            let (network, there) = (&network.name, self.view.hostname(agent));
+            let network = &network.name;
+            let there = self.view.hostname(agent);
             return Err(Refusal::Conflict(format!(
                 "network {network} is on {there}, container {name} is on {here}; create the container again with the \
                  variable constraint:node=={there}"

@@ -93,7 +93,8 @@ impl Pool {
     pub(crate) fn describe_node(&mut self, agent: &AgentId, info: &Arc<AgentInfo>) {
         if self.view.nodes.get(agent).is_some_and(|node| node.info != *info) {
             let node = self.add_node(agent);
-            (node.hostname, node.info) = (info.hostname.clone(), Arc::clone(info));
+            node.hostname = info.hostname.clone();
+            node.info = Arc::clone(info);
             self.unsaved.later(Object::Node(agent.clone()));
         }
     }
@@ -192,11 +193,13 @@ impl Pool {
     pub(crate) fn on_executor_launched(&mut self, agent: &AgentId, info: &Arc<AgentInfo>, task: TaskId) {
         self.add_node(agent);
         self.describe_node(agent, info);
-        let (now, absence) = (self.now.monotonic, self.executors.absent.entry(agent.clone()).or_default());
+        let now = self.now.monotonic;
+        let absence = self.executors.absent.entry(agent.clone()).or_default();
         absence.launches += 1;
         absence.launch_at =
             now + CONNECT_WITHIN + backoff(absence.launches.saturating_mul(2), Duration::from_secs(240));
-        (absence.has_revived, absence.task) = (false, Some((task, now)));
+        absence.has_revived = false;
+        absence.task = Some((task, now));
     }
 
     pub(crate) fn may_upgrade_executor(&self, agent: &AgentId) -> bool {
@@ -247,7 +250,8 @@ impl Pool {
 
     pub(crate) fn check_nodes(&mut self) {
         let now = self.now.monotonic;
-        let (mut lost, mut down) = (Vec::new(), Vec::new());
+        let mut lost = Vec::new();
+        let mut down = Vec::new();
         for (agent, absence) in &mut self.executors.absent {
             let Some(node) = self.view.nodes.get(agent) else { continue };
             let lasted = now.since(absence.since);

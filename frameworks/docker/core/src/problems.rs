@@ -44,7 +44,8 @@ impl View {
     }
 
     fn problem_of(&self, node: &Node) -> Option<Problem> {
-        let (trouble, name) = (node.trouble()?, &node.hostname);
+        let trouble = node.trouble()?;
+        let name = &node.hostname;
         let own = self.containers.values().filter(|found| found.agent == node.id).take(node.containers);
         let running = own.filter(|found| found.state.runs()).count();
         let title = match &node.state {

@@ -65,7 +65,8 @@ impl Pool {
         objects: impl IntoIterator<Item = (K, V)>,
         now: Now,
     ) -> Result<Self, Unreadable> {
-        let (mut pool, mut containers) = (Self::new(config, now), Vec::new());
+        let mut pool = Self::new(config, now);
+        let mut containers = Vec::new();
         let mut is_restored = false;
         for (key, bytes) in objects {
             let key = key.as_ref();
@@ -103,7 +104,8 @@ impl Pool {
                 let StoredNode { hostname, joined_ms } = from_slice(bytes)?;
                 let agent = AgentId::new(agent)?;
                 let node = self.add_node(&agent);
-                (node.hostname, node.joined) = (hostname, Wall(joined_ms));
+                node.hostname = hostname;
+                node.joined = Wall(joined_ms);
             }
             _ => {}
         }

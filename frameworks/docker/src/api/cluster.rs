@@ -72,9 +72,11 @@ fn may_manage(caller: &Caller, volume: &Volume) -> bool {
 }
 
 async fn list(Extension(term): Extension<Arc<Term>>, extensions: Extensions) -> Json<Volumes> {
-    let (caller, view) = (Caller::of(&extensions), term.view());
+    let caller = Caller::of(&extensions);
+    let view = term.view();
     let describe = |volume: &Arc<Volume>| {
-        let (agent, label) = (volume.agent.as_ref(), |name: &str| volume.body["Labels"][name].as_str());
+        let agent = volume.agent.as_ref();
+        let label = |name: &str| volume.body["Labels"][name].as_str();
         ListedVolume {
             name: volume.name.clone(),
             owner: volume.owner.clone(),
@@ -97,7 +99,8 @@ async fn remove(
     Path(name): Path<String>,
     extensions: Extensions,
 ) -> Result<StatusCode, Failure> {
-    let (caller, view) = (Caller::of(&extensions), term.view());
+    let caller = Caller::of(&extensions);
+    let view = term.view();
     let volume = view.volumes.get(&name).filter(|volume| may_manage(&caller, volume));
     let volume = Arc::clone(volume.ok_or_else(|| Failure::not_found("there is no such volume that you may remove"))?);
     caller.set_audit_object(format!("volume {name}"));

@@ -31,7 +31,8 @@ pub(super) async fn answer(State(api): State<Api>, request: Request) -> Response
 }
 
 async fn dispatch(api: Api, mut request: Request) -> Result<Response, Failure> {
-    let (method, uri) = (request.method().clone(), request.uri().clone());
+    let method = request.method().clone();
+    let uri = request.uri().clone();
     let (route, handler, reference) = routes::find(&method, uri.path()).ok_or_else(|| unknown(&method, uri.path()))?;
     let name = decode(&reference)?;
     let query: Vec<_> = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes()).into_owned().collect();

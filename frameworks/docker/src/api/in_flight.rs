@@ -20,7 +20,8 @@ impl InFlight {
     pub(super) fn run(&self, key: String, work: impl Future<Output = Result<(), Failure>> + Send + 'static) -> Work {
         let mut running = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let start = |key: &String| {
-            let (table, key) = (self.0.clone(), key.clone());
+            let table = self.0.clone();
+            let key = key.clone();
             let task = tokio::spawn(async move {
                 let result = work.await;
                 table.lock().unwrap_or_else(PoisonError::into_inner).remove(&key);
@@ -39,7 +40,8 @@ mod tests {
 
     #[tokio::test]
     async fn work_runs_once_at_a_time_and_outlives_its_request() {
-        let (in_flight, (finish, finished)) = (InFlight::default(), oneshot::channel());
+        let in_flight = InFlight::default();
+        let (finish, finished) = oneshot::channel();
         drop(in_flight.run("a".to_owned(), async { Err(Failure::internal(finished.await.unwrap_or("dropped"))) }));
         let joined = in_flight.run("a".to_owned(), async { Ok(()) });
         in_flight.run("b".to_owned(), async { Ok(()) }).await.unwrap();

@@ -180,7 +180,8 @@ mod tests {
             wanted.len() == parts.len() && wanted.iter().zip(parts).all(|(a, b)| a.starts_with('{') || a == b)
         };
         let Some(at) = pattern.iter().position(|part| *part == "**") else { return same(&pattern, parts) };
-        let (before, after) = (&pattern[..at], &pattern[at + 1..]);
+        let before = &pattern[..at];
+        let after = &pattern[at + 1..];
         parts.len() + 1 >= pattern.len()
             && same(before, &parts[..at])
             && same(after, &parts[parts.len() - after.len()..])
@@ -189,7 +190,8 @@ mod tests {
     /// Otherwise a handler could run with the permission or the audit entry of another route.
     #[test]
     fn the_gate_and_the_router_choose_the_same_route() {
-        let (table, mut random) = (routes(), StdRng::seed_from_u64(1));
+        let table = routes();
+        let mut random = StdRng::seed_from_u64(1);
         let words = ["", "v1.41", "containers", "images", "volumes", "ui", "json", "create", "exec", "start", "é"];
         let mut served = 0;
         for _ in 0..5000 {

@@ -35,7 +35,8 @@ impl Engines {
             }
             api => api.flatten(),
         };
-        let (engines, upgrade) = (self.clone(), hyper::upgrade::on(&mut request));
+        let engines = self.clone();
+        let upgrade = hyper::upgrade::on(&mut request);
         tokio::spawn(async move {
             match (upgrade.await, api) {
                 (Ok(socket), Some(api)) => drop(engines.0.setup.stop.run_until_cancelled(serve(socket, api)).await),

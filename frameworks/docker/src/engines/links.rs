@@ -59,7 +59,8 @@ impl Engines {
     /// Also returns the reports of all agents, which the core must get in this order.
     pub(crate) fn new(setup: Setup) -> (Self, mpsc::Receiver<(AgentId, NodeReport)>) {
         let (reports, received) = mpsc::channel(REPORTS_MAX);
-        let (key, network) = (secrets::random(), tunnel::own_network());
+        let key = secrets::random();
+        let network = tunnel::own_network();
         (
             Self(Arc::new(Links { setup, key, network, pool: OnceLock::new(), reports, table: Mutex::default() })),
             received,
@@ -73,7 +74,9 @@ impl Engines {
             return;
         }
         let answer = serde_json::to_vec(&self.invitation(agent, executor.as_str(), pool)).unwrap_or_default();
-        let (framework, agent, executor) = (framework.clone(), agent.clone(), executor.clone());
+        let framework = framework.clone();
+        let agent = agent.clone();
+        let executor = executor.clone();
         // The executor asks again if the answer is lost.
         tokio::spawn(async move { framework.send_message(agent, executor, answer).await });
     }

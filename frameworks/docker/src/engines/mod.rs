@@ -189,7 +189,8 @@ impl Engines {
 
     /// Deletes these paths in a volume.
     pub(crate) async fn delete_files(&self, agent: &AgentId, volume: &str, paths: &[String]) -> Result<(), Error> {
-        let (mut stream, mut answer) = (self.stream(agent, &Target::Delete(volume.to_owned()))?, String::new());
+        let mut stream = self.stream(agent, &Target::Delete(volume.to_owned()))?;
+        let mut answer = String::new();
         let deleted = async {
             stream.write_all(format!("{}\n", Value::from(paths)).as_bytes()).await?;
             stream.take(REASON_BYTES_MAX).read_to_string(&mut answer).await?;
@@ -205,7 +206,8 @@ impl Engines {
         volume: &str,
         paths: &[String],
     ) -> Option<Vec<Option<FileState>>> {
-        let (mut stream, mut answer) = (self.stream(agent, &Target::Describe(volume.to_owned())).ok()?, Vec::new());
+        let mut stream = self.stream(agent, &Target::Describe(volume.to_owned())).ok()?;
+        let mut answer = Vec::new();
         stream.write_all(format!("{}\n", Value::from(paths)).as_bytes()).await.ok()?;
         stream.take(STATES_BYTES_MAX).read_to_end(&mut answer).await.ok()?;
         serde_json::from_slice::<Vec<_>>(&answer).ok().filter(|states| states.len() == paths.len())

@@ -157,7 +157,9 @@ fn listed_container(listed: &Value) -> Observed {
 pub(super) fn container_of_event(event: &Value) -> Observed {
     let mut labels = labels_of(&event["Actor"]["Attributes"]);
     let mut take = |name| labels.remove(name).unwrap_or_default();
-    let (name, image, exit_code) = (take("name"), take("image"), take("exitCode").parse().ok());
+    let name = take("name");
+    let image = take("image");
+    let exit_code = take("exitCode").parse().ok();
     let container = ReportedContainer {
         id: text(&event["Actor"]["ID"]),
         name,

@@ -16,7 +16,8 @@ const RETRY: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_s
 
 impl Node {
     pub(super) async fn keep_link(self: Arc<Self>, reporter: Reporter) {
-        let (mut invitations, mut backoff) = (self.invitation.subscribe(), RETRY);
+        let mut invitations = self.invitation.subscribe();
+        let mut backoff = RETRY;
         loop {
             let next_try = Instant::now() + backoff.next_pause();
             reporter.send_message(INVITE_ME.to_vec()).await;

@@ -193,7 +193,8 @@ impl Executor for Handlers {
 
     fn kill(&mut self, _: &mut Context<'_>, task: TaskId, policy: KillPolicy) {
         if let Some((id, policy)) = self.node.change(|state| state.kill(&task, policy)) {
-            let (drain, grace) = (policy.drain.unwrap_or_default(), policy.grace.or(self.grace).unwrap_or_default());
+            let drain = policy.drain.unwrap_or_default();
+            let grace = policy.grace.or(self.grace).unwrap_or_default();
             tokio::spawn(Arc::clone(&self.node).stop_container(task, id, drain, grace));
         }
     }

@@ -49,7 +49,8 @@ async fn rest(socket: &mut (impl AsyncRead + Unpin)) -> String {
 }
 
 fn routes(engines: &Engines) -> Router {
-    let (accepting, passing) = (engines.clone(), engines.clone());
+    let accepting = engines.clone();
+    let passing = engines.clone();
     let api_for = |_: &AgentId, key: &str| (key == "web").then(|| Router::new().fallback(async || "the pool"));
     Router::new()
         .route(PATH, get(move |request: Request| async move { accepting.accept(request, api_for) }))
@@ -57,7 +58,8 @@ fn routes(engines: &Engines) -> Router {
 }
 
 async fn connect(node: &Arc<Node>, invitation: &Invitation, executor: &str) -> JoinHandle<std::io::Error> {
-    let (node, socket) = (Arc::clone(node), tunnel::dial(invitation, executor, None).await.unwrap());
+    let node = Arc::clone(node);
+    let socket = tunnel::dial(invitation, executor, None).await.unwrap();
     tokio::spawn(async move { Box::pin(node.serve(socket)).await })
 }
 
@@ -65,7 +67,8 @@ impl World {
     async fn new() -> Self {
         let directory = tempfile::tempdir().unwrap();
         let (listener, address) = listen::tcp(([127, 0, 0, 1], 0).into(), false).await.unwrap();
-        let (executor, stop) = ("new".parse().unwrap(), CancellationToken::new());
+        let executor = "new".parse().unwrap();
+        let stop = CancellationToken::new();
         let setup = Setup { address: address.to_string(), keyring: Arc::default(), executor, stop: stop.clone() };
         let (engines, mut reports) = Engines::new(setup);
         tokio::spawn(serve(listener, OriginCheck::default(), routes(&engines), stop));
@@ -92,7 +95,8 @@ impl World {
             engine.write_all(answer.as_bytes()).await.unwrap();
             engine
         };
-        let (agent, request) = (agent(), json_request(Method::POST, "/", None).unwrap().map(|_| body));
+        let agent = agent();
+        let request = json_request(Method::POST, "/", None).unwrap().map(|_| body);
         let (response, engine) = tokio::join!(self.engines.send(&agent, request), answering);
         (response.unwrap().into_body(), engine)
     }

@@ -153,7 +153,8 @@ impl Table {
         }
         let mut listeners = Listeners { tasks: JoinSet::new(), disconnect: self.stop.child_token() };
         for (listener, address) in bound {
-            let (engines, container) = (self.engines.clone(), Arc::clone(container));
+            let engines = self.engines.clone();
+            let container = Arc::clone(container);
             let relay = move |client| {
                 let stream = engines.connect_port(&container.agent, &container.id, address.port());
                 async move {

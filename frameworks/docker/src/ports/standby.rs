@@ -96,7 +96,8 @@ impl Standby {
     }
 
     async fn follow(&self, leader: &str, network: String) {
-        let (mut request, mut open) = (PortsRequest { network, known: BTreeSet::new() }, BTreeMap::new());
+        let mut request = PortsRequest { network, known: BTreeSet::new() };
+        let mut open = BTreeMap::new();
         let disconnect = CancellationToken::new();
         let _disconnects = disconnect.clone().drop_guard();
         loop {

@@ -148,7 +148,8 @@ mod tests {
 
     #[test]
     fn what_acts_on_the_world_names_the_last_commit() {
-        let (mut outbox, mut effects) = (Outbox::default(), Vec::new());
+        let mut outbox = Outbox::default();
+        let mut effects = Vec::new();
         outbox.push(Told(true));
         outbox.flush(&mut effects);
         outbox.put(&"a", vec![1]);

@@ -61,7 +61,8 @@ impl<M: Machine> DurableCore<M> {
     pub fn apply(&mut self, input: M::Input) {
         self.is_view_outdated = true;
         self.core.handle(crate::now(), input, &mut self.effects);
-        let (issued, deferred) = (self.issued, self.deferred.len());
+        let issued = self.issued;
+        let deferred = self.deferred.len();
         let mut is_awaited = false;
         for effect in self.effects.drain(..) {
             match effect {
@@ -258,7 +259,8 @@ mod tests {
 
     /// Goes on until something may be done; with it, what is shown by then.
     async fn next(durable: &mut DurableCore<Echo>) -> (Said, Option<usize>) {
-        let (begun, mut shown) = (Instant::now(), None);
+        let begun = Instant::now();
+        let mut shown = None;
         loop {
             durable.settle(|_, _| {}).unwrap();
             shown = durable.take_new_view().map(|view| *view).or(shown);

@@ -33,7 +33,8 @@ impl StoreBudget {
     pub const UNLIMITED: Self = Self { bytes: u64::MAX, owner_of: |_| "" };
 
     fn usage_of(self, objects: &Objects) -> StoreUsage {
-        let (mut usage, now) = (StoreUsage::new(self.bytes), crate::now().wall);
+        let mut usage = StoreUsage::new(self.bytes);
+        let now = crate::now().wall;
         for (key, object) in objects.list("") {
             usage.change((self.owner_of)(key), 0, stored_bytes(key, &object.value), now);
         }
@@ -192,7 +193,8 @@ async fn write(
         let next = tokio::select! {
             next = batches.recv() => next,
             Some(answer) = exports.recv() => {
-                let (store, epoch) = (objects.cluster().clone(), objects.epoch());
+                let store = objects.cluster().clone();
+                let epoch = objects.epoch();
                 // The caller may have hung up.
                 let _ = answer.send(Export { store, epoch, objects: objects.snapshot() });
                 continue;

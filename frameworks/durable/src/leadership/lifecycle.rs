@@ -47,7 +47,8 @@ pub(crate) async fn lead_terms<O: LeaderFactory>(
     ready: impl FnOnce(),
 ) -> Result<(), Error> {
     let Instance { member, leadership, stop, .. } = instance;
-    let (store, address) = (instance.store.as_ref(), leadership.address());
+    let store = instance.store.as_ref();
+    let address = leadership.address();
     let elected = store.leader().is_some();
     let mut ready = Some(ready);
     if elected && let Some(ready) = ready.take() {
@@ -101,7 +102,8 @@ pub(crate) async fn lead_terms<O: LeaderFactory>(
                 "the master has seen a scheduler with epoch {later}, but the store has no record of it. The store \
                  was probably restored from a backup. The next term begins above that epoch"
             );
-            (candidate.above, is_restored) = (Some(Epoch(later)), true);
+            candidate.above = Some(Epoch(later));
+            is_restored = true;
             continue;
         }
         match after_end(ended, elected)? {
@@ -115,7 +117,8 @@ pub(crate) async fn lead_terms<O: LeaderFactory>(
 
 /// Tells the framework's core that its store was restored.
 async fn mark_restored(objects: &mut Objects) -> Result<u64, CommitError> {
-    let (key, value) = (RESTORED_KEY.to_owned(), restored_now().into());
+    let key = RESTORED_KEY.to_owned();
+    let value = restored_now().into();
     objects.commit(vec![Operation::Put { key, expected: Expected::Any, value }]).await
 }
 
@@ -187,8 +190,10 @@ async fn work(
     abdicated: &CancellationToken,
     stop: &CancellationToken,
 ) -> Ended {
-    let (mut running, mut store_failure) = (pin!(running), pin!(store_failure));
-    let (mut stopped, mut abdicated) = (pin!(stop.cancelled()), pin!(abdicated.cancelled()));
+    let mut running = pin!(running);
+    let mut store_failure = pin!(store_failure);
+    let mut stopped = pin!(stop.cancelled());
+    let mut abdicated = pin!(abdicated.cancelled());
     poll_fn(|context| {
         // A process that stood still may be here before it is told that its term is over, so this comes first.
         if !lease.holds() {

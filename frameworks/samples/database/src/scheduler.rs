@@ -115,7 +115,8 @@ impl Database {
             server.is_launched && !server.is_stopping && must_stop && others == SERVERS - 1
         };
         if let Some(server) = self.servers.iter_mut().find(is_next) {
-            (server.is_stopping, server.is_healthy) = (true, false);
+            server.is_stopping = true;
+            server.is_healthy = false;
             context.kill_all(server.task_id(), Default::default());
         }
     }
@@ -177,14 +178,17 @@ impl Scheduler for Database {
         println!("{}: {} {}", status.task, status.state, if server.is_healthy { "healthy" } else { &status.message });
         if status.state.is_terminal() || status.state == TaskState::Unknown {
             server.paused_until = context.now() + if server.is_stopping { Duration::ZERO } else { PAUSE };
-            (server.is_launched, server.is_stopping) = (false, false);
+            server.is_launched = false;
+            server.is_stopping = false;
         }
     }
 
     fn rejected(&mut self, context: &mut Context<'_>, task: TaskId, rejection: Rejection) {
         println!("{task} was rejected: {}", rejection.message);
         let Some(server) = self.server_of(&task) else { return };
-        (server.is_launched, server.is_stopping, server.paused_until) = (false, false, context.now() + PAUSE);
+        server.is_launched = false;
+        server.is_stopping = false;
+        server.paused_until = context.now() + PAUSE;
     }
 
     fn agent_notices(&mut self, _: &mut Context<'_>, notices: AgentNotices) {
@@ -195,7 +199,8 @@ impl Scheduler for Database {
     fn timer(&mut self, context: &mut Context<'_>, _: u64) {
         context.decline_for(self.held.drain(..), Duration::ZERO);
         context.revive();
-        (self.has_timer, self.is_suppressed) = (false, false);
+        self.has_timer = false;
+        self.is_suppressed = false;
     }
 
     /// The launches and reservations of the batch only leave when the master has stored the servers.

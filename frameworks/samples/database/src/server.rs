@@ -39,7 +39,8 @@ pub(crate) fn free_port(offer: &Offer) -> Option<u16> {
 
 impl Server {
     pub(crate) fn new(name: String, agent: AgentId, port: u16) -> Self {
-        let (version, paused_until) = (String::new(), Duration::ZERO);
+        let version = String::new();
+        let paused_until = Duration::ZERO;
         Self {
             name,
             agent,

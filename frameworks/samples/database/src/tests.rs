@@ -40,7 +40,8 @@ fn servers_get_room_on_a_full_cluster_and_return_to_it() {
     assert_eq!(running_after(&mut world, 90).len(), 3);
     world.fail("db-1.1");
     assert_eq!(running_after(&mut world, 5), ["db-0.1", "db-1.2", "db-2.1"]);
-    let (before, after) = (world.task("db-1.1"), world.task("db-1.2"));
+    let before = world.task("db-1.1");
+    let after = world.task("db-1.2");
     assert_eq!((&before.hostname, &before.info.resources), (&after.hostname, &after.info.resources));
 }
 

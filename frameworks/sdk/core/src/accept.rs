@@ -68,7 +68,8 @@ impl Session {
 
     /// The part of a launch that can be asked for; of a group, all or nothing.
     fn usable(&mut self, mut launch: Launch, seen: &mut BTreeSet<TaskId>) -> Option<Launch> {
-        let (mut usable, mut refused) = (Vec::new(), Vec::new());
+        let mut usable = Vec::new();
+        let mut refused = Vec::new();
         let mut wrong: BTreeMap<usize, Rejection> = (self.config.check)(&launch).into_iter().collect();
         for (index, task) in std::mem::take(&mut launch.tasks).into_iter().enumerate() {
             match wrong.remove(&index).or_else(|| self.unusable(&task.id, seen)) {
@@ -132,7 +133,8 @@ impl Session {
     }
 
     pub(crate) fn on_verdicts(&mut self, accept: &Accept, verdicts: Vec<TaskVerdict>) {
-        let (mut answered, mut refused) = (BTreeSet::new(), BTreeSet::new());
+        let mut answered = BTreeSet::new();
+        let mut refused = BTreeSet::new();
         for TaskVerdict { task, result } in verdicts {
             match result {
                 Ok(()) => self.on_accepted(&task),
@@ -229,7 +231,8 @@ fn task_ids(acceptances: &[Acceptance]) -> impl Iterator<Item = &TaskId> {
 
 /// Why what cannot be sent in one message is not sent.
 fn too_large(acceptances: &[Acceptance]) -> Option<Rejection> {
-    let (bytes, tasks) = (acceptances.iter().map(weigh).sum::<usize>(), task_ids(acceptances).count());
+    let bytes = acceptances.iter().map(weigh).sum::<usize>();
+    let tasks = task_ids(acceptances).count();
     (bytes > ACCEPT_BYTES_MAX || tasks > ACCEPT_TASKS_MAX).then(|| {
         let message = format!(
             "the {tasks} tasks take about {bytes} bytes; one Accept may have at most {ACCEPT_TASKS_MAX} tasks and \

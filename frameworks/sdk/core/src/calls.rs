@@ -76,7 +76,8 @@ impl Calls {
         // Short enough that a number still fits into an id.
         let request_prefix =
             request_prefix.chars().filter(|c| c.is_ascii_alphanumeric() || *c == '-').take(100).collect();
-        let (queue, in_flight) = (VecDeque::new(), BTreeMap::new());
+        let queue = VecDeque::new();
+        let in_flight = BTreeMap::new();
         Self {
             request_prefix,
             next_request: 0,

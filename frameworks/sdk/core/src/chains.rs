@@ -109,7 +109,8 @@ mod tests {
 
     #[test]
     fn a_dropped_successor_shortens_new_chains_at_once() {
-        let (mut chains, now) = (Chains::default(), Duration::ZERO);
+        let mut chains = Chains::default();
+        let now = Duration::ZERO;
         run(&mut chains, 100, 100);
         (0..2).for_each(|_| chains.add(id("b"), now));
         chains.remove(&id("b"), false, now);

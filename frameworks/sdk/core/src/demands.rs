@@ -97,7 +97,8 @@ impl Session {
     pub(crate) fn take_demands(&mut self) -> Option<Outgoing> {
         let latest = self.demands.latest.as_mut()?;
         latest.version += 1;
-        (self.demands.sent, self.demands.due) = (Some(latest.clone()), None);
+        self.demands.sent = Some(latest.clone());
+        self.demands.due = None;
         Some(Outgoing::SetDemands(latest.clone()))
     }
 }

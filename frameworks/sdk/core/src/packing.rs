@@ -140,7 +140,8 @@ mod tests {
             resources: Resources::default(),
             volumes: [("v".parse().unwrap(), proto_types::Scalar::from_units(10))].into(),
         };
-        let (mut needed, mut offer) = (reservation.makes(), offer("cpus(a):1;disk:100"));
+        let mut needed = reservation.makes();
+        let mut offer = offer("cpus(a):1;disk:100");
         needed.add(&"cpus:1".parse().unwrap());
         assert_eq!(Packing::new(&offer).take(&needed), None);
         offer.resources.add(&reservation.makes());

@@ -204,11 +204,13 @@ impl Draws {
     fn interval(&mut self) -> u64 {
         let number = self.number().max(1);
         let zeros = number.leading_zeros();
-        let (mut mantissa, mut logarithm) = ((number << zeros) >> 32, 0);
+        let mut mantissa = (number << zeros) >> 32;
+        let mut logarithm = 0;
         for _ in 0..24 {
             let squared = (mantissa * mantissa) >> 31;
             let digit = squared >> 32;
-            (mantissa, logarithm) = (squared >> digit, (logarithm << 1) | digit);
+            mantissa = squared >> digit;
+            logarithm = (logarithm << 1) | digit;
         }
         (u64::from(zeros + 1) << 24) - logarithm
     }

@@ -71,7 +71,8 @@ impl Session {
     }
 
     fn on_suppress(&mut self, roles: Vec<Role>) {
-        let (own, suppressed) = (&self.config.framework.roles, &mut self.config.wants.suppressed);
+        let own = &self.config.framework.roles;
+        let suppressed = &mut self.config.wants.suppressed;
         let mut active: BTreeSet<&Role> = own.iter().collect();
         for role in suppressed.iter() {
             active.remove(role);
@@ -86,7 +87,8 @@ impl Session {
         self.config.wants.suppressed.retain(|role| kept.contains(role));
         self.config.wants.constraints.retain(|role, _| kept.contains(role));
         self.config.framework.roles = roles;
-        let (framework, wants) = (Box::new(self.config.framework.clone()), self.config.wants.clone());
+        let framework = Box::new(self.config.framework.clone());
+        let wants = self.config.wants.clone();
         self.enqueue(Outgoing::UpdateFramework { framework, wants });
     }
 

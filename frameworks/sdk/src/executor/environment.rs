@@ -42,7 +42,8 @@ impl Environment {
             let message = "is not set".to_owned();
             variable(name).filter(|value| !value.is_empty()).ok_or(InvalidEnvironment { name, message })
         };
-        let (framework, executor) = ("PROFFER_FRAMEWORK_ID", "PROFFER_EXECUTOR_ID");
+        let framework = "PROFFER_FRAMEWORK_ID";
+        let executor = "PROFFER_EXECUTOR_ID";
         let wrong = |name, error: proto_types::ids::InvalidId| InvalidEnvironment { name, message: error.to_string() };
         Ok(Self {
             socket: get("PROFFER_AGENT_SOCKET")?.into(),

@@ -35,7 +35,8 @@ mod tests {
     #[test]
     fn programs_that_name_all_fields_compile() {
         let task = Arc::new(crate::task("t").cpus(1).command(["true"]).build().unwrap());
-        let (sandbox, gpus) = (PathBuf::from("/sandbox"), vec![GpuDevice::from_index(0)]);
+        let sandbox = PathBuf::from("/sandbox");
+        let gpus = vec![GpuDevice::from_index(0)];
         let typed = Arc::new(TaskInfo::clone(&task).into_typed());
         let launch = executor_messages::TaskLaunch { task: typed, sandbox, user: None, adopt: true, gpus };
         let TaskLaunch { task: launched, sandbox, user, adopt } = launch.into();

@@ -105,7 +105,8 @@ mod tests {
 
     #[test]
     fn an_oversized_result_fails_its_task_and_names_the_limit() {
-        let (mut updates, task) = (Updates::default(), TaskId::new("t").unwrap());
+        let mut updates = Updates::default();
+        let task = TaskId::new("t").unwrap();
         updates.begin(&task);
         let sent =
             updates.add(TaskStatus { data: vec![0; 40 << 20], ..report(&task, TaskState::Finished, "") }).unwrap();

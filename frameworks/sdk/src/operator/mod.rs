@@ -321,7 +321,8 @@ impl Operator {
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
-        let (mut retry, mut is_first) = (Retry::new(self.on_wait), true);
+        let mut retry = Retry::new(self.on_wait);
+        let mut is_first = true;
         loop {
             let (failure, retry_for) = match self.discovery.leader().await {
                 Err(missing) => self.unreachable(&missing),

@@ -51,7 +51,8 @@ impl Master {
         let service = Service { counts: Arc::clone(&counts), subscriptions, accepted };
         let server = tonic::transport::Server::builder().add_service(SchedulerServiceServer::new(service));
         tokio::spawn(server.serve_with_incoming(TcpListenerStream::new(listener)));
-        let (subscriptions, accepted) = (Arc::new(AsyncMutex::new(received)), Arc::new(AsyncMutex::new(tasks)));
+        let subscriptions = Arc::new(AsyncMutex::new(received));
+        let accepted = Arc::new(AsyncMutex::new(tasks));
         Self { address, counts, subscriptions, accepted }
     }
 
@@ -73,7 +74,9 @@ impl Master {
     pub(crate) async fn offer_in_batches(self, total: usize, batch: usize) {
         let (_, events) = self.subscription().await;
         events.send(Ok(subscribed(1, "S1", false))).await.unwrap();
-        let (mut number, mut offered, mut finished) = (1, 0, 0);
+        let mut number = 1;
+        let mut offered = 0;
+        let mut finished = 0;
         while finished < total {
             while offered < total && offered < finished + 2 * batch {
                 number += 1;

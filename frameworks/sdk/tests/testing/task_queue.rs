@@ -119,7 +119,8 @@ fn successors_leave_an_unreachable_agent_and_a_cancelled_task_is_forgotten() {
 #[test]
 fn a_task_keeps_its_id_if_its_offer_is_gone() {
     let directory = tempfile::tempdir().unwrap();
-    let (mut world, file) = (World::new(), directory.path().join("queue"));
+    let mut world = World::new();
+    let file = directory.path().join("queue");
     let runner = || filled(TaskQueue::open(&file).unwrap());
     world.start(Framework::builder("queue").id_file(directory.path().join("id")), runner());
     world.delay_calls();
@@ -153,7 +154,8 @@ fn a_rejected_task_takes_a_new_id_if_a_reconciliation_has_ended_its_own() {
 
 #[test]
 fn tasks_that_exceed_one_launch_together_all_run_even_with_the_same_id() {
-    let (mut world, mut queue) = (World::new(), TaskQueue::default());
+    let mut world = World::new();
+    let mut queue = TaskQueue::default();
     (0..64).for_each(|_| queue.push(task("t").shell("work").cpus(1).data(vec![0; 64 << 10]).build().unwrap()));
     world.add_agent("a", "cpus:64;mem:65536");
     world.start(Framework::builder("queue"), Runner { queue, ..Runner::default() });
@@ -164,7 +166,8 @@ fn tasks_that_exceed_one_launch_together_all_run_even_with_the_same_id() {
 #[test]
 fn each_task_runs_once_although_the_scheduler_crashes() {
     let directory = tempfile::tempdir().unwrap();
-    let (mut world, file) = (World::new(), directory.path().join("queue"));
+    let mut world = World::new();
+    let file = directory.path().join("queue");
     world.add_agent("a", "cpus:2;mem:1024");
     world.start(
         Framework::builder("queue").id_file(directory.path().join("id")),
@@ -192,7 +195,8 @@ fn each_task_runs_once_although_the_scheduler_crashes() {
 #[test]
 fn a_task_that_a_wake_up_pushes_is_stored_without_an_offer() {
     let directory = tempfile::tempdir().unwrap();
-    let (mut world, file) = (World::new(), directory.path().join("queue"));
+    let mut world = World::new();
+    let file = directory.path().join("queue");
     world.start(Framework::builder("queue"), Runner { queue: TaskQueue::open(&file).unwrap(), ..Runner::default() });
     // This task has no resources, so the master would reject it.
     world.scheduler_mut().queue.push(task("invalid").shell("work").build().unwrap());

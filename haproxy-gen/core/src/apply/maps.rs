@@ -13,7 +13,8 @@ pub(super) fn maps(wanted: &Maps, running: &Running, directory: &str) -> Vec<Vec
         };
         let path = || map.path(directory);
         for (key, value) in wanted.entries(map) {
-            let (key, value) = (key.to_owned(), value.to_owned());
+            let key = key.to_owned();
+            let value = value.to_owned();
             match present.get(&key) {
                 None => groups.push(vec![Command::AddMap { map: path(), key, value }]),
                 // One command sets all entries of the key.

@@ -62,7 +62,8 @@ pub fn parse_processes(text: &str) -> Result<Processes, Unreadable> {
     if processes.workers.is_empty() && processes.failed_reloads > 0 {
         let newest = processes.old_workers.iter().map(|worker| worker.reloads).min();
         let (serving, old) = processes.old_workers.into_iter().partition(|worker| Some(worker.reloads) == newest);
-        (processes.workers, processes.old_workers) = (serving, old);
+        processes.workers = serving;
+        processes.old_workers = old;
     }
     if processes.master.is_none() {
         return Err(Unreadable { command: "show proc", why: "it lists no master process".to_owned() });

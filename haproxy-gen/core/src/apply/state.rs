@@ -94,7 +94,8 @@ impl Running {
         let pid = next().lines().find_map(|line| line.strip_prefix("Pid: ")?.parse().ok());
         let servers = parse_servers(next())?;
         let Stats { frontends, backends, sessions, down, failures, responses, backend_sessions } = parse_stats(next())?;
-        let (pid, maps) = (pid.unwrap_or(0), BTreeMap::new());
+        let pid = pid.unwrap_or(0);
+        let maps = BTreeMap::new();
         let mut running = Self { pid, frontends, backends, servers, maps, down, failures, responses, backend_sessions };
         for (key, number) in sessions {
             if let Some(server) = running.servers.get_mut(&key) {
@@ -232,7 +233,8 @@ pub fn parse_stats(text: &str) -> Result<Stats, Unreadable> {
                     stats.down.insert(key.clone());
                 }
                 if fields.get(RESPONSES.start).is_some_and(|field| !field.is_empty()) {
-                    let (received, failed) = (RESPONSES.map(number).sum(), number(FAILED_RESPONSES));
+                    let received = RESPONSES.map(number).sum();
+                    let failed = number(FAILED_RESPONSES);
                     stats.responses.insert(key.clone(), Responses { received, failed });
                 }
                 stats.sessions.insert(key, number(QUEUED) + number(CURRENT));

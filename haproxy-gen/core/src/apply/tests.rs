@@ -95,7 +95,8 @@ impl Fake {
             Command::SetWeight(key, weight) => self.server(key).weight = *weight,
             Command::SetAddress(key, address, port) => {
                 let server = self.server(key);
-                (server.address, server.port) = (Some(*address), *port);
+                server.address = Some(*address);
+                server.port = *port;
             }
             Command::ShutdownSessions(key) => self.server(key).sessions = 0,
             Command::DeleteServer(key) => {
@@ -155,7 +156,8 @@ fn one_task_more_or_less_is_one_exchange() {
 #[test]
 fn a_server_with_sessions_is_drained_until_they_end() {
     let mut drains = Drains::default();
-    let (one, none) = (wanted(&[(1, false)], json!({})), wanted(&[], json!({})));
+    let one = wanted(&[(1, false)], json!({}));
+    let none = wanted(&[], json!({}));
     let mut haproxy = Fake::of(&one.0);
     haproxy.step(&one, &mut drains, at(0));
     haproxy.server(&key(1)).sessions = 2;
@@ -177,12 +179,14 @@ fn a_task_that_is_being_killed_is_in_use_while_any_worker_has_sessions_with_it()
     haproxy.step(&killing(false), &mut drains, at(0));
     let mut stopping_tasks = StoppingTasks::default();
     let mut stopping = |killed| {
-        let (apps, model) = (apps(&[(1, killed), (2, false)], json!({})), killing(killed).0.model);
+        let apps = apps(&[(1, killed), (2, false)], json!({}));
+        let model = killing(killed).0.model;
         stopping_tasks.note(&apps, &model);
         (stopping_tasks.stopping(&apps), stopping_tasks.clone())
     };
     assert!(stopping(false).0.is_empty());
-    let (task, no_others) = (TaskId("web.1".to_owned()), BTreeMap::new());
+    let task = TaskId("web.1".to_owned());
+    let no_others = BTreeMap::new();
     let (leaving, stopping_tasks) = stopping(true);
     assert_eq!(leaving, BTreeSet::from([task.clone()]));
     let is_used = |haproxy: &Fake, others| stopping_tasks.is_used(&task, &busy_servers(&haproxy.0, others));
@@ -200,7 +204,8 @@ fn a_task_that_is_being_killed_is_in_use_while_any_worker_has_sessions_with_it()
 #[test]
 fn after_a_restart_a_task_is_in_use_under_its_earlier_address() {
     let tasks = [(1, true), (2, false)];
-    let (mut stopping_tasks, model) = (StoppingTasks::default(), wanted(&tasks, json!({})).0.model);
+    let mut stopping_tasks = StoppingTasks::default();
+    let model = wanted(&tasks, json!({})).0.model;
     stopping_tasks.note(&apps(&tasks, json!({})), &model);
     for (server, is_used) in [("10_0_0_2_31000", false), ("old_10_0_0_9_31001", false), ("old_10_0_0_9_31000", true)] {
         stopping_tasks.note_earlier_servers(&model, [ServerKey { server: server.to_owned(), ..key(1) }].iter());
@@ -219,7 +224,8 @@ fn who_has_the_place_of_another_does_not_keep_it() {
         let model = build(known.apps(), &Options::default()).model;
         (known.apps().clone(), model)
     };
-    let ((old, old_model), (new, new_model)) = (app("old"), app("new"));
+    let (old, old_model) = app("old");
+    let (new, new_model) = app("new");
     stopping_tasks.note(&old, &old_model);
     stopping_tasks.note(&new, &new_model);
     let gone = TaskId("old.1".to_owned());
@@ -230,7 +236,8 @@ fn who_has_the_place_of_another_does_not_keep_it() {
 #[test]
 fn sessions_that_the_source_waits_for_are_not_ended() {
     let mut drains = Drains::default();
-    let (one, none) = (wanted(&[(1, false)], json!({})), wanted(&[], json!({})));
+    let one = wanted(&[(1, false)], json!({}));
+    let none = wanted(&[], json!({}));
     let mut haproxy = Fake::of(&one.0);
     haproxy.step(&one, &mut drains, at(0));
     haproxy.server(&key(1)).sessions = 2;
@@ -274,7 +281,8 @@ fn a_task_that_never_got_traffic_departs_unused() {
 #[test]
 fn at_the_deadline_sessions_are_ended() {
     let mut drains = Drains::default();
-    let (one, none) = (wanted(&[(1, false)], json!({})), wanted(&[], json!({})));
+    let one = wanted(&[(1, false)], json!({}));
+    let none = wanted(&[], json!({}));
     let mut haproxy = Fake::of(&one.0);
     haproxy.step(&one, &mut drains, at(0));
     haproxy.server(&key(1)).sessions = 2;
@@ -287,7 +295,8 @@ fn at_the_deadline_sessions_are_ended() {
 #[test]
 fn a_server_that_is_wanted_again_is_given_back() {
     let mut drains = Drains::default();
-    let (one, none) = (wanted(&[(1, false)], json!({})), wanted(&[], json!({})));
+    let one = wanted(&[(1, false)], json!({}));
+    let none = wanted(&[], json!({}));
     let mut haproxy = Fake::of(&one.0);
     haproxy.step(&one, &mut drains, at(0));
     haproxy.server(&key(1)).sessions = 2;
@@ -404,7 +413,9 @@ const STATE: &str = "1
 fn states_of_servers_are_read() {
     let servers = parse_servers(STATE).expect("a state");
     let read: Vec<_> = servers.values().map(|server| (server.id, server.port, server.weight, server.state)).collect();
-    let (ready, drain, maintenance) = (ServerState::Ready, ServerState::Drain, ServerState::Maintenance);
+    let ready = ServerState::Ready;
+    let drain = ServerState::Drain;
+    let maintenance = ServerState::Maintenance;
     assert_eq!(read, [(7, 19001, 100, ready), (8, 19002, 50, maintenance), (9, 19003, 0, drain)]);
     assert!(parse_servers("2\n").is_err() && parse_servers("").is_err());
     let cut = parse_servers("1\n# be_id\n4 web_10000 7 a 127.0").expect_err("cut");

@@ -80,8 +80,11 @@ impl Availability {
         let unplaced: BTreeMap<_, _> = unplaced.map(|report| ((&report.app, report.port), report)).collect();
         let mut outages = Vec::new();
         for service in built.model.services.values() {
-            let (wanted, mut working, mut lasting) = (ready(service).count(), 0, None);
-            let (mut why, mut agents) = (None, BTreeSet::new());
+            let wanted = ready(service).count();
+            let mut working = 0;
+            let mut lasting = None;
+            let mut why = None;
+            let mut agents = BTreeSet::new();
             for server in ready(service) {
                 let key = ServerKey { backend: service.name.clone(), server: server.name.clone() };
                 let silent =

@@ -37,7 +37,10 @@ impl World {
         let built = build(known.apps(), &Options::default());
         let mut running = Running::default();
         for Server { name, id, address, port, weight, state, .. } in built.model.services[BACKEND].servers.values() {
-            let (id, port, weight, state) = (*id, *port, *weight, *state);
+            let id = *id;
+            let port = *port;
+            let weight = *weight;
+            let state = *state;
             let server = RunningServer { id, address: Some(*address), port, weight, state, sessions: 0 };
             running.servers.insert(ServerKey { backend: BACKEND.to_owned(), server: name.clone() }, server);
         }

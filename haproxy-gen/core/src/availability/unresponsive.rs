@@ -30,7 +30,8 @@ impl Unresponsive {
                 self.failures.remove(key);
             } else if current.failed > before.failed {
                 let (count, last) = self.failures.entry(key.clone()).or_default();
-                (*count, *last) = (*count + current.failed - before.failed, now);
+                *count = *count + current.failed - before.failed;
+                *last = now;
             }
         }
     }

@@ -259,7 +259,8 @@ fn service_port(app: &App, index: u32) -> Option<u16> {
 }
 
 fn none_left(options: &Options) -> String {
-    let (first, last) = (options.service_ports.start(), options.service_ports.end());
+    let first = options.service_ports.start();
+    let last = options.service_ports.end();
     format!("the app has no service port, and all ports from {first} to {last} are taken")
 }
 
@@ -270,7 +271,8 @@ fn conflict(
     options: &Options,
     rivals: &[&Service],
 ) -> Option<(String, &'static str)> {
-    let (address, name) = (choice.address(port, options), choice.name(port));
+    let address = choice.address(port, options);
+    let name = choice.name(port);
     if options.reserved_ports.contains(&port) {
         let why = format!("port {port} is used by the load balancer itself");
         return Some((why, "choose another service port"));

@@ -113,7 +113,8 @@ pub(super) fn check_of(
         _ => CheckPort::Same,
     };
     let tls = check.protocol == CheckProtocol::Https;
-    let (interval_ms, timeout_ms) = (check.interval_ms, check.timeout_ms);
+    let interval_ms = check.interval_ms;
+    let timeout_ms = check.timeout_ms;
     // Marathon kills a task at the failure after the last that it tolerates.
     let fall = check.failures.saturating_add(1).min(1_000);
     let host = labelled_host(app, index, reports).or_else(|| host_of(index, ports));

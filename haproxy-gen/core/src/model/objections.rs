@@ -51,7 +51,8 @@ fn try_out(apps: &Apps, served: &Model, options: &Options, is_taken: &dyn Fn(Lis
     let listeners = |model: &Model| -> BTreeSet<Listener> {
         model.services.values().filter(|one| one.listens).map(|one| (one.port, one.address)).collect()
     };
-    let (trial, own) = (build(apps, options), listeners(served));
+    let trial = build(apps, options);
+    let own = listeners(served);
     let mut taken = listeners(&trial.model);
     taken.retain(|listener| !is_in_use(&own, *listener) && is_taken(*listener));
     if taken.is_empty() {

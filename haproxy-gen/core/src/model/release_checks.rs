@@ -57,7 +57,8 @@ pub fn failed_checks(
 ) -> Objections {
     let objection = |service: &Service| {
         let app = apps.get(&service.app)?;
-        let (version, next) = (app.version()?, next_check(app, service, options));
+        let version = app.version()?;
+        let next = next_check(app, service, options);
         let is_refused = |server: &Server| {
             next.as_ref().and_then(|check| PendingCheck::new(check, server)).is_some_and(|one| refused.contains(&one))
         };
@@ -80,7 +81,8 @@ pub fn failed_checks(
 /// instance has passed the app's own check without it.
 fn next_check(app: &App, service: &Service, options: &Options) -> Option<Check> {
     let (_, release) = app.pending_release()?;
-    let (definition, index) = (&release.definition, release.index_of(service.index as usize)?.try_into().ok()?);
+    let definition = &release.definition;
+    let index = release.index_of(service.index as usize)?.try_into().ok()?;
     let ports = parse(&definition.labels, definition.ports.len(), &options.policy).labels.ports;
     let (check, _) = check_of(definition, index, &ports, &mut Vec::new())?;
     (service.check.as_ref() != Some(&check)).then_some(check)

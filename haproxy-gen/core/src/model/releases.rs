@@ -35,14 +35,15 @@ pub(super) fn fit(app: &App, index: u32, (definition, own_index): (&App, usize),
     if options.stable.is_some() {
         return Some(Fit { index: own_index, asked: CheckPort::Same, has_other_check: false });
     }
-    let (service, own) = (access(app, index, options), access(definition, own_index.try_into().ok()?, options));
+    let service = access(app, index, options);
+    let own = access(definition, own_index.try_into().ok()?, options);
     let has_other_check = service.check.is_some() && service.check != own.check;
     (service.protocol == own.protocol).then_some(Fit { index: own_index, asked: own.asked, has_other_check })
 }
 
 fn access(app: &App, index: u32, options: &Options) -> Access {
-    let (ports, unlabelled) =
-        (parse(&app.labels, app.ports.len(), &options.policy).labels.ports, PortLabels::default());
+    let ports = parse(&app.labels, app.ports.len(), &options.policy).labels.ports;
+    let unlabelled = PortLabels::default();
     let upstream = upstream_of(app, index, ports.get(&index).map_or(&unlabelled, Box::as_ref));
     let is_http2 = matches!(upstream.protocol, Some(BackendProtocol::Http2 | BackendProtocol::Grpc));
     let (check, asked) = check_of(app, index, &ports, &mut Vec::new()).unzip();

@@ -130,7 +130,8 @@ mod tests {
         ]});
         let mut cache = AppCache::default();
         cache.merge(read_apps(apps.to_string().as_bytes()).unwrap());
-        let (range, bridge) = ("198.18.0.0/16".parse().unwrap(), "172.17.0.0/16".parse().unwrap());
+        let range = "198.18.0.0/16".parse().unwrap();
+        let bridge = "172.17.0.0/16".parse().unwrap();
         let shadowed = [(Ipv4Addr::new(198, 18, 0, 3), 80)].into();
         let stable = Some(StableOptions { range, bridges: [bridge].into(), shadowed });
         let built = build(cache.apps(), &Options { stable, reserved_ports: BTreeSet::new(), ..Options::default() });

@@ -116,7 +116,8 @@ fn a_higher_weight_takes_a_route_over_once_it_has_a_server() {
     let serving = app("/a", &[2], json!({"HAPROXY_0_VHOST": "x.org", "HAPROXY_0_BACKEND_WEIGHT": "5"}));
     let mut empty = serving.clone();
     empty["tasks"] = json!([]);
-    let (starting, started) = ([owner.clone(), empty], [owner, serving]);
+    let starting = [owner.clone(), empty];
+    let started = [owner, serving];
     let holder = |lists: &[&[Value]]| in_turn(lists, Options::default()).model.routes.domains["x.org"].clone();
     assert_eq!([holder(&[&starting]), holder(&[&starting[..1], &starting])], ["z_1", "z_1"]);
     assert_eq!([holder(&[&starting, &started]), holder(&[&started, &starting])], ["a_2", "a_2"]);
@@ -141,7 +142,8 @@ fn a_new_path_takes_no_request_from_another_app_until_it_has_had_a_server() {
 
 #[test]
 fn an_owner_keeps_its_place_through_a_wrong_label_but_not_through_its_removal() {
-    let (owner, rival) = (app("/z", &[1], vhost("x.org")), app("/a", &[2], vhost("x.org")));
+    let owner = app("/z", &[1], vhost("x.org"));
+    let rival = app("/a", &[2], vhost("x.org"));
     let both = [owner, rival.clone()];
     let holder = |between: &[Value]| {
         in_turn(&[&both[..1], &both, between, &both], Options::default()).model.routes.domains["x.org"].clone()
@@ -168,7 +170,8 @@ fn a_host_name_belongs_to_the_group_that_had_it_first() {
 
 #[test]
 fn a_group_keeps_a_host_name_until_none_of_its_apps_asks_for_it() {
-    let (owner, rival) = (app("/z/web", &[1], vhost("x.org")), app("/a/web", &[2], vhost("x.org")));
+    let owner = app("/z/web", &[1], vhost("x.org"));
+    let rival = app("/a/web", &[2], vhost("x.org"));
     let both = [owner, rival.clone()];
     let holder = |owner: Value| {
         let built = in_turn(&[&both[..1], &both, &[owner, rival.clone()]], Options::default());
@@ -411,8 +414,10 @@ fn only_healthy_tasks_get_traffic_where_health_is_known() {
 fn with_marathon_old_tasks_keep_the_definition_with_which_they_were_seen() {
     let version = |number: u8, checks: Value| {
         let mut app = app("/a", &[1], json!({}));
-        (app["version"], app["tasks"][0]["version"]) = (json!(format!("200{number}")), json!("2001"));
-        (app["versionInfo"], app["healthChecks"]) = (json!({"lastConfigChangeAt": app["version"]}), checks);
+        app["version"] = json!(format!("200{number}"));
+        app["tasks"][0]["version"] = json!("2001");
+        app["versionInfo"] = json!({"lastConfigChangeAt": app["version"]});
+        app["healthChecks"] = checks;
         crate::source::read_apps(json!({"apps": [app]}).to_string().as_bytes()).unwrap()
     };
     let mut cache = crate::source::AppCache::default();
@@ -617,7 +622,8 @@ fn a_version_that_fails_haproxys_check_gets_an_objection_unless_all_do() {
     let task =
         |id, port| json!({"id": id, "version": id, "host": "10.0.0.1", "ports": [port], "state": "TASK_RUNNING"});
     web["releases"] = json!([{"versions": ["old"], "hasRoutes": true, "definition": web.clone()}]);
-    (web["version"], web["tasks"]) = (json!("new"), json!([task("old", 31000), task("new", 31001)]));
+    web["version"] = json!("new");
+    web["tasks"] = json!([task("old", 31000), task("new", 31001)]);
     let known = known(&[web]);
     let model = build(known.apps(), &Options::default()).model;
     let (options, refused) = Default::default();
@@ -640,9 +646,11 @@ fn a_new_path_or_host_name_is_checked_before_its_release_is_stable() {
                "healthCheckResults": [{"alive": true}]})
     };
     for (host, path, is_new) in [("x.org", "/old", false), ("x.org", "/new", true), ("y.org", "/old", true)] {
-        let (mut web, options) = (checked(host, path), Options::default());
+        let mut web = checked(host, path);
+        let options = Options::default();
         web["releases"] = json!([{"versions": ["old"], "hasRoutes": true, "definition": checked("x.org", "/old")}]);
-        (web["version"], web["tasks"]) = (json!("new"), json!([task("old", 31000), task("new", 31001)]));
+        web["version"] = json!("new");
+        web["tasks"] = json!([task("old", 31000), task("new", 31001)]);
         let known = known(&[web]);
         let model = build(known.apps(), &options).model;
         let pending = super::pending_checks(known.apps(), &model, &options);

@@ -31,7 +31,8 @@ impl Reporter {
     }
 
     fn expiry(&self, certificate: &Certificate, warning: Duration, now: Wall) -> Option<PendingProblem> {
-        let (file, validity) = (&certificate.file, certificate.served.as_ref()?.validity?);
+        let file = &certificate.file;
+        let validity = certificate.served.as_ref()?.validity?;
         let left = Duration::from_millis(validity.expires_ms.saturating_sub(now.0));
         // The successor of a certificate by ACME is due after two thirds of its life, however short that is.
         let overdue = Duration::from_millis(validity.expires_ms.saturating_sub(validity.begins_ms) / 6);

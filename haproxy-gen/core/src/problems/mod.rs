@@ -294,12 +294,15 @@ mod tests {
     use super::*;
 
     fn problems() -> Problems {
-        let (address, source, directory) = ("lb1:9092".into(), "http://m1:8080".into(), "/var/lib/lb".into());
+        let address = "lb1:9092".into();
+        let source = "http://m1:8080".into();
+        let directory = "/var/lib/lb".into();
         Problems::new(Reporter { role: "haproxy-gen", address, source, directory })
     }
 
     fn report(app: &str, label: &str, effect: Effect) -> Report {
-        let (why, remedy) = ("is no port".to_owned(), "write a number".to_owned());
+        let why = "is no port".to_owned();
+        let remedy = "write a number".to_owned();
         Report { app: AppId::new(app).unwrap(), port: Some(0), label: label.to_owned(), why, remedy, effect }
     }
 
@@ -324,7 +327,8 @@ mod tests {
 
     #[test]
     fn a_short_absence_of_the_source_is_no_problem() {
-        let (mut problems, well) = (problems(), Findings { apps: Some(3), ..Findings::default() });
+        let mut problems = problems();
+        let well = Findings { apps: Some(3), ..Findings::default() };
         let away = Findings { away: Some("connection refused"), ..well };
         for (findings, now) in [(away, 0), (well, 10_000), (away, 11_000), (away, 25_999)] {
             assert_eq!(problems.update(findings, Wall(now)), []);

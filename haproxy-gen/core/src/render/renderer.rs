@@ -141,7 +141,8 @@ impl<'t> ConfigBuilder<'t> {
             self.rendered.certificates = Some((path, list));
         }
         let crt_list = self.rendered.certificates.as_ref().map(|(path, _)| path.clone());
-        let (params, maps) = (self.params_value.clone(), self.maps_value.clone());
+        let params = self.params_value.clone();
+        let maps = self.maps_value.clone();
         let path_rules = minijinja::Value::from(Serde(super::path_rules::of(&model.routes)));
         let context = context! { params => params.clone(), maps => maps.clone(), path_rules => path_rules };
         let routing = self.part(Part::Routing, context)?;

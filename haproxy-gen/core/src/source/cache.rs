@@ -99,7 +99,8 @@ impl AppCache {
             merge.kept = self.apps.keys().cloned().collect();
             return merge;
         }
-        (self.doubted, self.answered) = (false, true);
+        self.doubted = false;
+        self.answered = true;
         let unreadable: BTreeSet<AppId> = merge.refused.iter().filter_map(|refused| refused.app.clone()).collect();
         // An app without a readable id may be any of those that the answer does not list.
         let nameless = merge.refused.iter().any(|refused| refused.app.is_none());
@@ -196,7 +197,8 @@ impl AppCache {
         if task.verdict == verdict {
             return (Merge::default(), Next::Nothing);
         }
-        let (task, next) = (Task { verdict, ..Task::clone(task) }, next_after_change(app));
+        let task = Task { verdict, ..Task::clone(task) };
+        let next = next_after_change(app);
         (self.put_task(id, task.id.clone(), Some(task)), next)
     }
 

@@ -68,7 +68,8 @@ fn definition_at(place: &JsonNode<'_>, id: &AppId) -> Result<App, Malformed> {
 
 /// The app with the definition that decides its routes, and with the other releases that marathon-lite lists.
 fn with_releases(place: &JsonNode<'_>, current: App) -> Result<App, Malformed> {
-    let (mut others, mut routed) = (Vec::new(), None);
+    let mut others = Vec::new();
+    let mut routed = None;
     if let Some(list) = place.get("releases") {
         for (index, value) in place.list("releases")? {
             let entry = list.element(index, value);
@@ -133,7 +134,8 @@ fn checks_at(place: &JsonNode<'_>, mapped: Option<&[AppPort]>) -> Result<Vec<Hea
     };
     let read = |(index, value)| {
         let place = list.element(index, value);
-        let (check, protocol) = (check_at(&place)?, place.text("protocol")?.unwrap_or_default());
+        let check = check_at(&place)?;
+        let protocol = place.text("protocol")?.unwrap_or_default();
         Ok(match mapped.zip(check.port).filter(|_| protocol.starts_with("MESOS_")) {
             Some((mapped, inner)) => from_outside(check, mapped, inner),
             None => check,

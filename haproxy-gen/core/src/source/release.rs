@@ -65,7 +65,8 @@ impl Release {
         if (labels, network, ports, checks) == (&app.labels, &app.network, &app.ports, &app.checks) {
             return None;
         }
-        let (mut indices, mut unmatched) = (vec![None; app.ports.len()], (0..ports.len()).collect::<Vec<_>>());
+        let mut indices = vec![None; app.ports.len()];
+        let mut unmatched = (0..ports.len()).collect::<Vec<_>>();
         let is_large = app.ports.len().max(ports.len()) > MATCHED_PORTS_MAX;
         for rule in &RULES[if is_large { RULES.len() - 1 } else { 0 }..] {
             for (index, matched) in indices.iter_mut().enumerate().filter(|(_, matched)| matched.is_none()) {

@@ -34,7 +34,8 @@ fn parse(entry: &str) -> Option<StableAddress<'_>> {
     let (name, rest) = entry.split_once(':')?;
     let mut words = rest.split(' ');
     let port = words.next()?.parse().ok().filter(|port| *port != 0)?;
-    let (address, index) = (words.next()?.parse().ok()?, words.next()?.parse().ok()?);
+    let address = words.next()?.parse().ok()?;
+    let index = words.next()?.parse().ok()?;
     let is_plain = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-.".contains(&byte));
     (is_plain && (1..=253).contains(&name.len())).then_some(StableAddress { name, address, port, index })
 }

@@ -176,7 +176,9 @@ fn networks_and_ports_have_many_forms() {
         let app = App::clone(&known(&[text]).apps()[&id("/a")]);
         (app.network, app.ports.iter().map(|port| (port.service, port.container)).collect::<Vec<_>>())
     };
-    let (host, bridge, own) = (Network::Host, Network::Bridge, Network::Container);
+    let host = Network::Host;
+    let bridge = Network::Bridge;
+    let own = Network::Container;
     let mapping = json!([{"containerPort": 80, "servicePort": 10000}, {"containerPort": 0}]);
     let mapped = vec![(Some(10000), Some(80)), (None, None)];
     for (text, expected) in [
@@ -257,7 +259,8 @@ fn events_are_taken_over_or_say_what_to_ask() {
 fn the_old_instance_is_not_drained_before_the_new_one_is_known() {
     let release = |version: &str, names: &[&str]| {
         let mut web = app("/web", &names.iter().map(|name| task(name, None)).collect::<Vec<_>>());
-        (web["version"], web["tasks"][0]["version"]) = (json!(version), json!("1"));
+        web["version"] = json!(version);
+        web["tasks"][0]["version"] = json!("1");
         answer(&[web])
     };
     let event = |task: &str, version: &str, state: &str| {
@@ -370,7 +373,8 @@ fn an_instance_gets_traffic_when_it_is_ready_or_the_only_one() {
         |name: &str, port: u16| json!({"id": name, "host": "10.0.0.1", "ports": [port], "state": "TASK_RUNNING"});
     let web = |tasks: &[Value], results: Value| {
         let mut web = app("/web", tasks);
-        (web["readinessChecks"], web["readinessCheckResults"]) = (json!([{}]), results);
+        web["readinessChecks"] = json!([{}]);
+        web["readinessCheckResults"] = results;
         web
     };
     let event = |task: &str, port: u16, state: &str| {

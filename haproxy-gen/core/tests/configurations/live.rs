@@ -52,7 +52,8 @@ fn follow_plans(program: &Path) {
     assert_eq!(haproxy.reach(&more, http), 1, "all of it in one exchange");
 
     // An operator's hand: another weight, a server taken out, a foreign one, a lost one, wrong maps.
-    let (web, map) = (format!("web_{}", ports[0]), Map::Domains.path(&haproxy.place()));
+    let web = format!("web_{}", ports[0]);
+    let map = Map::Domains.path(&haproxy.place());
     let server = format!("127_0_1_2_{}", ports[0]);
     for line in [
         format!("set server {web}/{server} weight 7"),

@@ -34,7 +34,8 @@ fn serve_and(name: &str, tell: impl Fn(&str) -> bool + Clone + Send + 'static) -
     let name = name.to_owned();
     thread::spawn(move || {
         for stream in listener.incoming().flatten() {
-            let (name, tell) = (name.clone(), tell.clone());
+            let name = name.clone();
+            let tell = tell.clone();
             thread::spawn(move || converse(stream, &name, tell));
         }
     });
@@ -44,7 +45,8 @@ fn serve_and(name: &str, tell: impl Fn(&str) -> bool + Clone + Send + 'static) -
 fn converse(mut stream: TcpStream, name: &str, tell: impl Fn(&str) -> bool) {
     let mut reader = BufReader::new(stream.try_clone().expect("a second handle"));
     loop {
-        let (mut path, mut host) = (String::new(), String::new());
+        let mut path = String::new();
+        let mut host = String::new();
         loop {
             let mut line = String::new();
             if reader.read_line(&mut line).unwrap_or(0) == 0 {
@@ -333,7 +335,8 @@ fn change_servers(program: &Path) {
         .into_iter()
         .enumerate()
         .map(|(client, host)| {
-            let (done, answers) = (done.clone(), answers.clone());
+            let done = done.clone();
+            let answers = answers.clone();
             thread::spawn(move || {
                 let mut served = std::collections::BTreeSet::new();
                 while !done.load(Ordering::Relaxed) {
@@ -382,10 +385,11 @@ fn instances_get_the_protocol_that_the_labels_name() {
     ];
     let certificate = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/apps/test.pem");
     for program in haproxies() {
-        let (mut sections, mut apps) = (String::new(), Vec::new());
+        let mut sections = String::new();
+        let mut apps = Vec::new();
         for (number, ([protocol, tls, proxy], options, _)) in cases.into_iter().enumerate() {
-            let (port, bind) =
-                (free_port(), options.replace("ssl", &format!("ssl crt {certificate} alpn h2,http/1.1")));
+            let port = free_port();
+            let bind = options.replace("ssl", &format!("ssl crt {certificate} alpn h2,http/1.1"));
             sections += &format!(
                 "frontend server{number}\n  mode http\n  bind 127.0.0.1:{port} {bind}\n  http-request return status 200 \
                  content-type text/plain lf-string '%[req.ver] %[ssl_fc] %[fc_rcvd_proxy] %[ssl_fc_sni]'\n"
@@ -399,7 +403,8 @@ fn instances_get_the_protocol_that_the_labels_name() {
             apps.push(app);
         }
         let _servers = Haproxy::start_as_server(&program, &sections);
-        let (http, wanted) = (free_port(), built(&apps));
+        let http = free_port();
+        let wanted = built(&apps);
         assert_eq!(crate::support::complaint(&crate::support::render(&wanted)), None);
         // Commands accept fewer options than the file, so the servers come at run time.
         apps.iter_mut().for_each(|app| app["tasks"] = json!([]));
@@ -419,7 +424,8 @@ fn labels_set_the_timeouts() {
     let silent = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let server = [silent.local_addr().expect("an address").port()];
     for program in haproxies() {
-        let (http, tcp) = (free_port(), free_port());
+        let http = free_port();
+        let tcp = free_port();
         let labels = json!({"HAPROXY_0_VHOST": "a.org", "HAPROXY_0_TIMEOUT_SERVER": "200ms"});
         let apps = [
             app("/http", free_port(), &server, &labels),

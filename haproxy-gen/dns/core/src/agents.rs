@@ -29,7 +29,8 @@ impl Zone {
         let before = Arc::clone(&self.agents);
         let mut has_changed = false;
         let mut old = before.iter().peekable();
-        let (mut agents, mut gone) = (Vec::with_capacity(list.len()), Vec::new());
+        let mut agents = Vec::with_capacity(list.len());
+        let mut gone = Vec::new();
         for agent in BTreeSet::from_iter(list) {
             gone.extend(std::iter::from_fn(|| old.next_if(|old| old.agent < *agent)));
             let kept = old.next_if(|old| old.agent == *agent).cloned();
@@ -60,8 +61,10 @@ impl Zone {
 
 impl NamedAgent {
     fn new(agent: &Agent, options: &DnsOptions) -> Self {
-        let (mut records, mut unnamed) = (Vec::new(), Vec::new());
-        let (label, address) = (label(agent), Record::address(agent.address));
+        let mut records = Vec::new();
+        let mut unnamed = Vec::new();
+        let label = label(agent);
+        let address = Record::address(agent.address);
         for word in WORDS {
             match (options.machine(&format!("{label}.{word}")), options.machine(word), service(word, options)) {
                 (Ok(own), Ok(all), Ok(ports)) => records.extend([

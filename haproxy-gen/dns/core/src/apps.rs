@@ -112,7 +112,8 @@ impl Zone {
     }
 
     fn change_task(&mut self, named: &mut NamedApp, id: &TaskId, old: Option<&Task>, new: Option<&Task>) {
-        let (from, to) = (old.and_then(Task::host_name), new.and_then(Task::host_name));
+        let from = old.and_then(Task::host_name);
+        let to = new.and_then(Task::host_name);
         if from != to {
             self.move_task((named.app.id.clone(), id.clone()), from, to);
         }

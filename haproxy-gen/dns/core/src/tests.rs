@@ -261,7 +261,8 @@ proptest! {
         let mut changed = zone();
         for list in lists {
             let agents: Vec<Agent> = list.into_iter().map(agent).collect();
-            let (before, mut fresh) = (changed.clone(), Zone::new(changed.options().clone()));
+            let before = changed.clone();
+            let mut fresh = Zone::new(changed.options().clone());
             prop_assert_eq!(changed.set_agents(&agents), fresh.set_agents(&agents));
             prop_assert!(changed.iter().eq(fresh.iter()));
             prop_assert_eq!(changed.serial() - before.serial(), u32::from(changed.iter().ne(before.iter())));

@@ -88,7 +88,8 @@ impl Upstreams {
     #[must_use]
     pub fn in_use(&self) -> Vec<SocketAddr> {
         let any_works = |servers: &[SocketAddr]| !self.in_state(servers, State::Working).is_empty();
-        let (configured_works, earlier_works) = (any_works(&self.configured), any_works(&self.last_working));
+        let configured_works = any_works(&self.configured);
+        let earlier_works = any_works(&self.last_working);
         let is_used = |server: &SocketAddr| match self.state(server) {
             State::Looping => false,
             _ if !configured_works && !earlier_works => true,

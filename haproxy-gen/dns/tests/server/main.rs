@@ -157,7 +157,8 @@ async fn servers_that_forward_to_each_other_find_the_loop() {
     let [a, b, c] = [(); 3].map(|()| format!("127.0.0.1:{}", harness::ports::own_port().expect("a free port")));
     let start =
         async |listen: &str, forward: &str| NameServer::start_at(listen, &api.address, &["--forward", forward]).await;
-    let (first, _second) = (start(&a, &b).await, start(&b, &a).await);
+    let first = start(&a, &b).await;
+    let _second = start(&b, &a).await;
     let third = start(&c, &format!("{c},{}", outside.bound.dns)).await;
     third.resolves("web.marathon.other.", RecordType::A, &["10.0.0.1"]).await;
     let page = format!("http://{}/", first.bound.http);
@@ -261,8 +262,8 @@ async fn a_server_that_restarts_while_its_source_is_away_has_its_last_names() {
             .ok()
             .filter(|text| text.contains("10.0.0.1"))
     };
-    let (saved, directory) =
-        (harness::wait::until("the names are saved", saved).await.unwrap(), tempfile::tempdir().unwrap());
+    let saved = harness::wait::until("the names are saved", saved).await.unwrap();
+    let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join("records.txt"), saved + "marathon cut").unwrap();
     api.always_answers("<html>");
     let second = NameServer::start_in(directory, "127.0.0.1:0", &api.address, &["--forward", "none"]).await;

@@ -55,7 +55,8 @@ impl NameServer {
         let followed = ["--marathon", source, "--dir", directory.path().to_str().expect("a plain path")];
         let arguments = free.iter().chain(&followed).chain(flags);
         let options = Command::parse_from(arguments).options;
-        let (stop, (ready, bound)) = (CancellationToken::new(), oneshot::channel());
+        let stop = CancellationToken::new();
+        let (ready, bound) = oneshot::channel();
         let ready = |bound| ready.send(bound).expect("the test waits");
         let serving = tokio::spawn(run(options, stop.clone(), ready));
         Self { bound: bound.await.expect("it starts"), stop, serving, directory }

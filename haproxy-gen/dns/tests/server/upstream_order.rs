@@ -21,7 +21,8 @@ async fn upstream(
     otherwise: Option<ResponseCode>,
     delay: Duration,
 ) -> SocketAddr {
-    let (socket, address) = (UdpSocket::bind("127.0.0.1:0").await.unwrap(), address.parse::<Ipv4Addr>().unwrap());
+    let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+    let address = address.parse::<Ipv4Addr>().unwrap();
     let own = socket.local_addr().unwrap();
     tokio::spawn(async move {
         let mut bytes = [0; 512];

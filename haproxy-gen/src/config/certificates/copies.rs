@@ -90,7 +90,8 @@ impl Copies {
 
     /// A copy appears completely or not at all.
     fn create(&self, copy: &str, fill: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
-        let (draft, target) = (self.0.join(".new"), self.0.join(copy));
+        let draft = self.0.join(".new");
+        let target = self.0.join(copy);
         let _ = (fs::remove_dir_all(&draft), fs::remove_dir_all(&target));
         DirBuilder::new().recursive(true).mode(0o700).create(&draft)?;
         fill(&draft)?;

@@ -212,7 +212,10 @@ impl Certificates {
             match verdict {
                 Ok(None) => {}
                 Ok(Some(said)) => seen.found = Err(Error::Rejected(reason(&said, copy, file))),
-                Err(why) => (seen.found, seen.stamp) = (Err(why), None),
+                Err(why) => {
+                    seen.found = Err(why);
+                    seen.stamp = None;
+                }
             }
         }
     }

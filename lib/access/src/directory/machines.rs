@@ -125,7 +125,8 @@ impl Directory {
         old: Option<&Certified>,
     ) -> Result<Admission, Refusal> {
         if token.kind != new.kind {
-            let (given, needed) = (token.kind, new.kind);
+            let given = token.kind;
+            let needed = new.kind;
             let why = format!(
                 "this token's kind is {given}, not {needed}; create the right one with `proffer token create {needed}`"
             );
@@ -149,7 +150,8 @@ impl Directory {
     }
 
     fn renew(&self, certified: &Certified, now_ms: u64) -> Result<Admission, Refusal> {
-        let (principal, kind) = (certified.principal(), certified.kind);
+        let principal = certified.principal();
+        let kind = certified.kind;
         let settings = self.settings.as_ref();
         let is_operators =
             settings.is_some_and(|settings| settings.operator_fingerprints.contains(&certified.authority));

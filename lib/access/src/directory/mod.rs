@@ -123,7 +123,8 @@ impl Directory {
     }
 
     fn identity(&self, kind: Kind, name: &str, account: &Account) -> Identity {
-        let (is_user, separates_users) = (kind == Kind::User, self.task_users.is_separate);
+        let is_user = kind == Kind::User;
+        let separates_users = self.task_users.is_separate;
         let usual_user = if is_user && separates_users { OWNER } else { NOBODY };
         let id = if is_user { self.present_id(name) } else { name.to_owned() };
         Identity {

@@ -71,7 +71,8 @@ impl Directory {
         }
         // First, so that no failure leaves the name free for the same id.
         let mark = |record: &mut OwnerRecord| {
-            (record.is_removed, record.successor) = (true, successor.or(record.successor.take()));
+            record.is_removed = true;
+            record.successor = successor.or(record.successor.take());
         };
         changes.insert(0, self.change_owner(&principal(&id), mark));
         Ok(changes)
@@ -138,7 +139,8 @@ impl Directory {
             self.removed_id(&token.name).filter(|_| token.kind == Kind::User && token.name.contains(REUSE_MARK))?;
         let creator = Owner::user(&token.creator).map(|creator| self.identify_owner(creator, now_ms));
         let allowed = creator.map_or(Ok(()), |creator| self.require_leftovers(&creator?, &id));
-        let (permissions, limits) = (token.account.permissions.clone(), token.account.limits);
+        let permissions = token.account.permissions.clone();
+        let limits = token.account.limits;
         let refused =
             |why: Refusal| Refusal::Unauthenticated(format!("the token's creator may no longer use it: {why}"));
         Some(
@@ -155,6 +157,9 @@ impl Directory {
     pub fn restore_user(&self, name: &str) -> Result<Change, Refusal> {
         let id = self.removed_ids(name).last();
         let id = id.ok_or_else(|| Refusal::NotFound(format!("no user {name:?} was removed; leave out --restore")))?;
-        Ok(self.change_owner(&principal(&id), |record| (record.is_removed, record.successor) = (false, None)))
+        Ok(self.change_owner(&principal(&id), |record| {
+            record.is_removed = false;
+            record.successor = None;
+        }))
     }
 }

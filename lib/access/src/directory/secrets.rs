@@ -228,7 +228,9 @@ impl Secrets {
             return Err(Refusal::Conflict(format!("the cluster's secrets have reached the limit of {limit} MiB")));
         }
         let old = self.entries.get(name.text).cloned().unwrap_or_default();
-        let (number, replaced, mut versions) = (old.last + 1, current.map(|(version, _)| version), old.versions);
+        let number = old.last + 1;
+        let replaced = current.map(|(version, _)| version);
+        let mut versions = old.versions;
         let unneeded =
             versions.keys().copied().filter(|one| Some(*one) != replaced && self.holder(name, *one).is_none());
         let gone: Vec<u32> = unneeded.take((versions.len() + 1).saturating_sub(VERSIONS_KEPT)).collect();

@@ -68,7 +68,8 @@ impl World {
     fn enrol(&mut self, applicant: &CertificateRequester<'_>, now_ms: u64) -> Result<Certified, String> {
         let mut admission = self.0.admit(applicant, now_ms).map_err(|refusal| refusal.to_string())?;
         let authority = self.0.settings.as_ref().unwrap().signer().unwrap().fingerprint.clone();
-        (admission.machine.authority, admission.machine.expires_ms) = (authority.clone(), now_ms + 1000);
+        admission.machine.authority = authority.clone();
+        admission.machine.expires_ms = now_ms + 1000;
         let certified = Certified {
             is_observer: false,
             kind: applicant.kind,
@@ -159,7 +160,8 @@ fn a_token_that_expires_yields_none_that_lasts() {
 #[test]
 fn the_last_administrator_stays() {
     let mut world = World::new();
-    let (ann, denied) = (world.user("ann"), AccountChange { denied: "privileged".parse().unwrap(), ..granting("") });
+    let ann = world.user("ann");
+    let denied = AccountChange { denied: "privileged".parse().unwrap(), ..granting("") };
     assert!(
         world.run(|directory| directory.remove_user(&ann, "ann", None)).unwrap_err().contains("last administrator")
     );
@@ -205,7 +207,8 @@ fn withdrawing_a_token_revokes_those_who_joined_with_it() {
 fn a_closed_token_admits_nobody_and_keeps_its_machines() {
     let (mut world, agent) = World::with_agent();
     world.add("ann", "joe", "developer").unwrap();
-    let (ann, joe) = (world.user("ann"), world.user("joe"));
+    let ann = world.user("ann");
+    let joe = world.user("joe");
     assert!(world.run(|directory| directory.close_token(&joe, "h", NOW)).unwrap_err().contains("lacks"));
     assert!(world.run(|directory| directory.close_token(&ann, "agent:a1", NOW)).unwrap_err().contains("is a machine"));
     // The next leader's clock is behind.
@@ -225,7 +228,8 @@ fn an_expired_certificate_is_renewed_by_a_token_or_during_a_recovery() {
     let (mut world, agent) = World::with_agent();
     world.add("ann", "joe", "jobs").unwrap();
     assert!(world.renew(&agent, 5000).unwrap_err().contains("proffer ca recover"));
-    let (kind, given) = (Kind::Agent, token(Kind::Agent));
+    let kind = Kind::Agent;
+    let given = token(Kind::Agent);
     let applicant = CertificateRequester {
         kind,
         token: Some((&given, "h")),
@@ -275,9 +279,12 @@ fn an_agent_on_the_machine_of_a_master_gets_its_names() {
 #[test]
 fn a_machine_that_was_withdrawn_does_not_come_back_by_itself() {
     let (mut world, agent) = World::with_agent();
-    let (ann, given) = (world.user("ann"), token(Kind::Agent));
+    let ann = world.user("ann");
+    let given = token(Kind::Agent);
     world.run(|directory| directory.withdraw(&ann, "agent:a1")).unwrap();
-    let (kind, token, certified) = (Kind::Agent, Some((&given, "h")), Some(&agent));
+    let kind = Kind::Agent;
+    let token = Some((&given, "h"));
+    let certified = Some(&agent);
     let applicant = CertificateRequester { kind, token, certified, hosts: &[], address: "", suffix: "new" };
     assert!(world.enrol(&applicant, NOW).unwrap_err().contains("needs a new token"));
 }
@@ -316,7 +323,8 @@ fn a_login_node_vouches_for_unix_users_but_not_for_root_or_namesakes() {
     let expired = NewToken { hash: "expired".to_owned(), expires_ms: Some(NOW + 1), ..node("view") };
     let mut later = World(world.0.clone());
     later.create("ann", expired).unwrap();
-    let (ann, linked) = (later.user("ann"), AccountChange { unix_user: Some("kim".to_owned()), ..granting("docker") });
+    let ann = later.user("ann");
+    let linked = AccountChange { unix_user: Some("kim".to_owned()), ..granting("docker") };
     later.run(|directory| directory.change_user(&ann, "kim", &linked, NOW + 2)).unwrap();
     assert!(later.user("kim").may(&Permission::Jobs), "an expired node does not count");
     let identify = |world: &World, name| world.0.identify_unix_user(world.0.login_node("node", NOW)?, name);
@@ -326,7 +334,8 @@ fn a_login_node_vouches_for_unix_users_but_not_for_root_or_namesakes() {
     assert!(["root", "0", "nobody", "*", "ann"].into_iter().all(|name| identify(&world, name).is_err()));
     assert!(world.0.identify_user(&token(Kind::User), "node", NOW).is_err());
 
-    let (ann, linked) = (world.user("ann"), AccountChange { unix_user: Some("op".to_owned()), ..granting("") });
+    let ann = world.user("ann");
+    let linked = AccountChange { unix_user: Some("op".to_owned()), ..granting("") };
     world.run(|directory| directory.change_user(&ann, "op", &linked, NOW)).unwrap();
     assert!(identify(&world, "op").unwrap().may(&Permission::Operate));
     assert!(joe.lacks(&"docker").0.ends_with("proffer user change joe --unix-user joe --may 'docker'"));

@@ -67,7 +67,8 @@ impl Directory {
             None => self.account_for(caller, &new, now_ms).map(|account| (new, account))?,
         };
         let NewToken { hash, kind, name, expires_ms, uses: uses_left, label, .. } = new;
-        let (id, creator) = (token_id(&hash).to_owned(), caller.principal.to_string());
+        let id = token_id(&hash).to_owned();
+        let creator = caller.principal.to_string();
         let token = StoredToken {
             hash,
             kind,

@@ -133,7 +133,8 @@ impl Instances {
     #[must_use]
     pub fn new(mut wanted: Wanted, masters: Option<Discovery>) -> Self {
         if !wanted.given.is_empty() {
-            (wanted.of_login, wanted.default) = (Vec::new(), None);
+            wanted.of_login = Vec::new();
+            wanted.default = None;
         }
         Self { wanted: Arc::new(wanted), masters, state: Arc::default() }
     }
@@ -294,8 +295,8 @@ impl Instances {
             Some(given) => given.sibling(authority),
             None => authority.parse().ok(),
         };
-        let (instances, names) =
-            (listed.filter_map(address).collect(), of_role().map(|one| one.name.clone()).collect());
+        let instances = listed.filter_map(address).collect();
+        let names = of_role().map(|one| one.name.clone()).collect();
         Listing { cluster: Some(known.cluster.clone()), name, instances, is_fresh: false, names }
     }
 

@@ -138,7 +138,9 @@ mod tests {
 
     #[test]
     fn a_job_knows_its_framework_after_the_masters_have_dropped_the_address() {
-        let (mut of_user, mut of_job, first) = (KnownCluster::default(), KnownCluster::default(), "a:8081".to_owned());
+        let mut of_user = KnownCluster::default();
+        let mut of_job = KnownCluster::default();
+        let first = "a:8081".to_owned();
         of_user.update(&reported("b", true));
         of_job.add_framework_contact("batch", "batch", &first);
         of_user.merge(of_job);

@@ -147,7 +147,8 @@ impl Discovery {
                 self.learn(&leader, &leader.reported);
             }
             let mut state = lock(&self.state);
-            (state.leader, state.first) = (Some(leader.clone()), Some((leader.address.clone(), false)));
+            state.leader = Some(leader.clone());
+            state.first = Some((leader.address.clone(), false));
             Ok(leader)
         })
     }
@@ -156,7 +157,8 @@ impl Discovery {
     /// slow or cut off is not given up while no other one leads.
     pub fn replaced<'a>(&'a self, leader: &'a Leader) -> BoxFuture<'a, Leader> {
         Box::pin(async move {
-            let (mut watched, mut times_late) = (leader.clone(), 0_u32);
+            let mut watched = leader.clone();
+            let mut times_late = 0_u32;
             loop {
                 let begun = Instant::now();
                 Box::pin(self.listen(&watched)).await;
@@ -294,7 +296,8 @@ impl Discovery {
                 match timeout(silence, stream.message()).await {
                     Ok(Ok(Some(reported))) if is_as_before(&reported) => {
                         self.learn(leader, &reported);
-                        (silence, has_received) = (heartbeat(&reported) + LATENESS_MAX, true);
+                        silence = heartbeat(&reported) + LATENESS_MAX;
+                        has_received = true;
                     }
                     Ok(Ok(None)) if has_received => break,
                     _ => return,
@@ -309,7 +312,8 @@ impl Discovery {
         }
         {
             let mut state = lock(&self.state);
-            (state.cluster, state.heartbeat) = (Some(reported.cluster_id.clone()), heartbeat(reported));
+            state.cluster = Some(reported.cluster_id.clone());
+            state.heartbeat = heartbeat(reported);
         }
         if reported.masters.is_empty() {
             return;

@@ -127,7 +127,8 @@ mod tests {
 
     #[tokio::test]
     async fn each_address_is_asked_once_if_none_is_silent() {
-        let (mut race, mut asked) = (race(&[&["a"], &["a", "b"]]), Vec::new());
+        let mut race = race(&[&["a"], &["a", "b"]]);
+        let mut asked = Vec::new();
         while let Some((address, ())) = race.next().await {
             race.fail(address, String::new());
             asked.push(address);

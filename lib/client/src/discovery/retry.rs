@@ -56,7 +56,8 @@ impl NotFound {
 
 impl fmt::Display for NotFound {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (addresses, why) = (self.addresses(), self.why());
+        let addresses = self.addresses();
+        let why = self.why();
         let names_addresses = self.failures.iter().all(|(_, own)| *own != why);
         if names_addresses { f.write_str(&why) } else { write!(f, "{addresses}: {why}") }
     }

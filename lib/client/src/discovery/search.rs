@@ -36,7 +36,8 @@ struct Replies {
 
 impl<'a> Search<'a> {
     pub(super) fn new(discovery: &'a Discovery) -> Self {
-        let (state, known) = (discovery.state(), discovery.known());
+        let state = discovery.state();
+        let known = discovery.known();
         let prefers_known = state.cluster.is_some() || discovery.store.is_of_server();
         let cluster = state.cluster.or_else(|| known.as_ref().map(|known| known.cluster.clone()));
         Self { discovery, known, cluster, prefers_known, first: state.first }
@@ -50,7 +51,8 @@ impl<'a> Search<'a> {
 
     pub(super) async fn run(&self) -> Result<Leader, NotFound> {
         let mut race = Race::new(self.groups(), self.discovery.pause(), |address| self.ask(address).boxed());
-        let (mut replies, mut redirects) = (Replies::default(), 0);
+        let mut replies = Replies::default();
+        let mut redirects = 0;
         while let Some((address, reply)) = race.next().await {
             replies.standbys.remove(&address);
             let why = match reply {
@@ -89,7 +91,8 @@ impl<'a> Search<'a> {
 
     /// The addresses in the order in which they are asked.
     fn groups(&self) -> Vec<Vec<String>> {
-        let (given, stored) = (&self.discovery.given, self.known.iter().flat_map(|known| known.masters.clone()));
+        let given = &self.discovery.given;
+        let stored = self.known.iter().flat_map(|known| known.masters.clone());
         match &self.first {
             Some((first, _)) => vec![vec![first.clone()], given.iter().cloned().chain(stored).collect()],
             None => vec![given.iter().take(1).cloned().collect(), given.to_vec(), stored.collect()],

@@ -128,8 +128,8 @@ rxu89Vs0Ce3P6BSR494w2O8KMWeF7J2khCD4DQ==
             let mut parameters = CertificateParams::new(["m1".to_owned()]).unwrap();
             parameters.distinguished_name.push(DnType::CommonName, name);
             parameters.distinguished_name.push(DnType::OrganizationalUnitName, "proffer-master");
-            (parameters.not_before, parameters.not_after) =
-                (date_time_ymd(begins, 2, 28), date_time_ymd(expires, 12, 31));
+            parameters.not_before = date_time_ymd(begins, 2, 28);
+            parameters.not_after = date_time_ymd(expires, 12, 31);
             parameters.is_ca = is_ca;
             parameters.self_signed(&key).unwrap().der().to_vec()
         });
@@ -140,8 +140,8 @@ rxu89Vs0Ce3P6BSR494w2O8KMWeF7J2khCD4DQ==
     fn the_fields_are_those_that_a_complete_parser_finds() {
         let milliseconds = |time: ASN1Time| u64::try_from(time.timestamp()).unwrap_or(0) * 1000;
         for certificate in certificates() {
-            let (own, (_, other)) =
-                (Fields::of(&certificate).unwrap(), X509Certificate::from_der(&certificate).unwrap());
+            let own = Fields::of(&certificate).unwrap();
+            let (_, other) = X509Certificate::from_der(&certificate).unwrap();
             let names: Vec<_> = other.subject().iter_common_name().filter_map(|name| name.as_str().ok()).collect();
             assert_eq!(own.subject(COMMON_NAME).collect::<Vec<_>>(), names);
             assert_eq!(own.subject(ORGANISATIONAL_UNIT).collect::<Vec<_>>(), ["proffer-master"]);
@@ -161,7 +161,8 @@ rxu89Vs0Ce3P6BSR494w2O8KMWeF7J2khCD4DQ==
     /// Otherwise the fingerprint of one key would make rustls trust another.
     #[test]
     fn a_changed_certificate_has_the_key_that_rustls_would_trust() {
-        let (mut random, mut compared) = (StdRng::seed_from_u64(1), 0);
+        let mut random = StdRng::seed_from_u64(1);
+        let mut compared = 0;
         for mut certificate in certificates().into_iter().cycle().take(6000) {
             for _ in 0..random.random_range(1..4) {
                 let at = random.random_range(0..certificate.len());

@@ -102,7 +102,8 @@ impl ClientSessionStore for Session {
         if self.is_fetch {
             return None;
         }
-        let (mut held, now_ms) = (self.tickets.held(), clock::now());
+        let mut held = self.tickets.held();
+        let now_ms = clock::now();
         held.retain(|ticket| now_ms < ticket.expires_ms);
         held.pop_front().map(|ticket| ticket.value)
     }

@@ -135,7 +135,8 @@ mod tests {
         let key = KeyPair::generate().unwrap();
         let authority = parameters("authority", IsCa::Ca(BasicConstraints::Unconstrained));
         let root = authority.self_signed(&key).unwrap().der().clone();
-        let (trusted, issuer) = ([fingerprint(&root).unwrap()], Issuer::new(authority, key));
+        let trusted = [fingerprint(&root).unwrap()];
+        let issuer = Issuer::new(authority, key);
         let checked = |is_ca: IsCa| {
             let own = parameters("server", is_ca).signed_by(&KeyPair::generate().unwrap(), &issuer).unwrap();
             check(&[own.der().clone(), root.clone()], &trusted)

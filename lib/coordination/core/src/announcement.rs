@@ -28,7 +28,8 @@ impl Announcement {
 
     pub(crate) fn resume(&self, paths: &Paths, pending: &mut PendingRequests<RequestKind>) {
         if !self.shown {
-            let (path, data) = (paths.leader(), self.data.clone());
+            let path = paths.leader();
+            let data = self.data.clone();
             pending.ask(RequestKind::Announce, Request::Create { path, data, mode: Mode::Ephemeral });
         }
     }
@@ -63,6 +64,7 @@ impl Announcement {
     }
 
     fn is_shown(&mut self) {
-        (self.shown, self.refused) = (true, None);
+        self.shown = true;
+        self.refused = None;
     }
 }

@@ -57,7 +57,8 @@ impl Election {
         match self.state {
             State::Beginning => {
                 self.state = State::Creating;
-                let (path, data) = (paths.candidate(&self.prefix), Vec::new());
+                let path = paths.candidate(&self.prefix);
+                let data = Vec::new();
                 pending.ask(RequestKind::Election, Request::Create { path, data, mode: Mode::EphemeralSequential });
             }
             // Its creation was asked for, and the answer did not come: the node may be there.

@@ -279,7 +279,8 @@ impl Log {
     /// Asks for the entry that was taken.
     pub(crate) fn create(&self, paths: &Paths, pending: &mut PendingRequests<RequestKind>) {
         if let State::Writing { entry, .. } = &self.state {
-            let (path, data) = (paths.entry(self.next), entry.bytes.clone());
+            let path = paths.entry(self.next);
+            let data = entry.bytes.clone();
             pending.ask(RequestKind::Write(self.next), Request::Create { path, data, mode: Mode::Persistent });
         }
     }

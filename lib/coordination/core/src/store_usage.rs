@@ -61,7 +61,8 @@ impl StoreUsage {
 
     /// Checks that an owner may store so many more bytes.
     pub fn admit(&self, owner: &str, more: u64) -> Result<(), StoreFull> {
-        let (own, free) = (self.of(owner), self.budget.saturating_sub(self.total));
+        let own = self.of(owner);
+        let free = self.budget.saturating_sub(self.total);
         if own + more <= free.saturating_sub(more).saturating_mul(FREE_FACTOR) {
             return Ok(());
         }

@@ -152,7 +152,9 @@ impl Member {
 
 #[test]
 fn the_first_in_line_leads_and_the_next_follows_when_it_goes() {
-    let (mut tree, mut first, mut second) = (Tree::default(), Member::new(1), Member::new(2));
+    let mut tree = Tree::default();
+    let mut first = Member::new(1);
+    let mut second = Member::new(2);
     first.lead(&mut tree, 1);
     second.give(Input::Connected);
     second.settle(&mut tree);
@@ -172,7 +174,9 @@ fn the_first_in_line_leads_and_the_next_follows_when_it_goes() {
 
 #[test]
 fn a_candidate_keeps_its_place_if_an_event_overtakes_the_answer_to_its_watch() {
-    let (mut tree, mut first, mut second) = (Tree::default(), Member::new(1), Member::new(2));
+    let mut tree = Tree::default();
+    let mut first = Member::new(1);
+    let mut second = Member::new(2);
     first.lead(&mut tree, 1);
     second.give(Input::Connected);
     let watched = loop {
@@ -190,7 +194,8 @@ fn a_candidate_keeps_its_place_if_an_event_overtakes_the_answer_to_its_watch() {
 
 #[test]
 fn a_lost_answer_to_its_own_creation_makes_no_second_candidate() {
-    let (mut tree, mut member) = (Tree::default(), Member::new(1));
+    let mut tree = Tree::default();
+    let mut member = Member::new(1);
     member.give(Input::Connected);
     member.step(&mut tree, false);
     member.reconnect();
@@ -240,7 +245,8 @@ fn a_list_that_comes_twice_is_read_once() {
 #[test]
 fn an_entry_whose_answer_was_lost_is_found_again() {
     for executed in [true, false] {
-        let (mut tree, mut leader) = (Tree::default(), Member::new(1));
+        let mut tree = Tree::default();
+        let mut leader = Member::new(1);
         leader.lead(&mut tree, 1);
         leader.give(Input::Write(sealed(1, 5)));
         if executed {
@@ -255,7 +261,8 @@ fn an_entry_whose_answer_was_lost_is_found_again() {
 
 #[test]
 fn a_silent_new_session_on_the_same_client_ends_the_term() {
-    let (mut tree, mut leader) = (Tree::default(), Member::new(1));
+    let mut tree = Tree::default();
+    let mut leader = Member::new(1);
     leader.lead(&mut tree, 1);
     leader.give(Input::Write(sealed(1, 5)));
     leader.give(Input::Disconnected);
@@ -270,7 +277,8 @@ fn a_silent_new_session_on_the_same_client_ends_the_term() {
 
 #[test]
 fn a_leader_leaves_no_gap_in_a_log_that_was_restored_from_a_backup() {
-    let (mut tree, mut leader) = (Tree::default(), Member::new(1));
+    let mut tree = Tree::default();
+    let mut leader = Member::new(1);
     leader.lead(&mut tree, 1);
     // The backup has the session too, so the leader's place in the election survives.
     let backup = tree.nodes.clone();
@@ -286,7 +294,8 @@ fn a_leader_leaves_no_gap_in_a_log_that_was_restored_from_a_backup() {
 
 #[test]
 fn a_candidate_leaves_no_gap_if_the_log_is_restored_after_it_was_read() {
-    let (mut tree, mut member) = (Tree::default(), Member::new(1));
+    let mut tree = Tree::default();
+    let mut member = Member::new(1);
     tree.nodes.extend((0..3).map(|index| (Paths::new("/p").entry(index), (sealed(1, index).bytes, None))));
     member.give(Input::Connected);
     member.settle(&mut tree);
@@ -299,7 +308,9 @@ fn a_candidate_leaves_no_gap_if_the_log_is_restored_after_it_was_read() {
 
 #[test]
 fn an_entry_of_an_older_leader_is_absorbed_before_the_epoch_stands() {
-    let (mut tree, mut old, mut new) = (Tree::default(), Member::new(1), Member::new(2));
+    let mut tree = Tree::default();
+    let mut old = Member::new(1);
+    let mut new = Member::new(2);
     old.lead(&mut tree, 1);
     tree.nodes.retain(|path, _| !path.starts_with("/p/election"));
     new.give(Input::Connected);
@@ -317,7 +328,9 @@ fn an_entry_of_an_older_leader_is_absorbed_before_the_epoch_stands() {
 
 #[test]
 fn of_two_leaders_of_one_epoch_one_stands() {
-    let (mut tree, mut first, mut second) = (Tree::default(), Member::new(1), Member::new(2));
+    let mut tree = Tree::default();
+    let mut first = Member::new(1);
+    let mut second = Member::new(2);
     first.give(Input::Connected);
     first.settle(&mut tree);
     tree.nodes.clear();
@@ -329,7 +342,8 @@ fn of_two_leaders_of_one_epoch_one_stands() {
 
 #[test]
 fn compaction_keeps_the_fence_and_what_is_behind_the_snapshot() {
-    let (mut tree, mut leader) = (Tree::default(), Member::new(1));
+    let mut tree = Tree::default();
+    let mut leader = Member::new(1);
     for index in 0..5 {
         tree.nodes.insert(Paths::new("/p").entry(index), (sealed(1, index).bytes, None));
     }
@@ -347,7 +361,8 @@ fn compaction_keeps_the_fence_and_what_is_behind_the_snapshot() {
 #[test]
 fn a_late_create_after_compaction_is_not_taken_for_the_end_of_the_log() {
     // The list that a candidate reads is old: meanwhile others led, wrote on and compacted.
-    let (mut tree, mut late) = (Tree::default(), Member::new(1));
+    let mut tree = Tree::default();
+    let mut late = Member::new(1);
     tree.nodes.insert(Paths::new("/p").entry(0), (sealed(1, 0).bytes, None));
     late.give(Input::Connected);
     late.settle(&mut tree);
@@ -372,7 +387,8 @@ fn a_late_create_after_compaction_is_not_taken_for_the_end_of_the_log() {
 
 #[test]
 fn a_leader_that_hears_nothing_steps_down_before_another_may_lead() {
-    let (mut tree, mut leader) = (Tree::default(), Member::new(1));
+    let mut tree = Tree::default();
+    let mut leader = Member::new(1);
     leader.lead(&mut tree, 1);
     for _ in 0..20 {
         leader.now = leader.now + Duration::from_secs(1);
@@ -388,7 +404,8 @@ fn a_leader_that_hears_nothing_steps_down_before_another_may_lead() {
 
 #[test]
 fn an_older_leaders_announcement_is_replaced_and_a_lost_one_made_again() {
-    let (mut tree, mut leader) = (Tree::default(), Member::new(1));
+    let mut tree = Tree::default();
+    let mut leader = Member::new(1);
     tree.nodes.insert("/p/leader".to_owned(), (vec![1], Some(77)));
     leader.lead(&mut tree, 1);
     assert_eq!(tree.nodes["/p/leader"], (vec![7], Some(1)));
@@ -401,7 +418,8 @@ fn an_older_leaders_announcement_is_replaced_and_a_lost_one_made_again() {
 
 #[test]
 fn a_refused_announcement_is_reported_once_for_each_reason_and_made_when_it_may_be() {
-    let (mut tree, mut leader) = (Tree::default(), Member::new(1));
+    let mut tree = Tree::default();
+    let mut leader = Member::new(1);
     let forbid = |tree: &mut Tree, why: &str| drop(tree.forbidden.insert("/p/leader".to_owned(), why.to_owned()));
     forbid(&mut tree, "no permission");
     leader.give(Input::Connected);
@@ -439,7 +457,8 @@ fn a_refused_announcement_is_reported_once_for_each_reason_and_made_when_it_may_
 
 #[test]
 fn a_leader_whose_writes_are_delayed_goes_on_leading_and_says_why() {
-    let (mut tree, mut leader) = (Tree::default(), Member::new(1));
+    let mut tree = Tree::default();
+    let mut leader = Member::new(1);
     leader.lead(&mut tree, 1);
     tree.delay = Some("the quota is used up".to_owned());
     leader.give(Input::Write(sealed(1, 1001)));
@@ -464,7 +483,8 @@ fn a_leader_whose_writes_are_delayed_goes_on_leading_and_says_why() {
 
 #[test]
 fn a_leader_that_comes_back_to_busy_servers_goes_on_leading() {
-    let (mut tree, mut leader) = (Tree::default(), Member::new(1));
+    let mut tree = Tree::default();
+    let mut leader = Member::new(1);
     leader.lead(&mut tree, 1);
     leader.reconnect();
     let (ticket, _) = leader.asked.pop_front().unwrap();
@@ -481,7 +501,8 @@ fn a_leader_that_comes_back_to_busy_servers_goes_on_leading() {
 
 #[test]
 fn a_candidate_that_is_delayed_stands_in_line_later() {
-    let (mut tree, mut member) = (Tree::default(), Member::new(1));
+    let mut tree = Tree::default();
+    let mut member = Member::new(1);
     tree.delay = Some("overloaded".to_owned());
     member.give(Input::Connected);
     member.settle(&mut tree);
@@ -500,7 +521,8 @@ fn live_through(choices: Vec<(usize, u8)>) -> Result<(), TestCaseError> {
     let mut members: Vec<Member> = (1..=3).map(Member::new).collect();
     let mut written: Vec<(u64, Author)> = Vec::new();
     let mut pending: BTreeMap<usize, Author> = BTreeMap::new();
-    let (mut nonce, mut sessions) = (10_u64, 10_u64);
+    let mut nonce = 10_u64;
+    let mut sessions = 10_u64;
     for member in &mut members {
         member.give(Input::Connected);
     }

@@ -97,7 +97,9 @@ impl Objects {
     /// Begins a term: waits for its turn and reads all objects.
     pub async fn begin(store: &dyn Store<ObjectChange>, candidate: Candidate) -> Result<(Self, LeaderLease), Error> {
         let term = store.begin(candidate).await?;
-        let (cluster, epoch, log) = (term.cluster, term.epoch, term.log);
+        let cluster = term.cluster;
+        let epoch = term.epoch;
+        let log = term.log;
         let mut objects = Self { cluster, epoch, objects: BTreeMap::new(), bytes: 0, version: 0, log };
         term.changes.into_iter().for_each(|change| objects.apply(change));
         Ok((objects, term.lease))

@@ -38,7 +38,8 @@ impl Campaign {
         let client = Client::begin(&address, session_timeout).await?;
         let granted = client.session_timeout();
         if granted != session_timeout {
-            let (wanted, granted) = (humantime::format_duration(session_timeout), humantime::format_duration(granted));
+            let wanted = humantime::format_duration(session_timeout);
+            let granted = humantime::format_duration(granted);
             tracing::info!(
                 "ZooKeeper grants a session timeout of {granted}, not {wanted}: its servers limit it with \
                  minSessionTimeout and maxSessionTimeout"
@@ -100,7 +101,8 @@ impl Campaign {
     /// Frees the room that dead leaders have taken. Whatever fails here goes with the next compaction.
     pub(super) fn remove_leftovers(&mut self, leftovers: crate::replay::Leftovers, path: &str) {
         self.give(Input::Prune(leftovers.replaced_before));
-        let (zookeeper, paths) = (self.client.zookeeper.clone(), Paths::new(path));
+        let zookeeper = self.client.zookeeper.clone();
+        let paths = Paths::new(path);
         runtime::handle().spawn(async move {
             for (index, bytes) in leftovers.emptied_pieces {
                 if let Err(error) = zookeeper.set_data(&paths.entry(index), &bytes, None).await {

@@ -108,7 +108,8 @@ impl Client {
         let zookeeper = match timeout(BEGIN_TIMEOUT, connector.connect(&servers)).await {
             Ok(Ok(zookeeper)) => zookeeper,
             Ok(Err(Error::AuthFailed)) => {
-                let (path, why) = (address.path().to_owned(), error_codes::LOGIN_REJECTED.to_owned());
+                let path = address.path().to_owned();
+                let why = error_codes::LOGIN_REJECTED.to_owned();
                 return Err(NoSession::Refused { path, why });
             }
             Ok(Err(_)) | Err(_) => return Err(NoSession::Unreachable(diagnosis::why(address).await)),
@@ -124,7 +125,9 @@ impl Client {
             });
         }
         let (watches, changes) = Watches::new();
-        let (state, watches, ending) = (zookeeper.state_watcher(), Arc::new(watches), CancellationToken::new());
+        let state = zookeeper.state_watcher();
+        let watches = Arc::new(watches);
+        let ending = CancellationToken::new();
         Ok(Self { zookeeper, state, acls, watches, changes, ending })
     }
 
@@ -305,7 +308,8 @@ mod tests {
 
     /// Gives something up after it was looked at so often; none: it was not done.
     async fn give_up<T>(work: impl Future<Output = T>, looks: usize) -> Option<T> {
-        let (mut work, mut looked) = (pin!(work), 0);
+        let mut work = pin!(work);
+        let mut looked = 0;
         std::future::poll_fn(|context| {
             looked += 1;
             match work.as_mut().poll(context) {

@@ -195,7 +195,8 @@ async fn watch_with(
     let mut asked: JoinSet<(Ticket, Answer)> = JoinSet::new();
     let mut ticks = tokio::time::interval(TICK);
     let mut lease = Lease::new(client.session_timeout(), now());
-    let (begun, before) = (Instant::now(), leader_state.leader());
+    let begun = Instant::now();
+    let before = leader_state.leader();
     let mut requests = watcher.connected();
     loop {
         let present = *interest.borrow();

@@ -66,7 +66,8 @@ mod tests {
         let asked = async {
             let client = Client::begin(&address, SESSION_TIMEOUT).await.unwrap();
             server.answer_with(code);
-            let (path, data) = ("/proffer/x".to_owned(), vec![1]);
+            let path = "/proffer/x".to_owned();
+            let data = vec![1];
             client.ask(Request::Create { path, data, mode: Mode::Ephemeral }).await
         };
         server.serve(asked).await

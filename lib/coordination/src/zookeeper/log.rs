@@ -62,7 +62,8 @@ impl ZooKeeperLog {
         }
         // Should the caller give up waiting, nobody knows what was written: the term has ended unless this says not.
         self.ended = true;
-        let (mut first, mut bytes) = (None, 0);
+        let mut first = None;
+        let mut bytes = 0;
         for content in contents {
             let entry = self.author.seal(content, Stamp::draw());
             bytes += entry.bytes.len();

@@ -47,7 +47,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_server_whose_threads_hang_is_noticed() {
-        let (server, (sender, noticed)) = (Handle::current(), std::sync::mpsc::channel());
+        let server = Handle::current();
+        let (sender, noticed) = std::sync::mpsc::channel();
         handle().spawn(async move {
             hangs(server, Duration::from_millis(10)).await;
             sender.send(()).unwrap();

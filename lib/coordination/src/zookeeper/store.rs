@@ -103,7 +103,8 @@ impl<R: Record> Store<R> for ZooKeeper<R> {
 
 impl<R: Record> ZooKeeper<R> {
     async fn campaign_until_elected(&self, candidate: &Candidate) -> Result<Term<R>, Error> {
-        let (mut backoff, mut logged) = (Backoff::new(RETRY.0, RETRY.1), String::new());
+        let mut backoff = Backoff::new(RETRY.0, RETRY.1);
+        let mut logged = String::new();
         loop {
             match Box::pin(self.campaign(candidate)).await {
                 Ok(term) => return Ok(term),
@@ -122,7 +123,8 @@ impl<R: Record> ZooKeeper<R> {
 
     /// Writes the id that another leader announces into the id file. It never returns.
     async fn learn_id(&self) -> Infallible {
-        let (mut leader_state, announcement) = (self.leader_state.subscribe(), Node::new(self.address.below("leader")));
+        let mut leader_state = self.leader_state.subscribe();
+        let announcement = Node::new(self.address.below("leader"));
         if let Some(file) = self.id_file.as_ref().filter(|file| matches!(file.read(), Ok(None))) {
             while leader_state.wait_for(|state| state.leader.is_some()).await.is_ok() {
                 if let Some(id) = announcement.read().await.ok().flatten().and_then(|bytes| announced_id(&bytes)) {
@@ -138,7 +140,8 @@ impl<R: Record> ZooKeeper<R> {
     async fn campaign(&self, candidate: &Candidate) -> Result<Term<R>, Failed> {
         let mut candidate = candidate.clone();
         self.id_file.iter().try_for_each(|file| file.apply_to(&mut candidate)).map_err(Failed::Final)?;
-        let (leader_state, knows_log) = (self.leader_state.clone(), candidate.cluster.is_some());
+        let leader_state = self.leader_state.clone();
+        let knows_log = candidate.cluster.is_some();
         let begin = Campaign::begin(self.address.clone(), self.session_timeout, leader_state, self.kind, !knows_log);
         let mut campaign = runtime::run(Box::pin(begin)).await.map_err(|error| match error {
             NoSession::Unreachable(_) | NoSession::Delayed { .. } => Failed::Transient(error.to_string()),

@@ -62,8 +62,8 @@ async fn carry(mut local: TcpStream, server: String, tls: Settings, time_limit: 
     }
     local.set_nodelay(true)?;
     let remote = timeout(time_limit, Box::pin(connect(&server, &tls))).await??;
-    let ((mut from_client, mut to_client), (mut from_server, mut to_server)) =
-        (local.split(), tokio::io::split(remote));
+    let (mut from_client, mut to_client) = local.split();
+    let (mut from_server, mut to_server) = tokio::io::split(remote);
     // A server that hangs never closes its half.
     tokio::select! {
         ended = tokio::io::copy(&mut from_client, &mut to_server) => ended,

@@ -54,7 +54,8 @@ impl JobArchive {
     /// The job that has this number itself, or for one of its elements.
     pub async fn find(&self, queue: &str, number: u64) -> Result<Option<ArchivedJob>, Error> {
         let mut values = Parameters::default();
-        let (queue, number) = (values.text(queue), values.number(number));
+        let queue = values.text(queue);
+        let number = values.number(number);
         let nearest = format!("SELECT MAX(job) FROM jobs WHERE queue = {queue} AND job <= {number}");
         self.one(&format!("queue = {queue} AND job = ({nearest}) AND last_number >= {number}"), values).await
     }
@@ -78,7 +79,8 @@ impl JobArchive {
         let owner =
             filter.owner.as_ref().map(|owner| format!("owner = {} AND", values.text(owner))).unwrap_or_default();
         let arrays = if filter.only_arrays { "is_array = 1 AND" } else { "" };
-        let (queue, from) = (values.text(&filter.queue), values.number(filter.from_ms));
+        let queue = values.text(&filter.queue);
+        let from = values.number(filter.from_ms);
         let statement = format!(
             "SELECT job FROM jobs INDEXED BY {index} WHERE {further} {owner} {arrays} queue = {queue}
              AND ended_ms >= {from} ORDER BY job"
@@ -89,7 +91,8 @@ impl JobArchive {
     /// The jobs with these numbers, without their scripts and environments.
     pub async fn summaries(&self, queue: &str, jobs: &[u64]) -> Result<Vec<ArchivedJob>, Error> {
         let mut values = Parameters::default();
-        let (queue, jobs) = (values.text(queue), values.text(&format!("{jobs:?}")));
+        let queue = values.text(queue);
+        let jobs = values.text(&format!("{jobs:?}"));
         let selection = format!("queue = {queue} AND job IN (SELECT value FROM json_each({jobs}))");
         self.select(format!("SELECT {COLUMNS}, '' AS input FROM jobs WHERE {selection}"), values, ArchivedJob::from_row)
             .await
@@ -112,7 +115,8 @@ impl JobArchive {
 
     async fn remove_up_to(&self, column: &str, time_ms: u64) -> Result<(), Error> {
         loop {
-            let (mut transaction, mut values) = (self.database.begin(Access::Write).await?, Parameters::default());
+            let mut transaction = self.database.begin(Access::Write).await?;
+            let mut values = Parameters::default();
             let old =
                 format!("SELECT position FROM jobs WHERE {column} <= {} LIMIT {REMOVAL_STEP}", values.number(time_ms));
             let statement = format!("DELETE FROM jobs WHERE position IN ({old}) RETURNING position");
@@ -169,8 +173,11 @@ mod tests {
     use super::*;
 
     fn job(job: u64, last_number: u64, owner: &str) -> ArchivedJob {
-        let (queue, owner, submission) = ("q".to_owned(), owner.to_owned(), format!("id {job}"));
-        let (body, input) = ("b".repeat(100_000), "input".to_owned());
+        let queue = "q".to_owned();
+        let owner = owner.to_owned();
+        let submission = format!("id {job}");
+        let body = "b".repeat(100_000);
+        let input = "input".to_owned();
         let texts = ArchivedJob {
             is_array: last_number > job,
             queue,

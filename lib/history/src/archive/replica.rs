@@ -48,7 +48,8 @@ impl Replica<ArchivedJob> for JobArchive {
     }
 
     async fn batch(&self, for_store: &str, after: u64) -> Result<Batch<ArchivedJob>, Error> {
-        let (store, head) = (self.id().await?, self.head().await?);
+        let store = self.id().await?;
+        let head = self.head().await?;
         // A position from the future means that this file was replaced by an older copy.
         let after = if after > head { 0 } else { after };
         let select = |columns: &str, last: u64| {
@@ -91,7 +92,8 @@ impl Replica<ArchivedJob> for JobArchive {
 }
 
 fn name_of(cursor: Cursor<'_>) -> Parameters {
-    let (mut values, (kind, store)) = (Parameters::default(), cursor.key());
+    let mut values = Parameters::default();
+    let (kind, store) = cursor.key();
     values.text(&format!("{kind} {store}"));
     values
 }

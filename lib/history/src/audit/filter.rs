@@ -89,7 +89,8 @@ fn conditions(dialect: Dialect, filter: &Filter, parameters: &mut Parameters) ->
 
 /// Narrows the range to the page, because SQLite uses only one bound per side to enter an index.
 fn time_range(filter: &Filter) -> (u64, u64) {
-    let (since_ms, until_ms) = (filter.since_ms.unwrap_or(0), filter.until_ms.unwrap_or(u64::MAX));
+    let since_ms = filter.since_ms.unwrap_or(0);
+    let until_ms = filter.until_ms.unwrap_or(u64::MAX);
     match filter.after {
         Some((time_ms, _)) if filter.newest_first => (since_ms, until_ms.min(time_ms)),
         Some((time_ms, _)) => (since_ms.max(time_ms), until_ms),

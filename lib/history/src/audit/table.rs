@@ -111,7 +111,9 @@ impl Record for Entry {
 
     fn loss(latest: Option<&Self>, message: String) -> Self {
         let server = latest.map(|entry| entry.server.clone()).unwrap_or_default();
-        let (action, object, result) = ("record".into(), "audit log".into(), "failed".into());
+        let action = "record".into();
+        let object = "audit log".into();
+        let result = "failed".into();
         Self { server, action, object, result, message, ..Self::default() }
     }
 }

@@ -85,7 +85,8 @@ impl EventFilter {
         let until = parameters.number(self.until_ms.unwrap_or(u64::MAX).min(page_ms));
         let mut conditions = vec![format!("{index}.time_ms BETWEEN {since} AND {until}")];
         if let Some((time_ms, id)) = &self.before {
-            let (time, id) = (parameters.number(*time_ms), parameters.text(id));
+            let time = parameters.number(*time_ms);
+            let id = parameters.text(id);
             conditions.push(format!("({index}.time_ms < {time} OR {index}.id < {id})"));
         }
         conditions

@@ -89,7 +89,8 @@ fn by_period(filter: &JobFilter, dialect: Dialect, framework: &str, values: &mut
         let owners: Vec<String> = filter.owners.iter().map(|owner| values.text(&table::name(owner))).collect();
         common += &format!(" AND owner IN ({})", owners.join(", "));
     }
-    let (from, to) = (values.number(*filter.period.start()), values.number(*filter.period.end()));
+    let from = values.number(*filter.period.start());
+    let to = values.number(*filter.period.end());
     let spans = SPAN_HOURS.iter().map(|hours| hours * HOUR_MS).chain([u64::MAX]);
     let condition = |(span, span_ms): (usize, u64)| {
         let last = values.number(filter.period.end().saturating_add(span_ms));

@@ -33,7 +33,8 @@ impl JobStore {
         let sizes = format!(
             "SELECT CAST(octet_length(body) AS BIGINT) AS size FROM job_records WHERE {selection} LIMIT {BATCH_ENTRIES_MAX}"
         );
-        let (mut count, mut bytes) = (0, 0);
+        let mut count = 0;
+        let mut bytes = 0;
         for size in transaction.rows(sizes, self.parameters(), |row| unsigned(row, "size")).await? {
             count += usize::from(bytes < BATCH_BYTES_MAX as u64);
             bytes += size;

@@ -45,7 +45,8 @@ impl JobStore {
         position: u64,
     ) -> Result<(), Error> {
         let mut values = self.parameters();
-        let (name, position) = (values.text(name), values.number(position));
+        let name = values.text(name);
+        let position = values.number(position);
         let statement = format!(
             "INSERT INTO job_cursors AS known VALUES ($1, {name}, {position}) ON CONFLICT (framework, peer)
              DO UPDATE SET position = excluded.position WHERE known.position <> excluded.position"
@@ -68,7 +69,8 @@ impl Peer<JobRecord> for JobStore {
 
     async fn receive(&self, from_store: &str, records: Vec<JobRecord>) -> Result<String, Error> {
         if !records.is_empty() {
-            let (mut transaction, pushed) = (self.begin(Access::Write).await?, name(Cursor::Pushed(from_store)));
+            let mut transaction = self.begin(Access::Write).await?;
+            let pushed = name(Cursor::Pushed(from_store));
             let has_all =
                 self.position(&mut transaction, &pushed).await? == self.last_position(&mut transaction).await?;
             self.insert_in(&mut transaction, &records).await?;

@@ -77,7 +77,8 @@ fn parse(url: &str) -> Result<Values, InvalidUrl> {
     }
     let (user, password) = login.split_once(':').unwrap_or((login, ""));
     let (hosts, ports): (Vec<&str>, Vec<&str>) = servers.split(',').map(host_and_port).unzip();
-    let (hosts, ports) = (hosts.join(","), ports.join(","));
+    let hosts = hosts.join(",");
+    let ports = ports.join(",");
     let mut values = Values::new();
     let parts = [
         ("user", user),

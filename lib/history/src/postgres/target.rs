@@ -112,7 +112,8 @@ impl Target {
     fn stored_password(&self, server: &Server) -> Option<String> {
         let text = std::fs::read_to_string(self.file("passfile", ".pgpass")?).ok()?;
         let user = self.values.get("user").cloned().or_else(|| std::env::var("USER").ok()).unwrap_or_default();
-        let (port, database) = (server.port.to_string(), self.values.get("dbname").unwrap_or(&user));
+        let port = server.port.to_string();
+        let database = self.values.get("dbname").unwrap_or(&user);
         let find = |host: &str| password_file::find(&text, [host, port.as_str(), database.as_str(), user.as_str()]);
         find(&server.host).or_else(|| find("localhost").filter(|_| server.is_socket()))
     }
@@ -165,7 +166,9 @@ impl Target {
 
 fn servers(values: &Values) -> Result<Vec<Server>, InvalidUrl> {
     let list = |name: &str| -> Vec<&str> { values.get(name).map(|list| list.split(',').collect()).unwrap_or_default() };
-    let (hosts, addresses, ports) = (list("host"), list("hostaddr"), list("port"));
+    let hosts = list("host");
+    let addresses = list("hostaddr");
+    let ports = list("port");
     let count = hosts.len().max(addresses.len()).max(1);
     if [&hosts, &addresses].iter().any(|list| ![0, count].contains(&list.len()))
         || ![0, 1, count].contains(&ports.len())

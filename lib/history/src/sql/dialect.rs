@@ -24,7 +24,8 @@ pub(crate) async fn insert<R: Record>(
     oldest_ms: u64,
 ) -> sqlx::Result<u64> {
     let entries: Vec<&R> = entries.iter().filter(|entry| entry.time_ms() >= oldest_ms).collect();
-    let (mut rest, mut added) = (&entries[..], 0);
+    let mut rest = &entries[..];
+    let mut added = 0;
     while !rest.is_empty() {
         // With powers of two there are few different statements, and each is prepared once.
         let (step, later) = rest.split_at(INSERTION_STEP.min(1 << rest.len().ilog2()));
@@ -35,7 +36,8 @@ pub(crate) async fn insert<R: Record>(
 }
 
 async fn insert_step<R: Record>(connection: &mut AnyConnection, source: &str, entries: &[&R]) -> sqlx::Result<u64> {
-    let (table, columns) = (R::TABLE, R::STORED_COLUMNS);
+    let table = R::TABLE;
+    let columns = R::STORED_COLUMNS;
     let row = format!("({}?)", "?,".repeat(columns.split(',').count()));
     let rows = vec![row.as_str(); entries.len()].join(",");
     let statement = format!("INSERT INTO {table} ({columns}, source) VALUES {rows} ON CONFLICT (id) DO NOTHING");

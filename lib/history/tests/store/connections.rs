@@ -61,14 +61,17 @@ async fn certificates_are_checked_as_libpq_does() {
     let mut server = Server::create().await;
     server.execute("CREATE ROLE ann SUPERUSER LOGIN PASSWORD 'secret'; CREATE ROLE carol SUPERUSER LOGIN").await;
     server.shell(CERTIFICATES);
-    let (port, files) = (server.port, server.path().display().to_string());
+    let port = server.port;
+    let files = server.path().display().to_string();
     let url = |login_and_host: &str, query: &str| {
         format!(
             "postgres://{login_and_host}:{port}/postgres?connect_timeout=60&hostaddr=127.0.0.1&{}",
             query.replace('~', &files)
         )
     };
-    let (ann, unsigned, unnamed) = ("ann:secret@db.test", "no trusted CA", "does not name this host");
+    let ann = "ann:secret@db.test";
+    let unsigned = "no trusted CA";
+    let unnamed = "does not name this host";
     check(&server, &url(ann, "sslmode=require"), "does not support TLS").await;
     for (name, root, version) in [("old", "ca", "TLSv1.2"), ("own", "own", "TLSv1.3"), ("usual", "ca", "TLSv1.3")] {
         show_certificate(&mut server, name, version).await;
@@ -103,7 +106,8 @@ async fn certificates_are_checked_as_libpq_does() {
 
 #[harness::test]
 async fn the_writable_host_is_found_and_existing_tables_need_no_create() {
-    let (server, standby) = (Server::create().await, Server::create().await);
+    let server = Server::create().await;
+    let standby = Server::create().await;
     standby.execute("ALTER DATABASE postgres SET default_transaction_read_only = on").await;
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let ports = [harness::ports::own_port().unwrap(), silent.local_addr().unwrap().port(), standby.port, server.port];
@@ -123,7 +127,8 @@ async fn the_writable_host_is_found_and_existing_tables_need_no_create() {
 #[harness::test]
 async fn pgbouncer_works_with_its_defaults_and_in_transaction_mode() {
     harness::require!(Program("/usr/sbin/pgbouncer"));
-    let (server, port) = (Server::create().await, harness::ports::own_port().unwrap());
+    let server = Server::create().await;
+    let port = harness::ports::own_port().unwrap();
     server.execute("CREATE DATABASE other").await;
     let upstream = format!("host=127.0.0.1 port={}", server.port);
     // With one session for all clients, whatever one of them leaves behind meets the next.

@@ -23,7 +23,8 @@ fn all() -> EventFilter {
 }
 
 async fn check_searches(writer: &EventLog, reader: &EventLog) {
-    let (web, agent) = (subject("app", "/shop/web", "F1", ""), subject("agent", "A1", "", "Node1"));
+    let web = subject("app", "/shop/web", "F1", "");
+    let agent = subject("agent", "A1", "", "Node1");
     let mut failed = Event {
         summary: "Task t1 failed: 100%'; --".into(),
         is_failure: true,

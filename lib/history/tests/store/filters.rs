@@ -23,7 +23,8 @@ pub(crate) async fn check_filters(history: &AuditLog, reader: &AuditLog) {
         history.record(Entry { id, time_ms, principal, action, object, result, ..Entry::default() });
     }
     assert_eq!(everything(history).await.len(), 4);
-    let (all, text) = (Filter::default, |text: &str| Some(text.to_owned()));
+    let all = Filter::default;
+    let text = |text: &str| Some(text.to_owned());
     for (filter, expected) in [
         (all(), "cBad"),
         (Filter { newest_first: true, limit: 3, ..all() }, "daB"),
@@ -51,7 +52,8 @@ pub(crate) async fn check_filters(history: &AuditLog, reader: &AuditLog) {
 
 pub(crate) async fn check_texts(history: &AuditLog, reader: &AuditLog) {
     let object = "a\0'\"\\u0000\n$1 🦀";
-    let (server, address) = ("007".to_owned(), "[1, null]".to_owned());
+    let server = "007".to_owned();
+    let address = "[1, null]".to_owned();
     history.record(Entry { object: object.into(), message: "é".repeat(9000), server, address, ..Entry::default() });
     assert_eq!(everything(history).await.len(), 5);
     let found = reader.query(&Filter { object: Some(object.into()), ..Filter::default() }).await.unwrap();

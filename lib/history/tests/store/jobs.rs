@@ -75,7 +75,8 @@ fn restored(job: u64, start: u64, end: u64) -> JobRecord {
 }
 
 async fn check_originals(store: &JobStore) {
-    let (guesses, originals) = ([restored(1, 2, 2), restored(2, 1, 8)], [record(1, 1, 2), record(2, 1, 3)]);
+    let guesses = [restored(1, 2, 2), restored(2, 1, 8)];
+    let originals = [record(1, 1, 2), record(2, 1, 3)];
     for records in [&guesses, &originals, &guesses] {
         store.insert(records).await.unwrap();
     }
@@ -110,8 +111,10 @@ const STORED_TWICE: &str = r#"
 
 #[harness::test]
 async fn duplicates_and_suspensions_of_0_3_are_corrected_once() {
-    let (server, directory) = (Server::create().await, harness::directory("files").unwrap());
-    let (file, url) = (directory.path().join("jobs"), server.url());
+    let server = Server::create().await;
+    let directory = harness::directory("files").unwrap();
+    let file = directory.path().join("jobs");
+    let url = server.url();
     for postgres in [None, Some(url.as_str())] {
         JobStore::new(&file, postgres, "creator").unwrap().insert(&[]).await.unwrap();
         match postgres {
@@ -134,11 +137,13 @@ async fn sqlite_stores_and_sums_each_job_once() {
 
 #[harness::test]
 async fn postgres_stores_and_sums_each_job_once_and_takes_over_a_file() {
-    let (server, directory) = (Server::create().await, harness::directory("files").unwrap());
-    let (file, url) = (directory.path().join("jobs"), server.url());
+    let server = Server::create().await;
+    let directory = harness::directory("files").unwrap();
+    let file = directory.path().join("jobs");
+    let url = server.url();
     check_store(&file, Some(&url)).await;
-    let (earlier, store) =
-        (&JobStore::new(&file, None, "batch").unwrap(), JobStore::new(&file, Some(&url), "batch").unwrap());
+    let earlier = &JobStore::new(&file, None, "batch").unwrap();
+    let store = JobStore::new(&file, Some(&url), "batch").unwrap();
     earlier.insert(&[record(3, 103, 104), record(7, 103, 104)]).await.unwrap();
     store.pull(earlier).await.unwrap();
     assert_eq!(numbers(&store, &during(103..=104)).await, [2, 3, 7]);

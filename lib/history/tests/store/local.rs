@@ -44,7 +44,8 @@ async fn only_the_owner_can_read_the_files() {
 async fn entries_wait_while_the_disk_is_full() {
     harness::require!(Mounts);
     let directory = harness::directory("files").unwrap();
-    let (file, filler) = (directory.path().join("history.db"), directory.path().join("filler"));
+    let file = directory.path().join("history.db");
+    let filler = directory.path().join("filler");
     let _disk = SmallDisk::mount(directory.path());
     let history = start(&file);
     record(&history, 0..10);

@@ -83,7 +83,8 @@ async fn a_malformed_url_is_refused_without_showing_it() {
 
 #[harness::test]
 async fn all_tables_work_under_a_publication() {
-    let (server, directory) = (Server::create().await, harness::directory("files").unwrap());
+    let server = Server::create().await;
+    let directory = harness::directory("files").unwrap();
     server.execute("CREATE PUBLICATION everything FOR ALL TABLES").await;
     let history = AuditLog::start(with_postgres(&directory.path().join("audit"), &server.url())).unwrap();
     record(&history, 0..1);

@@ -64,7 +64,8 @@ pub(crate) async fn until_decided<F>(limit: Duration, attempt: impl Fn() -> F) -
 where
     F: Future<Output = Result<(), Failure>>,
 {
-    let (mut retry, mut last) = (Retry::new(), "the master does not answer".to_owned());
+    let mut retry = Retry::new();
+    let mut last = "the master does not answer".to_owned();
     let trying = async {
         loop {
             match attempt().await {
@@ -112,7 +113,8 @@ impl Member {
         if self.0.kind == Kind::Master && !self.0.leader.is_named() {
             return;
         }
-        let (mut retry, mut is_token_refused) = (Retry::new(), false);
+        let mut retry = Retry::new();
+        let mut is_token_refused = false;
         loop {
             if !self.is_certificate_due() && (is_token_refused || self.new_token().is_none()) {
                 let left = Duration::from_millis(self.current().state.renew_ms.saturating_sub(datetime::now()));
@@ -171,7 +173,8 @@ impl Member {
 
     /// Enrols with a new token or with the certificate. If that is refused, it tries the other.
     async fn renew(&self) -> Result<(), Failure> {
-        let (new, token) = (self.new_token(), self.0.options.join.as_ref());
+        let new = self.new_token();
+        let token = self.0.options.join.as_ref();
         match self.enrol(new).await {
             Err(Failure::Final(error)) if new.is_some() && self.has_joined() => {
                 warn!("--join is ignored, and the present certificate is used: {error}");
@@ -223,7 +226,8 @@ impl Member {
 
     /// Stores and uses the answer to a certificate request, which was made with this key and token.
     pub fn install(&self, enrolment: &Enrolment, key: &str, token: Option<&Token>) -> Result<(), Error> {
-        let (files, standing) = (&self.0.files, enrolment.standing.clone().unwrap_or_default());
+        let files = &self.0.files;
+        let standing = enrolment.standing.clone().unwrap_or_default();
         if !enrolment.master_key.is_empty() && self.master_key().ok().flatten().as_ref() != Some(&enrolment.master_key)
         {
             self.keep_master_key(&enrolment.master_key)?;
@@ -247,7 +251,11 @@ impl Member {
         files.write_state(&state)?;
         info!(principal = %state.principal, expires = %datetime::show(state.expires_ms), "this server has a certificate");
         crate::security_updates::check_clock(standing.now_ms);
-        self.change(|current| (current.state, current.issued, current.is_refused) = (state, issued, false));
+        self.change(|current| {
+            current.state = state;
+            current.issued = issued;
+            current.is_refused = false;
+        });
         Ok(())
     }
 

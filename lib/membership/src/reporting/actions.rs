@@ -75,7 +75,9 @@ mod tests {
     use super::*;
 
     fn shown(role: Kind, action: &str, object: &str, outcome: Outcome) -> Option<String> {
-        let (principal, address, message) = ("ann".to_owned(), "10.0.0.1".to_owned(), String::new());
+        let principal = "ann".to_owned();
+        let address = "10.0.0.1".to_owned();
+        let message = String::new();
         let seen = Event { principal, address, action: action.to_owned(), object: object.to_owned(), outcome, message };
         let event = event(role, &seen)?;
         let subjects: Vec<_> = event.subjects.iter().map(|one| format!("{} {}", one.kind, one.id)).collect();

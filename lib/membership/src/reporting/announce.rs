@@ -109,8 +109,10 @@ impl Member {
 
     #[must_use]
     pub fn stamp(&self, announcement: Announcement) -> Announcement {
-        let (now_ms, version) = (datetime::now(), env!("CARGO_PKG_VERSION").to_owned());
-        let (server_id, started_ms) = (self.0.server_id.get().to_owned(), self.0.started_ms);
+        let now_ms = datetime::now();
+        let version = env!("CARGO_PKG_VERSION").to_owned();
+        let server_id = self.0.server_id.get().to_owned();
+        let started_ms = self.0.started_ms;
         Announcement { now_ms, version, server_id, started_ms, console_url: self.0.console_url.clone(), ..announcement }
     }
 

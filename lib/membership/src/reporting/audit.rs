@@ -21,13 +21,15 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// The entry for what a gate has seen.
 pub(crate) fn entry(server: &str, event: Event) -> Entry {
     let Event { principal, address, action, object, outcome, message } = event;
-    let (server, result) = (server.to_owned(), outcome.name().to_owned());
+    let server = server.to_owned();
+    let result = outcome.name().to_owned();
     Entry { server, principal, address, action, object, result, message, ..Entry::default() }
 }
 
 impl Member {
     pub(crate) async fn exchange_audit_log(&self) {
-        let (audit_log, is_master) = (&self.0.audit_log, self.0.kind == Kind::Master);
+        let audit_log = &self.0.audit_log;
+        let is_master = self.0.kind == Kind::Master;
         let mut changes = audit_log.changes();
         while self.0.leader.is_named() {
             changes.mark_unchanged();

@@ -176,7 +176,8 @@ impl Peer<Event> for LeadingMaster<'_> {
     }
 
     async fn read(&self, for_store: &str, positions_of: &str, after: u64) -> Result<Batch<Event>, Status> {
-        let (store, positions_of) = (for_store.to_owned(), positions_of.to_owned());
+        let store = for_store.to_owned();
+        let positions_of = positions_of.to_owned();
         let request = v1::ReplicateEventsRequest { store, positions_of, after };
         let answer = self.member.ask(|channel| {
             let request = request.clone();

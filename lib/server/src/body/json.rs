@@ -8,7 +8,8 @@ const OBJECT: usize = 7;
 /// The number of values and keys, with lists and objects weighted by their memory. For invalid JSON, it covers at least
 /// the part that a parser reads before the error.
 pub(super) fn count_values(text: &[u8]) -> usize {
-    let (mut count, mut bytes) = (0, text.iter());
+    let mut count = 0;
+    let mut bytes = text.iter();
     while let Some(byte) = bytes.next() {
         match byte {
             b'{' => count += OBJECT,

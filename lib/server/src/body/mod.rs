@@ -76,7 +76,8 @@ impl Limit {
 
     /// Checks the number of values in JSON that has been read already.
     pub fn check_values(self, text: &[u8]) -> Result<(), Error> {
-        let (count, max) = (json::count_values(text), self.values + text.len() / BYTES_PER_VALUE);
+        let count = json::count_values(text);
+        let max = self.values + text.len() / BYTES_PER_VALUE;
         if count > max { Err(Error::Values { count, max }) } else { Ok(()) }
     }
 }
@@ -84,7 +85,8 @@ impl Limit {
 /// Reads a body in any format.
 pub async fn read_bytes(body: Body, max: usize) -> Result<Bytes, Error> {
     let announced = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
-    let (mut pieces, mut read) = (body.into_data_stream(), Vec::new());
+    let mut pieces = body.into_data_stream();
+    let mut read = Vec::new();
     let mut fits = announced <= max;
     while fits {
         match pieces.next().await.transpose().map_err(Error::Read)? {

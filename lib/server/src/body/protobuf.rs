@@ -46,7 +46,8 @@ type Types<'a> = HashMap<String, (usize, &'a DescriptorProto)>;
 
 impl Schema {
     pub(super) fn new(descriptors: &[u8]) -> Result<Self, prost::DecodeError> {
-        let (files, mut types) = (FileDescriptorSet::decode(descriptors)?.file, Types::new());
+        let files = FileDescriptorSet::decode(descriptors)?.file;
+        let mut types = Types::new();
         files.iter().for_each(|file| add_types(&mut types, &format!(".{}", file.package()), &file.message_type));
         let mut schema = Self::default();
         schema.messages.resize_with(types.len(), BTreeMap::new);
@@ -70,7 +71,8 @@ impl Schema {
     }
 
     fn scan(&self, message: usize, mut bytes: &[u8], depth: usize) -> Option<usize> {
-        let (mut memory, mut previous) = (0, None);
+        let mut memory = 0;
+        let mut previous = None;
         while !bytes.is_empty() {
             let (number, content) = next_field(&mut bytes).filter(|_| depth <= DEPTH_MAX)?;
             let Some(field) = self.messages[message].get(&number) else { continue };
@@ -133,7 +135,8 @@ fn value_size(field: &FieldDescriptorProto, types: &Types<'_>, outer: &mut Vec<u
     };
     outer.push(*index);
     // The fields of a `oneof` share their place.
-    let (mut size, mut shared) = (0, BTreeMap::new());
+    let mut size = 0;
+    let mut shared = BTreeMap::new();
     for inner in &message.field {
         let own = if inner.label() == Label::Repeated { HEADER_BYTES } else { value_size(inner, types, outer) };
         match inner.oneof_index {

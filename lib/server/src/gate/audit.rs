@@ -59,7 +59,8 @@ pub(super) struct Pending {
 
 impl Pending {
     pub(super) fn new(gate: &Gate, caller: &Caller, route: Option<Route>, request: &Parts) -> Self {
-        let (method, uri) = (request.method.clone(), request.uri.clone());
+        let method = request.method.clone();
+        let uri = request.uri.clone();
         Self { gate: gate.clone(), caller: caller.clone(), route, method, uri, end: Some((Outcome::Failed, None)) }
     }
 
@@ -104,7 +105,8 @@ impl Pending {
     /// down: the answer is how long to wait.
     fn record(&mut self) -> Duration {
         let is_anonymous = self.caller.kind == Kind::Anonymous && !self.caller.is_unchecked();
-        let (event, part) = (self.event(), self.caller.note().refused_part.take());
+        let event = self.event();
+        let part = self.caller.note().refused_part.take();
         let part = part.map(|(object, why)| self.described(Some(object), Outcome::Refused, &why));
         let mut wait = Duration::ZERO;
         for mut event in event.into_iter().chain(part) {
@@ -136,7 +138,8 @@ impl Pending {
     }
 
     fn described(&self, object: Option<String>, outcome: Outcome, message: &str) -> Event {
-        let (is_call, path) = (self.route.is_some_and(|route| route.method == GRPC), self.uri.path());
+        let is_call = self.route.is_some_and(|route| route.method == GRPC);
+        let path = self.uri.path();
         let asked = if is_call { path.rsplit('/').next().unwrap_or_default() } else { self.method.as_str() };
         let action = self.caller.note().action.or(self.route.and_then(|route| route.action));
         let purpose = self.caller.note().purpose.clone();

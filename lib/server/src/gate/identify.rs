@@ -109,11 +109,13 @@ impl Gate {
         };
         let denial = match verified {
             Ok(Some(Verified { identity, expires_ms })) => {
-                (known.identity, known.expires_ms) = (identity, expires_ms);
+                known.identity = identity;
+                known.expires_ms = expires_ms;
                 None
             }
             Ok(None) | Err(Denial::Unavailable(_)) if needs_none => {
-                (known.identity, known.proof) = (Arc::clone(&UNCHECKED), None);
+                known.identity = Arc::clone(&UNCHECKED);
+                known.proof = None;
                 None
             }
             Ok(None) => Some(Denial::Unauthenticated(NO_CREDENTIAL.to_owned())),

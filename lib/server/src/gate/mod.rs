@@ -75,7 +75,8 @@ impl fmt::Debug for Gate {
 impl Gate {
     #[must_use]
     pub fn new(parts: Parts) -> Self {
-        let (routes, rate_limiter) = (Index::new(&parts.table), RateLimiter::new(parts.table.stream_factor));
+        let routes = Index::new(&parts.table);
+        let rate_limiter = RateLimiter::new(parts.table.stream_factor);
         Self(Arc::new(Inner { parts, routes, rate_limiter, failures: Failures::default() }))
     }
 

@@ -189,7 +189,8 @@ mod tests {
     #[test]
     fn calls_over_the_limit_wait_and_then_are_refused() {
         let now = Instant::now();
-        let (mut used, limits) = (Used { calls: now, bytes: now, streams: 0 }, Limits { calls: 10, ..Limits::NONE });
+        let mut used = Used { calls: now, bytes: now, streams: 0 };
+        let limits = Limits { calls: 10, ..Limits::NONE };
         let waits: Vec<u128> =
             std::iter::from_fn(|| used.admit(limits, false, now).ok()).map(|wait| wait.as_millis()).collect();
         assert_eq!((waits.len(), waits[9], waits[10], waits[19]), (20, 0, 100, 1000));
@@ -208,8 +209,8 @@ mod tests {
     #[test]
     fn bytes_and_streams_are_limited() {
         let now = Instant::now();
-        let (mut used, limits) =
-            (Used { calls: now, bytes: now, streams: 0 }, Limits { streams: 1, bytes: 100, ..Limits::NONE });
+        let mut used = Used { calls: now, bytes: now, streams: 0 };
+        let limits = Limits { streams: 1, bytes: 100, ..Limits::NONE };
         assert!(used.admit(limits, true, now).is_ok());
         assert!(used.admit(limits, true, now).unwrap_err().to_string().contains("1 open streams"));
         used.bytes = paid(used.bytes, now, 300, limits.bytes);

@@ -68,7 +68,9 @@ impl Gate {
     /// Waits until a caller may do less than when they were identified.
     pub(super) async fn outdated(self, caller: Caller, checked: CheckedChanges, is_call: bool) -> AccessLost {
         let mut changes = checked.lock().clone();
-        let (parts, mut expires_ms, mut is_unsure) = (&self.0.parts, caller.0.expires_ms, false);
+        let parts = &self.0.parts;
+        let mut expires_ms = caller.0.expires_ms;
+        let mut is_unsure = false;
         loop {
             let left = expires_ms.map(|expires| Duration::from_millis(expires.saturating_sub(datetime::now())));
             let pause = if is_unsure || caller.kind == Kind::Task { Some(CHECK_INTERVAL) } else { left };
@@ -84,7 +86,10 @@ impl Gate {
                 None => {}
                 Some(proof) => match verify_again(&*parts.verifier, proof, is_call).await {
                     Ok(now) if now.identity.is_less_than(&caller) => return AccessLost::Permission,
-                    Ok(now) => (expires_ms, is_unsure) = (now.expires_ms, false),
+                    Ok(now) => {
+                        expires_ms = now.expires_ms;
+                        is_unsure = false;
+                    }
                     Err(Denial::Unavailable(_) | Denial::Elsewhere(_)) => is_unsure = true,
                     Err(denial) => return AccessLost::Credential(denial),
                 },

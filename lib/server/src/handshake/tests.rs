@@ -33,7 +33,8 @@ fn expired(mut parameters: CertificateParams) -> CertificateParams {
 
 impl Authority {
     fn new() -> Self {
-        let (key, mut parameters) = (KeyPair::generate().unwrap(), named("authority"));
+        let key = KeyPair::generate().unwrap();
+        let mut parameters = named("authority");
         parameters.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let certificate = parameters.self_signed(&key).unwrap().der().clone();
         let ticket_key = TicketKey::of_authority(&key.serialize_pem());
@@ -81,7 +82,8 @@ async fn streams() -> (TcpStream, TcpStream) {
 async fn connect_to(host: &str, client: &Credential, master: &Acceptor) -> (HandshakeKind, TlsCredentials) {
     let (near, far) = streams().await;
     let (near, far) = tokio::join!(tls::connect(near, host, client, Expected::Master), master.accept(far));
-    let (mut near, (mut far, credentials)) = (near.unwrap(), far.unwrap());
+    let mut near = near.unwrap();
+    let (mut far, credentials) = far.unwrap();
     far.shutdown().await.unwrap();
     near.read_to_end(&mut Vec::new()).await.unwrap();
     (far.get_ref().1.handshake_kind().unwrap(), credentials)
@@ -122,7 +124,9 @@ async fn a_master_that_cannot_resume_makes_a_full_handshake() {
 #[tokio::test]
 async fn fetched_tickets_outlast_connections_to_standbys() {
     let authority = Authority::new();
-    let (agent, leader, (near, far)) = (authority.agent(named("a1")), authority.leader(), streams().await);
+    let agent = authority.agent(named("a1"));
+    let leader = authority.leader();
+    let (near, far) = streams().await;
     let serve = async { leader.accept(far).await.unwrap().0.shutdown().await };
     let (fetched, served) = tokio::join!(tls::fetch_tickets(near, "127.0.0.1", &agent), serve);
     fetched.and(served).unwrap();
@@ -135,7 +139,8 @@ async fn fetched_tickets_outlast_connections_to_standbys() {
 #[tokio::test]
 async fn a_resumed_session_of_a_retired_authority_identifies_nobody() {
     let authority = Authority::new();
-    let (agent, leader) = (authority.agent(named("a1")), authority.leader());
+    let agent = authority.agent(named("a1"));
+    let leader = authority.leader();
     connect(&agent, &leader).await;
     leader.keyring.trust(vec![Authority::new().fingerprint()]);
     let (kind, credentials) = connect(&agent, &leader).await;
@@ -156,7 +161,8 @@ async fn a_resumed_session_does_not_hide_that_the_certificate_has_expired() {
 #[tokio::test]
 async fn a_client_drops_its_tickets_when_its_certificate_or_its_authorities_change() {
     let authority = Authority::new();
-    let (agent, leader) = (authority.agent(named("a1")), authority.leader());
+    let agent = authority.agent(named("a1"));
+    let leader = authority.leader();
     connect(&agent, &leader).await;
     agent.keyring().hold(agent.keyring().own(), None);
     agent.keyring().trust(vec![authority.fingerprint()]);
@@ -173,7 +179,8 @@ async fn a_client_drops_its_tickets_when_its_certificate_or_its_authorities_chan
 #[tokio::test]
 async fn a_session_ends_when_a_certificate_of_the_master_that_began_it_expires() {
     let authority = Authority::new();
-    let (agent, leader) = (authority.agent(named("a1")), authority.leader());
+    let agent = authority.agent(named("a1"));
+    let leader = authority.leader();
     let mut own = authority.issue(Unit::Master, named("master"));
     own.cert.push(expired(named("old")).self_signed(&KeyPair::generate().unwrap()).unwrap().der().clone());
     leader.keyring.hold(Some(Arc::new(own)), None);

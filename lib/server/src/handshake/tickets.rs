@@ -67,7 +67,8 @@ impl TicketKey {
     /// A ticket for the state of a TLS session.
     pub(super) fn seal(&self, checked: &CheckedChain, session: &[u8]) -> Option<Vec<u8>> {
         let CheckedChain { certificate_hash, expires_ms, authority } = checked;
-        let (expiry, length) = (expires_ms.to_be_bytes(), [u8::try_from(authority.len()).ok()?]);
+        let expiry = expires_ms.to_be_bytes();
+        let length = [u8::try_from(authority.len()).ok()?];
         let salt = secrets::random::<SALT_BYTES>();
         let mut ticket = [&salt[..], certificate_hash, &expiry, &length, authority.as_bytes(), session].concat();
         let (key, nonce) = self.for_ticket(&salt);
@@ -79,7 +80,8 @@ impl TicketKey {
     /// None: the ticket was encrypted with another key, or changed.
     pub(super) fn open(&self, ticket: &[u8]) -> Option<(CheckedChain, Vec<u8>)> {
         let (salt, sealed) = ticket.split_first_chunk::<SALT_BYTES>()?;
-        let ((key, nonce), mut sealed) = (self.for_ticket(salt), sealed.to_vec());
+        let (key, nonce) = self.for_ticket(salt);
+        let mut sealed = sealed.to_vec();
         let content = key.open_in_place(nonce, Aad::empty(), &mut sealed).ok()?;
         let (&certificate_hash, rest) = content.split_first_chunk::<SHA256_OUTPUT_LEN>()?;
         let (&expiry, rest) = rest.split_first_chunk::<8>()?;
@@ -111,7 +113,8 @@ mod tests {
 
     #[test]
     fn a_ticket_opens_only_unchanged_and_with_its_key() {
-        let (key, checked) = (TicketKey::of_authority("first"), checked(&certificate()));
+        let key = TicketKey::of_authority("first");
+        let checked = checked(&certificate());
         let ticket = key.seal(&checked, b"session").unwrap();
         assert_ne!(key.seal(&checked, b"session").unwrap()[SALT_BYTES..], ticket[SALT_BYTES..]);
         assert_eq!(key.open(&ticket), Some((checked, b"session".to_vec())));
@@ -125,7 +128,8 @@ mod tests {
 
     #[test]
     fn a_check_counts_for_its_certificate_while_the_chain_is_valid_and_trusted() {
-        let (own, trusted) = (certificate(), ["a".to_owned()]);
+        let own = certificate();
+        let trusted = ["a".to_owned()];
         assert_eq!(checked(&own).signed(&own, &trusted).unwrap().authority, "a");
         assert_eq!(checked(&own).signed(&certificate(), &trusted), None);
         assert_eq!(checked(&own).signed(&own, &["b".to_owned()]), None);

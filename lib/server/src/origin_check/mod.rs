@@ -96,7 +96,8 @@ enum Refusal {
 impl OriginCheck {
     #[must_use]
     pub fn new(options: &HostOptions) -> Self {
-        let (mut names, mut origins) = (Names::new(options.allowed_hosts.clone()), Vec::new());
+        let mut names = Names::new(options.allowed_hosts.clone());
+        let mut origins = Vec::new();
         if let Some(url) = &options.console_url {
             names.add_own(url.host_str().unwrap_or_default());
             origins.push(url.origin().ascii_serialization());

@@ -111,7 +111,8 @@ fn names_that_were_pointed_at_this_machine_are_refused() {
 #[test]
 fn a_proxy_may_have_any_name_that_browsers_reach_over_tls() {
     let origin_check = origin_check(&[]);
-    let (host, passed_on) = (("host", "marathon.example.com"), ("x-forwarded-for", "10.0.0.9"));
+    let host = ("host", "marathon.example.com");
+    let passed_on = ("x-forwarded-for", "10.0.0.9");
     assert_eq!(posted(&origin_check, &[host, passed_on]), Ok(()), "a program behind a proxy");
     let page = [
         ("origin", "https://marathon.example.com"),
@@ -142,7 +143,8 @@ fn the_advertised_name_is_known() {
 #[test]
 fn http_2_names_the_host_in_the_address() {
     let mut request = request(Method::POST, &[("origin", "https://m1")]);
-    (*request.uri_mut(), *request.version_mut()) = ("https://m1/v2/apps".parse().unwrap(), Version::HTTP_2);
+    *request.uri_mut() = "https://m1/v2/apps".parse().unwrap();
+    *request.version_mut() = Version::HTTP_2;
     assert_eq!(origin_check(&[]).check(&request, OUTSIDE), Ok(()));
     *request.uri_mut() = "https://m2/v2/apps".parse().unwrap();
     assert!(origin_check(&[]).check(&request, OUTSIDE).is_err());

@@ -33,7 +33,8 @@ struct Input {
 impl Action {
     /// A button that opens a small form, which is posted to `path`. `explanation` says what will happen.
     pub fn post(label: impl AsRef<str>, path: impl Into<String>, explanation: impl AsRef<str>) -> Self {
-        let (label, explanation) = (Text::name(label), Text::sentence(explanation));
+        let label = Text::name(label);
+        let explanation = Text::sentence(explanation);
         Self { confirmation: label.clone(), label, path: path.into(), explanation, ..Self::default() }
     }
 

@@ -88,7 +88,8 @@ fn chart(series: &v1::UsageSeries, (name, amount, show): Resource, now_ms: u64) 
         let value = |point: &v1::UsagePoint| Some((point.time_ms.checked_sub(from_ms)?, amount(side(point)?)?));
         series.points.iter().filter_map(value).collect()
     };
-    let (used, mut asked) = (line(|point| point.used.as_ref()), line(|point| point.requested.as_ref()));
+    let used = line(|point| point.used.as_ref());
+    let mut asked = line(|point| point.requested.as_ref());
     let highest = |line: &[(u64, u64)]| line.iter().map(|(_, value)| *value).max().unwrap_or(0);
     if highest(&asked) == 0 {
         asked.clear();
@@ -165,7 +166,8 @@ fn percent(thousandths: u64) -> String {
 
 /// The path through points of milliseconds since the left edge and values up to `top`. A lone point becomes a dot.
 fn path(points: &[(u64, u64)], span_ms: u64, top: u64) -> String {
-    let (mut path, mut before) = (String::new(), None);
+    let mut path = String::new();
+    let mut before = None;
     for &(time_ms, value) in points {
         let x = time_ms.min(span_ms) * WIDTH / span_ms;
         let y = u128::from(HEIGHT) - u128::from(value) * u128::from(HEIGHT) / u128::from(top.max(1));

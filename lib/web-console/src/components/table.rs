@@ -89,10 +89,12 @@ impl<'a> List<'a> {
         passes: impl Fn(&Filter, &T) -> bool,
         row: impl FnMut(T) -> Vec<Cell>,
     ) -> Body {
-        let (filter, mut total) = (self.request.filter(), 0_usize);
+        let filter = self.request.filter();
+        let mut total = 0_usize;
         let items = items.into_iter().inspect(|_| total += 1);
         let found: Vec<T> = items.filter(|item| filter.is_empty() || passes(&filter, item)).collect();
-        let (count, pages) = (found.len(), found.len().div_ceil(ROWS_MAX).max(1));
+        let count = found.len();
+        let pages = found.len().div_ceil(ROWS_MAX).max(1);
         let page = self.request.query.get("page").and_then(|page| page.parse().ok()).unwrap_or(1).clamp(1, pages);
         let first = (page - 1) * ROWS_MAX;
         let rows: Vec<_> = found.into_iter().skip(first).take(ROWS_MAX).map(row).collect();

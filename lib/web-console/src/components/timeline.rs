@@ -99,7 +99,9 @@ fn linked<'a>(
     places: &Places,
 ) -> (Vec<Cell>, Vec<&'a v1::Subject>) {
     let sentence = Text::sentence(sentence);
-    let (sentence, mut found, mut others) = (sentence.as_str(), Vec::new(), Vec::new());
+    let sentence = sentence.as_str();
+    let mut found = Vec::new();
+    let mut others = Vec::new();
     for subject in subjects {
         let Some(href) = places.page(subject) else { continue };
         match [subject.label(), &subject.id].into_iter().find_map(|name| Some((find_word(sentence, name)?, name))) {
@@ -108,7 +110,8 @@ fn linked<'a>(
         }
     }
     found.sort_by_key(|(start, ..)| *start);
-    let (mut parts, mut done) = (Vec::new(), 0);
+    let mut parts = Vec::new();
+    let mut done = 0;
     for (start, name, href) in found {
         if start >= done {
             parts.extend([Cell::words(&sentence[done..start]), Cell::link(abridged(name), href)]);
@@ -124,7 +127,8 @@ fn find_word(sentence: &str, name: &str) -> Option<usize> {
     let is_part = |letter: char| letter.is_alphanumeric() || "/-_".contains(letter);
     let is_number = name.bytes().all(|byte| byte.is_ascii_digit());
     let stands_alone = |start: &usize| {
-        let (before, behind) = (&sentence[..*start], &sentence[start + name.len()..]);
+        let before = &sentence[..*start];
+        let behind = &sentence[start + name.len()..];
         let is_named = !is_number || before.ends_with("job ") || before.ends_with("Job ");
         is_named && !before.ends_with(is_part) && !behind.starts_with(is_part)
     };

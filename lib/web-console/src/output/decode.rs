@@ -61,7 +61,8 @@ mod tests {
             let chunk =
                 |from, to| FileChunk { bytes: bytes[from..to].to_vec().into(), offset: to as u64, entries: vec![] };
             let mut decoder = Decoder::default();
-            let ((first, resume), (second, _)) = (decoder.push(&chunk(0, cut)), decoder.push(&chunk(cut, bytes.len())));
+            let (first, resume) = decoder.push(&chunk(0, cut));
+            let (second, _) = decoder.push(&chunk(cut, bytes.len()));
             assert_eq!(format!("{first}{second}"), "a\nä€😀\u{fffd}\u{fffd}z");
             let resumed = Decoder::default().push(&chunk(usize::try_from(resume).unwrap(), bytes.len()));
             assert_eq!(resumed.0, second, "a new connection continues at the position");

@@ -23,8 +23,8 @@ pub async fn follow(source: &impl Source, task: &Task, request: &PageRequest) ->
     let open = async |name: &'static str| {
         let offset = request.query.get(name).and_then(|offset| offset.parse().ok()).unwrap_or(-i64::from(TAIL_BYTES));
         let chunks = source.read(task.request(name, FileAction::Follow, offset)).await;
-        let (chunks, mut decoder) =
-            (chunks.unwrap_or_else(|status| stream::iter([Err(status)]).boxed()), Decoder::default());
+        let chunks = chunks.unwrap_or_else(|status| stream::iter([Err(status)]).boxed());
+        let mut decoder = Decoder::default();
         chunks.map(move |chunk| chunk.map(|chunk| (name, decoder.push(&chunk))))
     };
     let (output, errors) = tokio::join!(open(STREAMS[0]), open(STREAMS[1]));

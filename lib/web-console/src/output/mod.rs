@@ -90,7 +90,8 @@ impl Task {
 /// If the output cannot be read, it says why and shows `last_lines`, which may be empty.
 pub async fn live(source: &impl Source, task: &Task, last_lines: &str, request: &PageRequest) -> Body {
     let unloaded = |name| Stream { name, text: String::new(), offset: -i64::from(TAIL_BYTES) };
-    let (mut streams, mut note) = (STREAMS.map(unloaded).to_vec(), String::new());
+    let mut streams = STREAMS.map(unloaded).to_vec();
+    let mut note = String::new();
     // The script keeps the output that it shows, so an update need not ask the agent.
     if !request.is_refresh {
         let both = async { tokio::try_join!(tail(source, task, STREAMS[0]), tail(source, task, STREAMS[1])) };
@@ -116,7 +117,8 @@ pub fn stored(text: &str, note: &str) -> Body {
 async fn tail(source: &impl Source, task: &Task, name: &'static str) -> Result<Stream, Status> {
     let start = -i64::from(TAIL_BYTES);
     let mut chunks = source.read(task.request(name, v1::FileAction::Read, start)).await?;
-    let (mut decoder, mut stream) = (Decoder::default(), Stream { name, text: String::new(), offset: 0 });
+    let mut decoder = Decoder::default();
+    let mut stream = Stream { name, text: String::new(), offset: 0 };
     while let Some(chunk) = chunks.next().await.filter(|_| stream.text.len() < 4 * usize::from(TAIL_BYTES)) {
         let (text, offset) = decoder.push(&chunk?);
         stream.text.push_str(&text);

@@ -3,7 +3,8 @@ use proffer_proto::v1;
 
 /// A page with every kind of part, and this text wherever a user's text can stand.
 fn page_of(text: &str, request: &PageRequest) -> Page {
-    let (owned, places) = (|| text.to_owned(), Places::at_master(""));
+    let owned = || text.to_owned();
+    let places = Places::at_master("");
     let subjects = vec![v1::Subject { kind: "agent".into(), id: owned(), ..v1::Subject::default() }];
     let problem = v1::Problem {
         title: owned(),
@@ -78,7 +79,8 @@ async fn an_editor_keeps_its_whole_text_and_does_not_update_itself() {
 #[tokio::test]
 async fn long_text_is_cut() {
     let line = "x".repeat(10 << 20);
-    let (problem, request) = (v1::Problem { reason: line.clone(), ..Default::default() }, PageRequest::at("/"));
+    let problem = v1::Problem { reason: line.clone(), ..Default::default() };
+    let request = PageRequest::at("/");
     let page = Page::new(&line)
         .section(Section::new("", Body::problems([&problem], &Places::default())))
         .pair(Section::new("", Body::facts([(&line, Cell::code(&line))])), Section::new("", output::stored(&line, "")));

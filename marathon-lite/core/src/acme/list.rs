@@ -40,7 +40,8 @@ pub struct ListedCertificate {
 impl Renewals {
     pub fn list(&self, now: Timestamp) -> impl Iterator<Item = ListedCertificate> {
         self.hosts.iter().map(move |(name, host)| {
-            let (issued, is_due) = (self.issued.get(name), self.is_due(name, now));
+            let issued = self.issued.get(name);
+            let is_due = self.is_due(name, now);
             let error = host.failure.as_ref().filter(|_| is_due).map(|failure| failure.why.clone());
             let renewal = issued.map(|issued| issued.last_third()).into_iter().chain(host.replace_at).min();
             ListedCertificate {

@@ -169,14 +169,17 @@ impl Renewals {
     pub fn on_issued(&mut self, name: &str, issued: Issued) {
         self.issued.insert(name.to_owned(), issued);
         if let Some(host) = self.hosts.get_mut(name) {
-            (host.failure, host.ordered, host.replace_at) = (None, None, None);
+            host.failure = None;
+            host.ordered = None;
+            host.replace_at = None;
         }
     }
 
     pub fn on_received(&mut self, name: &str, issued: Issued, now: Timestamp) {
         self.on_issued(name, issued);
         if let Some(host) = self.hosts.get_mut(name) {
-            (host.received, host.advice_at) = (Some(now), now);
+            host.received = Some(now);
+            host.advice_at = now;
         }
     }
 

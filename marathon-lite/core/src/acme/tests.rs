@@ -25,7 +25,8 @@ fn app(hosts: &str, acme: &str) -> AppDefinition {
 
 /// A tree with one app, which last changed at this second.
 fn root(hosts: &str, changed: u64) -> Root {
-    let (mut root, mut app) = (Root::new(at(0)), app(hosts, "true"));
+    let mut root = Root::new(at(0));
+    let mut app = app(hosts, "true");
     app.version_info.last_config_change_at = at(changed);
     root.put_app(Arc::new(app), at(changed));
     root
@@ -99,7 +100,8 @@ fn a_certificate_is_renewed_in_its_last_third_or_for_another_server() {
 
 #[test]
 fn failures_are_repeated_ever_more_rarely_until_the_app_changes() {
-    let (mut renewals, mut attempts) = (wanting("a.org"), Vec::new());
+    let mut renewals = wanting("a.org");
+    let mut attempts = Vec::new();
     for second in 0..9000 {
         if is_ordered(&mut renewals, second) {
             attempts.push(second);
@@ -178,7 +180,8 @@ fn a_slow_order_is_polled_when_the_server_says_and_becomes_a_problem() {
 
 #[test]
 fn the_servers_advice_brings_a_renewal_forward_but_not_into_the_first_hour() {
-    let (mut renewals, day) = (wanting("a.org"), 86_400);
+    let mut renewals = wanting("a.org");
+    let day = 86_400;
     renewals.on_received("a.org", issued(0, 90 * day), at(0));
     assert_eq!(renewals.next_for_advice(at(0)), Some("a.org"));
     renewals.on_advice("a.org", Some(at(80 * day)), Duration::from_secs(600), at(0));
@@ -205,7 +208,8 @@ fn a_certificate_that_a_user_replaces_stays_due_until_the_new_one_is_there() {
 
 #[test]
 fn a_user_cannot_repeat_a_failing_order_without_a_pause() {
-    let (mut renewals, mut attempts) = (wanting("a.org"), 0);
+    let mut renewals = wanting("a.org");
+    let mut attempts = 0;
     for second in 0..600 {
         renewals.replace("a.org", at(second));
         if is_ordered(&mut renewals, second) {

@@ -55,7 +55,8 @@ pub fn changes<'a>(
     let body = Item::body(body, &report);
     let Some(elements) = body.list() else { return Err(refusal(&report)) };
     let purpose = if partial { Purpose::Change } else { Purpose::Definition };
-    let (mut changes, mut seen) = (Vec::with_capacity(elements.len()), BTreeSet::new());
+    let mut changes = Vec::with_capacity(elements.len());
+    let mut seen = BTreeSet::new();
     for element in &elements {
         let update = read(element, &PathId::root(), None, purpose, capabilities);
         let Some(id) = update.id().cloned() else { continue };

@@ -76,7 +76,8 @@ fn parse(text: &str) -> Option<Timestamp> {
     let (clock, offset_minutes) = split_offset(time)?;
     let (clock, fraction) = clock.split_once('.').unwrap_or((clock, "0"));
     let mut parts = clock.splitn(3, ':');
-    let (hour, minute) = (digits(parts.next()?, 2)?, digits(parts.next()?, 2)?);
+    let hour = digits(parts.next()?, 2)?;
+    let minute = digits(parts.next()?, 2)?;
     let second = parts.next().map_or(Some(0), |part| digits(part, 2))?;
     if fraction.is_empty() || !fraction.bytes().all(|b| b.is_ascii_digit()) {
         return None;
@@ -94,7 +95,8 @@ fn split_offset(time: &str) -> Option<(&str, i64)> {
     }
     let Some(sign) = time.find(['+', '-']) else { return Some((time, 0)) };
     let zone = time[sign + 1..].replace(':', "");
-    let (hours, minutes) = (digits::<i64>(zone.get(..2)?, 2)?, zone.get(2..).filter(|rest| !rest.is_empty()));
+    let hours = digits::<i64>(zone.get(..2)?, 2)?;
+    let minutes = zone.get(2..).filter(|rest| !rest.is_empty());
     let minutes = hours * 60 + minutes.map_or(Some(0), |part| digits::<i64>(part, 2))?;
     Some((&time[..sign], if time.as_bytes()[sign] == b'-' { -minutes } else { minutes }))
 }

@@ -182,8 +182,8 @@ impl Deployment {
             let strategy = wanted.upgrade_strategy();
             // While an instance is drained nothing moves, and nothing is wrong.
             let drains = [&self.original, &self.target].map(|root| RunSpec::find(root, id)?.drain());
-            let (deadline, drain) =
-                (strategy.progress_deadline?, drains.into_iter().flatten().max().unwrap_or_default());
+            let deadline = strategy.progress_deadline?;
+            let drain = drains.into_iter().flatten().max().unwrap_or_default();
             let idle = now.since(open.progressed_at);
             let is_paused = open.canary.good_since.is_some();
             if idle < deadline.saturating_add(drain) || is_paused || open.kind == ActionKind::StopApplication {
@@ -197,7 +197,8 @@ impl Deployment {
 
 fn why(id: &PathId, open: &OpenAction, idle: Duration, deadline: Duration, drain: Duration) -> String {
     let drain = if drain.is_zero() { String::new() } else { format!(", plus {} s for draining", drain.as_secs()) };
-    let (idle, deadline) = (idle.as_secs(), deadline.as_secs());
+    let idle = idle.as_secs();
+    let deadline = deadline.as_secs();
     let left = match open.least_remaining {
         Some(left) => format!("{} must still start or stop", count(left.into(), "instance")),
         None => "nothing was started".to_owned(),

@@ -34,7 +34,8 @@ pub(crate) enum Unrecoverable {
 impl Deployment {
     /// The plan, for [`recover`]. It never changes.
     pub(crate) fn stored_plan(&self) -> Vec<u8> {
-        let (original, target) = (&self.original, &self.target);
+        let original = &self.original;
+        let target = &self.target;
         let action = |action: &Action| json!([action.kind.name(), action.id.as_str(), action.pod]);
         let step = |step: &Step| step.actions.iter().map(action).collect::<Value>();
         let apps = target.changed_apps(original);
@@ -80,8 +81,10 @@ pub(crate) fn recover(
     current: &Root,
     versions: &impl Versions,
 ) -> Result<Deployment, Unrecoverable> {
-    let (plan, progress) = (parse(plan)?, parse(progress)?);
-    let (plan, progress) = (Stored::of(&plan)?, Stored::of(&progress)?);
+    let plan = parse(plan)?;
+    let progress = parse(progress)?;
+    let plan = Stored::of(&plan)?;
+    let progress = Stored::of(&progress)?;
     let mut recovered = Deployment {
         id,
         version: plan.need("version", moment)?,

@@ -136,7 +136,8 @@ impl World {
     }
 
     fn leader_changes(&mut self) {
-        let (plan, progress) = (self.deployment.stored_plan(), self.deployment.stored_progress());
+        let plan = self.deployment.stored_plan();
+        let progress = self.deployment.stored_progress();
         let kept = Kept(self.deployment.original.clone(), self.deployment.target.clone());
         let found = recover(self.deployment.id.clone(), &plan, &progress, &self.deployment.target, &kept).unwrap();
         assert_eq!((&found.steps, &found.progress), (&self.deployment.steps, &self.deployment.progress));

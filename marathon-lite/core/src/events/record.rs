@@ -45,8 +45,10 @@ impl Record {
     /// A deployment ended. None: an earlier release stored it, without an outline.
     #[must_use]
     pub fn ended(ended: &Ended) -> Option<Self> {
-        let (id, outline) = (&ended.id, ended.outline.as_ref()?);
-        let (name, took) = (name(id, outline), span(ended.at.since(ended.version)));
+        let id = &ended.id;
+        let outline = ended.outline.as_ref()?;
+        let name = name(id, outline);
+        let took = span(ended.at.since(ended.version));
         let step = format!("at step {} of {}", outline.reached + 1, outline.steps);
         let (kind, summary, is_failure) = match (&ended.failure, &ended.successor) {
             (None, _) => ("deployment_finished", format!("{name} finished after {took}: {}", outline.summary()), false),

@@ -23,7 +23,8 @@ fn app() -> PathId {
 }
 
 fn instance() -> Instance {
-    let (id, agent) = (TaskId::new("my-app.1").unwrap(), AgentId::new("S1").unwrap());
+    let id = TaskId::new("my-app.1").unwrap();
+    let agent = AgentId::new("S1").unwrap();
     let mut one = Instance::new(id, app(), agent, "h1".into(), version());
     one.host_ports = vec![31_372];
     one.ip_addresses = vec!["10.0.0.2".into()];
@@ -187,7 +188,8 @@ fn of_the_system() {
     assert_event(&event_stream_detached(now(), "1.2.3.4"), "event_stream_detached", address);
     assert_event(&events_lost(now(), None), "events_lost", json!({}));
     assert_event(&events_lost(now(), Some(3)), "events_lost", json!({"missed": 3}));
-    let (executor, agent) = (ExecutorId::new("e1").unwrap(), AgentId::new("S1").unwrap());
+    let executor = ExecutorId::new("e1").unwrap();
+    let agent = AgentId::new("S1").unwrap();
     assert_event(
         &framework_message(now(), &executor, &agent, "aGk="),
         "framework_message_event",

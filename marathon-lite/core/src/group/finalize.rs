@@ -50,7 +50,8 @@ pub fn finalize(
             validate::app_change(old, &new, "", &report);
             balancer_labels::check(old, &new, &report);
         }
-        let (old, new) = (change.before.map(RunSpec::App), RunSpec::App(new));
+        let old = change.before.map(RunSpec::App);
+        let new = RunSpec::App(new);
         validate::limits(old.as_ref(), &new, &report);
         validate::users(old.as_ref(), &new, &report);
     }
@@ -59,7 +60,8 @@ pub fn finalize(
         if let Some(old) = &change.before {
             pods::check_change(old, &new, &report);
         }
-        let (old, new) = (change.before.map(RunSpec::Pod), RunSpec::Pod(new));
+        let old = change.before.map(RunSpec::Pod);
+        let new = RunSpec::Pod(new);
         validate::limits(old.as_ref(), &new, &report);
         validate::users(old.as_ref(), &new, &report);
     }

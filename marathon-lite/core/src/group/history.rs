@@ -134,7 +134,8 @@ mod tests {
         let mut history = RootHistory::new(50);
         let mut dropped = Vec::new();
         for number in 0..1003 {
-            let (version, group) = (Timestamp::from_millis(number), format!("/team{number}"));
+            let version = Timestamp::from_millis(number);
+            let group = format!("/team{number}");
             let group = PathId::resolve(&group, &PathId::root()).unwrap();
             dropped.extend(history.add(version, Root::new(version), &[group]));
         }

@@ -39,7 +39,8 @@ mod tests {
     #[test]
     fn roles_are_there_as_long_as_somebody_names_them() {
         let mut uses = RoleUses::default();
-        let (dev, ops) = ("dev".to_owned(), "ops".to_owned());
+        let dev = "dev".to_owned();
+        let ops = "ops".to_owned();
         for role in [Some(&dev), Some(&ops), None, Some(&dev)] {
             uses.add(role);
         }

@@ -133,7 +133,8 @@ fn service_ports_mut(app: &mut AppDefinition) -> Vec<&mut u16> {
 }
 
 fn exhausted(app: &AppDefinition, capabilities: &Capabilities) -> Refusal {
-    let (min, max) = (capabilities.local_port_min, capabilities.local_port_max);
+    let min = capabilities.local_port_min;
+    let max = capabilities.local_port_max;
     let why = format!(
         "no service port from {min} to {max} is free; set one, or widen the range with --local-port-min and \
          --local-port-max"

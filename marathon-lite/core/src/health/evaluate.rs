@@ -185,7 +185,8 @@ mod tests {
 
     #[test]
     fn a_silent_machine_changes_nothing_for_a_healthy_instance_and_kills_no_other() {
-        let (check, silent) = (check(0, 1), ProbeResult::Silent("no answer".into()));
+        let check = check(0, 1);
+        let silent = ProbeResult::Silent("no answer".into());
         let healthy = evaluate(&check, &CheckHealth::default(), running(0), at(1), &ProbeResult::Passed).health;
         assert_eq!(evaluate(&check, &healthy, running(0), at(2), &silent).health, healthy);
         let failing = CheckHealth { alive: Some(false), consecutive_failures: 9, ..healthy };

@@ -99,7 +99,8 @@ pub fn probe(app: &AppDefinition, check: &HealthCheck, instance: &Instance) -> R
             return Ok(None);
         }
     };
-    let (interval, timeout) = (check.interval.max(CHECK_TIME_MIN), check.timeout.max(CHECK_TIME_MIN));
+    let interval = check.interval.max(CHECK_TIME_MIN);
+    let timeout = check.timeout.max(CHECK_TIME_MIN);
     Ok(Some(Probe { target, first_after: first_after(interval), interval, timeout }))
 }
 
@@ -115,7 +116,8 @@ mod tests {
     }
 
     fn instance(host_ports: &[u16], address: Option<&str>) -> Instance {
-        let (id, agent) = (TaskId::new("web.1").unwrap(), AgentId::new("a1").unwrap());
+        let id = TaskId::new("web.1").unwrap();
+        let agent = AgentId::new("a1").unwrap();
         let mut instance = Instance::new(id, PathId::parse("/web").unwrap(), agent, "h1".into(), Timestamp::default());
         instance.host_ports = host_ports.to_vec();
         instance.ip_addresses = address.map(str::to_owned).into_iter().collect();
@@ -202,7 +204,8 @@ mod tests {
         assert_eq!(probe(&app(), &check, &one).unwrap().unwrap().first_after, Duration::from_secs(5));
         check.interval = Duration::from_secs(2);
         assert_eq!(probe(&app(), &check, &one).unwrap().unwrap().first_after, Duration::from_secs(2));
-        (check.interval, check.timeout) = (Duration::ZERO, Duration::ZERO);
+        check.interval = Duration::ZERO;
+        check.timeout = Duration::ZERO;
         let patient = probe(&app(), &check, &one).unwrap().unwrap();
         assert_eq!((patient.interval, patient.timeout), (Duration::from_secs(1), Duration::from_secs(1)));
         for protocol in HealthProtocol::ALL.into_iter().filter(|protocol| protocol.is_executor_level()) {

@@ -73,7 +73,8 @@ mod tests {
     use proto_types::{AgentId, TaskId};
 
     fn instance() -> Instance {
-        let (id, agent) = (TaskId::new("web.1").unwrap(), AgentId::new("a1").unwrap());
+        let id = TaskId::new("web.1").unwrap();
+        let agent = AgentId::new("a1").unwrap();
         let mut instance = Instance::new(id, PathId::parse("/web").unwrap(), agent, "h1".into(), Timestamp::default());
         instance.host_ports = vec![31_000, 31_001];
         instance

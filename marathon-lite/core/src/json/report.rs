@@ -146,7 +146,8 @@ mod tests {
 
     #[test]
     fn only_the_first_wrong_places_are_reported() {
-        let (body, report) = (vec![0; 2 * PLACES_MAX].into(), Report::default());
+        let body = vec![0; 2 * PLACES_MAX].into();
+        let report = Report::default();
         assert_eq!(Item::body(&body, &report).each(Item::flag), Some(Vec::new()));
         assert_eq!(report.finish().unwrap_err().details().len(), PLACES_MAX);
     }

@@ -76,7 +76,8 @@ mod tests {
 
     /// An instance with its name, its condition and the moment at which it began.
     fn one(name: &str, state: TaskState, began: u64) -> Arc<Instance> {
-        let (id, agent) = (TaskId::new(name).unwrap(), AgentId::new("a1").unwrap());
+        let id = TaskId::new(name).unwrap();
+        let agent = AgentId::new("a1").unwrap();
         let began = Timestamp::from_millis(began);
         let mut instance = Instance::new(id, PathId::parse("/web").unwrap(), agent, "h1".into(), began);
         instance.condition = Condition::Task(state);

@@ -81,7 +81,8 @@ impl Simulation<'_> {
 
     /// Describes new instances beside the `existing` ones, so that the master can explain their room.
     pub(crate) fn demand(&self, spec: &RunSpec, count: u32, existing: &OrdMap<TaskId, Arc<Instance>>) -> Demand {
-        let (needs, mut tally) = (Needs::new(spec, self.settings), InstanceCounts::new(spec));
+        let needs = Needs::new(spec, self.settings);
+        let mut tally = InstanceCounts::new(spec);
         tally.update(existing);
         let agents = self.scenario.agents.iter();
         let refused = agents
@@ -192,7 +193,8 @@ impl Simulation<'_> {
         };
         let free = self.scenario.agents.get(reservation.agent()).into_iter().flat_map(|vacancy| vacancy.free.iter());
         let before: Resources = free.filter(is_of_reservation).cloned().collect();
-        let (had, needs) = (before.as_registered(), info.needs());
+        let had = before.as_registered();
+        let needs = info.needs();
         self.take(role, reservation.agent(), &needs.minus(&had))?;
         self.give_back(role, reservation.agent(), &had.minus(&needs));
         self.scenario.take(reservation.agent(), &before);
@@ -206,7 +208,8 @@ impl Simulation<'_> {
         if let Some(headroom) = self.scenario.headrooms.get_mut(role) {
             let needed = resources.unreserved().quantities();
             if !headroom.admit(&needed) {
-                let (needed, left) = (describe_amounts(needed.iter()), describe_amounts(headroom.iter()));
+                let needed = describe_amounts(needed.iter());
+                let left = describe_amounts(headroom.iter());
                 return Err(OverQuota { role: role.clone(), needed, left });
             }
             *headroom =

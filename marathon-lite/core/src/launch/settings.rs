@@ -67,7 +67,8 @@ impl Settings {
     }
 
     pub(crate) fn role_name<'a>(&'a self, spec: &'a RunSpec) -> &'a str {
-        let (accepted, is_resident) = (spec.accepted_resource_roles(), spec.is_resident());
+        let accepted = spec.accepted_resource_roles();
+        let is_resident = spec.is_resident();
         RoleFields { id: spec.id(), role: spec.role(), accepted, is_resident }
             .resolve(&self.role, self.has_role_aliases)
     }
@@ -75,7 +76,8 @@ impl Settings {
     /// When maintenance begins, if it is on or so near that nothing is launched any more.
     pub(super) fn maintenance(&self, plan: Option<Unavailability>, now: Timestamp) -> Option<Timestamp> {
         let plan = plan?;
-        let (start, end) = (Timestamp::from_millis(plan.start.0), plan.end.map(|end| Timestamp::from_millis(end.0)));
+        let start = Timestamp::from_millis(plan.start.0);
+        let end = plan.end.map(|end| Timestamp::from_millis(end.0));
         let over = end.is_some_and(|end| end <= now);
         (!over && start <= now.after(self.draining)).then_some(start)
     }

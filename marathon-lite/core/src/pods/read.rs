@@ -72,7 +72,8 @@ pub fn read(item: &Item<'_>, known: Option<&PathId>, capabilities: &Capabilities
         None => known.cloned(),
     };
     let containers = fields.required("containers").and_then(|item| item.each(read_container::container));
-    let (networks, volumes) = (networks(&fields, capabilities), fields.read("volumes", |item| item.each(volume)));
+    let networks = networks(&fields, capabilities);
+    let volumes = fields.read("volumes", |item| item.each(volume));
     let scheduling = fields.read("scheduling", scheduling).unwrap_or_default();
     let _ = fields.read("version", Item::timestamp);
     parts::executor_resources(&fields);

@@ -34,7 +34,8 @@ impl View {
         let restarts = self.restarts_of(spec)?;
         let streak = restarts.streak.as_ref().filter(|streak| streak.repeats)?;
         let ended = self.ended_runs(spec).map_or(0, |(succeeded, failed)| succeeded.saturating_add(failed));
-        let (instances, waits) = (self.instances_of(spec.id()), self.queue.contains_key(spec.id()));
+        let instances = self.instances_of(spec.id());
+        let waits = self.queue.contains_key(spec.id());
         let own = instances.filter(|one| one.config_version == spec.config_version());
         let goes_on = spec.instances() > ended && streak.goes_on(own, waits, spec.backoff().max, now);
         goes_on.then_some((restarts, streak))
@@ -42,7 +43,8 @@ impl View {
 
     pub(super) fn crash_loop(&self, spec: &RunSpec, now: Timestamp) -> Option<Problem> {
         let (restarts, streak) = self.streak_of(spec, now).filter(|(_, streak)| streak.count >= FAILURES_MIN)?;
-        let (id, last) = (spec.id(), &restarts.last);
+        let id = spec.id();
+        let last = &restarts.last;
         let mut reason = format!("{} {}", frequency(streak), ending(streak, last));
         let began_after = streak.since.since(spec.config_version());
         let is_since_change = began_after <= CAUSED_WITHIN.saturating_add(streak.longest);
@@ -97,7 +99,8 @@ fn frequency(streak: &Streak) -> String {
 
 /// `Each instance ends after about 3 s. The last one failed: “exited with code 3”.`
 fn ending(streak: &Streak, last: &TaskFailure) -> String {
-    let (shortest, longest) = (streak.shortest, streak.longest);
+    let shortest = streak.shortest;
+    let longest = streak.longest;
     let life = if longest < Duration::from_secs(1) {
         "within a second".to_owned()
     } else if longest <= shortest.saturating_add(Duration::from_secs(1).max(shortest / 4)) {

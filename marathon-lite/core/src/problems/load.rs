@@ -45,7 +45,8 @@ impl View {
 
     fn autoscale_limit(&self, spec: &RunSpec, now: Timestamp) -> Option<Problem> {
         let id = spec.id();
-        let (&(since, needed), autoscale) = (self.at_maximum.get(id)?, self.root.app(id)?.autoscale.as_ref()?);
+        let &(since, needed) = self.at_maximum.get(id)?;
+        let autoscale = self.root.app(id)?.autoscale.as_ref()?;
         let raised = format!("autoscale={}", Autoscale { max_instances: needed, ..autoscale.clone() }.render());
         // A higher maximum does not help while instances find no place.
         (now.since(since) >= AT_MAXIMUM_AFTER && self.without_place(id, now).is_none()).then(|| Problem {

@@ -35,8 +35,10 @@ impl View {
         stalled.sort_by_key(|(_, open)| open.progressed_at);
         let &(action, open) = stalled.first()?;
         let id = &action.id;
-        let (step, steps) = (deployment.current_step + 1, deployment.steps.len());
-        let (what, cause) = (deployment.describe(action), self.cause(id, now));
+        let step = deployment.current_step + 1;
+        let steps = deployment.steps.len();
+        let what = deployment.describe(action);
+        let cause = self.cause(id, now);
         let mut reason = format!("Step {step} of {steps} makes no progress: {what}. {cause}");
         if stalled.len() > 1 {
             reason += &format!(" The step also waits for {}.", count(stalled.len() as u64 - 1, "other app"));

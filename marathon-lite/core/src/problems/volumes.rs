@@ -31,7 +31,8 @@ impl View {
     }
 
     fn ambiguous_volumes(&self, spec: &RunSpec) -> Option<Problem> {
-        let (id, all) = (spec.id(), &self.reservations);
+        let id = spec.id();
+        let all = &self.reservations;
         let first = all.having(id, Status::Found).next().filter(|_| all.is_ambiguous(id, spec.instances() as usize))?;
         let choices = all.of_app(id).filter(|one| one.status.is_owned()).chain(all.having(id, Status::Found));
         let choice =
@@ -62,7 +63,8 @@ impl View {
     fn absent_volume(&self, id: &PathId) -> Option<Problem> {
         let users = self.volume_users(id);
         let one = self.reservations.of_app(id).find(|one| one.is_awaited(users.get(&one.id).copied()))?;
-        let (name, host) = (one.name(), &one.placeholder.host);
+        let name = one.name();
+        let host = &one.placeholder.host;
         let cause = match one.presence {
             Presence::Gone => "which is gone. The instance starts if the machine joins again with its work directory",
             Presence::Missing => "but no agent reports it. The instance starts when an agent does",

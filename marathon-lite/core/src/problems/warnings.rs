@@ -66,7 +66,8 @@ impl View {
         let placed = Placed::new(&rules);
         self.instances_of(spec.id()).filter(|one| one.is_wanted()).find_map(|one| {
             let broken = rules.evaluate(&AgentView::from(one), &placed).broken?;
-            let (host, constraint) = (&one.host, render::constraint(&spec.constraints()[broken.index]));
+            let host = &one.host;
+            let constraint = render::constraint(&spec.constraints()[broken.index]);
             Some(format!(
                 "it runs on {host}, where its volume is, although the constraint {constraint} excludes that agent"
             ))

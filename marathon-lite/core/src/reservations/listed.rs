@@ -82,7 +82,9 @@ impl Reservation {
     pub(crate) fn on_copy(&self, agent: &AgentId) -> Option<Self> {
         let host = self.copies.get(agent)?;
         let moved = self.with_placeholder(|one| {
-            (one.agent, one.host, one.host_ports) = (agent.clone(), host.clone(), Vec::new());
+            one.agent = agent.clone();
+            one.host = host.clone();
+            one.host_ports = Vec::new();
         });
         Some(Self { is_reduced: true, presence: Presence::Unreserved, ..moved })
     }

@@ -214,7 +214,8 @@ impl Reservation {
 
     /// What the master has to set aside for an instance of the app or pod.
     pub(crate) fn claim(&self, spec: &RunSpec, role: &Role) -> Claim {
-        let (needed, reservation) = (spec.resources(), self.fitted(spec));
+        let needed = spec.resources();
+        let reservation = self.fitted(spec);
         let amounts = [
             (ResourceName::Cpus, needed.cpus),
             (ResourceName::Mem, needed.mem),

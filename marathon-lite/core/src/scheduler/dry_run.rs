@@ -103,7 +103,9 @@ impl DryRun<'_> {
     pub fn deploy(&self, plan: &Deployment, scenario: Scenario) -> Vec<Placement> {
         let secrets = |source: &str| self.config.secrets.resolve(&self.view.secrets, source);
         let mut simulation = self.simulation(scenario, &secrets);
-        let (mut wanted, mut missing_of_each, mut budget) = (Vec::new(), Vec::new(), INSTANCES_MAX);
+        let mut wanted = Vec::new();
+        let mut missing_of_each = Vec::new();
+        let mut budget = INSTANCES_MAX;
         for id in changed(plan) {
             let spec = RunSpec::find(&plan.target, &id);
             let missing = self.end_unwanted(&mut simulation, &id, spec.as_ref());
@@ -172,7 +174,8 @@ impl DryRun<'_> {
     }
 
     pub(super) fn simulation<'a>(&'a self, scenario: Scenario, secrets: Secrets<'a>) -> Simulation<'a> {
-        let (instances, reservations) = (self.view.instances.clone(), self.view.reservations.clone());
+        let instances = self.view.instances.clone();
+        let reservations = self.view.reservations.clone();
         Simulation { settings: &self.config.launch, secrets, now: self.now, scenario, instances, reservations }
     }
 }

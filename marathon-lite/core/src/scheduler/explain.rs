@@ -92,7 +92,8 @@ impl View {
         let headline = match waiting.map(|item| item.count) {
             _ if wanted == 0 => "it is scaled to 0 instances".to_owned(),
             Some(waiting) if serving + waiting > wanted => {
-                let (new, old) = (count(waiting.into(), "new instance"), count(serving.into(), "old one"));
+                let new = count(waiting.into(), "new instance");
+                let old = count(serving.into(), "old one");
                 format!("{new} {} waiting, while {old} {} in service", is_or_are(waiting), is_or_are(serving))
             }
             Some(_) if wanted == 1 => "its instance is waiting".to_owned(),

@@ -29,11 +29,15 @@ impl Ids {
     /// The next one.
     pub(super) fn uuid(&mut self) -> String {
         self.count += 1;
-        let (high, low) = ((self.seed >> 64) as u64, self.seed as u64);
+        let high = (self.seed >> 64) as u64;
+        let low = self.seed as u64;
         let high = mix_bits(high ^ mix_bits(self.count));
         let low = mix_bits(low.wrapping_add(high).wrapping_add(self.count));
-        let (a, b, c) = (high >> 32, (high >> 16) & 0xffff, high & 0x0fff);
-        let (d, e) = ((low >> 48) & 0x3fff | 0x8000, low & 0xffff_ffff_ffff);
+        let a = high >> 32;
+        let b = (high >> 16) & 0xffff;
+        let c = high & 0x0fff;
+        let d = (low >> 48) & 0x3fff | 0x8000;
+        let e = low & 0xffff_ffff_ffff;
         format!("{a:08x}-{b:04x}-4{c:03x}-{d:04x}-{e:012x}")
     }
 }

@@ -121,7 +121,8 @@ impl View {
     #[must_use]
     pub fn role_of(&self, id: &PathId) -> &str {
         let Some(app) = self.root.app(id) else { return &self.settings.role };
-        let (accepted, is_resident) = (&app.accepted_resource_roles, app.is_resident());
+        let accepted = &app.accepted_resource_roles;
+        let is_resident = app.is_resident();
         RoleFields { id: &app.id, role: app.role.as_deref(), accepted, is_resident }
             .resolve(&self.settings.role, self.settings.has_role_aliases)
     }
@@ -143,7 +144,8 @@ impl View {
     /// The app or pod that an instance was launched from, as far as that is known.
     #[must_use]
     pub fn spec_of(&self, instance: &Instance) -> Option<RunSpec> {
-        let (id, config) = (&instance.app, instance.config_version);
+        let id = &instance.app;
+        let config = instance.config_version;
         let now = RunSpec::find(&self.root, id).filter(|spec| spec.config_version() == config);
         // What is being stopped has no versions any more.
         let before = || RunSpec::find(&self.deployment_of(id)?.original, id);

@@ -130,7 +130,8 @@ impl Catalog {
     pub fn content(&self, name: &Name, version: Option<u32>) -> Result<(u32, &Content), String> {
         let version = version.unwrap_or(self.entry(name)?.current);
         let content = self.contents.get(&(name.clone(), version)).ok_or_else(|| {
-            let (word, path) = (name.kind.word(), &name.path);
+            let word = name.kind.word();
+            let path = &name.path;
             format!(
                 "{} has no version {version}; `proffer {word} versions {path}` lists those that are kept",
                 name.in_words()

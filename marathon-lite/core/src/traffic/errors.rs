@@ -76,7 +76,8 @@ impl ErrorRate {
 
     /// Since when most requests fail, and their percentage. It is rounded to tens, so that the problem rarely changes.
     pub(crate) fn failing(&self) -> Option<(Timestamp, u64)> {
-        let (since, (responses, errors)) = (self.failing_since?, self.totals());
+        let since = self.failing_since?;
+        let (responses, errors) = self.totals();
         Some((since, (errors * 10 + responses / 2).checked_div(responses)? * 10))
     }
 

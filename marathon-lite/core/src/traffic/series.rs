@@ -35,10 +35,12 @@ impl Series {
     /// Spreads a report over the steps that it covers, so that a steady load gives a flat line.
     pub(crate) fn add(&mut self, traffic: &Traffic, now: Timestamp) {
         let length = u64::try_from(traffic.period.as_millis()).unwrap_or(HOUR_MS).clamp(1, HOUR_MS);
-        let (start, end) = (now.millis().saturating_sub(length), now.millis());
+        let start = now.millis().saturating_sub(length);
+        let end = now.millis();
         for step in start / STEP_MS..end.div_ceil(STEP_MS) {
             let covered = (end.min((step + 1) * STEP_MS) - start.max(step * STEP_MS)) as f64;
-            let (share, sums) = (covered / length as f64, self.0.entry(step).or_default());
+            let share = covered / length as f64;
+            let sums = self.0.entry(step).or_default();
             sums.requests += traffic.requests_per_second * covered / 1000.0;
             sums.responses += traffic.responses as f64 * share;
             sums.errors += traffic.errors as f64 * share;

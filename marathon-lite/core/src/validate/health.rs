@@ -47,7 +47,8 @@ fn readiness_checks(app: &AppDefinition, at: &str, report: &Report) {
     for (index, check) in app.readiness_checks.iter().enumerate() {
         let path = format!("{at}/readinessChecks({index})");
         if check.timeout >= check.interval {
-            let (timeout, interval) = (check.timeout.as_secs(), check.interval.as_secs());
+            let timeout = check.timeout.as_secs();
+            let interval = check.interval.as_secs();
             report.refuse(
                 &format!("{path}/timeoutSeconds"),
                 format!("Timeout ({timeout} seconds) must be less than the interval ({interval} seconds)."),

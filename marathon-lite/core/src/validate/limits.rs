@@ -28,7 +28,8 @@ const REMEDY: &str = "put large data into a file that the task fetches";
 
 /// Checks a new or changed app or pod. A stored one that exceeds the limits can still be scaled down.
 pub(crate) fn limits(before: Option<&RunSpec>, spec: &RunSpec, report: &Report) {
-    let (id, instances) = (spec.id(), spec.instances());
+    let id = spec.id();
+    let instances = spec.instances();
     if instances > before.map_or(0, RunSpec::instances).max(INSTANCES_MAX) {
         let path = if spec.is_pod() { "/scaling/instances" } else { "/instances" };
         report.refuse(
@@ -60,7 +61,8 @@ fn launch(spec: &RunSpec, report: &Report) {
 
 /// Each container gets a copy of the pod's settings and of all endpoints, so a small request could make a huge sample.
 fn too_large_to_sample(pod: &PodDefinition) -> Option<String> {
-    let (id, containers) = (&pod.id, pod.containers.len());
+    let id = &pod.id;
+    let containers = pod.containers.len();
     if containers > CONTAINERS_MAX {
         return Some(format!("{id} has {containers} containers, and the limit is {CONTAINERS_MAX}; split the pod"));
     }
@@ -83,7 +85,8 @@ fn check_task(spec: &RunSpec, index: usize, task: &TaskInfo, report: &Report) {
         RunSpec::App(app) => (String::new(), if app.cmd.is_some() { "cmd" } else { "args" }, "env", "healthChecks"),
         RunSpec::Pod(_) => (format!("/containers({index})"), "exec", "environment", "healthCheck"),
     };
-    let (id, bytes) = (spec.id(), task_size(task));
+    let id = spec.id();
+    let bytes = task_size(task);
     if bytes > TASK_BYTES_MAX {
         let why = format!(
             "a task of {id} would have about {bytes} bytes with its command, variables and labels, and the limit is \

@@ -25,7 +25,9 @@ pub(super) fn check(app: &AppDefinition, at: &str, report: &Report) {
 fn networks(networks: &[Network], at: &str, report: &Report) {
     let path = format!("{at}/networks");
     let count = |mode: &str| networks.iter().filter(|network| network.mode() == mode).count();
-    let (host, bridge, named) = (count("host"), count("container/bridge"), count("container"));
+    let host = count("host");
+    let bridge = count("container/bridge");
+    let named = count("container");
     if host + bridge > 1 || (host + bridge == 1 && named > 0) {
         report.refuse(&path, "may contain either one host network, or one bridge network, or container networks");
     } else if named > 1 {

@@ -7,7 +7,9 @@ use crate::{
 
 pub(super) fn check(app: &AppDefinition, at: &str, report: &Report) {
     if let Some(autoscale) = &app.autoscale {
-        let (path, min, max) = (format!("{at}/autoscale"), autoscale.min_instances, autoscale.max_instances);
+        let path = format!("{at}/autoscale");
+        let min = autoscale.min_instances;
+        let max = autoscale.max_instances;
         if min > max {
             let why = format!("must be at most maxInstances, but {min} is more than {max}");
             report.refuse(&format!("{path}/minInstances"), why);

@@ -72,7 +72,8 @@ pub(crate) fn unreachable(strategy: &UnreachableStrategy, path: &str, report: &R
     if let UnreachableStrategy::Enabled { inactive_after, expunge_after } = strategy
         && inactive_after > expunge_after
     {
-        let (inactive, expunge) = (inactive_after.as_secs(), expunge_after.as_secs());
+        let inactive = inactive_after.as_secs();
+        let expunge = expunge_after.as_secs();
         report.refuse(
             &format!("{path}/inactiveAfterSeconds"),
             format!("must be less than or equal to expungeAfterSeconds, but {inactive} is more than {expunge}"),

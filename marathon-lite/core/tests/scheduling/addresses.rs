@@ -34,7 +34,8 @@ fn apps_and_pods_get_the_new_address_and_keep_it_under_the_next_leader() {
     let container = json!({"name": "c", "resources": {"cpus": 1, "mem": 10}, "exec": {"command": {"shell": "y"}}});
     world.deploy(Edit::CreatePod(json!({"id": "/pod", "containers": [container]})));
     world.pass(2);
-    let (launched, updates) = (world.cluster.ever_launched.len(), world.count("status_update_event"));
+    let launched = world.cluster.ever_launched.len();
+    let updates = world.count("status_update_event");
     for attributes in ["rack:r1", "rack:r2"] {
         world.input(described("10.0.0.6", attributes));
         world.settle();

@@ -77,7 +77,8 @@ fn a_database_is_not_stopped_for_a_change_while_its_agent_could_not_start_it() {
     let mut world = reservations::world(&reservations::AGENTS[..1]);
     world.create(reservations::database(1));
     world.pass(5);
-    let (before, mut scenario) = (world.running(), world.cluster.scenario(&["a1"]));
+    let before = world.running();
+    let mut scenario = world.cluster.scenario(&["a1"]);
     let conditions = vec![AgentCondition::new(ConditionKind::DiskFull, "", "")];
     scenario.unfit.insert("a1".parse().unwrap(), UnfitAgent { hostname: "a1".to_owned(), conditions });
     world.input(Input::VolumeAgents(Box::new(scenario)));

@@ -31,7 +31,8 @@ fn roll(crash_after: u64, dies_too: Option<&'static str>) -> bool {
     world.create(body);
     world.pass(5);
     world.watch = dies_too.is_none().then_some(at_least_three);
-    (world.dies_too, world.left_by_kills) = (dies_too, 3);
+    world.dies_too = dies_too;
+    world.left_by_kills = 3;
     world.update("/web", json!({"cmd": "two"}));
     world.crash_after = Some(crash_after);
     world.pass(30);
@@ -174,13 +175,16 @@ fn happen(world: &mut World, event: &Event) {
     match event {
         Event::Scale(one, count) => {
             let body = json!({"cmd": "first", "cpus": 1, "mem": 10, "instances": count});
-            let (id, partial, create) = (path(APPS[*one]), true, true);
+            let id = path(APPS[*one]);
+            let partial = true;
+            let create = true;
             let there = world.view().root.app(&id).is_some();
             let body = if there { json!({"instances": count}) } else { body };
             world.ask(edit(Edit::UpdateApp { id, body, partial, create }));
         }
         Event::Change(one, cmd) => {
-            let (id, body) = (path(APPS[*one]), json!({"cmd": format!("cmd {cmd}")}));
+            let id = path(APPS[*one]);
+            let body = json!({"cmd": format!("cmd {cmd}")});
             world.ask(edit(Edit::UpdateApp { id, body, partial: true, create: false }));
         }
         Event::Delete(one) => {

@@ -269,7 +269,8 @@ fn a_forced_scale_goes_on_with_the_replacement_that_it_cancels() {
     world.answer_health(|_| ProbeResult::Passed);
     world.update("/web", json!({"cmd": "two"}));
     world.pass(1);
-    let (id, body) = (path("/web"), json!({"instances": 3}));
+    let id = path("/web");
+    let body = json!({"instances": 3});
     let edit = Edit::UpdateApp { id, body, partial: true, create: false };
     world.command(Command::Edit { edit, force: Force::Always, dry_run: false }).expect("it is forced");
     for _ in 0..5 {

@@ -202,7 +202,8 @@ fn an_app_is_well_once_its_unreachable_instance_is_replaced() {
     web["unreachableStrategy"] = json!({"inactiveAfterSeconds": 20, "expungeAfterSeconds": 600});
     world.create(web);
     world.pass(5);
-    let (agent, wall) = (world.instances()[0].agent.clone(), world.now.wall);
+    let agent = world.instances()[0].agent.clone();
+    let wall = world.now.wall;
     world.cluster.reach(agent.as_str(), false, wall);
     for (seconds, is_well) in [(5, false), (60, true)] {
         world.pass(seconds);
@@ -220,7 +221,8 @@ fn apps_with_a_timeout_wait_for_unreachable_instances() {
     world.create(body);
     world.pass(5);
     let agent = world.instances()[0].agent.clone();
-    let (wall, launched) = (world.now.wall, world.cluster.ever_launched.len());
+    let wall = world.now.wall;
+    let launched = world.cluster.ever_launched.len();
     world.cluster.reach(agent.as_str(), false, wall);
     world.pass(8);
     assert_eq!(world.cluster.ever_launched.len(), launched, "not yet");
@@ -252,7 +254,8 @@ fn what_runs_once_is_not_started_again() {
     world.pass(60);
     assert_eq!(world.cluster.ever_launched.len(), 5);
     let explained = |id| world.view().explain(&path(id), Timestamp::default()).expect("an app");
-    let (job, bad) = (explained("/job"), explained("/bad"));
+    let job = explained("/job");
+    let bad = explained("/bad");
     assert_eq!((job.summary.as_str(), job.reasons, job.runs), ("it has completed", Vec::new(), Some((3, 0))));
     assert!(bad.summary.starts_with("it has ended: 1 of 1 run failed"), "{}", bad.summary);
     assert_eq!(bad.runs, Some((0, 1)));

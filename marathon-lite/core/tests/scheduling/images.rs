@@ -76,8 +76,10 @@ fn set_secret(world: &mut World, value: &str) {
 #[test]
 fn a_rollback_undoes_a_restart_that_followed_a_moved_tag() {
     for later_value in ["first", "second"] {
-        let (mut world, mut web) = (world([1, 1]), app(1, 1));
-        (web["secrets"], web["env"]) = (json!({"pw": {"source": "secret:/pw"}}), json!({"PW": {"secret": "pw"}}));
+        let mut world = world([1, 1]);
+        let mut web = app(1, 1);
+        web["secrets"] = json!({"pw": {"source": "secret:/pw"}});
+        web["env"] = json!({"PW": {"secret": "pw"}});
         set_secret(&mut world, "first");
         world.create(web);
         assert_eq!(images(&mut world), ["web1"]);
@@ -148,8 +150,10 @@ fn a_change_after_a_failed_rollback_does_not_take_the_undone_image() {
 #[test]
 fn the_image_changes_only_when_the_user_asks_for_it() {
     for pulls in [false, true] {
-        let (mut world, mut web) = (world([1, 1]), app(1, 1));
-        (web["secrets"], web["env"]) = (json!({"pw": {"source": "secret:/pw"}}), json!({"PW": {"secret": "pw"}}));
+        let mut world = world([1, 1]);
+        let mut web = app(1, 1);
+        web["secrets"] = json!({"pw": {"source": "secret:/pw"}});
+        web["env"] = json!({"PW": {"secret": "pw"}});
         web["container"]["docker"]["forcePullImage"] = json!(pulls);
         set_secret(&mut world, "first");
         world.create(web);

@@ -24,7 +24,8 @@ fn assert_refused(world: &mut World, edit: Edit, words: &str) {
 
 #[test]
 fn apps_that_can_never_run_are_refused_by_every_route() {
-    let (long, large) = ("x".repeat(131_072), "x".repeat(1_000_000));
+    let long = "x".repeat(131_072);
+    let large = "x".repeat(1_000_000);
     let docker = |key: &str, value: &str| {
         let parameters = json!([{"key": key, "value": format!("A={value}")}]);
         json!({"container": {"type": "DOCKER", "docker": {"image": "i", "parameters": parameters}}})

@@ -109,7 +109,8 @@ fn old_ones_stay_if_their_end_would_not_help() {
     assert_eq!(updated(&AGENTS, app(3, json!({})), elsewhere), ("one one one".to_owned(), 1));
     let missing = json!({"env": {"KEY": {"secret": "key"}}, "secrets": {"key": {"source": "file:none"}}});
     // Nothing is left that could be offered, so no offer shows that the secret is missing.
-    let (agents, all) = ([("a1", "cpus:4;mem:400")], json!({"cpus": 4, "mem": 400, "portDefinitions": []}));
+    let agents = [("a1", "cpus:4;mem:400")];
+    let all = json!({"cpus": 4, "mem": 400, "portDefinitions": []});
     assert_eq!(updated(&agents, app(1, all.clone()), missing), ("one".to_owned(), 1));
     assert_eq!(updated(&agents, app(1, all), json!({})), ("two".to_owned(), 0));
 }

@@ -135,7 +135,8 @@ fn a_forced_deployment_holds_the_dependents_back_too() {
 fn a_migration_that_misses_its_own_deadline_releases_no_dependent() {
     let mut world = released();
     let mut huge = migration(2);
-    (huge["cpus"], huge["upgradeStrategy"]) = (json!(100), json!({"progressDeadlineSeconds": 10}));
+    huge["cpus"] = json!(100);
+    huge["upgradeStrategy"] = json!({"progressDeadlineSeconds": 10});
     let id = world.deploy(Edit::Apply(json!({"apps": [huge, web(2)]})));
     world.pass(30);
     assert!(failure(&world, &id).contains("made no progress"));
@@ -201,7 +202,8 @@ fn a_finished_migration_only_runs_again_if_a_request_names_it() {
         let mut world = released();
         let good = world.view().root.version();
         let mut huge = web(2);
-        (huge["cpus"], huge["upgradeStrategy"]) = (json!(100), json!({}));
+        huge["cpus"] = json!(100);
+        huge["upgradeStrategy"] = json!({});
         let id = world.deploy(Edit::Apply(json!({"apps": [migration(2), huge]})));
         end(&mut world, TaskState::Finished);
         let edit = Edit::RollBack { id: path("/shop"), version: Some(good) };

@@ -7,7 +7,8 @@ use proto_types::TaskId;
 use serde_json::{Value, json};
 
 fn user(name: &str, permissions: &str) -> Identity {
-    let (permissions, unix_user) = (permissions.parse().unwrap(), Some(name.to_owned()));
+    let permissions = permissions.parse().unwrap();
+    let unix_user = Some(name.to_owned());
     Identity { permissions, unix_user, ..Identity::new(Kind::User, name) }
 }
 
@@ -59,7 +60,8 @@ fn user_of(world: &World, id: &str) -> Option<String> {
 
 #[track_caller]
 fn assert_lacks(world: &mut World, command: Command, permission: &str) {
-    let (before, shown) = ((world.view().root, world.deployments()), format!("{command:?}"));
+    let before = (world.view().root, world.deployments());
+    let shown = format!("{command:?}");
     match world.command(command) {
         Err(Refused::Forbidden(why)) => assert!(why.0.contains(&format!("permission {permission}")), "{shown}: {why}"),
         other => panic!("{shown}: {other:?}"),
@@ -112,7 +114,8 @@ fn the_groups_above_ones_own_are_made_and_removed_with_it() {
 #[test]
 fn instances_of_others_are_left_alone() {
     let mut world = world();
-    let (own, other) = (instance_of(&world, "/shop/web"), instance_of(&world, "/bank/web"));
+    let own = instance_of(&world, "/shop/web");
+    let other = instance_of(&world, "/bank/web");
     for (scale, wipe) in [(false, false), (true, false), (false, true)] {
         let kill = Command::KillInstances { instances: vec![own.clone(), other.clone()], scale, wipe, force: true };
         assert_lacks(&mut world, kill, "deploy:/bank/web");

@@ -37,7 +37,8 @@ fn each_step_waits_beyond_deadlines_and_leaders() {
         world.crash();
         world.pass(40);
         assert_eq!(new_instances(&world), expected);
-        let (view, now) = (world.view(), Timestamp::from_millis(world.now.wall.0 + 1_000_000));
+        let view = world.view();
+        let now = Timestamp::from_millis(world.now.wall.0 + 1_000_000);
         let summary = view.explain(&path("/web"), now).unwrap().summary;
         assert!(summary.contains(&format!("`proffer deployment promote {id}`")), "{summary}");
         assert!(view.stuck(&view.deployments[&id], now).is_none());

@@ -218,8 +218,9 @@ fn a_deletion_that_is_taken_back_has_deleted_no_data() {
 fn reservations_on_one_agent_are_made_one_after_the_other() {
     let mut world = world(&AGENTS[..1]);
     let mut app = database(2);
-    (app["constraints"], app["cpus"], app["container"]["volumes"][0]["persistent"]["size"]) =
-        (json!([]), json!(0.5), json!(20));
+    app["constraints"] = json!([]);
+    app["cpus"] = json!(0.5);
+    app["container"]["volumes"][0]["persistent"]["size"] = json!(20);
     world.create(json!({"id": "/web", "cmd": "serve", "cpus": 0.1, "mem": 10, "instances": 3}));
     world.create(app);
     world.pass(10);
@@ -261,7 +262,8 @@ fn an_option_of_docker_may_say_where_a_volume_is() {
     let mut world = world(&AGENTS);
     let mut app = database(1);
     let docker = json!({"image": "i", "parameters": [{"key": "volume", "value": "data:/var/lib/db"}]});
-    (app["container"]["type"], app["container"]["docker"]) = (json!("DOCKER"), docker);
+    app["container"]["type"] = json!("DOCKER");
+    app["container"]["docker"] = docker;
     world.create(app);
     world.pass(5);
     let volumes = resident_hosts(&world).remove(0).1;

@@ -23,8 +23,10 @@ fn apps_run_on_what_is_offered_for_their_role() {
 
 fn services(has_aliases: bool) -> World {
     let mut config = Config::default();
-    (config.capabilities.role, config.launch.role) = ("services".into(), "services".into());
-    (config.capabilities.has_role_aliases, config.launch.has_role_aliases) = (has_aliases, has_aliases);
+    config.capabilities.role = "services".into();
+    config.launch.role = "services".into();
+    config.capabilities.has_role_aliases = has_aliases;
+    config.launch.has_role_aliases = has_aliases;
     config.capabilities.persistent_volumes = true;
     World::with(config, &[("a1", "cpus:4;mem:1000;disk:100;ports:[31000-31010]")])
 }

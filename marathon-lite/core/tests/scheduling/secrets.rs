@@ -220,7 +220,8 @@ fn the_rollback_of_an_app_keeps_later_values() {
 fn the_rollback_after_a_failed_migration_reverts_the_value_for_all_services() {
     let mut world = shop(Config::default());
     let [mut migrate, mut api] = ["/shop/migrate", "/shop/api"].map(|id| app(id, "secret:/shop/pw"));
-    (migrate["cmd"], migrate["runOnce"]) = ("migrate".into(), true.into());
+    migrate["cmd"] = "migrate".into();
+    migrate["runOnce"] = true.into();
     api["dependencies"] = json!(["/shop/migrate"]);
     world.cluster.ends = vec![("migrate".to_owned(), TaskState::Finished)];
     world.deploy(Edit::Apply(json!({"apps": [migrate, api]})));

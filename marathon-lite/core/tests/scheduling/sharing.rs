@@ -162,7 +162,8 @@ fn a_demand_admits_the_agents_that_the_app_would_take() {
         world.cluster.add_agent_with("a3", "cpus:4;mem:400;gpus:1;ports:[1-9]", "rack:y;level:1");
         world.update("/web", json!({"instances": 3}));
         world.pass(12);
-        let (demand, agents) = (demand(&world, "/web").unwrap(), world.cluster.vacancies().agents);
+        let demand = demand(&world, "/web").unwrap();
+        let agents = world.cluster.vacancies().agents;
         let admitted: Vec<_> =
             agents.keys().filter(|id| demand.admits(id, &agents[*id].info)).map(AgentId::as_str).collect();
         assert_eq!((admitted.join(" ").as_str(), demand.per_agent), (expected, per_agent), "{more}");
@@ -281,7 +282,8 @@ fn a_killed_pod_keeps_the_places_of_its_containers_unless_it_is_scaled_down() {
         world.pass(2);
         let instance = world.instances().remove(0);
         let tasks: Vec<TaskId> = instance.tasks().cloned().collect();
-        (world.cluster.kills_are_lost, world.cluster.takes_what_is_free) = (true, true);
+        world.cluster.kills_are_lost = true;
+        world.cluster.takes_what_is_free = true;
         world
             .command(Command::KillInstances { instances: vec![instance.id.clone()], scale, wipe: false, force: false })
             .unwrap();
@@ -330,7 +332,8 @@ fn an_instance_keeps_its_place_while_its_app_waits_for_a_kill() {
     let mut world = World::new(&[("a1", "cpus:2;mem:400;ports:[31000-31100]")]);
     world.create(app("web", json!({"instances": 2, "backoffSeconds": 0})));
     world.pass(1);
-    (world.cluster.kills_are_lost, world.cluster.takes_what_is_free) = (true, true);
+    world.cluster.kills_are_lost = true;
+    world.cluster.takes_what_is_free = true;
     world.update("/web", json!({"instances": 1}));
     world.pass(1);
     let (killed, staying): (Vec<_>, Vec<_>) = world.instances().into_iter().partition(|one| one.goal_stopped);

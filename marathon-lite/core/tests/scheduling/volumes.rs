@@ -429,7 +429,8 @@ fn the_last_of_several_volumes_does_not_take_the_path_of_a_removed_one() {
 #[test]
 fn earlier_releases_only_see_volumes_that_are_numbered_as_in_the_definition() {
     let (mut world, _, _) = running(1);
-    let (data, log) = (("data", 50), ("log", 5));
+    let data = ("data", 50);
+    let log = ("log", 5);
     for (volumes, prefix) in [(&[log, data][..], "kept-volumes"), (&[data], "kept-volumes"), (&[data, log], "homes")] {
         only(&mut world, &[]);
         only(&mut world, &[with_volumes(volumes)]);

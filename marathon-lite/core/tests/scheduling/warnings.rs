@@ -20,8 +20,8 @@ fn persistent(path: &str) -> Value {
 fn running(app: Value) -> World {
     let mut world = reservations::world(&reservations::AGENTS[..1]);
     world.cluster.builds = [("a1".to_owned(), 1)].into();
-    (world.cluster.image.volumes, world.cluster.image.user) =
-        (vec!["/var/db/data".to_owned()], Some("root".to_owned()));
+    world.cluster.image.volumes = vec!["/var/db/data".to_owned()];
+    world.cluster.image.user = Some("root".to_owned());
     world.create(app);
     world.pass(5);
     world.crash();
@@ -51,7 +51,8 @@ fn data_that_will_not_be_kept_gives_a_warning() {
         (json!([host("/srv/db")]), "", false),
     ] {
         let world = running(database(&volumes));
-        let (warnings, problems) = (warnings(&world), world.view().problems(Timestamp::from_millis(world.now.wall.0)));
+        let warnings = warnings(&world);
+        let problems = world.view().problems(Timestamp::from_millis(world.now.wall.0));
         assert!(warnings.contains(expected) && warnings.is_empty() == expected.is_empty(), "{volumes}: {warnings}");
         assert_eq!(problems.len(), usize::from(is_problem), "{volumes}");
     }
@@ -64,7 +65,8 @@ fn an_image_that_an_older_agent_has_pinned_gets_its_warning_from_the_next_instan
     world.create(database(&json!([])));
     world.pass(5);
     assert_eq!(warnings(&world), "");
-    (world.cluster.image.volumes, world.cluster.image.user) = (vec!["/data".to_owned()], Some("root".to_owned()));
+    world.cluster.image.volumes = vec!["/data".to_owned()];
+    world.cluster.image.user = Some("root".to_owned());
     world.update("/db", json!({"instances": 2}));
     world.pass(5);
     assert!(warnings(&world).contains("keeps data in /data"));

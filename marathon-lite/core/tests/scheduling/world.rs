@@ -214,7 +214,8 @@ impl World {
                 action
             }
         };
-        let (wall, monotonic) = (self.now.wall, self.now.monotonic);
+        let wall = self.now.wall;
+        let monotonic = self.now.monotonic;
         match action {
             Body::Accept(acceptance) => {
                 let tasks = acceptance.launches.iter().flat_map(|launch| &launch.tasks);

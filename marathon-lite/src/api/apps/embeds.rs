@@ -58,7 +58,10 @@ impl AppEmbed {
         let prefixes = ["group.apps.", "apps.", "app."];
         let name = prefixes.iter().find_map(|prefix| name.strip_prefix(prefix)).unwrap_or(name);
         match name {
-            "tasks" => (self.tasks, self.deployments) = (true, true),
+            "tasks" => {
+                self.tasks = true;
+                self.deployments = true;
+            }
             "counts" => self.counts = true,
             "deployments" => self.deployments = true,
             "readiness" => self.readiness = true,
@@ -66,7 +69,11 @@ impl AppEmbed {
             "taskStats" => self.task_stats = true,
             "stablePods" => self.stable_pods = true,
             "releases" => self.releases = true,
-            "failures" => (self.tasks, self.deployments, self.last_task_failure) = (true, true, true),
+            "failures" => {
+                self.tasks = true;
+                self.deployments = true;
+                self.last_task_failure = true;
+            }
             other => tracing::debug!(name = other, "ignoring an unknown embed"),
         }
     }

@@ -65,7 +65,8 @@ pub(crate) async fn answer(api: &Api, term: &Arc<Term>, call: &Call) -> Answered
         ("POST", _) => Err(Failure::method("GET, HEAD, PUT, PATCH, DELETE")),
         ("GET", [app @ .., "versions"]) => versions(&call.view(term), &readable(app)?),
         ("GET", [app @ .., "versions", version]) => {
-            let (id, view) = (path_id(app)?, call.view(term));
+            let id = path_id(app)?;
+            let view = call.view(term);
             // An app may live in a group called `versions`.
             let found = of_version(&view, &id, version);
             found.or_else(|refusal| {
@@ -148,7 +149,8 @@ impl Filter {
 }
 
 async fn list(api: &Api, term: &Term, call: &Call) -> Answered {
-    let (filter, embed) = (Filter::of(call)?, AppEmbed::LIST.asked(&call.query));
+    let filter = Filter::of(call)?;
+    let embed = AppEmbed::LIST.asked(&call.query);
     let view = call.view(term);
     let known = call.headers.get(header::IF_NONE_MATCH).cloned();
     let stable_range = call.query.flag("stableRange", false).then_some(term.settings.stable_addresses);

@@ -68,7 +68,8 @@ fn open(term: &Arc<Term>, call: &Call, version: Version, visibility: Option<Visi
         _attached: attached,
     };
     // A load balancer with an open stream makes no further request while nothing changes.
-    let (reader, balanced) = (crate::balancers::reader(call), Arc::downgrade(term));
+    let reader = crate::balancers::reader(call);
+    let balanced = Arc::downgrade(term);
     let pieces = stream(subscriber).inspect(move |_| {
         if let Some(reader) = reader
             && let Some(term) = balanced.upgrade()

@@ -52,7 +52,8 @@ struct Inputs {
 
 impl Inputs {
     fn of(spec: RunSpec, view: &View) -> Self {
-        let (instances, is_deployed) = (view.instances.get(spec.id()).cloned(), view.locks.contains_key(spec.id()));
+        let instances = view.instances.get(spec.id()).cloned();
+        let is_deployed = view.locks.contains_key(spec.id());
         Self { spec, instances, is_deployed }
     }
 
@@ -96,7 +97,8 @@ impl Apps {
         if self.view.as_ptr() == Arc::as_ptr(view) {
             return;
         }
-        let (mut before, next) = (std::mem::take(&mut self.entries), self.revision + 1);
+        let mut before = std::mem::take(&mut self.entries);
+        let next = self.revision + 1;
         let count = before.len();
         let specs = view.root.apps().cloned().map(RunSpec::App).chain(view.root.pods().cloned().map(RunSpec::Pod));
         let entry = |spec: RunSpec| {
@@ -171,9 +173,11 @@ mod tests {
 
     #[test]
     fn only_changed_apps_are_sent_again() {
-        let (mut apps, mut view) = (Apps::default(), view());
+        let mut apps = Apps::default();
+        let mut view = view();
         apps.update(&Arc::new(view.clone()));
-        let (first, count) = (apps.tag(), apps.entries.len());
+        let first = apps.tag();
+        let count = apps.entries.len();
         change_instance(&mut view, |one| one.health.iter_mut().for_each(|check| check.consecutive_failures += 1));
         apps.update(&Arc::new(view.clone()));
         assert_eq!(apps.tag(), first);
@@ -194,7 +198,8 @@ mod tests {
 
     #[test]
     fn a_tag_of_another_leader_gets_all_apps() {
-        let (mut apps, mut other) = (Apps::default(), Apps::default());
+        let mut apps = Apps::default();
+        let mut other = Apps::default();
         [&mut apps, &mut other].into_iter().for_each(|one| one.update(&Arc::new(view())));
         assert_eq!(listed(&apps, Some(&other.tag())), listed(&apps, None));
     }

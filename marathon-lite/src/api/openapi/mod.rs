@@ -30,7 +30,8 @@ pub fn openapi() -> Description {
 fn add_type(api: &mut Description, paragraph: &str) {
     let (heading, rows) = paragraph.split_once('\n').unwrap_or_default();
     let [name, about] = cells::<2>(heading);
-    let (mut object, mut required) = (json!({"type": "object", "description": about}), Vec::new());
+    let mut object = json!({"type": "object", "description": about});
+    let mut required = Vec::new();
     for [field, kind, default, about] in rows.lines().map(cells::<4>) {
         let mut property = schema(kind);
         property["description"] = about.into();

@@ -135,7 +135,8 @@ fn container(
 fn history(pod: &PodDefinition, view: &View) -> Vec<Value> {
     let failure = view.failures.get(&pod.id).into_iter();
     let entry = |failure: &TaskFailure| {
-        let (at, task) = (failure.timestamp.to_string(), failure.task.as_str());
+        let at = failure.timestamp.to_string();
+        let task = failure.task.as_str();
         let instance =
             pod.containers.iter().find_map(|container| task.strip_suffix(&container.name)?.strip_suffix('.'));
         json!({

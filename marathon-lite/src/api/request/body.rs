@@ -54,7 +54,8 @@ pub(crate) fn check_definition(call: &Call, text: &str) -> Result<(), Failure> {
 
 /// Checks as much as the address tells, for the routes that parse a body. The core checks the rest.
 fn authorise(call: &Call) -> Result<(), Forbidden> {
-    let (caller, parts) = (&call.caller, call.parts());
+    let caller = &call.caller;
+    let parts = call.parts();
     let at = |check: fn(&access::Identity, &PathId) -> Result<(), Forbidden>, path: &[&str]| {
         // The handler refuses an invalid id before it parses the body.
         let Ok(id) = path_id(path) else { return Ok(()) };

@@ -157,7 +157,8 @@ mod tests {
             "networks": [{"mode": "container", "name": "n"}],
         });
         let app = app::define(&body, &marathon_lite_core::capabilities::Capabilities::default()).unwrap();
-        let (id, agent) = (TaskId::new("web.1").unwrap(), AgentId::new("A1").unwrap());
+        let id = TaskId::new("web.1").unwrap();
+        let agent = AgentId::new("A1").unwrap();
         let mut instance = Instance::new(id, app.id.clone(), agent, "h1".into(), Timestamp::default());
         instance.host_ports = vec![31_000];
         let mut text = String::new();

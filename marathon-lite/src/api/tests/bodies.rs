@@ -44,7 +44,8 @@ const NOT_OF_LAB: [&str; 12] = [
 
 #[tokio::test]
 async fn a_forbidden_request_is_refused_whatever_its_body_is() {
-    let (viewer, lab) = (world("view"), world("view,deploy:/lab"));
+    let viewer = world("view");
+    let lab = world("view,deploy:/lab");
     for body in ["{".to_owned(), "{".repeat(1 << 20)] {
         for request in WITHOUT_PATH {
             assert_eq!(send(&viewer, request, &body).await.status, 403, "{request}");

@@ -24,7 +24,9 @@ impl<'a> Comparison<'a> {
         if !self.seen.insert(name) {
             return;
         }
-        let (place, mut asked, mut described) = (pointer.replace("/0", "(0)"), BTreeSet::new(), BTreeSet::new());
+        let place = pointer.replace("/0", "(0)");
+        let mut asked = BTreeSet::new();
+        let mut described = BTreeSet::new();
         let outcome = |document: &Value| {
             let report = Report::default();
             (read(kind, document, &report), report.finish())
@@ -41,7 +43,8 @@ impl<'a> Comparison<'a> {
                 assert_eq!(outcome(&with(default)), outcome(document), "the default of {name}.{field}");
             }
             for (value, inner) in examples(self.api, schema) {
-                let (document, report) = (with(&value), Report::recording());
+                let document = with(&value);
+                let report = Report::recording();
                 check_written(self.api, &json!({"$ref": kind}), &read(kind, &document, &report));
                 asked.extend(report.asked_at(&place));
                 if let Err(Refusal::Shape(details)) = report.finish() {
@@ -59,7 +62,9 @@ impl<'a> Comparison<'a> {
 
 /// Reads a document, and writes it again unless it is a group.
 fn read(kind: &str, document: &Value, report: &Report) -> Value {
-    let (item, root, capabilities) = (Item::body(document, report), PathId::root(), Capabilities::default());
+    let item = Item::body(document, report);
+    let root = PathId::root();
+    let capabilities = Capabilities::default();
     match kind {
         "App" => {
             let update = app::read(&item, &root, Some(&root), Purpose::Definition, &capabilities);

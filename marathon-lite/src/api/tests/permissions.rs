@@ -139,7 +139,8 @@ async fn what_never_reaches_the_core_is_refused_too() {
 
 #[test]
 fn events_are_seen_like_lists() {
-    let (view, mut log) = (view(), EventLog::new(1, LogLimits::DEFAULT));
+    let view = view();
+    let mut log = EventLog::new(1, LogLimits::DEFAULT);
     let start = log.last();
     let mut deployment = Deployment::clone(view.deployments.values().next().unwrap());
     let action = |id| Action { kind: ActionKind::ScaleApplication, id: path(id), pod: false };
@@ -149,7 +150,8 @@ fn events_are_seen_like_lists() {
     log.push(&events::deployment_info(at(1), &deployment));
     log.push(&events::subscribe(at(1), "c", &format!("http://host/{SECRET}")));
     let seen = |permissions| {
-        let (visibility, logged) = (Visibility::of(&user(permissions), &view), log.after(start, 9).unwrap());
+        let visibility = Visibility::of(&user(permissions), &view);
+        let logged = log.after(start, 9).unwrap();
         let frames: Vec<String> =
             logged.iter().filter_map(|logged| Some(visibility::frame(logged, &visibility)?.into())).collect();
         (frames.len(), frames.concat().contains("/bank"), frames.concat().contains(SECRET))

@@ -42,7 +42,8 @@ async fn apps_are_changed_and_removed() {
         );
     }
     let edit = |edit, force: bool| Command::Edit { edit, force: force.into(), dry_run: false };
-    let (id, body) = (path("/shop/web"), json!({}));
+    let id = path("/shop/web");
+    let body = json!({});
     let update = |create| Edit::UpdateApp { id: id.clone(), body: body.clone(), partial: true, create };
     let updates = |partial, create| Edit::UpdateApps { body: body.clone(), partial, create };
     let expected = [
@@ -62,7 +63,8 @@ async fn apps_are_changed_and_removed() {
 
 #[tokio::test]
 async fn allowed_values_are_only_listed_for_proffer() {
-    let (errors, allowed) = (vec!["error.unknown.enum.literal".to_owned()], vec!["RO".to_owned()]);
+    let errors = vec!["error.unknown.enum.literal".to_owned()];
+    let allowed = vec!["RO".to_owned()];
     let detail = marathon_lite_core::json::Detail { path: "/mode".to_owned(), errors, allowed };
     let world = World::answering(Err(Refused::Request(Refusal::Shape(vec![detail]))));
     let marathons =

@@ -29,7 +29,9 @@ pub(super) fn restore(edited: &mut Value, stored: &Value) -> Result<(), UnknownV
             let elements = app.pointer(list).and_then(Value::as_array).into_iter().flatten();
             elements.map(|element| element[field].clone()).collect()
         };
-        let (typed, shown, stored) = (texts(edited), texts(&shown), texts(stored));
+        let typed = texts(edited);
+        let shown = texts(&shown);
+        let stored = texts(stored);
         let elements = edited.pointer_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
         for (index, element) in elements.enumerate() {
             if typed[index].as_str().is_some_and(|text| text.contains(HIDDEN)) {

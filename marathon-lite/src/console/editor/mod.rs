@@ -117,7 +117,8 @@ impl Draft {
     ) -> Result<Outcome, Failure> {
         check_definition(call, &self.text)?;
         let (id, mut definition) = self.parse()?;
-        let (id, view) = (call.changeable(id)?, term.view());
+        let id = call.changeable(id)?;
+        let view = term.view();
         let existing = view.root.app(&id);
         if existing.is_some() && self.app.is_none() {
             return Err(Failure::new(StatusCode::CONFLICT, format!("{id} exists already. Choose another id")));
@@ -131,7 +132,8 @@ impl Draft {
         if existing.is_some() && definition["instances"].as_u64() == self.instances {
             definition["instances"] = Value::Null;
         }
-        let (edit, dry_run) = (Edit::Apply(json!({"apps": [definition]})), checked != Some(fingerprint.as_str()));
+        let edit = Edit::Apply(json!({"apps": [definition]}));
+        let dry_run = checked != Some(fingerprint.as_str());
         let command = Command::Edit { edit, force: in_the_way.is_some().into(), dry_run };
         let Answer::Planned(plan) = call.ask(term, command, Some(Notice::of_app(call, &id))).await? else {
             return Ok(Outcome::Applied(id));

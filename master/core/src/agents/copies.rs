@@ -35,14 +35,16 @@ impl Copies {
     }
 
     pub(super) fn admit(&mut self, boot: String) {
-        (self.own_boot, self.pings) = (boot, BTreeMap::new());
+        self.own_boot = boot;
+        self.pings = BTreeMap::new();
     }
 }
 
 impl Master {
     /// Ends the link of a registration that may come from a copy, and says whether it did.
     pub(super) fn refuse_copy(&mut self, link: LinkId, registration: &Registration) -> bool {
-        let (Some(id), boot) = (&registration.id, &registration.boot) else { return false };
+        let Some(id) = &registration.id else { return false };
+        let boot = &registration.boot;
         let Some(agent) = self.agents.change_unseen(id) else { return false };
         let copies = &mut agent.copies;
         if boot.id.is_empty() || boot.id == copies.own_boot {
@@ -67,7 +69,8 @@ impl Master {
 
     fn report_copy(&mut self, id: &AgentId, link: LinkId, registration: &Registration) {
         const REMEDY: &str = "check that it has no newer data in volumes, stop its agent, remove its work directory, and set it up again";
-        let (hostname, boot) = (&registration.info.hostname, &registration.boot.id);
+        let hostname = &registration.info.hostname;
+        let boot = &registration.boot.id;
         let message = format!(
             "A machine with the name {hostname} and the boot id {boot} has a copy of its work directory. It is refused while \
              this agent answers. To use it as another agent, {REMEDY}."

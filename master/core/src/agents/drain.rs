@@ -135,7 +135,9 @@ impl Master {
     /// again whenever it comes back, until none is left.
     pub(crate) fn kill_for_drain(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.get(id) else { return };
-        let (AdminState::Draining(drain), Some(link), after) = (agent.duty, agent.link, agent.written) else { return };
+        let AdminState::Draining(drain) = agent.duty else { return };
+        let Some(link) = agent.link else { return };
+        let after = agent.written;
         // At the deadline the grace is not only short: no executor may hold what is left any longer.
         let (policy, max_grace) = if is_overdue(agent, drain) {
             (KillPolicy::HARD, Some(Duration::ZERO))

@@ -70,7 +70,9 @@ impl Master {
         lost: impl Fn(TaskId) -> TaskStatus,
     ) -> Option<LogIndex> {
         let agent = self.agents.get(id)?;
-        let (was, link, wall) = (CountedAs::of(agent), agent.link, self.now.wall);
+        let was = CountedAs::of(agent);
+        let link = agent.link;
+        let wall = self.now.wall;
         let written = self.out.append(principal, Fact::AgentMarkedGone { agent: id.clone(), since: wall });
         self.last_removal = Some(written);
         if let Some(link) = link {

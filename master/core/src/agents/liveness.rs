@@ -96,7 +96,8 @@ impl Master {
                 AgentState::Unreachable | AgentState::Gone => continue,
             };
             if let Some(agent) = self.agents.change(&id) {
-                (agent.liveness.unanswered, agent.liveness.silent_since) = (0, None);
+                agent.liveness.unanswered = 0;
+                agent.liveness.silent_since = None;
                 self.timers.cancel(agent.liveness.timer.replace(timer));
             }
         }
@@ -108,7 +109,8 @@ impl Master {
         let Some(agent) = self.agents.change_unseen(id) else { return };
         agent.liveness.timer = None;
         let Some(link) = agent.link else { return };
-        let (silent, is_late) = (agent.liveness.unanswered >= misses, agent.liveness.unanswered > 0);
+        let silent = agent.liveness.unanswered >= misses;
+        let is_late = agent.liveness.unanswered > 0;
         if silent && self.may_mark_now() {
             self.mark_unreachable(id);
             return;
@@ -202,10 +204,13 @@ impl Master {
         let written = self.out.append(&principal, fact);
         self.last_removal = Some(written);
         let Some(agent) = self.agents.get(id) else { return };
-        let (was, link) = (CountedAs::of(agent), agent.link);
+        let was = CountedAs::of(agent);
+        let link = agent.link;
         let message = format!("agent {id} ({}) does not answer", agent.info.hostname);
         let Some(agent) = self.agents.change(id) else { return };
-        (agent.state, agent.since, agent.written) = (AgentState::Unreachable, wall, Some(written));
+        agent.state = AgentState::Unreachable;
+        agent.since = wall;
+        agent.written = Some(written);
         agent.marked_by = principal;
         if let Some(link) = link {
             self.out.push(None, Body::CloseLink(link));
@@ -224,7 +229,8 @@ impl Master {
     /// Gives up what was bound to the agent: its link, its offers and filters, and what its executors and orphans use.
     pub(crate) fn detach(&mut self, id: &AgentId, was: CountedAs) {
         let Some(agent) = self.agents.change(id) else { return };
-        let (link, total) = (agent.link.take(), agent.total.clone());
+        let link = agent.link.take();
+        let total = agent.total.clone();
         let offers: Vec<_> = agent.offers.iter().cloned().collect();
         let executors = std::mem::take(&mut agent.executors);
         agent.conditions = Default::default();

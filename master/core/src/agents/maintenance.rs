@@ -67,7 +67,8 @@ impl Master {
     fn on_maintenance(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.get(id) else { return };
         let Some(planned) = agent.unavailability.filter(|planned| planned.start <= self.now.wall) else { return };
-        let (duty, principal) = (agent.duty, agent.unavailability_by.clone());
+        let duty = agent.duty;
+        let principal = agent.unavailability_by.clone();
         if planned.end.is_some_and(|end| end <= self.now.wall) {
             self.end_maintenance(id, &principal);
         } else if duty.drain().is_none() {

@@ -120,7 +120,8 @@ impl Agents {
     pub(crate) fn set_admin_state(&mut self, id: &AgentId, duty: AdminState, by: &Principal) {
         let Some(agent) = self.change(id) else { return };
         let is_news = agent.duty.drain() != duty.drain();
-        (agent.duty, agent.admin_state_by) = (duty, by.clone());
+        agent.duty = duty;
+        agent.admin_state_by = by.clone();
         self.notices_due.extend(is_news.then(|| id.clone()));
         if matches!(duty, AdminState::Draining(_)) {
             self.draining.insert(id.clone());
@@ -155,7 +156,9 @@ impl Agents {
     /// The agent is gone for good: nothing is wanted of it or planned for it any more.
     pub(crate) fn set_gone(&mut self, id: &AgentId, since: Wall, by: &Principal) {
         let Some(agent) = self.change(id) else { return };
-        (agent.state, agent.since, agent.marked_by) = (AgentState::Gone, since, by.clone());
+        agent.state = AgentState::Gone;
+        agent.since = since;
+        agent.marked_by = by.clone();
         agent.lose_volumes();
         self.unregistered.remove(id);
         self.gone.insert((since, id.clone()));

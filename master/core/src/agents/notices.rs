@@ -43,12 +43,15 @@ impl Master {
     }
 
     fn notify(&mut self, framework: &FrameworkId, agents: &[AgentId], mut snapshot: bool) {
-        let (mut notices, mut weight, mut after) = (Vec::new(), 0, None);
+        let mut notices = Vec::new();
+        let mut weight = 0;
+        let mut after = None;
         for id in agents {
             let Some(agent) = self.agents.get(id) else { continue };
             let notice =
                 AgentNotice::new(id.clone(), Arc::clone(&agent.info), agent.duty.drain(), agent.unavailability);
-            (weight, after) = (weight + notice.weight(), after.max(agent.written));
+            weight = weight + notice.weight();
+            after = after.max(agent.written);
             if weight > BATCH_MAX && !notices.is_empty() {
                 let full = AgentNotices::new(take(&mut notices), take(&mut snapshot));
                 self.send_event(framework, after, Event::AgentNotices(full));

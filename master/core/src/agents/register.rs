@@ -115,7 +115,8 @@ impl Master {
             );
             return Err((RefusedReason::WrongCluster, message));
         }
-        let (theirs, own) = (&registration.info.version, &self.config.version);
+        let theirs = &registration.info.version;
+        let own = &self.config.version;
         if release::are_far_apart(theirs, own) {
             let message = format!(
                 "the agent has version {theirs}, which is more than one release away from the master's version, {own}. \
@@ -192,13 +193,15 @@ impl Master {
         let wall = self.now.wall;
         if let Some(agent) = self.agents.change(id) {
             if is_claimed || agent.info != info {
-                (agent.info, agent.principal) = (info, principal.clone());
+                agent.info = info;
+                agent.principal = principal.clone();
                 agent.count_total();
             }
             self.roles.add_total(&agent.total);
             agent.written = written.or(agent.written);
             if agent.state != AgentState::Connected {
-                (agent.state, agent.since) = (AgentState::Connected, wall);
+                agent.state = AgentState::Connected;
+                agent.since = wall;
             }
             agent.known = true;
             return agent.written;
@@ -212,7 +215,8 @@ impl Master {
         let ping = self.timers.set(due, Timer::Ping(id.clone()));
         let Some(agent) = self.agents.change(id) else { return };
         self.timers.cancel(agent.liveness.timer.replace(ping));
-        (agent.liveness.unanswered, agent.liveness.silent_since) = (0, None);
+        agent.liveness.unanswered = 0;
+        agent.liveness.silent_since = None;
         let old = agent.link.replace(link).filter(|old| *old != link);
         let offers: Vec<_> = agent.offers.iter().cloned().collect();
         if let Some(old) = old {
@@ -391,7 +395,9 @@ impl Master {
         let missing = self.timers.set(self.now.monotonic + window, Timer::Missing(id.clone()));
         let wall = self.now.wall;
         let Some(agent) = self.agents.change(&id) else { return };
-        (agent.link, agent.state, agent.since) = (None, AgentState::Disconnected, wall);
+        agent.link = None;
+        agent.state = AgentState::Disconnected;
+        agent.since = wall;
         self.timers.cancel(agent.liveness.timer.replace(missing));
         let offers: Vec<_> = agent.offers.iter().cloned().collect();
         self.agents.account(&id);
@@ -450,7 +456,8 @@ mod tests {
         let config = Config { version: "0.3.1".to_owned(), ..Config::default() };
         let mut master = Master::recover(config, ClusterId::new("c").unwrap(), Epoch(1), [], now);
         let info = AgentInfo { hostname: "host".to_owned(), version: version.to_owned(), ..AgentInfo::default() };
-        let (tasks, executors) = (Vec::new(), Vec::new());
+        let tasks = Vec::new();
+        let executors = Vec::new();
         let registration = Registration {
             id: None,
             cluster: None,
@@ -465,7 +472,8 @@ mod tests {
             conditions: Vec::new(),
             boot: Default::default(),
         };
-        let (message, mut effects) = (FromAgent::Register(Box::new(registration)), Vec::new());
+        let message = FromAgent::Register(Box::new(registration));
+        let mut effects = Vec::new();
         master.handle(now, Input::Agent { link: LinkId(1), principal: Principal::anonymous(), message }, &mut effects);
         let stores = effects.iter().any(|effect| matches!(effect.body, Body::Append(..)));
         let sent = effects.into_iter().find_map(|effect| match effect.body {

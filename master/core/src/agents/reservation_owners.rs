@@ -62,7 +62,8 @@ impl Reserved {
     }
 
     pub(crate) fn fact(&self, agent: &AgentId) -> Fact {
-        let (agent, reservation) = (agent.clone(), Arc::clone(&self.info));
+        let agent = agent.clone();
+        let reservation = Arc::clone(&self.info);
         Fact::AgentReserved { agent, reservation, by_scheduler: self.by_scheduler, framework: self.framework.clone() }
     }
 }
@@ -92,7 +93,8 @@ impl Agent {
     /// Notes where a new task has its volumes, and adds their owners. The agent stores both beside the data.
     pub(crate) fn describe_volumes(&mut self, task: &mut Arc<TaskInfo>, frameworks: &Frameworks) {
         let owner = |one: &Resource| {
-            let (volume, reserved) = (one.kind.volume.as_ref()?, self.reservation_of(one)?);
+            let volume = one.kind.volume.as_ref()?;
+            let reserved = self.reservation_of(one)?;
             reserved.by.is_verified().then(|| (volume.clone(), reserved.by.clone()))
         };
         let owners = task.resources.iter().filter_map(owner).collect();

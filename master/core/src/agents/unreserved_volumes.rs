@@ -34,7 +34,8 @@ impl Agent {
         for volume in self.unreserved.values() {
             let (Some(id), Some(role), Some(size)) = (&volume.reservation, &volume.role, volume.size) else { continue };
             let (reservation, ..) = all.entry(id).or_insert_with(|| {
-                let (resources, volumes) = (Resources::default(), BTreeMap::new());
+                let resources = Resources::default();
+                let volumes = BTreeMap::new();
                 let owner = volume.owner.clone().unwrap_or_else(Principal::anonymous);
                 (
                     ReservationInfo { id: id.clone(), role: role.clone(), resources, volumes },

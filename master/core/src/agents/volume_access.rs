@@ -72,8 +72,8 @@ impl Master {
         resources: &'a Resources,
     ) -> Option<&'a VolumeId> {
         resources.iter().find_map(|resource| {
-            let (volume, reserved) =
-                (resource.kind.volume.as_ref()?, self.agents.get(agent)?.reservation_of(resource)?);
+            let volume = resource.kind.volume.as_ref()?;
+            let reserved = self.agents.get(agent)?.reservation_of(resource)?;
             self.is_closed_reservation(Some(framework), reserved).then_some(volume)
         })
     }

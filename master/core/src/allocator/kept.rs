@@ -71,7 +71,8 @@ impl Master {
         let waiting = self.planner.demand(framework, demand).filter(|waiting| {
             waiting.demand.admits(id, &agent.info) && self.budgets.closed_partition(framework, agent).is_none()
         })?;
-        let (role, time) = (&waiting.role, waiting.demand.time_limit?.saturating_add(ANSWER_TIME));
+        let role = &waiting.role;
+        let time = waiting.demand.time_limit?.saturating_add(ANSWER_TIME);
         let can_wait = |(id, earmark): &&(EarmarkId, &Earmark)| {
             !waiting.earmarks.contains(id)
                 // A framework has one filter for each agent, so its own room and lent room could alternate without pause.
@@ -114,7 +115,8 @@ impl Master {
         resources: Resources,
         ignores_filter: bool,
     ) -> Option<Candidate> {
-        let (slot, framework) = (self.roles.active_slot(role, id)?, self.frameworks.get(id)?);
+        let slot = self.roles.active_slot(role, id)?;
+        let framework = self.frameworks.get(id)?;
         let is_wanted = !resources.is_empty()
             && agent.may_be_offered()
             && !agent.conditions.ignored_by.contains(id)

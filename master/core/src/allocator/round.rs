@@ -82,7 +82,8 @@ impl<'a> Round<'a> {
     /// Offers the unchanged agents. A framework that let its offers expire gets one at a time. It starts after the agent
     /// that it was offered last, so that each agent has its turn: only one of them may be of use to it.
     fn serve_wanting(&mut self, changed: &BTreeMap<AgentId, Handle>) {
-        let (mut taking, mut later) = (Vec::new(), BTreeSet::new());
+        let mut taking = Vec::new();
+        let mut later = BTreeSet::new();
         for (id, slots) in &self.wanting {
             match self.master.frameworks.get(id).and_then(|framework| framework.expiry.last_agent()) {
                 Some(last) => later.extend(slots.iter().map(|slot| (last.clone(), *slot))),
@@ -171,7 +172,8 @@ impl<'a> Round<'a> {
             resources,
             unavailability: agent.unavailability,
         });
-        let (mut details, after) = (OfferDetails::new(offer.id.clone()), agent.written);
+        let mut details = OfferDetails::new(offer.id.clone());
+        let after = agent.written;
         let own = agent.executors.keys().filter(|(framework, _)| *framework == offer.framework);
         details.executors.extend(own.map(|(_, executor)| executor.clone()));
         details.conditions.extend(agent.conditions.failing().cloned());

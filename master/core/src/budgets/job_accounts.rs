@@ -66,7 +66,8 @@ impl AccountLimit<'_> {
     }
 
     pub(super) fn explain(&self, user: &str) -> String {
-        let (limits, room) = (self.budget.amounts().collect::<Limits>(), self.room(&Quantities::default()));
+        let limits = self.budget.amounts().collect::<Limits>();
+        let room = self.room(&Quantities::default());
         match self.account {
             None => format!("the job policy requires an account, and {user} is in none"),
             Some(name) if self.is_per_user => {
@@ -145,7 +146,8 @@ impl JobAccounts {
         for (index, policy) in policies.iter().enumerate() {
             let own = self.account_of((index, policy), user, work);
             if policy.requires_account && own.is_none() && *work == Work::Other {
-                let (budget, held) = (Budget([Some(0); 3]), Quantities::default());
+                let budget = Budget([Some(0); 3]);
+                let held = Quantities::default();
                 limits.push(AccountLimit { account: None, is_per_user: true, budget, held });
             }
             for (name, one) in policy.ancestors(own) {

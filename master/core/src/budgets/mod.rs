@@ -102,7 +102,8 @@ impl Accounts {
     /// Books a task that a service runs for an owner.
     pub(crate) fn book_task(&mut self, service: &FrameworkId, task: &TaskInfo, booking: Booking, now: Wall) {
         let Some(owner) = Owner::recorded(&task.options) else { return };
-        let (is_job, amounts) = (task.job_id().is_some(), task.resources.quantities());
+        let is_job = task.job_id().is_some();
+        let amounts = task.resources.quantities();
         self.book(&owner.payer(), is_job, booking, &amounts, now);
         let Owner::User(user) = owner else { return };
         let work = if is_job { Work::job(service, task) } else { Work::Other };
@@ -117,7 +118,8 @@ impl Accounts {
     /// Books tasks or an executor, if their framework is a user's.
     pub(crate) fn book_framework(&mut self, id: &FrameworkId, resources: &Resources, booking: Booking, now: Wall) {
         let Some((user, held)) = self.frameworks.get_mut(id) else { return };
-        let (user, amounts) = (user.clone(), resources.quantities());
+        let user = user.clone();
+        let amounts = resources.quantities();
         booking.apply(held, &amounts);
         self.book_own_work(&user, booking, &amounts, now);
     }
@@ -214,7 +216,8 @@ impl Accounts {
     }
 
     fn explain_for(&self, Payer { user, work }: &Payer<'_>) -> String {
-        let (limits, room) = (self.limits_of(user), self.room_of(user, &Quantities::default()));
+        let limits = self.limits_of(user);
+        let room = self.room_of(user, &Quantities::default());
         let own = (!limits.is_empty())
             .then(|| format!("{user} may hold {limits} in all frameworks together, and has {room} of that left"));
         let of_accounts = self.job_accounts.limits_of(&self.policies, (user, work), &Holdings::new());

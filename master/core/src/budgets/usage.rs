@@ -68,7 +68,8 @@ impl Reading {
     }
 
     fn advance(&mut self, now: Wall) {
-        let (elapsed, amounts) = (now.0.saturating_sub(self.since.0), self.amounts());
+        let elapsed = now.0.saturating_sub(self.since.0);
+        let amounts = self.amounts();
         for (used, amount) in self.used.iter_mut().zip(amounts) {
             *used += u128::from(amount) * u128::from(elapsed);
         }
@@ -121,7 +122,10 @@ impl Meter {
             self.ended.drain(..self.ended.len().saturating_sub(PERIODS_MAX));
         }
         self.owners.retain(|_, reading| !reading.held.is_empty());
-        self.owners.values_mut().for_each(|reading| (reading.since, reading.used) = (start, [0; 3]));
+        self.owners.values_mut().for_each(|reading| {
+            reading.since = start;
+            reading.used = [0; 3];
+        });
     }
 
     fn period_until(&self, end: Wall) -> UsagePeriod {
@@ -131,7 +135,8 @@ impl Meter {
 
     pub(crate) fn read(&mut self, after: Wall, now: Wall) -> OtherWork {
         self.end_period(now);
-        let (mut periods, mut sums) = (Vec::new(), 0);
+        let mut periods = Vec::new();
+        let mut sums = 0;
         let mut later = self.ended.range(self.ended.partition_point(|period| period.end <= after)..).peekable();
         while let Some(period) = later.next_if(|_| sums < SUMS_MAX) {
             sums += period.used.len();
@@ -175,7 +180,8 @@ mod tests {
 
     #[test]
     fn a_period_that_ends_early_loses_and_repeats_nothing() {
-        let (mut meter, one) = (Meter::default(), "cpus:1".parse::<Resources>().unwrap().quantities());
+        let mut meter = Meter::default();
+        let one = "cpus:1".parse::<Resources>().unwrap().quantities();
         meter.book("ann", Booking::Add, &one, Wall(1000));
         [3000, 3000, 2000].into_iter().for_each(|now| meter.end_period_early(Wall(now)));
         let periods = meter.read(Wall(0), Wall(PERIOD_MS)).periods;
@@ -185,7 +191,8 @@ mod tests {
 
     #[test]
     fn each_period_is_billed_by_one_framework() {
-        let (mut meter, one) = (Meter::default(), "cpus:1".parse::<Resources>().unwrap().quantities());
+        let mut meter = Meter::default();
+        let one = "cpus:1".parse::<Resources>().unwrap().quantities();
         meter.book("ann", Booking::Add, &one, Wall(0));
         let mut billed = |framework: &str, number: u64| {
             let work = meter.bill(framework, false, Wall(0), Wall(number * PERIOD_MS + 1));
@@ -201,7 +208,8 @@ mod tests {
 
     #[test]
     fn usage_is_split_at_the_ends_of_periods() {
-        let (mut meter, two) = (Meter::default(), "cpus:2;mem:10".parse::<Resources>().unwrap().quantities());
+        let mut meter = Meter::default();
+        let two = "cpus:2;mem:10".parse::<Resources>().unwrap().quantities();
         meter.book("ann", Booking::Add, &two, Wall(PERIOD_MS - 1000));
         meter.book("ann", Booking::Subtract, &two, Wall(PERIOD_MS + 250));
         let work = meter.read(Wall(0), Wall(PERIOD_MS + 9000));

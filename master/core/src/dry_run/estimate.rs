@@ -91,7 +91,8 @@ impl Search<'_> {
     fn place(&mut self, shape: &Shape<'_>, tasks: &[&TaskKey]) -> Vec<Result<AgentId, NoRoom>> {
         let is_hopeless = self.most.get(shape.role).is_some_and(|most| shape.lacking(most).is_some());
         let mut untried = if is_hopeless { 0 } else { self.agents.len() };
-        let (mut places, mut roomy) = (Vec::new(), VecDeque::new());
+        let mut places = Vec::new();
+        let mut roomy = VecDeque::new();
         while let Some(task) = tasks.get(places.len()) {
             let next = untried.checked_sub(1).map(|rest| {
                 untried = rest;

@@ -69,7 +69,8 @@ impl SimulatedCluster {
         agent: &AgentId,
         resources: &Resources,
     ) -> Result<(), NoRoom> {
-        let (headroom, needed) = (self.headroom(role), resources.unreserved().quantities());
+        let headroom = self.headroom(role);
+        let needed = resources.unreserved().quantities();
         if !headroom.admit(&needed) {
             return Err(NoRoom::Quota { needed: Box::new(needed), role: role.clone(), headroom: Box::new(headroom) });
         }

@@ -109,7 +109,8 @@ impl Master {
     pub(crate) fn publish_agents(&mut self) {
         for id in self.agents.touched.take() {
             let Some(agent) = self.agents.get(&id) else { continue };
-            let (written, view) = (agent.written, agent.view());
+            let written = agent.written;
+            let view = agent.view();
             self.out.push(written, Body::Changed(Change::Agent(id, Arc::new(view))));
         }
     }

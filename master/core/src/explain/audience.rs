@@ -42,7 +42,9 @@ impl Master {
 
     /// Names the frameworks that the audience may see, and counts the others.
     pub(super) fn list_for(&self, audience: &Audience, frameworks: &[(&FrameworkId, &Role)]) -> String {
-        let (mut shown, mut hidden, mut seen) = (Vec::new(), 0, BTreeSet::new());
+        let mut shown = Vec::new();
+        let mut hidden = 0;
+        let mut seen = BTreeSet::new();
         for (id, role) in frameworks {
             // A shared framework uses the roles of other users too.
             let role = (*audience == Audience::Viewer).then_some(role);

@@ -230,7 +230,8 @@ impl Master {
         earmarks: impl Iterator<Item = &'a Earmark>,
         audience: &Audience,
     ) -> Option<ReasonLine> {
-        let (mut kept, mut owners) = (Quantities::default(), Vec::new());
+        let mut kept = Quantities::default();
+        let mut owners = Vec::new();
         for earmark in earmarks.filter(|earmark| !earmark.collected().is_empty()) {
             kept.join(&earmark.collected());
             owners.push((&earmark.framework, &earmark.role));

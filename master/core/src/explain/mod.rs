@@ -169,7 +169,8 @@ impl Master {
         );
         push(counts.withheld, "guaranteed", withheld);
         for (kind, hosts) in &counts.unfit {
-            let (each, names) = (if hosts.len() > 1 { "each of " } else { "" }, names(hosts.iter().copied()));
+            let each = if hosts.len() > 1 { "each of " } else { "" };
+            let names = names(hosts.iter().copied());
             push(count(hosts.iter()), kind.name(), format!("{each}{names} {}", kind.title()));
         }
         push(
@@ -279,7 +280,8 @@ impl Master {
         let mut idle = Quantities::default();
         let agents = self.agents.iter().filter(|(_, agent)| agent.may_be_offered());
         agents.for_each(|(_, agent)| idle.add_unreserved(&agent.unused));
-        let (guarantee, unmet) = (&node.guarantee, node.unused_guarantee(&Quantities::default()).minus(&idle));
+        let guarantee = &node.guarantee;
+        let unmet = node.unused_guarantee(&Quantities::default()).minus(&idle);
         match unmet.is_empty() {
             true => format!("{guarantee} are guaranteed to it; the unused part is kept free"),
             false => format!("{guarantee} are guaranteed to it, but {unmet} of that are not free now"),

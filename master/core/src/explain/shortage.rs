@@ -54,7 +54,9 @@ impl<'a> Wanted<'a> {
 
     /// None if the first `agents_max` agents have room for so many tasks.
     pub(super) fn shortage(self, tasks: u32, agents_max: usize) -> Option<Shortage<'a>> {
-        let (busy, kept, reserved) = (Vec::new(), Vec::new(), Vec::new());
+        let busy = Vec::new();
+        let kept = Vec::new();
+        let reserved = Vec::new();
         let mut shortage = Shortage { wanted: self, missing: tasks, busy, kept, reserved, guaranteed: 0 };
         for (id, agent) in self.agents().take(agents_max) {
             shortage.add(id, agent);
@@ -111,7 +113,8 @@ impl<'a> Wanted<'a> {
             })
             .collect();
         ends.sort_by_key(|(end, _)| *end);
-        let (mut room, mut gains) = (self.usable(agent, &agent.unused), Vec::new());
+        let mut room = self.usable(agent, &agent.unused);
+        let mut gains = Vec::new();
         for (end, task) in ends {
             let before = self.tasks_in(id, agent, &room.minus(&earlier));
             room.join(&self.usable(agent, &task.resources()));

@@ -287,7 +287,8 @@ impl Master {
     }
 
     fn on_kill(&mut self, id: &FrameworkId, tasks: Vec<TaskId>, policy: KillPolicy) -> Reply {
-        let (mut known, mut unknown) = (Vec::new(), Vec::new());
+        let mut known = Vec::new();
+        let mut unknown = Vec::new();
         for task in tasks {
             let key = TaskKey { framework: id.clone(), task };
             if self.frameworks.task(&key).is_some() {

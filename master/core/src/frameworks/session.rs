@@ -99,7 +99,8 @@ mod tests {
     fn heavy_events_are_forgotten_sooner() {
         let mut session = session(100);
         for _ in 0..5 {
-            let (agent, executor) = (AgentId::new("A1-1").unwrap(), ExecutorId::built_in());
+            let agent = AgentId::new("A1-1").unwrap();
+            let executor = ExecutorId::built_in();
             session.number(None, Event::Message { agent, executor, data: vec![0; BUFFER_BYTES_MAX / 3] });
         }
         assert!(session.after(2).is_none());

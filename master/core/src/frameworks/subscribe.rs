@@ -280,7 +280,8 @@ impl Master {
         };
         let Some(missed) = session.after(resume.after_event) else { return false };
         session.connection = Some(connection);
-        let (session, written) = (session.id.clone(), framework.written);
+        let session = session.id.clone();
+        let written = framework.written;
         self.connect(id, connection);
         let event = self.subscribed(id, session, true);
         let Some(session) = self.frameworks.change(id).and_then(|framework| framework.session.as_ref()) else {

@@ -135,7 +135,9 @@ impl Master {
         plan.offers.extend(acceptance.offers.iter().cloned());
         plan.pools.entry(agent_id.clone()).or_insert_with(|| agent.free.clone()).add(&left);
         let offers = acceptance.offers.clone();
-        let (launches, new_executors, filters) = (Vec::new(), Vec::new(), acceptance.filters);
+        let launches = Vec::new();
+        let new_executors = Vec::new();
+        let filters = acceptance.filters;
         let barred = self.roles.excess(&role);
         let rejected = false;
         Ok(Step { agent: agent_id, role, offers, launches, new_executors, left, barred, rejected, filters })
@@ -181,7 +183,8 @@ impl Master {
         };
         let volumes = launch.group.then(|| launch.tasks.iter().flat_map(|task| task.own_volumes()).cloned().collect());
         let of_group = named_by(if launch.group { &launch.tasks } else { &[] });
-        let (mut accepted, mut heads) = (Vec::new(), ChainHeads::of(&launch));
+        let mut accepted = Vec::new();
+        let mut heads = ChainHeads::of(&launch);
         for (index, task) in numbers.into_iter().zip(launch.tasks) {
             let at = format_args!("{at}.tasks[{index}]");
             let extra = executor.zip(executor_needs.as_ref());
@@ -254,7 +257,8 @@ impl Master {
         (id, task): (&FrameworkId, &TaskInfo),
         new_executor: Option<(&ExecutorInfo, &Resources)>,
     ) -> Result<(), Rejection> {
-        let (mut need, (executor, executor_needs)) = (task.resources.clone(), new_executor.unzip());
+        let mut need = task.resources.clone();
+        let (executor, executor_needs) = new_executor.unzip();
         executor_needs.into_iter().for_each(|more| need.add(more));
         let field = || format!("{at}.resources");
         if let Some(foreign) = need.iter().find(|resource| !resource.kind.usable_by(&step.role)) {
@@ -321,7 +325,8 @@ impl Master {
         }
         let role = &step.role;
         let conflict = |message| {
-            let (field, free) = (format!("{at}.resources"), Some(step.left.clone()));
+            let field = format!("{at}.resources");
+            let free = Some(step.left.clone());
             Err(Rejection { kind: RejectionKind::Conflict, field, message, free })
         };
         let headroom = self.roles.headroom_beside(role, &plan.beyond);

@@ -114,7 +114,8 @@ impl Master {
         framework.expiry.answered = Some(now);
         self.planner.note_call(id);
         if framework.expiry.unanswered > 0 {
-            (framework.expiry.unanswered, framework.expiry.until) = (0, None);
+            framework.expiry.unanswered = 0;
+            framework.expiry.until = None;
             self.activate(id);
         }
     }

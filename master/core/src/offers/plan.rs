@@ -87,6 +87,8 @@ impl Savepoint {
     pub(crate) fn restore(self, plan: &mut Plan, step: &mut Step) {
         plan.pools.insert(step.agent.clone(), self.pool);
         plan.beyond.extend(ancestors(&step.role).zip(self.beyond));
-        (plan.taken, plan.of_budgets, step.left) = (self.taken, self.of_budgets, self.left);
+        plan.taken = self.taken;
+        plan.of_budgets = self.of_budgets;
+        step.left = self.left;
     }
 }

@@ -55,7 +55,8 @@ impl Agents {
         self.rename(old.map(|view| &*view.info.hostname), new.map(|view| &*view.info.hostname));
         let before = self.watched.remove(id);
         let Some(view) = new else { return };
-        let (before, is_connected) = (before.as_ref(), view.state == AgentState::Connected);
+        let before = before.as_ref();
+        let is_connected = view.state == AgentState::Connected;
         // A drained agent is expected to be switched off.
         let is_away = !is_connected && !matches!(view.duty, AdminState::Drained(_));
         let away_since = is_away.then(|| before.and_then(|old| old.away_since).unwrap_or(view.since));
@@ -139,7 +140,8 @@ impl Watched {
     }
 
     fn overdue_since(&self, now: Wall) -> Option<Wall> {
-        let (began, drain) = (self.draining_since?, self.view.duty.drain()?);
+        let began = self.draining_since?;
+        let drain = self.view.duty.drain()?;
         // Jobs may take any time.
         if drain.let_jobs_finish && drain.deadline.is_none() {
             return None;
@@ -211,7 +213,8 @@ fn unreserved_volumes(case: &AffectedAgent<'_>, agent: &str) -> Problem {
 }
 
 fn drain_overdue(case: &AffectedAgent<'_>, agent: &str) -> Problem {
-    let (drain, tasks) = (case.view.duty.drain().unwrap_or_default(), case.tasks());
+    let drain = case.view.duty.drain().unwrap_or_default();
+    let tasks = case.tasks();
     let (reason, remedy) = if case.view.state != AgentState::Connected {
         let reason = format!("The drain cannot stop {tasks}, because the agent does not answer.");
         with_remedy_for_absence(case, agent, reason)

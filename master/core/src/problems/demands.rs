@@ -12,7 +12,8 @@ use proto_types::{
 pub(super) fn problems(schedulers: &Schedulers, now: Wall) -> Vec<Problem> {
     let mut problems = Vec::new();
     for (id, scheduler) in schedulers.iter().filter(|(_, scheduler)| scheduler.view.connected) {
-        let (name, waits) = (&scheduler.view.info.name, &scheduler.view.waits);
+        let name = &scheduler.view.info.name;
+        let waits = &scheduler.view.waits;
         let problem = |kind, title, reason, remedy| {
             let subjects = vec![scheduler.subject(id)];
             Problem { kind, severity: Severity::Warning, since: now, subjects, title, reason, remedy }
@@ -30,7 +31,8 @@ pub(super) fn problems(schedulers: &Schedulers, now: Wall) -> Vec<Problem> {
 }
 
 fn reason_of_long_wait(wait: &LongWait) -> String {
-    let (waited, later) = (span(wait.waited), count(wait.passed_by, "later task"));
+    let waited = span(wait.waited);
+    let later = count(wait.passed_by, "later task");
     let holder =
         wait.holder.as_ref().map(|name| format!(" The oldest task in its way belongs to {name}.")).unwrap_or_default();
     let room = match wait.given_up_after {

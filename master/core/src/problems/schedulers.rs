@@ -133,7 +133,8 @@ impl Schedulers {
     pub(super) fn note_task(&mut self, key: &TaskKey, new: Option<&TaskView>, now: Now) {
         let old = self.unacknowledged.remove(key);
         let Some(task) = new.filter(|task| task.unacknowledged > 0 && !is_ended_part_of_job(task)) else { return };
-        let (updates, sequence) = (task.unacknowledged, task.latest.sequence);
+        let updates = task.unacknowledged;
+        let sequence = task.latest.sequence;
         let is_stalled = |old: &Backlog| updates > old.updates || (updates, sequence) == (old.updates, old.sequence);
         let since = old.filter(is_stalled).map_or(now, |old| old.since);
         self.unacknowledged.insert(key.clone(), Backlog { updates, sequence, since });
@@ -144,12 +145,14 @@ impl Schedulers {
         let mut overdue: BTreeMap<&FrameworkId, (u64, Wall)> = BTreeMap::new();
         for (key, backlog) in self.unacknowledged.iter().filter(|(_, backlog)| is_long_ago(backlog.since)) {
             let (tasks, since) = overdue.entry(&key.framework).or_insert((0, backlog.since.wall));
-            (*tasks, *since) = (*tasks + 1, backlog.since.wall.min(*since));
+            *tasks = *tasks + 1;
+            *since = backlog.since.wall.min(*since);
         }
         let problem = |(id, scheduler): (&FrameworkId, &Scheduler)| {
             if let Some((tasks, since)) = overdue.get(id).filter(|_| is_long_ago(scheduler.since)) {
                 let severity = if scheduler.is_long_running() { Severity::Critical } else { Severity::Warning };
-                let (tasks, timeout) = (count(*tasks, "task"), span(ACKNOWLEDGEMENT_TIMEOUT));
+                let tasks = count(*tasks, "task");
+                let timeout = span(ACKNOWLEDGEMENT_TIMEOUT);
                 let symptom = format!("has not acknowledged the updates of {tasks} for more than {timeout}");
                 return Some(scheduler.stuck(id, severity, scheduler.since.wall.max(*since), &symptom));
             }

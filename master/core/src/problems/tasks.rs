@@ -100,7 +100,9 @@ fn problem(framework: &str, tasks: &[(&TaskKey, &Watched)]) -> Option<Problem> {
             format!(" The tasks are on {}.", names(hosts.into_iter())),
         ),
     };
-    let (task, host, timeout) = (&key.task, &oldest.view.hostname, span(oldest.timeout()));
+    let task = &key.task;
+    let host = &oldest.view.hostname;
+    let timeout = span(oldest.timeout());
     Some(Problem {
         kind: ProblemKind::TaskStuck,
         severity: Severity::Warning,

@@ -30,7 +30,8 @@ pub(super) fn unreserved(view: &AgentView, agent: &str) -> (String, String) {
 
 /// The command that reserves a volume as it was. None: its details are unknown, or its reservation has another role now.
 fn reserve_command(view: &AgentView, agent: &str, volume: &VolumeInfo) -> Option<String> {
-    let (id, role) = (volume.reservation.as_ref()?, volume.role.as_ref()?);
+    let id = volume.reservation.as_ref()?;
+    let role = volume.role.as_ref()?;
     let resources = match view.reservations.iter().find(|present| present.id == *id) {
         Some(present) if present.role != *role => return None,
         Some(present) => &present.resources,

@@ -41,7 +41,8 @@ impl Adoption {
 
     /// More was lost, up to this epoch.
     pub(crate) fn extend(&mut self, above: Epoch, expects_until: Monotonic) {
-        (self.above, self.expects_until) = (self.above.max(above), expects_until);
+        self.above = self.above.max(above);
+        self.expects_until = expects_until;
     }
 
     fn is_from_before(&self, id: &str) -> bool {

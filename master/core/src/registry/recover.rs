@@ -86,7 +86,10 @@ impl Master {
                 }
             }
             Fact::AgentAdmitted { agent: id, info } => match self.agents.change(&id) {
-                Some(agent) => (agent.info, agent.principal) = (info, change.principal),
+                Some(agent) => {
+                    agent.info = info;
+                    agent.principal = change.principal;
+                }
                 None => {
                     let agent = Agent::new(info, change.principal, AgentState::Recovered, self.now.wall);
                     self.agents.insert(id, agent);
@@ -94,13 +97,15 @@ impl Master {
             },
             Fact::AgentMarkedUnreachable { agent: id, since } => {
                 if let Some(agent) = self.agents.change(&id) {
-                    (agent.state, agent.since) = (AgentState::Unreachable, since);
+                    agent.state = AgentState::Unreachable;
+                    agent.since = since;
                     agent.marked_by = change.principal;
                 }
             }
             Fact::AgentMarkedReachable { agent: id } => {
                 if let Some(agent) = self.agents.change(&id) {
-                    (agent.state, agent.since) = (AgentState::Recovered, self.now.wall);
+                    agent.state = AgentState::Recovered;
+                    agent.since = self.now.wall;
                 }
             }
             Fact::AgentMarkedGone { agent: id, since } => {
@@ -159,8 +164,9 @@ impl Master {
                 self.frameworks.with_periods.extend((!periods.is_empty()).then(|| id.clone()));
                 match self.frameworks.change(&id) {
                     Some(framework) => {
-                        (framework.info, framework.incarnation, framework.drain_policy) =
-                            (info, incarnation, drain_policy);
+                        framework.info = info;
+                        framework.incarnation = incarnation;
+                        framework.drain_policy = drain_policy;
                         framework.periods = periods;
                         if change.principal.is_verified() {
                             framework.pass_to_subscriber(change.principal);
@@ -169,7 +175,8 @@ impl Master {
                     }
                     None => {
                         let mut framework = Framework::new(info, incarnation, change.principal, registered);
-                        (framework.drain_policy, framework.periods) = (drain_policy, periods);
+                        framework.drain_policy = drain_policy;
+                        framework.periods = periods;
                         self.frameworks.insert(id, framework);
                     }
                 }

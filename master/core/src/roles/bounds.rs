@@ -204,13 +204,15 @@ impl Roles {
     /// The sums of guarantees if `role` had this one: below the role, below each role above it, and in the cluster.
     fn guarantee_sums_with(&self, role: &Role, guarantee: &Quantities) -> Vec<Quantities> {
         let none = Quantities::default();
-        let (mut old, mut new) = (none.clone(), none.clone());
+        let mut old = none.clone();
+        let mut new = none.clone();
         let mut sums = Vec::new();
         for ancestor in ancestors(role) {
             let (own, below) =
                 self.get(&ancestor).map_or((&none, &none), |node| (&node.guarantee, &node.guaranteed_below));
             let sum = replaced(below, &old, &new);
-            (old, new) = (larger(own, below), larger(if ancestor == *role { guarantee } else { own }, &sum));
+            old = larger(own, below);
+            new = larger(if ancestor == *role { guarantee } else { own }, &sum);
             sums.push(sum);
         }
         sums.push(replaced(&self.guaranteed, &old, &new));

@@ -91,7 +91,8 @@ mod tests {
             changes in collection::vec((0..150_u32, 0..1000_usize, any::<bool>()), 0..100),
             (one, other) in (slots(), slots()),
         ) {
-            let (mut members, mut plain) = (Members::default(), Vec::new());
+            let mut members = Members::default();
+            let mut plain = Vec::new();
             for (slot, place, stays) in changes {
                 let from = plain.iter().position(|member| *member == slot);
                 plain.retain(|member| *member != slot);

@@ -195,8 +195,10 @@ impl Roles {
             self.highest_limit.set(name, self.highest_limit.get(name).max(*bound));
         }
         if let Some(node) = self.nodes.get_mut(role) {
-            (node.weight_milli, node.limit, node.guarantee, node.configured_by) =
-                (settings.weight_milli, settings.limit, settings.guarantee, by);
+            node.weight_milli = settings.weight_milli;
+            node.limit = settings.limit;
+            node.guarantee = settings.guarantee;
+            node.configured_by = by;
             node.reclaimable = settings.reclaimable;
             self.rankings.set_shares(node.slot, weighted(shares(&node.allocated, &self.total), [node.weight_milli; 2]));
         }
@@ -351,7 +353,8 @@ impl Roles {
             self.touched.insert(ancestor);
             let Some(parent) = node.parent.clone() else { break };
             let Some(above) = self.nodes.get_mut(&parent) else { break };
-            (ancestor, node) = (parent, above);
+            ancestor = parent;
+            node = above;
         }
         self.update_needs(role);
     }

@@ -37,7 +37,8 @@ impl Roles {
     /// Moves the framework to the user who has started it. The caller activates it again.
     pub(crate) fn set_owner(&mut self, role: &Role, framework: &FrameworkId, owner: Option<&str>) {
         let slot = self.ensure_client(role, framework);
-        let (old, allocated) = (self.ranking().parent(slot), self.clients[slot as usize].allocated.clone());
+        let old = self.ranking().parent(slot);
+        let allocated = self.clients[slot as usize].allocated.clone();
         let new = match owner {
             Some(name) => self.ensure_owner(role, name),
             None => self.ensure(role).own_slot,
@@ -61,7 +62,8 @@ impl Roles {
         owner: &str,
         apply: impl Fn(&mut Quantities),
     ) {
-        let (service, owner) = (self.ensure_client(role, service), self.ensure_owner(role, owner));
+        let service = self.ensure_client(role, service);
+        let owner = self.ensure_owner(role, owner);
         let parts = &mut self.clients[service as usize].by_owner;
         let part = parts.entry(owner).or_default();
         apply(part);

@@ -227,7 +227,8 @@ impl Ranking {
         let Entry { parent, active, .. } = *self.entry(slot);
         let key = self.key(slot);
         if active && key != new && self.members(parent).order().len() > 1 {
-            let (from, to) = (self.position(slot, key), self.position(slot, new));
+            let from = self.position(slot, key);
+            let to = self.position(slot, new);
             // The entry itself is among those before `to` if its key grows.
             self.entry_mut(parent).members.shift(from, to - usize::from(from < to));
         }
@@ -236,7 +237,8 @@ impl Ranking {
 
     /// Where the entry belongs among the members of its parent if it has this key.
     fn position(&self, slot: Slot, key: Key) -> usize {
-        let (members, key) = (self.members(self.parent(slot)).order(), key.number());
+        let members = self.members(self.parent(slot)).order();
+        let key = key.number();
         members.partition_point(|other| self.key(*other).number() < key)
     }
 

@@ -45,7 +45,8 @@ pub(super) fn weighted(shares: ByScope<Share>, weights_milli: ByScope<u64>) -> B
 pub(crate) fn dominant(amounts: &Quantities, total: &Quantities) -> u128 {
     // Fractions are compared by multiplying, because dividing such large numbers is slow.
     let (part, whole) = amounts.iter().fold((0, 1), |(part, whole), (name, amount)| {
-        let (amount, all) = (amount.milli(), total.get(name).milli());
+        let amount = amount.milli();
+        let all = total.get(name).milli();
         let is_larger = all > 0 && u128::from(amount) * u128::from(whole) > u128::from(part) * u128::from(all);
         if is_larger { (amount, all) } else { (part, whole) }
     });

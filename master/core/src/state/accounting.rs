@@ -122,9 +122,13 @@ impl Master {
         if !std::mem::replace(&mut task.charged, false) {
             return;
         }
-        let (agent, role, resources) = (task.agent.clone(), task.role.clone(), task.resources());
-        let (borrowed, owned) = (borrowed_by(task.info.as_deref()), task.owned_info());
-        let (service, length) = (task.service_info(), self.now.wall.0.saturating_sub(task.started.0));
+        let agent = task.agent.clone();
+        let role = task.role.clone();
+        let resources = task.resources();
+        let borrowed = borrowed_by(task.info.as_deref());
+        let owned = task.owned_info();
+        let service = task.service_info();
+        let length = self.now.wall.0.saturating_sub(task.started.0);
         if service.is_some() {
             self.plan(|planner, cluster| planner.keep_place_of(cluster, key));
         } else {

@@ -38,7 +38,8 @@ impl Master {
 
     /// Counts an executor that a launch starts, in the place of one that it replaces.
     pub(crate) fn add_executor(&mut self, agent: &AgentId, id: &FrameworkId, role: &Role, info: ExecutorInfo) {
-        let (key, resources) = ((id.clone(), info.id.clone()), info.resources.clone());
+        let key = (id.clone(), info.id.clone());
+        let resources = info.resources.clone();
         let held = AgentExecutor { framework: id.clone(), info, role: role.clone() };
         if let Some(old) = self.agents.change(agent).and_then(|agent| agent.executors.insert(key, held)) {
             self.discharge(agent, id, &old.role, &old.info.resources);

@@ -26,7 +26,8 @@ impl Master {
         else {
             return;
         };
-        let (framework, tasks) = (key.framework.clone(), vec![key.task.clone()]);
+        let framework = key.framework.clone();
+        let tasks = vec![key.task.clone()];
         let policy = KillPolicy::UNDRAINED;
         self.out.send_agent(
             self.last_removal,

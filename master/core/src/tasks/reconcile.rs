@@ -85,7 +85,8 @@ impl Master {
 
 /// One message of answers. The first goes in always, so that whoever asks again gets on.
 fn as_many_as_fit(mut answers: impl Iterator<Item = Answer>, incomplete: bool) -> Reply {
-    let (mut taken, mut weight) = (Vec::new(), 0);
+    let mut taken = Vec::new();
+    let mut weight = 0;
     while weight < BATCH_MAX {
         let Some(answer) = answers.next() else { return Reply::Answers { answers: taken, more: false, incomplete } };
         weight += answer.weight();

@@ -65,12 +65,16 @@ impl Master {
             self.frameworks.task(key).zip(self.frameworks.task(next)).is_some_and(|(task, next)| next.can_succeed(task))
         })?;
         let task = self.frameworks.change_task(key)?;
-        let (charged, before) = (std::mem::take(&mut task.charged), task.owned_info());
+        let charged = std::mem::take(&mut task.charged);
+        let before = task.owned_info();
         let successor = self.frameworks.change_task(&next)?;
-        (successor.waits, successor.charged, successor.successors) = (false, charged, successors);
+        successor.waits = false;
+        successor.charged = charged;
+        successor.successors = successors;
         if charged {
             // The tasks of a chain may have different owners.
-            let (role, after) = (successor.role.clone(), successor.owned_info());
+            let role = successor.role.clone();
+            let after = successor.owned_info();
             self.count_for_owners(&key.framework, &role, after.as_slice(), Booking::Add);
             self.count_for_owners(&key.framework, &role, before.as_slice(), Booking::Subtract);
         }

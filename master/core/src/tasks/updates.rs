@@ -103,7 +103,8 @@ impl Master {
     /// Brings the accounts in line with the task's state, and lets a dead framework's updates go.
     pub(crate) fn sync_accounts(&mut self, key: &TaskKey) {
         let Some(task) = self.frameworks.task(key) else { return };
-        let (active, terminal) = (task.is_active(), task.state().is_terminal());
+        let active = task.is_active();
+        let terminal = task.state().is_terminal();
         if terminal && !task.successors.is_empty() {
             if let Some(successor) = self.hand_over(key) {
                 self.sync_accounts(&successor);
@@ -111,8 +112,10 @@ impl Master {
             // It has no successors any more.
             return self.sync_accounts(key);
         }
-        let (charged, agent) = (task.charged, task.agent.clone());
-        let (lost, has_custom_executor) = (task.state() == TaskState::Unreachable, !task.executor.is_built_in());
+        let charged = task.charged;
+        let agent = task.agent.clone();
+        let lost = task.state() == TaskState::Unreachable;
+        let has_custom_executor = !task.executor.is_built_in();
         if lost != task.lost {
             self.count_lost(key, lost);
         }
@@ -186,7 +189,8 @@ impl Master {
             let key = TaskKey { framework: id.clone(), task: task_id };
             let Some(task) = self.frameworks.change_task(&key) else { continue };
             let freed = u32::try_from(task.acknowledge(sequence)).unwrap_or(u32::MAX);
-            let (agent, done) = (task.agent.clone(), task.is_done());
+            let agent = task.agent.clone();
+            let done = task.is_done();
             if let Some(framework) = self.frameworks.change_unseen(id) {
                 framework.in_flight = framework.in_flight.saturating_sub(freed);
             }
@@ -218,7 +222,8 @@ impl Master {
     /// Nobody will acknowledge a dead framework's updates, so this master does.
     pub(crate) fn acknowledge_all(&mut self, key: &TaskKey) {
         let Some(task) = self.frameworks.change_task(key) else { return };
-        let (agent, received) = (task.agent.clone(), task.received);
+        let agent = task.agent.clone();
+        let received = task.received;
         task.acknowledge(received);
         task.acknowledge(u64::MAX);
         // A dead framework's task on an agent that does not answer is told to end when the agent comes back.
@@ -272,7 +277,8 @@ impl Master {
 
 /// Takes the next updates that the framework has credit for.
 fn next_batch(framework: &mut Framework, outputs: &Outputs, agents: &mut BTreeSet<AgentId>) -> Vec<TaskStatus> {
-    let (mut batch, mut weight) = (Vec::new(), 0);
+    let mut batch = Vec::new();
+    let mut weight = 0;
     let credit = framework.wants.credit.updates;
     while weight < BATCH_MAX && framework.in_flight < credit {
         let Some(task_id) = framework.backlog.first() else { break };

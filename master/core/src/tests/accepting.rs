@@ -67,7 +67,8 @@ fn agents_of_earlier_versions_get_only_tasks_that_they_can_read() {
     let scheduler = world.scheduler("f", &["*"]);
     register_old_agent(&mut world);
     world.allocate();
-    let (mut outside, mut linked) = (task("outside", "cpus:1"), task("linked", "cpus:1"));
+    let mut outside = task("outside", "cpus:1");
+    let mut linked = task("linked", "cpus:1");
     let source = DirectorySource::Host("/srv".to_owned());
     let directory = Directory { source, path: "/srv".to_owned(), read_only: false };
     Arc::make_mut(&mut outside).command.directories.push(directory);
@@ -104,7 +105,8 @@ fn refusal_with_users(world: &mut World, [of_framework, of_task, of_executor]: [
 
 #[test]
 fn agents_of_earlier_versions_get_no_task_with_an_owners_unix_id() {
-    let (id, account) = (Some("user-ann=70000"), Some("nobody"));
+    let id = Some("user-ann=70000");
+    let account = Some("nobody");
     let refusal = "agent old is too old to run a task under its owner's Unix id; upgrade the agent";
     for (users, expected) in [
         ([id, None, None], Some(refusal)),
@@ -114,7 +116,8 @@ fn agents_of_earlier_versions_get_no_task_with_an_owners_unix_id() {
         ([id, None, account], None),
         ([None, None, None], None),
     ] {
-        let (mut old, mut current) = (World::new(), World::new());
+        let mut old = World::new();
+        let mut current = World::new();
         register_old_agent(&mut old);
         current.agent("cpus:4");
         assert_eq!(refusal_with_users(&mut old, users).as_deref(), expected, "{users:?}");
@@ -301,7 +304,8 @@ fn an_idle_executor_is_replaced_on_its_own_resources() {
     let status = world.status("t1", TaskState::Finished, 1);
     world.say(&agent, FromAgent::Updates(vec![(scheduler.id.clone(), status)]));
     assert_eq!(launch_with(&mut world, "new", "t3"), None);
-    let (framework, message) = (scheduler.id.clone(), "the old one".to_owned());
+    let framework = scheduler.id.clone();
+    let message = "the old one".to_owned();
     world.say(&agent, FromAgent::ExecutorExited { framework, executor: id.clone(), message });
     assert_eq!(world.master.agents.get(&agent.id).unwrap().used.to_string(), "cpus:1.75");
 
@@ -405,7 +409,8 @@ fn malformed_tasks_count_as_refused_and_the_others_keep_their_places() {
         let request = RequestId::new(name).unwrap();
         world.accept_all(&scheduler, Accept { request, acceptances: vec![acceptance], all_or_nothing, malformed })
     };
-    let (aborted, conflict) = (Some(RejectionKind::GangAborted), Some(RejectionKind::Conflict));
+    let aborted = Some(RejectionKind::GangAborted);
+    let conflict = Some(RejectionKind::Conflict);
     assert_eq!(kinds(&ask("gang", false, true)), [aborted, conflict]);
     assert_eq!(kinds(&ask("group", true, false)), [aborted, conflict]);
     let verdicts = ask("each", false, false);
@@ -431,7 +436,10 @@ fn what_nobody_can_mean_is_refused() {
     assert_eq!(refused(1, "cpus:1;mem:0.032", |_| {}), expected);
     assert!(refused(2, "disk:0.5", |_| {}).contains("disk:0.5 is less than 1 MiB"));
     assert!(refused(3, "gpus:0.002", |_| {}).contains("gpus:0.002 is not a whole number"));
-    let blank = refused(4, "cpus:1", |task| (task.command.shell, task.command.value) = (true, " ".to_owned()));
+    let blank = refused(4, "cpus:1", |task| {
+        task.command.shell = true;
+        task.command.value = " ".to_owned();
+    });
     assert!(blank.starts_with(&format!("{at}.command.value: must not be blank")), "{blank}");
     let hurried = refused(5, "cpus:1", |task| task.max_completion_time = Some(Duration::ZERO));
     assert!(hurried.starts_with(&format!("{at}.max_completion_time_ms: must be at least 1")), "{hurried}");

@@ -37,7 +37,8 @@ fn hostname(world: &World, scheduler: &Scheduler) -> Option<String> {
 fn a_new_hostname_reaches_the_scheduler_whoever_is_away_meanwhile() {
     for (is_scheduler_away, has_new_leader) in [(false, false), (true, false), (true, true)] {
         let mut world = World::new();
-        let (agent, mut scheduler) = (world.agent("cpus:1;mem:64"), subscribe(&mut world, None));
+        let agent = world.agent("cpus:1;mem:64");
+        let mut scheduler = subscribe(&mut world, None);
         let key = world.run(&scheduler, "t", "cpus:1;mem:64");
         // In this world, every registration has another hostname.
         let restart = |world: &mut World, key: &TaskKey| {

@@ -153,7 +153,8 @@ fn a_kill_waits_for_an_agent_that_is_unreachable() {
     assert_eq!(agent_state(&world, &agent.id), AgentState::Unreachable);
     let held = world.held(&key, "cpus:1", TaskState::Running, &[]);
     let again = world.register(Some(&agent.id), "cpus:4", vec![held]);
-    let (framework, tasks) = (scheduler.id.clone(), vec![key.task.clone()]);
+    let framework = scheduler.id.clone();
+    let tasks = vec![key.task.clone()];
     let kill = ToAgent::Kill { framework, tasks, policy: KillPolicy::UNDRAINED, max_grace: None, reclaims: false };
     assert!(world.to_agents[&again.link].contains(&kill));
     world.update(&again, &key, TaskState::Killed, 2);
@@ -173,7 +174,8 @@ fn an_older_task_with_the_id_of_one_elsewhere_is_ended() {
     world.run(&scheduler, "t", "cpus:2");
     let held = world.held(&key, "cpus:1", TaskState::Running, &[1]);
     let again = world.register(Some(&old.id), "cpus:4", vec![held]);
-    let (framework, tasks) = (key.framework.clone(), vec![key.task.clone()]);
+    let framework = key.framework.clone();
+    let tasks = vec![key.task.clone()];
     let kill = ToAgent::Kill { framework, tasks, policy: KillPolicy::UNDRAINED, max_grace: None, reclaims: false };
     assert!(world.to_agents[&again.link].contains(&kill));
     world.update(&again, &key, TaskState::Killed, 2);

@@ -232,8 +232,9 @@ fn a_user_reserves_no_more_than_their_budget() {
     world.subscriber = principal("user:ann");
     let own = world.scheduler("own", &["lab"]);
     let mut reserve = |agent: usize, resources: &str| {
-        let (id, role, resources) =
-            ("kept".parse().unwrap(), proto_types::Role::new("lab").unwrap(), resources.parse().unwrap());
+        let id = "kept".parse().unwrap();
+        let role = proto_types::Role::new("lab").unwrap();
+        let resources = resources.parse().unwrap();
         let info = proto_types::ReservationInfo { id, role, resources, volumes: Default::default() };
         world.call(&own, Call::Reserve { agent: agents[agent].id.clone(), reservation: Box::new(info) })
     };

@@ -39,7 +39,8 @@ fn answer(world: &mut World, agent: &AgentHandle, is_known: bool) {
 fn a_broken_agent_is_not_offered_keeps_its_tasks_and_returns() {
     for kind in ConditionKind::ALL.iter().copied().filter(|kind| kind.stops_all_work()) {
         let mut world = World::new();
-        let (scheduler, agent) = (world.scheduler("f", &["*"]), world.agent("cpus:4"));
+        let scheduler = world.scheduler("f", &["*"]);
+        let agent = world.agent("cpus:4");
         world.run(&scheduler, "running", "cpus:1");
         world.run(&scheduler, "next", "cpus:1");
         let fault = AgentCondition::new(kind, "", "It is broken.");
@@ -58,7 +59,8 @@ fn a_broken_agent_is_not_offered_keeps_its_tasks_and_returns() {
 #[test]
 fn a_warning_changes_no_offer() {
     let mut world = World::new();
-    let (scheduler, agent) = (world.scheduler("f", &["*"]), world.agent("cpus:4"));
+    let scheduler = world.scheduler("f", &["*"]);
+    let agent = world.agent("cpus:4");
     world.allocate();
     let offers = world.offers(&scheduler);
     report(&mut world, &agent, &[AgentCondition::new(ConditionKind::DiskPressure, "", "")]);
@@ -71,7 +73,8 @@ fn an_unknown_user_is_the_machines_fault_only_if_another_agent_knows_it() {
         [(Some(true), TaskState::Dropped), (Some(false), TaskState::Failed), (None, TaskState::Failed)]
     {
         let mut world = World::new();
-        let (scheduler, agent) = (world.scheduler("f", &["*"]), world.agent("cpus:4"));
+        let scheduler = world.scheduler("f", &["*"]);
+        let agent = world.agent("cpus:4");
         world.run(&scheduler, "t", "cpus:1");
         let other = elsewhere.map(|is_known| (world.agent("cpus:1"), is_known));
         report(&mut world, &agent, &[unknown_user()]);
@@ -87,7 +90,8 @@ fn an_unknown_user_is_the_machines_fault_only_if_another_agent_knows_it() {
 #[test]
 fn a_wrong_user_name_fails_although_other_agents_do_not_answer() {
     let mut world = World::new();
-    let (scheduler, agent) = (world.scheduler("f", &["*"]), world.agent("cpus:4"));
+    let scheduler = world.scheduler("f", &["*"]);
+    let agent = world.agent("cpus:4");
     world.run(&scheduler, "t", "cpus:1");
     world.agent("cpus:1");
     report(&mut world, &agent, &[unknown_user()]);
@@ -98,7 +102,9 @@ fn a_wrong_user_name_fails_although_other_agents_do_not_answer() {
 #[test]
 fn a_scheduler_that_ignores_a_condition_is_rejected_once_and_others_keep_the_agent() {
     let mut world = World::new();
-    let (scheduler, agent, other) = (world.scheduler("f", &["*"]), world.agent("cpus:4"), world.agent("cpus:1"));
+    let scheduler = world.scheduler("f", &["*"]);
+    let agent = world.agent("cpus:4");
+    let other = world.agent("cpus:1");
     report(&mut world, &agent, &[unknown_user()]);
     answer(&mut world, &other, true);
     let offers: Vec<_> = world.offers(&scheduler).into_iter().filter(|offer| offer.agent == agent.id).collect();
@@ -122,7 +128,8 @@ fn a_scheduler_that_ignores_a_condition_is_rejected_once_and_others_keep_the_age
 #[test]
 fn an_image_that_is_too_large_for_the_only_agent_fails_its_task() {
     let mut world = World::new();
-    let (scheduler, agent) = (world.scheduler("f", &["*"]), world.agent("cpus:4"));
+    let scheduler = world.scheduler("f", &["*"]);
+    let agent = world.agent("cpus:4");
     world.run(&scheduler, "t", "cpus:1");
     let fault = AgentCondition::new(ConditionKind::ImageTooLarge, "huge", "");
     assert_eq!(fail_launch(&mut world, &scheduler, &agent, "t", &fault), TaskState::Failed);

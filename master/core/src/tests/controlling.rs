@@ -15,9 +15,11 @@ fn text(agent: &AgentHandle, text: &str) -> Call {
 #[test]
 fn the_master_records_the_latest_time_limit_in_either_form() {
     let mut world = World::new();
-    let (scheduler, agent) = (world.scheduler("f", &["*"]), world.agent("cpus:1"));
+    let scheduler = world.scheduler("f", &["*"]);
+    let agent = world.agent("cpus:1");
     world.allocate();
-    let (key, other) = (world.run(&scheduler, "t", "cpus:1"), world.agent("cpus:1"));
+    let key = world.run(&scheduler, "t", "cpus:1");
+    let other = world.agent("cpus:1");
     let steps = [
         (typed(&agent, "control t 2 limit=60"), Some(60)),
         (typed(&agent, "control t 1 limit=5"), Some(60)),
@@ -36,7 +38,8 @@ fn the_master_records_the_latest_time_limit_in_either_form() {
 #[test]
 fn an_agent_without_the_capability_gets_the_text() {
     let mut world = World::new();
-    let (scheduler, agent) = (world.scheduler("f", &["*"]), world.agent("cpus:1"));
+    let scheduler = world.scheduler("f", &["*"]);
+    let agent = world.agent("cpus:1");
     world.call(&scheduler, typed(&agent, "control t 1")).unwrap();
     assert!(matches!(world.to_agents[&agent.link].last(), Some(ToAgent::ControlTask(..))));
     world.master.agents.change(&agent.id).unwrap().capabilities = Capabilities::default();

@@ -18,7 +18,8 @@ const MINUTE: Duration = Duration::from_secs(60);
 
 fn subscribe(world: &mut World, before: Option<&Scheduler>, drain_policy: DrainPolicy) -> Scheduler {
     let framework = FrameworkInfo { id: before.map(|before| before.id.clone()), ..framework("f", &["*"]) };
-    let (incarnation, wants) = (world.number(), Wants::default());
+    let incarnation = world.number();
+    let wants = Wants::default();
     let connection = world.request(Subscribe {
         framework,
         incarnation,
@@ -45,7 +46,8 @@ fn running(policy: DrainPolicy) -> (World, Scheduler, AgentHandle, TaskKey) {
 }
 
 fn drain(world: &mut World, agent: &AgentHandle, deadline: Option<Duration>, let_jobs_finish: bool) {
-    let (agent, max_grace) = (agent.id.clone(), Some(MINUTE));
+    let agent = agent.id.clone();
+    let max_grace = Some(MINUTE);
     world.operate(OperatorCall::DrainAgent { agent, max_grace, deadline, mark_gone: false, let_jobs_finish }).unwrap();
 }
 

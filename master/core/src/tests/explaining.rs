@@ -94,7 +94,8 @@ fn nothing_is_called_impossible_while_agents_are_away() {
     let shape = || Subject::Shape { resources: "cpus:8".parse().unwrap(), role: None };
     let answer = world.explain(&scheduler, shape());
     assert!(answer.starts_with("no_agents: needs cpus:8 on one agent, and no agent is connected\n"), "{answer}");
-    let (small, large) = (world.agent("cpus:4"), world.agent("cpus:8"));
+    let small = world.agent("cpus:4");
+    let large = world.agent("cpus:8");
     world.give(crate::Input::AgentLinkClosed { link: large.link });
     let answer = world.explain(&scheduler, shape());
     assert!(answer.starts_with("away: needs cpus:8 on one agent; 1 agent would have room if not"), "{answer}");

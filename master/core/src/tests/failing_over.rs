@@ -37,7 +37,8 @@ fn a_restarted_master_knows_its_agents_and_frameworks() {
 #[test]
 fn no_task_is_called_unknown_until_the_agents_are_back() {
     let mut world = World::new();
-    let (scheduler, agent) = (world.scheduler("f", &["*"]), world.agent("cpus:4"));
+    let scheduler = world.scheduler("f", &["*"]);
+    let agent = world.agent("cpus:4");
     let key = world.run(&scheduler, "t", "cpus:1");
     world.fail_over();
     let locate = |id: &str| OperatorCall::LocateTask { framework: None, task: task_id(id), agent: None };
@@ -123,7 +124,8 @@ fn limit_cpus(world: &mut World, cpus: u64) {
 
 /// Two agents with 4 cpus each, and a task that has all those of the first.
 fn with_a_full_agent(world: &mut World, scheduler: &Scheduler) -> (TaskKey, AgentHandle, AgentHandle) {
-    let (one, two) = (world.agent("cpus:4"), world.agent("cpus:4"));
+    let one = world.agent("cpus:4");
+    let two = world.agent("cpus:4");
     let key = world.run(scheduler, "t", "cpus:4");
     let on_one = world.master.frameworks.task(&key).unwrap().agent == one.id;
     let (first, second) = if on_one { (one, two) } else { (two, one) };
@@ -161,7 +163,8 @@ fn there_is_room_under_a_limit_once_an_agent_is_back_with_nothing_or_given_up() 
         let mut world = World::new();
         limit_cpus(&mut world, 3);
         let scheduler = world.scheduler("f", &["a"]);
-        let (first, second) = (world.agent("cpus:4"), world.agent("mem:64"));
+        let first = world.agent("cpus:4");
+        let second = world.agent("mem:64");
         world.fail_over();
         let info = FrameworkInfo { id: Some(scheduler.id), ..framework("f", &["a"]) };
         let again = world.subscribe(info, 1, Wants::default(), None);

@@ -33,7 +33,8 @@ fn a_finished_task_does_not_keep_its_script() {
     let script = "é".repeat(55_000);
     let mut info = TaskInfo { data: script.clone().into(), ..TaskInfo::clone(&task("t", "cpus:1")) };
     info.command.environment.insert("SCRIPT".to_owned(), script.clone());
-    (info.command.arguments, info.command.value) = (vec![script.clone(); 2], script);
+    info.command.arguments = vec![script.clone(); 2];
+    info.command.value = script;
     let info = Arc::new(info);
     world.allocate();
     world.accept(&scheduler, &world.offers(&scheduler), vec![launch(std::slice::from_ref(&info))]);

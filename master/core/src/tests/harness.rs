@@ -145,7 +145,8 @@ impl World {
     /// The same, with a term of this epoch.
     pub(super) fn fail_over_to(&mut self, epoch: u64) {
         self.epoch = epoch;
-        let (cluster, registry) = (ClusterId::new("c1").unwrap(), self.registry.clone());
+        let cluster = ClusterId::new("c1").unwrap();
+        let registry = self.registry.clone();
         self.master = Master::recover(self.master.config.clone(), cluster, Epoch(self.epoch), registry, self.now);
         self.shown = Shown::default();
         self.events.clear();
@@ -251,7 +252,9 @@ impl World {
             resources: resources.parse().unwrap(),
             ..AgentInfo::default()
         };
-        let (id, epoch, task_format) = (id.cloned(), Epoch(0), TASK_FORMAT);
+        let id = id.cloned();
+        let epoch = Epoch(0);
+        let task_format = TASK_FORMAT;
         let registration = Registration {
             id,
             cluster: None,

@@ -176,7 +176,8 @@ fn who_holds_the_resources_is_named_with_amounts() {
 #[test]
 fn frameworks_of_equal_weight_get_equally_many_agents() {
     let mut world = World::new();
-    let (one, two) = (world.scheduler("one", &["a"]), world.scheduler("two", &["b"]));
+    let one = world.scheduler("one", &["a"]);
+    let two = world.scheduler("two", &["b"]);
     for _ in 0..6 {
         world.agent("cpus:4;mem:1024");
     }
@@ -189,7 +190,8 @@ fn a_weight_of_two_gets_twice_as_many() {
     let mut world = World::new();
     let change = RoleChange { weight_milli: Some(2000), ..RoleChange::default() };
     world.operate(OperatorCall::UpdateRole { role: role("a"), change: Box::new(change) }).unwrap();
-    let (one, two) = (world.scheduler("one", &["a"]), world.scheduler("two", &["b"]));
+    let one = world.scheduler("one", &["a"]);
+    let two = world.scheduler("two", &["b"]);
     for _ in 0..6 {
         world.agent("cpus:4;mem:1024");
     }
@@ -305,7 +307,8 @@ fn guarantees_hold_after_a_failover_although_nobody_knows_what_runs() {
 #[test]
 fn reserved_resources_go_to_their_role() {
     let mut world = World::new();
-    let (one, two) = (world.scheduler("one", &["a"]), world.scheduler("two", &["b"]));
+    let one = world.scheduler("one", &["a"]);
+    let two = world.scheduler("two", &["b"]);
     world.agent("cpus:2;cpus(b):6");
     world.allocate();
     assert_eq!(world.offered(&one), ["cpus:2"]);

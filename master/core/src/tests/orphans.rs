@@ -74,7 +74,8 @@ fn what_a_dead_frameworks_executor_uses_is_nobody_elses_before_it_ends() {
     let other = world.scheduler("other", &["*"]);
     world.allocate();
     assert_eq!(world.offered(&other), ["cpus:3.5"]);
-    let (framework, executor) = (scheduler.id, ExecutorId::new("own").unwrap());
+    let framework = scheduler.id;
+    let executor = ExecutorId::new("own").unwrap();
     world.say(&agent, FromAgent::ExecutorExited { framework, executor, message: String::new() });
     world.allocate();
     assert_eq!(world.offered(&other), ["cpus:3.5", "cpus:0.5"]);
@@ -84,7 +85,8 @@ fn what_a_dead_frameworks_executor_uses_is_nobody_elses_before_it_ends() {
 fn a_frameworks_end_is_sent_where_it_has_something() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
-    let (with_task, idle) = (world.agent("cpus:4"), world.agent("mem:64"));
+    let with_task = world.agent("cpus:4");
+    let idle = world.agent("mem:64");
     let built_in = |id: &FrameworkId| vec![executor(id, "built-in", "")];
     let with_executor = world.register_with(None, "mem:64", Vec::new(), built_in(&scheduler.id));
     let away = world.register_with(None, "mem:64", Vec::new(), built_in(&scheduler.id));

@@ -87,7 +87,8 @@ impl Monitored {
 #[test]
 fn an_agent_is_a_problem_from_its_disconnection_until_it_is_gone() {
     let mut monitored = Monitored::new();
-    let (agent, scheduler) = (monitored.world.agent("cpus:1;mem:64"), monitored.world.scheduler("f", &["*"]));
+    let agent = monitored.world.agent("cpus:1;mem:64");
+    let scheduler = monitored.world.scheduler("f", &["*"]);
     monitored.world.run(&scheduler, "t", "cpus:1;mem:64");
     monitored.world.give(Input::AgentLinkClosed { link: agent.link });
     let closed = monitored.world.now.wall;
@@ -151,7 +152,8 @@ fn drain(agent: &AgentId, deadline: Option<Duration>) -> OperatorCall {
 fn a_drain_that_waits_for_jobs_is_only_overdue_after_its_deadline() {
     for (deadline, problems) in [(None, 0), (Some(Duration::from_secs(60)), 1)] {
         let mut monitored = Monitored::new();
-        let (agent, scheduler) = (monitored.world.agent("cpus:1;mem:64"), monitored.world.scheduler("f", &["*"]));
+        let agent = monitored.world.agent("cpus:1;mem:64");
+        let scheduler = monitored.world.scheduler("f", &["*"]);
         let key = monitored.world.run(&scheduler, "t", "cpus:1;mem:64");
         monitored.world.update(&agent, &key, TaskState::Running, 1);
         monitored.world.acknowledge(&scheduler, "t", 1);
@@ -172,7 +174,8 @@ fn a_drain_that_waits_for_jobs_is_only_overdue_after_its_deadline() {
 fn a_drain_is_overdue_after_its_deadline_or_a_quarter_of_an_hour() {
     for (deadline, due, remedy) in [(Some(60), 60, "proffer why host1"), (None, 900, "--deadline 1m")] {
         let mut monitored = Monitored::new();
-        let (agent, scheduler) = (monitored.world.agent("cpus:1;mem:64"), monitored.world.scheduler("f", &["*"]));
+        let agent = monitored.world.agent("cpus:1;mem:64");
+        let scheduler = monitored.world.scheduler("f", &["*"]);
         let key = monitored.world.run(&scheduler, "t", "cpus:1;mem:64");
         monitored.world.update(&agent, &key, TaskState::Running, 1);
         monitored.world.acknowledge(&scheduler, "t", 1);

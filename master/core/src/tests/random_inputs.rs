@@ -260,7 +260,8 @@ impl Actors {
             }
             Step::Unreserve { agent, framework, id } => {
                 let Some(index) = pick(&self.agents, agent) else { return };
-                let (agent, reservation) = (self.agents[index].0.id.clone(), format!("r{id}").parse().unwrap());
+                let agent = self.agents[index].0.id.clone();
+                let reservation = format!("r{id}").parse().unwrap();
                 match framework {
                     Some(framework) => self.call(framework, Call::Unreserve { agent, reservation }),
                     None => drop(self.world.operate(OperatorCall::Unreserve { agent, reservation })),
@@ -309,7 +310,9 @@ impl Actors {
     fn demand(&mut self, framework: usize, count: u8, cpus: u8, flags: [bool; 8]) {
         let mut demand = Demand::new("d", &format!("cpus:{cpus}").parse().unwrap(), count.into());
         let [gang, whole, parts, timed, replaces, period, releases_tasks, pinned] = flags;
-        (demand.all_at_once, demand.whole_agents, demand.offer_parts) = (gang, whole, parts);
+        demand.all_at_once = gang;
+        demand.whole_agents = whole;
+        demand.offer_parts = parts;
         demand.owner = ["ben", "ann", "eve"].get(usize::from(count)).map(ToString::to_string);
         demand.time_limit = timed.then_some(Duration::from_secs(1));
         demand.replaces = self.tasks.iter().filter(|_| replaces).map(|(key, ..)| key.task.clone()).collect();
@@ -431,7 +434,8 @@ impl Actors {
             let mut tasks = Vec::new();
             for _ in 0..count {
                 self.names += 1;
-                let (name, resources) = (format!("t{}", self.names), need(&offer));
+                let name = format!("t{}", self.names);
+                let resources = need(&offer);
                 let agent = self.agents.iter().position(|(agent, _)| agent.id == offer.agent).unwrap();
                 let mut info = TaskInfo::clone(&with_resources(&name, &resources));
                 let time = self.shares.then_some(Duration::from_secs(20));
@@ -472,8 +476,11 @@ impl Actors {
         if !old.may_become(state) || !self.agents[*agent].1 {
             return;
         }
-        (*sequence, *old) = (*sequence + 1, state);
-        let (agent, key, sequence) = (self.agents[*agent].0.clone(), key.clone(), *sequence);
+        *sequence = *sequence + 1;
+        *old = state;
+        let agent = self.agents[*agent].0.clone();
+        let key = key.clone();
+        let sequence = *sequence;
         self.world.update(&agent, &key, state, sequence);
     }
 }

@@ -59,7 +59,8 @@ fn more_than_a_message_is_sent_in_pieces() {
         status.data = vec![0; BATCH_MAX / 3];
         world.say(&agent, FromAgent::Updates(vec![(key.framework, status)]));
     }
-    let (mut told, mut after) = (Vec::new(), None);
+    let mut told = Vec::new();
+    let mut after = None;
     loop {
         let (answers, more) = world.reconcile_all(&scheduler, after.as_deref());
         assert!(answers.iter().map(Answer::weight).sum::<usize>() < 2 * BATCH_MAX);

@@ -26,7 +26,8 @@ pub(super) struct Reference {
 impl Reference {
     /// Copies the state before a round.
     pub(super) fn of(master: &Master) -> Self {
-        let (mut total, mut holdings) = (Resources::default(), Vec::new());
+        let mut total = Resources::default();
+        let mut holdings = Vec::new();
         let mut hold = |role: &Role, id: &FrameworkId, resources: &Resources| {
             holdings.push((role.clone(), id.clone(), resources.clone()))
         };
@@ -95,7 +96,8 @@ impl Reference {
     }
 
     fn offer(&self, master: &Master, agent: &AgentId, id: &FrameworkId, role: &Role) -> Option<Resources> {
-        let (mut usable, parts) = (self.free[agent].usable_by(role), &master.agents.get(agent)?.guarantees);
+        let mut usable = self.free[agent].usable_by(role);
+        let parts = &master.agents.get(agent)?.guarantees;
         for part in parts.iter().filter(|part| !role.is_within(&part.role)) {
             let nearest =
                 |offer: &Offer| ancestors(&offer.role).find(|above| parts.iter().any(|one| one.role == *above));
@@ -106,7 +108,8 @@ impl Reference {
             usable = usable.minus(&kept.iter().map(|(name, amount)| Resource::scalar(name.clone(), *amount)).collect());
         }
         let resources = usable.shrunk_to(&self.room(master, role));
-        let (agent, framework) = (master.agents.get(agent)?, master.frameworks.get(id)?);
+        let agent = master.agents.get(agent)?;
+        let framework = master.frameworks.get(id)?;
         let constraints = framework.wants.constraints.get(role).cloned().unwrap_or_default();
         let worthwhile = !constraints.minimum.is_empty()
             || resources.scalar(&ResourceName::Cpus).milli() >= 10
@@ -132,7 +135,8 @@ impl Reference {
         for above in ancestors(role) {
             shares.push(share(&|held| held.0.is_within(&above)) * 1000 / u128::from(self.roles[&above].weight_milli));
         }
-        let (ranking, slot) = (master.roles.ranking(), master.roles.active_slot(role, id).unwrap());
+        let ranking = master.roles.ranking();
+        let slot = master.roles.active_slot(role, id).unwrap();
         let waits = ranking.ancestors(slot).map(|slot| ranking.waits_since(slot));
         let mut rank: Vec<_> = shares.into_iter().zip(waits).collect();
         rank.reverse();

@@ -48,7 +48,8 @@ fn command(world: &mut World, by: &str) -> Scheduler {
 /// Ann's scheduler has reserved the database, and wants no offers.
 fn reserved() -> (World, AgentHandle, Scheduler) {
     let mut world = World::new();
-    let (agent, ann) = (world.agent(AGENT), scheduler(&mut world, "user:ann"));
+    let agent = world.agent(AGENT);
+    let ann = scheduler(&mut world, "user:ann");
     world.call(&ann, Call::Suppress(Vec::new())).unwrap();
     reserve_own(&mut world, &ann, &agent, database()).unwrap();
     (world, agent, ann)

@@ -142,7 +142,8 @@ fn a_server_with_another_credential_cannot_take_the_place_of_a_dead_one() {
     let mut monitored = Monitored::new();
     let mut other = monitored.start("haproxy-gen", "a:1", "a");
     monitored.run(10, &[]);
-    (other.key.address, other.key.principal) = ("b:1".to_owned(), "service:other".to_owned());
+    other.key.address = "b:1".to_owned();
+    other.key.principal = "service:other".to_owned();
     other.started = monitored.world.now.wall;
     monitored.run(1, &[&other]);
     assert_eq!(monitored.titles(), ["The haproxy-gen server at a:1 is down"]);
@@ -229,7 +230,8 @@ fn slow_reports_are_no_wrong_clock() {
     {
         let mut monitored = Monitored::new();
         monitored.skip(100);
-        let (process, now) = (monitored.start("dns", "a:1", "a"), monitored.world.now);
+        let process = monitored.start("dns", "a:1", "a");
+        let now = monitored.world.now;
         let report = ServerReport { clock: Wall(now.wall.0 - late_ms), behind_ms, ..ServerReport::default() };
         for _ in 0..5 {
             monitored.detector.note_server(process.key.clone(), report.clone(), now).unwrap();
@@ -257,7 +259,8 @@ fn a_machine_is_down_if_nothing_on_it_answers() {
     assert_eq!(dead(&mut monitored), None, "the DNS server answers");
 
     monitored.run(10, &[]);
-    let (machine, all) = (dead(&mut monitored).unwrap(), monitored.problems());
+    let machine = dead(&mut monitored).unwrap();
+    let all = monitored.problems();
     assert_eq!(machine.title, "Machine host1 (10.0.0.1) is down or cut off");
     assert!(all.len() == 5 && all.iter().all(|one| machine.subjects.contains(&one.subjects[0])), "{all:?}");
 

@@ -10,7 +10,8 @@ use std::{sync::Arc, time::Duration};
 
 fn with_task() -> (Monitored, AgentHandle, Scheduler, TaskKey) {
     let mut monitored = Monitored::new();
-    let (agent, scheduler) = (monitored.world.agent("cpus:1;mem:64"), monitored.world.scheduler("f", &["*"]));
+    let agent = monitored.world.agent("cpus:1;mem:64");
+    let scheduler = monitored.world.scheduler("f", &["*"]);
     let key = monitored.world.run(&scheduler, "t", "cpus:1;mem:64");
     (monitored, agent, scheduler, key)
 }
@@ -34,7 +35,8 @@ fn a_task_that_does_not_start_is_a_problem_unless_its_agent_is_away() {
 #[test]
 fn a_successor_may_wait_for_its_turn() {
     let mut monitored = Monitored::new();
-    let (agent, scheduler) = (monitored.world.agent("cpus:1;mem:64"), monitored.world.scheduler("f", &["*"]));
+    let agent = monitored.world.agent("cpus:1;mem:64");
+    let scheduler = monitored.world.scheduler("f", &["*"]);
     monitored.world.allocate();
     let options = TaskOptions { successor_of: Some("t".to_owned()), ..TaskOptions::default() };
     let tasks =
@@ -93,7 +95,8 @@ fn a_connected_scheduler_that_does_not_acknowledge_is_a_problem() {
 #[test]
 fn a_scheduler_that_keeps_ignoring_offers_is_a_problem_until_it_answers() {
     let mut monitored = Monitored::new();
-    let (agent, scheduler) = (monitored.world.agent("cpus:1;mem:64"), monitored.world.scheduler("f", &["*"]));
+    let agent = monitored.world.agent("cpus:1;mem:64");
+    let scheduler = monitored.world.scheduler("f", &["*"]);
     for problems in [0, 1] {
         monitored.world.allocate();
         monitored.world.advance_alive(Duration::from_secs(40), &[&agent]);

@@ -15,10 +15,11 @@ fn successor(name: &str, first: &str, resources: &str) -> Arc<TaskInfo> {
 /// Task a has the whole agent, and b and c wait for it.
 fn with_line() -> (World, Scheduler, AgentHandle, [TaskKey; 3]) {
     let mut world = World::new();
-    let (scheduler, agent) = (world.scheduler("f", &["*"]), world.agent(ALL));
+    let scheduler = world.scheduler("f", &["*"]);
+    let agent = world.agent(ALL);
     world.allocate();
-    let (offers, line) =
-        (world.offers(&scheduler), [task("a", ALL), successor("b", "a", ALL), successor("c", "a", ALL)]);
+    let offers = world.offers(&scheduler);
+    let line = [task("a", ALL), successor("b", "a", ALL), successor("c", "a", ALL)];
     assert!(world.accept(&scheduler, &offers, vec![launch(&line)]).iter().all(|verdict| verdict.result.is_ok()));
     let keys = line.map(|task| TaskKey { framework: scheduler.id.clone(), task: task.id.clone() });
     (world, scheduler, agent, keys)
@@ -72,6 +73,7 @@ fn a_successor_needs_an_accepted_first_task_with_its_resources() {
     let offers = world.offers(&scheduler);
     let verdicts = world.accept(&scheduler, &offers, vec![launch(&tasks), group]);
     let kinds: Vec<_> = verdicts.iter().map(|verdict| verdict.result.as_ref().err().map(|wrong| wrong.kind)).collect();
-    let (invalid, aborted) = (Some(RejectionKind::Invalid), Some(RejectionKind::GangAborted));
+    let invalid = Some(RejectionKind::Invalid);
+    let aborted = Some(RejectionKind::GangAborted);
     assert_eq!(kinds, [None, Some(RejectionKind::Conflict), None, invalid, aborted, aborted, invalid]);
 }

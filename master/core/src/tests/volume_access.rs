@@ -56,7 +56,8 @@ fn a_user_can_neither_mount_nor_change_nor_destroy_the_volume_of_a_service() {
 #[test]
 fn the_volume_stays_closed_after_its_service_has_gone() {
     let mut world = World::new();
-    let (agent, service) = (world.agent(AGENT), scheduler(&mut world, "service:marathon"));
+    let agent = world.agent(AGENT);
+    let service = scheduler(&mut world, "service:marathon");
     reserve_own(&mut world, &service, &agent, database()).unwrap();
     world.call(&service, Call::Teardown).unwrap();
     let bob = scheduler(&mut world, "user:bob");
@@ -67,7 +68,8 @@ fn the_volume_stays_closed_after_its_service_has_gone() {
 fn users_keep_their_own_volumes_and_share_those_of_a_role_without_a_service() {
     for (reserver, other) in [("user:bob", "service:marathon"), ("user:ann", "user:joe")] {
         let mut world = World::new();
-        let (agent, first) = (world.agent(AGENT), scheduler(&mut world, reserver));
+        let agent = world.agent(AGENT);
+        let first = scheduler(&mut world, reserver);
         reserve_own(&mut world, &first, &agent, database()).unwrap();
         world.call(&first, Call::Teardown).unwrap();
         let mut volumes = world.master.agents.get(&agent.id).unwrap().view().volumes();

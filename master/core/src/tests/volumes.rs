@@ -129,7 +129,8 @@ fn only_its_role_or_an_operator_takes_a_lost_volume_off_the_list() {
 #[test]
 fn an_unreserved_volume_in_use_can_only_be_reserved_as_it_was() {
     let mut world = World::new();
-    let (scheduler, agent) = (world.scheduler("f", &["a"]), world.agent(AGENT));
+    let scheduler = world.scheduler("f", &["a"]);
+    let agent = world.agent(AGENT);
     let key = TaskKey { framework: scheduler.id, task: "t".parse().unwrap() };
     let held = AgentTask { info: Some(owner("t")), ..world.held(&key, "cpus:1", TaskState::Running, &[]) };
     put_on_disk(&mut world);
@@ -143,7 +144,8 @@ fn an_unreserved_volume_in_use_can_only_be_reserved_as_it_was() {
 #[test]
 fn volumes_outlive_their_framework_and_are_removed_one_by_one() {
     let mut world = World::new();
-    let (scheduler, agent) = (world.scheduler("f", &["a"]), world.agent(AGENT));
+    let scheduler = world.scheduler("f", &["a"]);
+    let agent = world.agent(AGENT);
     reserve_own(&mut world, &scheduler, &agent, reservation("r", "a", "", &[("v", 10), ("w", 10)])).unwrap();
     world.call(&scheduler, Call::Teardown).unwrap();
     assert_eq!((&*listed(&world, &agent), is_wiped(&world, &agent)), ("v Reserved, w Reserved", false));

@@ -68,11 +68,13 @@ pub(super) async fn page(context: PageContext, request: Request) -> Result<Respo
     let form = axum::body::to_bytes(body, FORM_BYTES_MAX).await.map_err(too_large)?;
     let mut versions = context.shared.handle.model()?.versions();
     let answer = Box::pin(ask(&context, &target, &parts, &url, form)).await?;
-    let (status, headers) = (answer.status(), answer_headers(answer.headers(), target.is_framework()));
+    let status = answer.status();
+    let headers = answer_headers(answer.headers(), target.is_framework());
     // Like the master's own streams, it ends with the term.
     let body = answer.bytes_stream().take_until(async move { while versions.changed().await.is_ok() {} });
     let mut response = Response::new(Body::from_stream(body));
-    (*response.status_mut(), *response.headers_mut()) = (status, headers);
+    *response.status_mut() = status;
+    *response.headers_mut() = headers;
     Ok(response)
 }
 
@@ -83,7 +85,8 @@ async fn ask(
     url: &Url,
     form: Bytes,
 ) -> Result<reqwest::Response, Failure> {
-    let (caller, mut headers) = (&context.request.caller, request_headers(parts));
+    let caller = &context.request.caller;
+    let mut headers = request_headers(parts);
     let (sender, has_credential) = if target.is_framework() {
         let has_credential = caller.pass_on(&mut headers);
         if has_credential && !headers.contains_key(header::AUTHORIZATION) {

@@ -65,7 +65,8 @@ pub(in crate::console) fn agent_path(id: &AgentId, agent: &AgentView) -> Option<
 
 /// An address on loopback only leads to the agent if it shares the master's machine.
 fn can_reach(agent: &AgentView) -> bool {
-    let (address, hostname) = (&agent.info.address, agent.info.hostname.as_str());
+    let address = &agent.info.address;
+    let hostname = agent.info.hostname.as_str();
     let is_here = || is_loopback(hostname) || nix::unistd::gethostname().is_ok_and(|own| own == hostname);
     agent.state == AgentState::Connected && !host_of(address).is_empty() && (!is_loopback(address) || is_here())
 }

@@ -60,7 +60,8 @@ impl Terminals {
                 format!("the master is at its limit of {TERMINALS_MAX} terminals; close one, or use proffer exec");
             return Err(Failure::new(StatusCode::TOO_MANY_REQUESTS, why));
         }
-        let (id, (sender, receiver)) = (uuid::Uuid::new_v4().to_string(), mpsc::channel(QUEUED_INPUTS_MAX));
+        let id = uuid::Uuid::new_v4().to_string();
+        let (sender, receiver) = mpsc::channel(QUEUED_INPUTS_MAX);
         open.insert(id.clone(), (owner.clone(), sender));
         Ok((id, receiver))
     }
@@ -90,7 +91,8 @@ pub(super) async fn open(
     Extension(terminals): Extension<Terminals>,
     fields: Fields,
 ) -> Result<Response, Failure> {
-    let (caller, size) = (&context.request.caller, size_in(&fields)?);
+    let caller = &context.request.caller;
+    let size = size_in(&fields)?;
     let arguments = fields.get("command").and_then(shlex::split).filter(|words| !words.is_empty());
     let arguments = arguments.ok_or_else(|| invalid("the field command must name a program, and close its quotes"))?;
     let command =
@@ -141,8 +143,8 @@ mod tests {
 
     #[test]
     fn only_its_owner_types_into_a_terminal_and_only_so_much() {
-        let (terminals, [ann, bob]) =
-            (Terminals::default(), ["user:ann", "user:bob"].map(|name| Principal::new(name).unwrap()));
+        let terminals = Terminals::default();
+        let [ann, bob] = ["user:ann", "user:bob"].map(|name| Principal::new(name).unwrap());
         let (id, inputs) = terminals.add(&ann).unwrap();
         let sent = |caller| terminals.send(caller, &id, Input::Scroll(1)).map_err(|failure| failure.status.as_u16());
         assert_eq!(sent(&bob), Err(404));
@@ -154,7 +156,8 @@ mod tests {
 
     #[test]
     fn a_closed_terminal_makes_room_for_another() {
-        let (terminals, owner) = (Terminals::default(), Principal::anonymous());
+        let terminals = Terminals::default();
+        let owner = Principal::anonymous();
         let mut open: Vec<_> = std::iter::from_fn(|| terminals.add(&owner).ok()).collect();
         assert_eq!(open.len(), TERMINALS_MAX);
         open.pop();

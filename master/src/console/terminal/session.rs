@@ -56,7 +56,8 @@ impl Session {
 
     /// The output for one update, and why the session has ended, if it has.
     async fn collect(&mut self) -> (Vec<u8>, Option<String>) {
-        let (mut bytes, mut due) = (Vec::new(), None);
+        let mut bytes = Vec::new();
+        let mut due = None;
         loop {
             let has_room = self.unconfirmed_bytes + TEXT_BYTES_MAX <= UNCONFIRMED_BYTES_MAX;
             tokio::select! {

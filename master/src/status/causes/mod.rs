@@ -119,7 +119,8 @@ fn explains_within_app(cause: &Problem, problem: &Problem) -> bool {
 
 /// Load balancers don't know the framework of an app.
 fn is_same_app(one: &Subject, other: &Subject) -> bool {
-    let (own, others) = (&one.framework_id, &other.framework_id);
+    let own = &one.framework_id;
+    let others = &other.framework_id;
     one.id == other.id && (own == others || own.is_empty() || others.is_empty())
 }
 

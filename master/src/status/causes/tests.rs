@@ -12,7 +12,8 @@ fn problem(kind: Kind, severity: Severity, subjects: &str) -> Problem {
     };
     let subjects: Vec<_> = subjects.split(' ').map(read).collect();
     let title = format!("{kind:?} {}", subjects[0].id);
-    let (reason, remedy) = (format!("reason of {title}"), format!("remedy for {title}"));
+    let reason = format!("reason of {title}");
+    let remedy = format!("remedy for {title}");
     problem::Problem { kind, severity, since: Wall(1), subjects, title, reason, remedy }.into()
 }
 

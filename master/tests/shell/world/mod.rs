@@ -52,7 +52,8 @@ impl Running {
     /// Starts a master on any registry.
     pub(crate) async fn on(store: Arc<dyn coordination::Store>, directory: &Path, flags: &[&str]) -> Self {
         let options = options(directory, flags).unwrap();
-        let (stop, (ready, address)) = (CancellationToken::new(), oneshot::channel());
+        let stop = CancellationToken::new();
+        let (ready, address) = oneshot::channel();
         let ended = tokio::spawn({
             let stop = stop.clone();
             async move {

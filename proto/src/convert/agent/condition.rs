@@ -28,7 +28,8 @@ pub(crate) fn of_pong(wire: &v1::Pong) -> Vec<AgentCondition> {
 
 impl From<&AgentCondition> for v1::AgentCondition {
     fn from(condition: &AgentCondition) -> Self {
-        let (subject, message) = (condition.subject.clone(), condition.message.clone());
+        let subject = condition.subject.clone();
+        let message = condition.message.clone();
         Self { kind: condition.kind.name().to_owned(), subject, message }
     }
 }

@@ -19,7 +19,8 @@ use proto_types::{
 use std::collections::BTreeSet;
 
 pub(crate) fn set_demands(wire: v1::SetDemandsRequest, at: &FieldPath<'_>) -> Result<SetDemands, Invalid> {
-    let (at, count) = (at.field("demands"), wire.demands.len());
+    let at = at.field("demands");
+    let count = wire.demands.len();
     if count > DEMANDS_MAX {
         return Err(at.invalid(format_args!("has {count} entries; send only the {DEMANDS_MAX} most important ones")));
     }

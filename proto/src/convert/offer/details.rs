@@ -18,10 +18,13 @@ use proto_types::{
 use std::{collections::BTreeMap, mem::take};
 
 pub(crate) fn offers(wire: Vec<v1::Offer>, at: &FieldPath<'_>) -> Result<Event, Invalid> {
-    let (mut offers, mut all_details) = (Vec::with_capacity(wire.len()), Vec::new());
+    let mut offers = Vec::with_capacity(wire.len());
+    let mut all_details = Vec::new();
     for (index, mut wire) in wire.into_iter().enumerate() {
         let at = at.index(index);
-        let (executors, kept, time_limit) = (take(&mut wire.executor_ids), take(&mut wire.kept), wire.time_limit_ms);
+        let executors = take(&mut wire.executor_ids);
+        let kept = take(&mut wire.kept);
+        let time_limit = wire.time_limit_ms;
         let conditions = conditions_from_wire(&wire.conditions);
         let used_on_every_agent = quantities(take(&mut wire.used_on_every_agent), &at.field("used_on_every_agent"))?;
         let offer = offer(wire, &at)?;

@@ -147,7 +147,8 @@ impl Reader<'_> {
         let at = at.field("tasks");
         let mut tasks = Vec::with_capacity(wire.tasks.len());
         for (index, wire) in wire.tasks.into_iter().enumerate() {
-            let (name, at) = (wire.id.clone(), at.index(index));
+            let name = wire.id.clone();
+            let at = at.index(index);
             let read = argument_limits::task(wire, executor.is_some(), &at).and_then(|task| {
                 let twice = || at.field("id").invalid(format_args!("task {} appears twice", task.id));
                 if self.tasks.insert(task.id.clone()) { Ok(task) } else { Err(twice()) }

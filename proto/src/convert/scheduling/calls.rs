@@ -67,7 +67,8 @@ macro_rules! calls {
         $(impl CallRequest for $wire {
             fn read(mut self) -> Result<(SessionId, Call, LeftOut), Invalid> {
                 let mut malformed = LeftOut::default();
-                let ($at, $left_out) = (&FieldPath::root(), &mut malformed);
+                let $at = &FieldPath::root();
+                let $left_out = &mut malformed;
                 let session = id(&std::mem::take(&mut self.session_id), &$at.field("session_id"))?;
                 let $request = self;
                 let call = $call;
@@ -142,7 +143,8 @@ fn acknowledgement(wire: v1::Acknowledgement, at: &FieldPath<'_>) -> Result<(Tas
 }
 
 fn send_message(wire: v1::SendMessageRequest, at: &FieldPath<'_>) -> Result<Call, Invalid> {
-    let (agent, executor) = (id(&wire.agent_id, &at.field("agent_id"))?, executor_id(&wire.executor_id, at)?);
+    let agent = id(&wire.agent_id, &at.field("agent_id"))?;
+    let executor = executor_id(&wire.executor_id, at)?;
     let Some(control) = wire.control else {
         return Ok(Call::SendMessage { agent, executor, data: message_data(wire.data, &at.field("data"))? });
     };

@@ -79,7 +79,8 @@ impl LeftOut {
                     let number = kept + accept.malformed.range(..place).count();
                     accept.malformed.insert(place);
                     let field = format!("accepts[{acceptance}].operations[{position}].{kind}.tasks[{}]", place.task);
-                    let (id, wrong) = (task.id.to_string(), Invalid { field, message });
+                    let id = task.id.to_string();
+                    let wrong = Invalid { field, message };
                     self.tasks.push(MalformedTask { number, id, wrong, kind: RejectionKind::Unauthorized });
                     false
                 });

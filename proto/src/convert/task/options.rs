@@ -27,7 +27,9 @@ const GPUS_MAX: usize = 128;
 
 /// Takes the options out of a task, in both forms.
 pub(super) fn take(wire: &mut v1::TaskInfo, at: &FieldPath<'_>) -> Result<TaskOptions, Invalid> {
-    let (cores, usage, output) = (wire.exclusive_cores, wire.report_usage, wire.report_output);
+    let cores = wire.exclusive_cores;
+    let usage = wire.report_usage;
+    let output = wire.report_output;
     let fields = take_fields(wire, at)?;
     let mut none = Labels::new();
     let variables = wire.command.as_mut().map_or(&mut none, |command| &mut command.environment);

@@ -130,8 +130,11 @@ fn demand() -> BoxedStrategy<Demand> {
     (option::of(role()), agents, times, vec(id(), 0..3), any::<[bool; 5]>())
         .prop_map(|(role, (agents, excluded, per_agent), times, replaces, flags)| {
             let mut demand = Demand::new("job 17", &"cpus:1.5;licence:1".parse().unwrap(), 3);
-            (demand.role, demand.per_agent, demand.replaces) = (role, per_agent, replaces);
-            (demand.agents, demand.excluded_agents) = (agents.into_iter().collect(), excluded.into_iter().collect());
+            demand.role = role;
+            demand.per_agent = per_agent;
+            demand.replaces = replaces;
+            demand.agents = agents.into_iter().collect();
+            demand.excluded_agents = excluded.into_iter().collect();
             (demand.time_limit, demand.period) = times;
             [demand.all_at_once, demand.whole_agents, demand.offer_parts, demand.delayed, demand.service] = flags;
             demand.hosts = demand.period.map(|_| "n[1-4]".to_owned());
@@ -146,7 +149,9 @@ fn offer_with_details() -> BoxedStrategy<Event> {
     (offer(), vec(id(), 0..3), id(), quantities(), option::of(duration()), conditions())
         .prop_map(|(offer, executors, task, amounts, limit, conditions)| {
             let mut details = OfferDetails::new(offer.id.clone());
-            (details.executors, details.time_limit, details.conditions) = (executors, limit, conditions);
+            details.executors = executors;
+            details.time_limit = limit;
+            details.conditions = conditions;
             let purposes = [KeptFor::Demand("/db".to_owned()), KeptFor::PlaceOf(task)];
             details.kept = purposes.map(|purpose| KeptRoom::new(purpose, amounts.clone())).into();
             Event::Offers(vec![offer], vec![details])
@@ -520,7 +525,8 @@ pub(crate) fn to_executor() -> impl Strategy<Value = ToExecutor> {
 fn drain() -> impl Strategy<Value = Drain> {
     (option::of(duration()), option::of(wall()), any::<[bool; 3]>()).prop_map(|(max_grace, deadline, flags)| {
         let mut drain = Drain::default();
-        (drain.max_grace, drain.deadline) = (max_grace, deadline);
+        drain.max_grace = max_grace;
+        drain.deadline = deadline;
         [drain.mark_gone, drain.maintenance, drain.let_jobs_finish] = flags;
         drain
     })

@@ -182,7 +182,8 @@ impl AgentCondition {
     /// The message, and what it means for work.
     #[must_use]
     pub fn reason(&self) -> String {
-        let (message, subject) = (&self.message, &self.subject);
+        let message = &self.message;
+        let subject = &self.subject;
         match self.kind.row().1 {
             Scope::Everything => format!("{message} The agent takes no new work until this passes."),
             Scope::Containers => format!("{message} The agent takes no containers until this passes."),

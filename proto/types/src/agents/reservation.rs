@@ -36,7 +36,8 @@ impl ReservationInfo {
     /// What `all` becomes when these are set aside in it, in their order. Of what there is too little, as much as there
     /// is: the agent may have shrunk since.
     pub fn apply<'a>(all: &Resources, reservations: impl IntoIterator<Item = &'a Self>) -> Resources {
-        let (mut plain, mut made) = (all.clone(), Vec::new());
+        let mut plain = all.clone();
+        let mut made = Vec::new();
         for resource in
             reservations.into_iter().flat_map(|reservation| reservation.volumes().chain(reservation.plain()))
         {

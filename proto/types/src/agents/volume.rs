@@ -67,7 +67,8 @@ impl VolumeInfo {
     /// The volumes among a task's resources.
     pub fn of_task(task: &TaskInfo) -> impl Iterator<Item = Self> {
         task.resources.iter().filter_map(|resource| {
-            let (id, reservation) = (resource.kind.volume.clone()?, resource.kind.reservation.as_ref()?);
+            let id = resource.kind.volume.clone()?;
+            let reservation = resource.kind.reservation.as_ref()?;
             let Value::Scalar(size) = &resource.value else { return None };
             let is_reserved_with_it = |other: &&crate::Resource| {
                 other.kind.volume.is_none() && other.kind.reservation.as_ref() == Some(reservation)

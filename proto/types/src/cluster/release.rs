@@ -23,7 +23,8 @@ impl Release {
     /// Whether another release lies between the two. The numbers don't show which release precedes `N.0`, so all
     /// releases of the previous major version count as its neighbours.
     fn is_far_from(self, other: Self) -> bool {
-        let (older, newer) = (self.min(other), self.max(other));
+        let older = self.min(other);
+        let newer = self.max(other);
         match newer.major - older.major {
             0 => newer.minor - older.minor > 1,
             1 => newer.minor > 0,

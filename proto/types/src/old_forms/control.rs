@@ -21,7 +21,8 @@ pub fn parse_control(data: &[u8]) -> Option<TaskControl> {
     // Longer times could overflow a clock.
     let seconds = |text: &str| text.parse::<u64>().ok().map(|seconds| seconds.min(u32::MAX.into()));
     let mut words = str::from_utf8(data).ok()?.strip_prefix("control ")?.split(' ');
-    let (task, number) = (TaskId::new(words.next()?).ok()?, words.next()?.parse().ok()?);
+    let task = TaskId::new(words.next()?).ok()?;
+    let number = words.next()?.parse().ok()?;
     let mut control = TaskControl {
         task,
         number,

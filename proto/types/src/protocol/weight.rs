@@ -260,7 +260,8 @@ pub fn shortened(text: String, max: usize) -> String {
     if text.len() <= max {
         return text;
     }
-    let (head, tail) = (text.floor_char_boundary(max / 2), text.ceil_char_boundary(text.len() - max / 2));
+    let head = text.floor_char_boundary(max / 2);
+    let tail = text.ceil_char_boundary(text.len() - max / 2);
     format!("{}[{} bytes left out]{}", &text[..head], tail - head, &text[tail..])
 }
 

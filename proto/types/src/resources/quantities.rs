@@ -222,10 +222,13 @@ mod tests {
     proptest! {
         #[test]
         fn usual_and_other_names_behave_like_one_sorted_map(changes in collection::vec((0..7_usize, 0..3_u64), 0..30)) {
-            let (mut quantities, mut plain) = (Quantities::default(), BTreeMap::new());
+            let mut quantities = Quantities::default();
+            let mut plain = BTreeMap::new();
             for (name, amount) in changes {
-                let (name, amount) = (ResourceName::new(NAMES[name]), Scalar::from_units(amount));
-                let (copy, before) = (quantities.clone(), quantities.get(&name));
+                let name = ResourceName::new(NAMES[name]);
+                let amount = Scalar::from_units(amount);
+                let copy = quantities.clone();
+                let before = quantities.get(&name);
                 quantities.set(&name, amount);
                 prop_assert_eq!((copy.get(&name), quantities.get(&name)), (before, amount));
                 prop_assert_eq!(quantities.minus(&copy).is_empty(), amount <= before);

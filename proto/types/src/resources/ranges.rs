@@ -81,7 +81,8 @@ impl Ranges {
     #[must_use]
     pub fn union(&self, other: &Self) -> Self {
         let mut all = Vec::with_capacity(self.0.len() + other.0.len());
-        let (mut left, mut right) = (self.0.iter().peekable(), other.0.iter().peekable());
+        let mut left = self.0.iter().peekable();
+        let mut right = other.0.iter().peekable();
         while let Some(next) = match (left.peek(), right.peek()) {
             (Some(a), Some(b)) => {
                 if a <= b {

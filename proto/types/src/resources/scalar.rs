@@ -105,7 +105,8 @@ impl FromStr for Scalar {
 
 impl fmt::Display for Scalar {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (units, thousandths) = (self.0 / 1000, self.0 % 1000);
+        let units = self.0 / 1000;
+        let thousandths = self.0 % 1000;
         if thousandths == 0 {
             return f.pad(&units.to_string());
         }

@@ -70,7 +70,8 @@ impl FromStr for Resources {
 pub fn parse_attributes(text: &str) -> Result<Attributes, InvalidText> {
     let attributes = parts(text).map(|part| {
         let (name, value) = part.split_once(':').ok_or_else(|| InvalidText::Shape(part.to_owned()))?;
-        let (name, value) = (name.trim(), value.trim());
+        let name = name.trim();
+        let value = value.trim();
         if name.is_empty() || value.is_empty() {
             return Err(InvalidText::Shape(part.to_owned()));
         }
@@ -91,7 +92,8 @@ fn parts(text: &str) -> impl Iterator<Item = &str> {
 fn parse_resource(part: &str) -> Result<Resource, InvalidText> {
     let shape = || InvalidText::Shape(part.to_owned());
     let (head, value) = part.split_once(':').ok_or_else(shape)?;
-    let (head, value) = (head.trim(), value.trim());
+    let head = head.trim();
+    let value = value.trim();
     let (name, role) = match head.strip_suffix(')') {
         Some(head) => {
             let (name, role) = head.split_once('(').ok_or_else(shape)?;

@@ -50,7 +50,10 @@ impl TaskStatus {
     #[must_use]
     pub fn image(&self) -> Option<ResolvedImage> {
         let mut lines = self.labels.get(LABEL)?.split('\n').map(|line| (!line.is_empty()).then(|| line.to_owned()));
-        let (id, digest, content, user) = (lines.next()??, lines.next()?, lines.next()?, lines.next()?);
+        let id = lines.next()??;
+        let digest = lines.next()?;
+        let content = lines.next()?;
+        let user = lines.next()?;
         Some(ResolvedImage { id, digest, content, user, volumes: lines.flatten().collect() })
     }
 

@@ -201,7 +201,8 @@ mod tests {
             ("cpus:1;mem:32", None, Some(64), false),
         ];
         for (text, cpus, mem, may_exceed) in cases {
-            let (task, [cpus, mem]) = (task(text), [cpus, mem].map(|units| units.map(Scalar::from_units)));
+            let task = task(text);
+            let [cpus, mem] = [cpus, mem].map(|units| units.map(Scalar::from_units));
             assert_eq!((task.cpu_limit(), task.memory_limit(), task.may_exceed_memory()), (cpus, mem, may_exceed));
         }
     }

@@ -155,7 +155,8 @@ proptest! {
     fn containment_is_an_order(a in bag(), b in bag(), c in bag()) {
         prop_assert!(a.contains(&a) && a.contains(&Resources::default()));
         prop_assert_eq!(a.contains(&b) && b.contains(&a), a == b);
-        let (ab, abc) = (sum(&a, &b), sum(&sum(&a, &b), &c));
+        let ab = sum(&a, &b);
+        let abc = sum(&sum(&a, &b), &c);
         prop_assert!(ab.contains(&a) && abc.contains(&ab) && abc.contains(&a));
     }
 

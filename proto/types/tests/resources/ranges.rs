@@ -47,8 +47,10 @@ proptest! {
 
     #[test]
     fn agree_with_sets((left, right) in two()) {
-        let (a, b) = (Ranges::new(left.clone()).unwrap(), Ranges::new(right.clone()).unwrap());
-        let (left, right) = (set(&left), set(&right));
+        let a = Ranges::new(left.clone()).unwrap();
+        let b = Ranges::new(right.clone()).unwrap();
+        let left = set(&left);
+        let right = set(&right);
         check(&a.union(&b), &left.union(&right).copied().collect())?;
         check(&a.difference(&b), &left.difference(&right).copied().collect())?;
         prop_assert_eq!(a.contains(&b), left.is_superset(&right));
@@ -57,7 +59,8 @@ proptest! {
 
     #[test]
     fn difference_undoes_union((left, right) in two()) {
-        let (a, b) = (Ranges::new(left).unwrap(), Ranges::new(right).unwrap());
+        let a = Ranges::new(left).unwrap();
+        let b = Ranges::new(right).unwrap();
         let rest = a.difference(&b);
         prop_assert_eq!(rest.union(&b), a.union(&b));
         prop_assert_eq!(rest.union(&b).difference(&b), rest);

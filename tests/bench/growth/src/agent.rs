@@ -35,7 +35,8 @@ pub(crate) fn operations() -> Vec<Operation> {
 
 /// One task reports results, which are acknowledged one by one afterwards.
 fn backlog(updates: usize) -> Result<Cost> {
-    let (mut world, tasks) = (World::new()?, tasks(1)?);
+    let mut world = World::new()?;
+    let tasks = tasks(1)?;
     world.hand_over(&tasks)?;
     let key = TaskKey { framework: world.framework.clone(), task: tasks[0].id.clone() };
     let cost = Cost::time(|| {
@@ -52,7 +53,8 @@ fn backlog(updates: usize) -> Result<Cost> {
 
 /// The tasks of one executor end one by one.
 fn tasks_end(count: usize) -> Result<Cost> {
-    let (mut world, tasks) = (World::new()?, tasks(count)?);
+    let mut world = World::new()?;
+    let tasks = tasks(count)?;
     world.hand_over(&tasks)?;
     let cost = Cost::time(|| tasks.iter().for_each(|task| world.report(task, 1, TaskState::Finished)));
     ensure!(world.agent.view().used.is_empty(), "tasks are left");
@@ -61,12 +63,14 @@ fn tasks_end(count: usize) -> Result<Cost> {
 
 /// Groups of two tasks are killed while they wait for their executor.
 fn kill_groups(groups: usize) -> Result<Cost> {
-    let (mut world, tasks) = (World::new()?, tasks(2 * groups)?);
+    let mut world = World::new()?;
+    let tasks = tasks(2 * groups)?;
     tasks.chunks(2).for_each(|group| world.launch(group, true));
     ensure!(!world.agent.view().used.is_empty(), "nothing was launched");
     let cost = Cost::time(|| {
         for task in tasks.iter().step_by(2) {
-            let (framework, tasks) = (world.framework.clone(), vec![task.id.clone()]);
+            let framework = world.framework.clone();
+            let tasks = vec![task.id.clone()];
             world.order(ToAgent::Kill {
                 framework,
                 tasks,
@@ -82,7 +86,9 @@ fn kill_groups(groups: usize) -> Result<Cost> {
 
 /// The agent recovers its running tasks from a snapshot and registers with them.
 fn restart(count: usize) -> Result<Cost> {
-    let (mut world, tasks, config) = (World::new()?, tasks(count)?, config()?);
+    let mut world = World::new()?;
+    let tasks = tasks(count)?;
+    let config = config()?;
     world.hand_over(&tasks)?;
     tasks.iter().for_each(|task| world.report(task, 1, TaskState::Running));
     let recovered = Recovered { facts: world.agent.snapshot(), ..Recovered::default() };

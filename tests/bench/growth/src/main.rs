@@ -31,7 +31,8 @@ fn print_table(words: &[String]) -> Result<()> {
     for operation in operations {
         let growth = operation.measure()?;
         let size = format!("{} {}", operation.usual, operation.size_of);
-        let (usual, ten_times) = (growth.usual.amount(), growth.ten_times.amount());
+        let usual = growth.usual.amount();
+        let ten_times = growth.ten_times.amount();
         let unit = growth.usual.unit();
         println!(
             "{:<44} {size:<28} {usual:>12.3} {ten_times:>12.3} {unit:<6} {:>7.1}",

@@ -87,7 +87,8 @@ impl Operation {
         // Without this run, only the larger size would wait for the system to provide fresh memory.
         (self.run)(self.usual * FACTOR)?;
         let start = Instant::now();
-        let (mut usual, mut ten_times) = (Vec::new(), Vec::new());
+        let mut usual = Vec::new();
+        let mut ten_times = Vec::new();
         while usual.len() < LEAST_RUNS || start.elapsed() < TIME_BUDGET && usual.len() < MOST_RUNS {
             usual.push((self.run)(self.usual)?);
             ten_times.push((self.run)(self.usual * FACTOR)?);

@@ -25,7 +25,8 @@ const RUN_MINUTES: [u64; 7] = [1, 5, 20, 45, 120, 600, 2000];
 const SACCT: &str = "sacct -n -u user7 -S 2025-06-01 -E 2025-06-02";
 
 pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
-    let (mut with, mut without) = (Vec::new(), Vec::new());
+    let mut with = Vec::new();
+    let mut without = Vec::new();
     for run in 0..runs {
         // The order changes, so that neither side always follows the other's writes to the disk.
         for accounting in [run % 2 == 0, run % 2 != 0] {
@@ -33,7 +34,8 @@ pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
             if accounting { &mut with } else { &mut without }.push(rate);
         }
     }
-    let (with, without) = (median(&mut with), median(&mut without));
+    let with = median(&mut with);
+    let without = median(&mut without);
     figures.print("elements_per_second", with, "1/s");
     figures.print("elements_per_second_without", without, "1/s");
     figures.print("cost", 100.0 * (1.0 - with / without), "%");
@@ -60,7 +62,8 @@ async fn search(figures: &Figures) -> Result<()> {
     let store = JobStore::new(&file, None, "batch")?;
     let all = JobFilter { numbers: Vec::new(), owners: Vec::new(), period: 0..=u64::from(u32::MAX) * 1000, limit: 1 };
     let sample = until("the job is recorded", async || store.query(&all).await.ok()?.pop()).await?;
-    let (body, begun) = (serde_json::from_str(&sample.body)?, Instant::now());
+    let body = serde_json::from_str(&sample.body)?;
+    let begun = Instant::now();
     for first in (0..RECORDS).step_by(RECORDS_PER_INSERT as usize) {
         let copies = (first..RECORDS.min(first + RECORDS_PER_INSERT)).map(|number| copy(&sample, &body, number));
         store.insert(&copies.collect::<Result<Vec<_>>>()?).await?;
@@ -78,13 +81,17 @@ async fn search(figures: &Figures) -> Result<()> {
 
 /// The record of another job, user and time.
 fn copy(sample: &JobRecord, body: &Record, number: u64) -> Result<JobRecord> {
-    let (job, owner) = (1000 + number, format!("user{}", number % USERS));
+    let job = 1000 + number;
+    let owner = format!("user{}", number % USERS);
     let submitted_ms = FIRST_MS + number * (YEAR_MS / RECORDS);
     let start_ms = submitted_ms + 1000;
     let end_ms = start_ms + 60_000 * RUN_MINUTES[number as usize % RUN_MINUTES.len()];
     let Record { mut request, mut row, attempt, is_restored } = body.clone();
     request.user.clone_from(&owner);
-    (row.job, row.submitted_ms, row.start_ms, row.end_ms) = (JobId(job), submitted_ms, Some(start_ms), Some(end_ms));
+    row.job = JobId(job);
+    row.submitted_ms = submitted_ms;
+    row.start_ms = Some(start_ms);
+    row.end_ms = Some(end_ms);
     let body = serde_json::to_string(&Record { request, row, attempt, is_restored })?;
     Ok(JobRecord { job, number: job, owner, submitted_ms, start_ms, end_ms, body, ..sample.clone() })
 }

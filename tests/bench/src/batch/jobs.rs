@@ -19,7 +19,9 @@ const ELEMENTS: usize = size(10_000);
 const JOBS: usize = size(1000);
 
 pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
-    let (mut rates, mut floors, mut submissions) = (Vec::new(), Vec::new(), Vec::new());
+    let mut rates = Vec::new();
+    let mut floors = Vec::new();
+    let mut submissions = Vec::new();
     let mut narrow = Vec::new();
     let cores = std::thread::available_parallelism().context("count the cores")?;
     for _ in 0..runs {
@@ -32,7 +34,8 @@ pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
         drop(batch);
         clusters::end(cluster);
     }
-    let (rate, floor) = (median(&mut rates), median(&mut floors));
+    let rate = median(&mut rates);
+    let floor = median(&mut floors);
     figures.print("elements_per_second", rate, "1/s");
     figures.print("floor_per_second", floor, "1/s");
     figures.print("ratio_to_floor", rate / floor, "1");

@@ -24,7 +24,8 @@ const AWAIT_END: &str = "const runs = () => [...document.querySelectorAll('tr')]
     return runs()";
 
 pub(super) async fn run(figures: &Figures, cluster: &Cluster, scheduler: &mut Scheduler) -> Result<()> {
-    let (browser, master) = (Browser::start().await?, &cluster.address);
+    let browser = Browser::start().await?;
+    let master = &cluster.address;
     browser.log_in(master, &cluster.auth.tokens().context("the cluster is secured")?.administrator.reveal()).await?;
     for (figure, path) in [("first_page_paint", "/"), ("task_list_paint", "/ui/tasks")] {
         let mut times = Vec::new();

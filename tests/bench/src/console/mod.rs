@@ -50,7 +50,8 @@ pub(crate) async fn run(figures: &Figures) -> Result<()> {
         figures.print(&format!("{name}_size"), bytes as f64 / 1000.0, "KB");
     }
 
-    let (status, version) = (command(&cluster, "status").await?, command(&cluster, "--version").await?);
+    let status = command(&cluster, "status").await?;
+    let version = command(&cluster, "--version").await?;
     figures.print("status", status, "ms");
     figures.print("version", version, "ms");
     figures.print("status_to_version", status / version, "1");
@@ -83,7 +84,9 @@ async fn populate(cluster: &Cluster) -> Result<(Scheduler, Agents)> {
 
 /// The median time of a page over an open connection in milliseconds, and its size in bytes.
 async fn page(cluster: &Cluster, path: &str) -> Result<(f64, usize)> {
-    let (http, mut times, mut bytes) = (cluster.auth.http(), Vec::new(), 0);
+    let http = cluster.auth.http();
+    let mut times = Vec::new();
+    let mut bytes = 0;
     for _ in 0..SAMPLES {
         let start = Instant::now();
         let answer = http.get(&cluster.address, path)?.header("accept", "text/html").send().await?;
@@ -109,7 +112,8 @@ async fn command(cluster: &Cluster, word: &str) -> Result<f64> {
 
 async fn percent_of_a_core(cluster: &Cluster) -> f64 {
     let master = [cluster.master.pid().as_raw().cast_unsigned()];
-    let (before, start) = (processor_seconds(&master), Instant::now());
+    let before = processor_seconds(&master);
+    let start = Instant::now();
     tokio::time::sleep(WATCH).await;
     (processor_seconds(&master) - before) / start.elapsed().as_secs_f64() * 100.0
 }

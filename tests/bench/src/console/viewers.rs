@@ -38,7 +38,8 @@ struct Viewer {
 impl Viewers {
     /// Opens so many, whose periodic updates are spread evenly.
     pub(super) async fn open(cluster: &Cluster, count: usize) -> Result<Self> {
-        let (mut watching, loads) = (JoinSet::new(), Arc::new(AtomicUsize::new(0)));
+        let mut watching = JoinSet::new();
+        let loads = Arc::new(AtomicUsize::new(0));
         for (number, page) in PAGES.into_iter().cycle().take(count).enumerate() {
             let viewer =
                 Viewer { http: cluster.auth.http(), master: cluster.address.clone(), page, loads: Arc::clone(&loads) };

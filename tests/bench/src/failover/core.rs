@@ -34,7 +34,8 @@ pub(super) fn seconds() -> Result<f64> {
     let registry = registry()?;
     let inputs = inputs()?;
     let now = Now { monotonic: Monotonic(Duration::from_secs(1)), wall: Wall(1_000_000) };
-    let (mut offered, mut effects) = (BTreeSet::new(), Vec::new());
+    let mut offered = BTreeSet::new();
+    let mut effects = Vec::new();
     let begin = Instant::now();
     let mut master = Master::recover(Config::default(), ClusterId::new("c1")?, Epoch(2), registry, now);
     for (index, input) in inputs.into_iter().enumerate() {
@@ -116,7 +117,8 @@ fn inputs() -> Result<Vec<Input>> {
             conditions: Vec::new(),
             boot: Default::default(),
         };
-        let (link, principal) = (LinkId(index as u64 + 1), Principal::anonymous());
+        let link = LinkId(index as u64 + 1);
+        let principal = Principal::anonymous();
         inputs.push(Input::Agent { link, principal, message: FromAgent::Register(Box::new(registration)) });
     }
     Ok(inputs)

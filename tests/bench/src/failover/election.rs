@@ -32,7 +32,9 @@ pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
     let _agents = (0..AGENTS).map(|index| agent(&masters, index)).collect::<Result<Vec<Process>>>()?;
     let mut watchers = Watchers::subscribe(&masters.address, 1).await?;
     watchers.offered(AGENTS, Scalar::from_units(1)).await?;
-    let (mut stopped, mut killed, mut elected) = (Vec::new(), Vec::new(), Vec::new());
+    let mut stopped = Vec::new();
+    let mut killed = Vec::new();
+    let mut elected = Vec::new();
     for _ in 0..runs {
         stopped.push(end(&mut masters, &detector, &mut watchers, Signal::SIGTERM).await?.signalled);
         let run = end(&mut masters, &detector, &mut watchers, Signal::SIGKILL).await?;
@@ -46,7 +48,8 @@ pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
 }
 
 fn agent(masters: &Masters, index: usize) -> Result<Process> {
-    let (name, home) = (format!("agent{index}"), masters.directory().join(format!("agent{index}")));
+    let name = format!("agent{index}");
+    let home = masters.directory().join(format!("agent{index}"));
     let mut arguments = ["agent", "--listen", "127.0.0.1:0", "--stop-tasks", "--resources", "cpus:1;mem:512"]
         .map(str::to_owned)
         .to_vec();

@@ -46,7 +46,8 @@ pub(super) async fn run(mut masters: Masters, count: usize) -> Result<Run> {
     let _agents = masters.start_beside("agents", &program, &arguments)?;
     let free = Scalar::from_units(CPUS - TASKS_PER_AGENT as u64);
     watchers.offered(AGENTS, free).await.context("the agents register")?;
-    let (mut firsts, mut lasts) = (Vec::new(), Vec::new());
+    let mut firsts = Vec::new();
+    let mut lasts = Vec::new();
     for _ in 0..count {
         let leader = detector.leader(WAIT_TIMEOUT).await?;
         masters.end(&leader.address, Signal::SIGKILL).await?;

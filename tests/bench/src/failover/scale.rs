@@ -37,7 +37,8 @@ pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
     for _ in 0..runs {
         let leader = detector.leader(WAIT_TIMEOUT).await?;
         masters.end(&leader.address, Signal::SIGKILL).await?;
-        let (leader, elected) = (detector.other_than(&leader.address).await.address, Instant::now());
+        let leader = detector.other_than(&leader.address).await.address;
+        let elected = Instant::now();
         let (_, last) = watchers.offered(AGENTS, free).await.context("the agents come back")?;
         let (status, page) = answer_times(&masters, &leader).await?;
         let (mean, longest) = round_times(&leader).await?;
@@ -65,7 +66,8 @@ async fn answer_times(masters: &Masters, leader: &str) -> Result<(f64, f64)> {
     let start = Instant::now();
     // Its exit code only says whether the cluster has problems.
     Command::new(masters.binary()).args(["status", "--master", leader]).output().await.context("run proffer status")?;
-    let (status, start) = (start.elapsed(), Instant::now());
+    let status = start.elapsed();
+    let start = Instant::now();
     Auth::Open.http().get(leader, "/")?.header("accept", "text/html").send().await?.error_for_status()?.bytes().await?;
     Ok((status.as_secs_f64() * 1000.0, start.elapsed().as_secs_f64() * 1000.0))
 }
@@ -75,7 +77,8 @@ async fn round_times(leader: &str) -> Result<(f64, f64)> {
     let metrics = Auth::Open.http().get(leader, "/metrics")?.send().await?.error_for_status()?.text().await?;
     let lines = || metrics.lines().filter_map(|line| line.strip_prefix(ROUND)?.rsplit_once(' '));
     let value = |name| lines().find(|(rest, _)| *rest == name).map(|(_, value)| value).context("find the rounds");
-    let (count, sum) = (value("_count")?, value("_sum")?.parse::<f64>()?);
+    let count = value("_count")?;
+    let sum = value("_sum")?.parse::<f64>()?;
     let bound =
         lines().filter(|(_, value)| *value == count).find_map(|(rest, _)| rest.split('"').nth(1)?.parse::<f64>().ok());
     Ok((sum / count.parse::<f64>()? * 1000.0, bound.unwrap_or(f64::INFINITY) * 1000.0))

@@ -51,7 +51,8 @@ pub(crate) async fn run(arguments: &[String]) -> Result<()> {
         bail!("the agents need an address, their number, cpus, tasks and frameworks")
     };
     proffer_os::rlimits::raise_open_files();
-    let (agents, cpus): (usize, u64) = (agents.parse()?, cpus.parse()?);
+    let agents: usize = agents.parse()?;
+    let cpus: u64 = cpus.parse()?;
     let tasks: usize = tasks.parse()?;
     let detector = Arc::new(Detector::new(address.parse().context("address of ZooKeeper")?));
     let certificates = std::fs::read(CERTIFICATES_FILE).context("read the agents' certificates")?;

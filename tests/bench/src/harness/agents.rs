@@ -66,7 +66,8 @@ impl Agent {
         });
         let info =
             AgentInfo { hostname: format!("simulated{index}"), resources: resources.into(), ..AgentInfo::default() };
-        let (id, cluster) = (String::new(), String::new());
+        let id = String::new();
+        let cluster = String::new();
         Self { info, tasks: Vec::new(), credential: None, id, cluster, epoch: 0, reconnect_within: Duration::ZERO }
     }
 
@@ -117,7 +118,9 @@ impl Agent {
         let Some(master_message::Message::Registered(registered)) = answer.message else {
             bail!("the master does not admit the agent: {answer:?}")
         };
-        (self.id, self.cluster, self.epoch) = (registered.agent_id, registered.cluster_id, answer.epoch);
+        self.id = registered.agent_id;
+        self.cluster = registered.cluster_id;
+        self.epoch = answer.epoch;
         self.reconnect_within = Duration::from_millis(registered.reconnect_within_ms);
         Ok(Link { sender, messages })
     }
@@ -130,7 +133,8 @@ impl Agents {
         agents: impl IntoIterator<Item = Agent>,
         lifetime: Lifetime,
     ) -> Result<Self> {
-        let (mut ids, mut serving) = (Vec::new(), Vec::new());
+        let mut ids = Vec::new();
+        let mut serving = Vec::new();
         for mut agent in agents {
             let link = agent.link(master).await?;
             serving.push(tokio::spawn(link.serve(lifetime)));

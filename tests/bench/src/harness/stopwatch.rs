@@ -36,7 +36,9 @@ impl Stopwatch {
     }
 
     pub(crate) fn stop(self, elements: usize) -> Result<Timing> {
-        let (seconds, ticks, elements) = (self.start.elapsed().as_secs_f64(), Ticks::now()?, elements as f64);
+        let seconds = self.start.elapsed().as_secs_f64();
+        let ticks = Ticks::now()?;
+        let elements = elements as f64;
         Ok(Timing {
             per_second: elements / seconds,
             cpu_ms: (ticks.busy - self.ticks.busy) * TICK_MS / elements,

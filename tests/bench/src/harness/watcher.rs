@@ -39,7 +39,8 @@ pub(crate) fn role(number: usize) -> String {
 impl Watchers {
     /// Subscribes so many at masters with this address.
     pub(crate) async fn subscribe(address: &str, count: usize) -> Result<Self> {
-        let (mut frameworks, mut running) = (Vec::new(), JoinSet::new());
+        let mut frameworks = Vec::new();
+        let mut running = JoinSet::new();
         let (sender, mut received) = mpsc::unbounded_channel();
         for number in 0..count {
             let mut watcher = Watcher { received: sender.clone() };
@@ -66,7 +67,8 @@ impl Watchers {
     /// If they are not in time, or one is offered with other cpus.
     pub(crate) async fn offered(&mut self, agents: usize, cpus: Scalar) -> Result<(Instant, Instant)> {
         let deadline = Deadline::now() + WAIT_TIMEOUT;
-        let (mut seen, mut first) = (BTreeSet::new(), None);
+        let mut seen = BTreeSet::new();
+        let mut first = None;
         loop {
             let received = next(&mut self.received, deadline).await;
             let received = received.with_context(|| format!("{} of {agents} agents were offered", seen.len()))?;

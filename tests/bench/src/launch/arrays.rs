@@ -32,7 +32,8 @@ pub(crate) async fn run(figures: &Figures, peer: Option<HyperQueue>, runs: usize
     let has_slurm = clusters::has_slurm()?;
     let rows = ROWS.into_iter().filter(|(_, array, _)| has_slurm || *array != Array::Sbatch);
     let mut rows: Vec<_> = rows.map(|row| (row, Vec::new())).collect();
-    let (mut floors, mut peers) = (Vec::new(), Vec::new());
+    let mut floors = Vec::new();
+    let mut peers = Vec::new();
     for _ in 0..runs {
         let stopwatch = Stopwatch::start()?;
         xargs::run(ELEMENTS, SLOTS)?;

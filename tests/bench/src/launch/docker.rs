@@ -23,14 +23,16 @@ const CONTAINERS: usize = if cfg!(debug_assertions) { 5 } else { 50 };
 pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
     let docker = image::engine().await?;
     image::busybox(&docker).await?;
-    let (mut rates, mut floors) = (Vec::new(), Vec::new());
+    let mut rates = Vec::new();
+    let mut floors = Vec::new();
     // The first container after a while is slower than all others; nobody shall pay for it.
     engine::containers_per_second(&docker, image::BUSYBOX, 2).await?;
     for _ in 0..runs {
         floors.push(engine::containers_per_second(&docker, image::BUSYBOX, CONTAINERS).await?);
         rates.push(rate(&docker).await?);
     }
-    let (rate, floor) = (median(&mut rates), median(&mut floors));
+    let rate = median(&mut rates);
+    let floor = median(&mut floors);
     figures.print("tasks_per_second", rate, "1/s");
     figures.print("floor_per_second", floor, "1/s");
     figures.print("ratio_to_floor", rate / floor, "1");

@@ -22,8 +22,12 @@ const TASKS: usize = size(10_000);
 pub(crate) async fn run(figures: &Figures, zookeeper: bool, runs: usize) -> Result<()> {
     let mut backend = RegistryBackend::prepare(zookeeper).await?;
     let figures = backend.figures(figures);
-    let (mut rates, mut floors, mut wide) = (Vec::new(), Vec::new(), Vec::new());
-    let (has_tls, mut secured, mut queued) = (clusters::has_tls()?, Vec::new(), [Vec::new(), Vec::new()]);
+    let mut rates = Vec::new();
+    let mut floors = Vec::new();
+    let mut wide = Vec::new();
+    let has_tls = clusters::has_tls()?;
+    let mut secured = Vec::new();
+    let mut queued = [Vec::new(), Vec::new()];
     for _ in 0..runs {
         floors.push(xargs::processes_per_second(TASKS)?);
         rates.push(rate(&mut backend, Open, Scalar::from_milli(100), TASKS).await?);
@@ -38,7 +42,9 @@ pub(crate) async fn run(figures: &Figures, zookeeper: bool, runs: usize) -> Resu
             clusters::end(cluster);
         }
     }
-    let (rate, floor, wide) = (median(&mut rates), median(&mut floors), median(&mut wide));
+    let rate = median(&mut rates);
+    let floor = median(&mut floors);
+    let wide = median(&mut wide);
     figures.print("tasks_per_second", rate, "1/s");
     figures.print("floor_per_second", floor, "1/s");
     figures.print("ratio_to_floor", rate / floor, "1");

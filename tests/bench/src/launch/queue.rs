@@ -15,9 +15,11 @@ struct Runner {
 
 /// Tasks with one CPU per second, from the first offer to the last end. With `state`, the queue has its file there.
 pub(super) async fn rate(master: &str, tasks: usize, state: Option<&std::path::Path>) -> Result<f64> {
-    let (mut queue, mut framework) = (TaskQueue::default(), Framework::builder("bench").master(master));
+    let mut queue = TaskQueue::default();
+    let mut framework = Framework::builder("bench").master(master);
     if let Some(directory) = state {
-        (queue, framework) = (TaskQueue::open(directory.join("queue"))?, framework.id_file(directory.join("id")));
+        queue = TaskQueue::open(directory.join("queue"))?;
+        framework = framework.id_file(directory.join("id"));
     }
     let mut runner = Runner { queue, start: None, time: None, error: None };
     for index in 0..tasks {

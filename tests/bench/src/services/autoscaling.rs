@@ -36,7 +36,8 @@ pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
     plan.agents[0].extend(["--hostname", "127.0.0.1"].map(str::to_owned));
     let cluster = plan.start().await?;
     let marathon = start_marathon(&cluster, &[]).await?;
-    let (api, directory) = (&marathon.api, cluster.directory.path());
+    let api = &marathon.api;
+    let directory = cluster.directory.path();
     let balancer = Balancer::start(directory, cluster.binary(), &api.address).await?;
     let mut requests = Vec::new();
     for run in 0..runs {
@@ -97,7 +98,8 @@ async fn is_measured(api: &Api, name: &str) -> Result<()> {
 
 /// Seconds until the app wants a second instance.
 async fn grows(api: &Api, name: &str) -> Result<f64> {
-    let (start, path) = (Instant::now(), format!("/v2/apps/{name}"));
+    let start = Instant::now();
+    let path = format!("/v2/apps/{name}");
     ensure!(api.get(&path).await?["app"]["instances"] == 1, "{name} has grown before its load did");
     api.shows("the app grows", &path, |answer| (answer["app"]["instances"] == 2).then_some(())).await?;
     Ok(start.elapsed().as_secs_f64())

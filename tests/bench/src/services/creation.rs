@@ -23,7 +23,8 @@ pub(super) async fn measure(figures: &Figures, api: &Api) -> Result<()> {
         api.post("/v2/apps", &app).await?;
         times.push(start.elapsed().as_secs_f64() * 1000.0);
     }
-    let (first, last) = (median(&mut times[..SAMPLE]), median(&mut times[APPS - SAMPLE..]));
+    let first = median(&mut times[..SAMPLE]);
+    let last = median(&mut times[APPS - SAMPLE..]);
     figures.print("create_ms_first_100", first, "ms");
     figures.print("create_ms_last_100_of_1000", last, "ms");
     figures.print("create_ratio", last / first, "1");

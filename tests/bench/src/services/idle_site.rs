@@ -45,7 +45,8 @@ pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
     let marathon = deploy(&masters, &leader).await?;
 
     let mut tasks = tasks_by_agent(&marathon.api).await?;
-    let (mut background, (seen, mut sightings)) = (JoinSet::new(), mpsc::unbounded_channel());
+    let mut background = JoinSet::new();
+    let (seen, mut sightings) = mpsc::unbounded_channel();
     for (id, credential) in agents.ids.iter().zip(credentials) {
         background.spawn(report_usage(
             leader.clone(),
@@ -120,9 +121,12 @@ async fn report_usage(master: String, agent_id: String, credential: Credential, 
 /// The tasks by the id of their agent.
 async fn tasks_by_agent(api: &Api) -> Result<BTreeMap<String, Vec<v1::Subject>>> {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let (framework_id, mut all) = (text(&api.get("/v2/info").await?["frameworkId"]), BTreeMap::<_, Vec<_>>::new());
+    let framework_id = text(&api.get("/v2/info").await?["frameworkId"]);
+    let mut all = BTreeMap::<_, Vec<_>>::new();
     for task in api.get("/v2/tasks").await?["tasks"].as_array().context("a list of tasks")? {
-        let (kind, id, framework_id) = ("task".to_owned(), text(&task["id"]), framework_id.clone());
+        let kind = "task".to_owned();
+        let id = text(&task["id"]);
+        let framework_id = framework_id.clone();
         all.entry(text(&task["slaveId"])).or_default().push(v1::Subject {
             kind,
             id,

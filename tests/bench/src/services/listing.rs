@@ -17,7 +17,8 @@ pub(super) async fn measure(figures: &Figures, api: &Api) -> Result<()> {
     api.put("/v2/groups", &json!({"scaleBy": INSTANCES})).await?;
     api.settles().await?;
     run_all(api, (APPS * INSTANCES) as u64).await?;
-    let (mut times, mut bytes) = (Vec::new(), 0);
+    let mut times = Vec::new();
+    let mut bytes = 0;
     for _ in 0..RUNS {
         let start = Instant::now();
         bytes = api.text("/v2/apps?embed=apps.tasks").await?.len();

@@ -20,12 +20,14 @@ const INSTANCES: u32 = 200;
 const LOOK: Duration = Duration::from_millis(5);
 
 pub(super) async fn measure(figures: &Figures, runs: usize) -> Result<()> {
-    let (mut scaled, mut launched) = (Vec::new(), Vec::new());
+    let mut scaled = Vec::new();
+    let mut launched = Vec::new();
     for _ in 0..runs {
         launched.push(launch().await?);
         scaled.push(scale().await?);
     }
-    let (scaled, launched) = (median(&mut scaled), median(&mut launched));
+    let scaled = median(&mut scaled);
+    let launched = median(&mut launched);
     figures.print("scale_up_per_second", scaled, "1/s");
     figures.print("launches_per_second", launched, "1/s");
     figures.print("scale_up_ratio_to_launches", scaled / launched, "1");

@@ -27,7 +27,8 @@ pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
     };
     api.put("/v2/apply", &json!({"apps": (0..APPS).map(user).collect::<Vec<Value>>()})).await?;
     api.settles().await?;
-    let (mut accepted, mut deployed) = (Vec::new(), Vec::new());
+    let mut accepted = Vec::new();
+    let mut deployed = Vec::new();
     for run in 1..=runs {
         let start = Instant::now();
         api.put(FILE, &content(run)).await?;

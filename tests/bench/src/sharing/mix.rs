@@ -71,7 +71,8 @@ async fn run(sharing: Sharing, seed: u64) -> Result<Outcome> {
     if let Sharing::Guaranteed(role) = sharing {
         succeed(setup.proffer(&format!("role set {role} --guarantee {AGENT}"))).await?;
     }
-    let (start, mut samples) = (Instant::now(), Vec::new());
+    let start = Instant::now();
+    let mut samples = Vec::new();
     let workloads = tokio::select! {
         seconds = Box::pin(run_workloads(&setup, seed)) => seconds?,
         failed = sample_allocation(&setup, &mut samples) => match failed? {},

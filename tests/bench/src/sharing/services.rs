@@ -77,7 +77,8 @@ async fn wait_for_detection(setup: &Setup) -> Result<f64> {
 
 /// Each instance has one CPU, and fails after so many seconds.
 async fn start_service(setup: &Setup, instances: usize, seconds: &str) -> Result<Marathon> {
-    let (cluster, flags) = (&setup.cluster, ["--role", "services"]);
+    let cluster = &setup.cluster;
+    let flags = ["--role", "services"];
     let marathon =
         Box::pin(Marathon::start("marathon", cluster.home(), cluster.binary(), &cluster.address, &flags)).await?;
     let command = format!("'{}' {seconds}; exit 1", setup.timeline.task("instance").join("' '"));

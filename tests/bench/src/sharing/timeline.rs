@@ -26,13 +26,15 @@ impl Timeline {
 
     /// Adds an event, and returns its time.
     pub(super) fn note(&self, name: &str, event: &str) -> Result<f64> {
-        let (time, mut file) = (now(), File::options().create(true).append(true).open(&self.0)?);
+        let time = now();
+        let mut file = File::options().create(true).append(true).open(&self.0)?;
         file.write_all(format!("{time:.3} {name} {event}\n").as_bytes())?;
         Ok(time)
     }
 
     pub(super) fn times(&self, name: &str, event: &str) -> Vec<f64> {
-        let (text, suffix) = (fs::read_to_string(&self.0).unwrap_or_default(), format!(" {name} {event}"));
+        let text = fs::read_to_string(&self.0).unwrap_or_default();
+        let suffix = format!(" {name} {event}");
         text.lines().filter_map(|line| line.strip_suffix(&suffix)?.parse().ok()).collect()
     }
 

@@ -28,7 +28,8 @@ pub(crate) fn run(figures: &Figures, log: Option<&Path>) -> Result<()> {
     figures.print("jobs", workload.jobs.len() as f64, "1");
     figures.print("skipped_jobs", workload.skipped as f64, "1");
     for (suffix, rules) in VARIANTS {
-        let (figures, outcome) = (figures.with_suffix(suffix), replay::run(&workload, rules)?);
+        let figures = figures.with_suffix(suffix);
+        let outcome = replay::run(&workload, rules)?;
         let mut waits: Vec<f64> = outcome.waits.iter().map(|seconds| *seconds as f64 / 60.0).collect();
         let short = workload.jobs.iter().zip(&waits).filter(|(job, _)| job.time_limit <= SHORT_SECONDS);
         let short: Vec<f64> = short.map(|(_, wait)| *wait).collect();

@@ -78,7 +78,10 @@ struct Replay<'a> {
 pub(super) fn run(workload: &Workload, rules: Rules) -> Result<Outcome> {
     let mut replay = Replay::new(workload, rules)?;
     let last = workload.jobs.last().map_or(0, |job| job.submitted);
-    let (mut coming, mut submitted, mut busy, mut last_event) = (workload.jobs.iter().peekable(), 0, 0.0, 0);
+    let mut coming = workload.jobs.iter().peekable();
+    let mut submitted = 0;
+    let mut busy = 0.0;
+    let mut last_event = 0;
     while replay.finished < workload.jobs.len() {
         while let Some((_, task)) = replay.ends.first().filter(|(at, _)| *at <= replay.now).cloned() {
             last_event = replay.now;
@@ -86,7 +89,8 @@ pub(super) fn run(workload: &Workload, rules: Rules) -> Result<Outcome> {
         }
         while let Some(job) = coming.next_if(|job| job.submitted <= replay.now) {
             replay.command(Command::Submit { user: format!("user{}", job.user), spec: Box::new(spec(job)) });
-            (submitted, last_event) = (submitted + 1, replay.now);
+            submitted = submitted + 1;
+            last_event = replay.now;
         }
         replay.inputs.push_back(Input::Tick);
         replay.schedule()?;

@@ -31,7 +31,9 @@ pub(super) struct Workload {
 impl Workload {
     /// Reads a log. The cluster has the CPUs of the header `MaxProcs`, or else those of the widest job.
     pub(super) fn parse(text: &str) -> Result<Self> {
-        let (mut header, mut jobs, mut lines) = (None, Vec::new(), 0);
+        let mut header = None;
+        let mut jobs = Vec::new();
+        let mut lines = 0;
         for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim)) {
             if let Some(comment) = line.strip_prefix(';') {
                 let value = comment.trim().strip_prefix("MaxProcs:").and_then(|rest| rest.split_whitespace().next());
@@ -54,7 +56,8 @@ impl Workload {
     /// overestimate their time by up to four times.
     pub(super) fn synthetic(cpus: u32) -> Self {
         let mut random = Xoshiro256PlusPlus::seed_from_u64(1);
-        let (mut jobs, mut work) = (Vec::new(), 0);
+        let mut jobs = Vec::new();
+        let mut work = 0;
         while work < u64::from(cpus) * 7 * 86_400 * 85 / 100 {
             let hours = if random.random_bool(0.7) { 8 * 3600..18 * 3600 } else { 0..86_400 };
             let run_time = (60.0 * 720_f64.powf(random.random())) as u64;
@@ -116,7 +119,8 @@ mod tests {
 
     #[test]
     fn any_text_is_refused_or_gives_jobs_that_fit() {
-        let (mut random, mut accepted) = (Xoshiro256PlusPlus::seed_from_u64(7), 0);
+        let mut random = Xoshiro256PlusPlus::seed_from_u64(7);
+        let mut accepted = 0;
         let words = ["1", "1", "4", "4", "60", "60", "900", "0", "-1", "0.5", "1e30", "NaN", "\n", "\n;MaxProcs:"];
         for _ in 0..5000 {
             let text: Vec<&str> = (0..14).map(|_| words[random.random_range(0..words.len())]).collect();

@@ -27,13 +27,15 @@ pub(super) async fn measure(figures: &Figures, setup: &Setup) -> Result<()> {
         let answer = client.get(&page).header("host", "arrival.org").send().await?;
         anyhow::Ok(answer.error_for_status()?.text().await?.trim().to_owned())
     };
-    let (mut requests, mut lookups) = (Vec::new(), Vec::new());
+    let mut requests = Vec::new();
+    let mut lookups = Vec::new();
     for round in 0..2 * ARRIVALS {
         let old = answer().await?;
         let mut events = Events::open(api, None).await?;
         api.put("/v2/apps/arrival", &json!({"instances": 2})).await?;
         let is_healthy = |event: &Event| {
-            let (app, alive) = (&event.data["appId"], &event.data["alive"]);
+            let app = &event.data["appId"];
+            let alive = &event.data["alive"];
             event.kind == "health_status_changed_event" && app == "/arrival" && *alive == true
         };
         events.until("the new instance is healthy", is_healthy).await?;

@@ -26,7 +26,8 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
 const RUNS: usize = 11;
 
 pub(super) fn measure(figures: &Figures) -> Result<()> {
-    let (all, one_less) = (answer(TASKS), answer(TASKS - 1));
+    let all = answer(TASKS);
+    let one_less = answer(TASKS - 1);
     let renderer = Renderer::new(BTreeMap::new())?;
     let mut times = Vec::new();
     for _ in 0..RUNS {
@@ -92,7 +93,10 @@ fn running(model: &Model) -> Running {
     for service in model.services.values() {
         for server in service.servers.values() {
             let key = ServerKey { backend: service.name.clone(), server: server.name.clone() };
-            let (id, port, weight, state) = (server.id, server.port, server.weight, server.state);
+            let id = server.id;
+            let port = server.port;
+            let weight = server.weight;
+            let state = server.state;
             let server = RunningServer { id, address: Some(server.address), port, weight, state, sessions: 0 };
             running.servers.insert(key, server);
         }

@@ -40,12 +40,14 @@ pub(crate) async fn run(figures: &Figures) -> Result<()> {
     let mut plan = clusters::plan(1, &format!("cpus:8;mem:4096;ports:[{}]", ports.range()));
     plan.agents[0].extend(["--hostname", "127.0.0.1"].map(str::to_owned));
     let cluster = plan.start().await?;
-    let (directory, binary) = (cluster.directory.path(), cluster.binary());
+    let directory = cluster.directory.path();
+    let binary = cluster.binary();
     let marathon =
         Marathon::start("marathon", directory, binary, &cluster.address, &["--stable-addresses", RANGE]).await?;
     let api = &marathon.api;
     let _proxy = VipProxy::start(directory, binary, &api.address, RANGE)?;
-    let (port, own_port) = (free_port()?, free_port()?);
+    let port = free_port()?;
+    let own_port = free_port()?;
     let app = json!({
         "id": "/web", "cmd": format!("printf %s \"$SERVER\" > cfg; exec {HAPROXY} -f cfg"), "cpus": 1, "mem": 128,
         "env": {"SERVER": SERVER}, "labels": {"VIP_0": format!("/web:{port}")},
@@ -124,7 +126,8 @@ fn connect(address: &str) -> Result<TcpStream> {
 
 fn ask(stream: &mut TcpStream) -> Result<String> {
     stream.write_all(b"GET / HTTP/1.1\r\nHost: web\r\n\r\n")?;
-    let (mut answer, mut buffer) = (Vec::new(), [0; 1024]);
+    let mut answer = Vec::new();
+    let mut buffer = [0; 1024];
     while answer.last() != Some(&b';') {
         let length = stream.read(&mut buffer)?;
         ensure!(length > 0, "the connection was closed");

@@ -24,7 +24,8 @@ pub fn proffer(commit: &str) -> Result<PathBuf> {
         Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize().context("find the repository")?;
     let releases = repository.join("target/releases");
     fs::create_dir_all(&releases).context("make the directory of past releases")?;
-    let (source, built) = (releases.join(commit), releases.join(format!("proffer-{commit}")));
+    let source = releases.join(commit);
+    let built = releases.join(format!("proffer-{commit}"));
     let lock = File::create(releases.join("lock")).context("make a lock")?;
     let _turn = Flock::lock(lock, FlockArg::LockExclusive).map_err(|(_, error)| error).context("wait for a lock")?;
     if built.exists() {

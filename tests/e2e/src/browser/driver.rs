@@ -44,7 +44,8 @@ impl Driver {
     pub(super) async fn start() -> Result<Self> {
         harness::require!(Program("chromedriver"));
         let directory = harness::directory("browser").context("make a directory")?;
-        let (home, port) = (directory.path().to_owned(), own_port()?);
+        let home = directory.path().to_owned();
+        let port = own_port()?;
         let places =
             ["HOME", "TMPDIR", "XDG_CONFIG_HOME", "XDG_CACHE_HOME"].map(|name| (name, home.display().to_string()));
         let buses = ["DBUS_SESSION_BUS_ADDRESS", "DBUS_SYSTEM_BUS_ADDRESS"].map(|name| (name, "disabled:".to_owned()));

@@ -160,7 +160,8 @@ impl Browser {
         match done {
             Ok(value) => Ok(value),
             Err(error) => {
-                let (url, text) = (self.url().await?, self.text().await?);
+                let url = self.url().await?;
+                let text = self.text().await?;
                 Err(error.context(format!("{}\n{url} shows:\n{text:.3000}", last.take())))
             }
         }

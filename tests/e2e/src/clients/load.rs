@@ -49,7 +49,9 @@ impl Load {
             let kept = number % 2;
             let client =
                 Client::builder().pool_max_idle_per_host(kept).no_proxy().timeout(crate::wait::WAIT_TIMEOUT).build()?;
-            let (url, host, count) = (format!("http://127.0.0.1:{port}/"), host.to_owned(), Arc::clone(&count));
+            let url = format!("http://127.0.0.1:{port}/");
+            let host = host.to_owned();
+            let count = Arc::clone(&count);
             clients.push(tokio::spawn(async move {
                 while !count.done.load(Ordering::Relaxed) {
                     match ask(&client, &url, &host).await {
@@ -86,7 +88,8 @@ impl Load {
     /// Names those that were not.
     pub async fn end(self) -> Result<usize> {
         let Outcome { answers, failures } = self.outcome().await?;
-        let (failed, all) = (failures.len(), answers + failures.len());
+        let failed = failures.len();
+        let all = answers + failures.len();
         ensure!(failed == 0, "{failed} of {all} requests failed: {:?}", &failures[..failed.min(5)]);
         Ok(answers)
     }

@@ -25,7 +25,8 @@ impl Poller {
     #[must_use]
     pub fn start(web: &Web, ports: &Ports) -> Self {
         let (stop, mut stopped) = oneshot::channel();
-        let (web, ports) = (web.clone(), ports.all());
+        let web = web.clone();
+        let ports = ports.all();
         let rounds = tokio::spawn(async move {
             let mut rounds = Vec::new();
             while stopped.try_recv() == Err(oneshot::error::TryRecvError::Empty) {

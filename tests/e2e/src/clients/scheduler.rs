@@ -79,7 +79,8 @@ impl Scheduler {
         let first = events.message().await.context("read the first event")?.context("the stream ended at once")?;
         let epoch = first.epoch;
         let Some(event::Event::Subscribed(subscribed)) = first.event else { bail!("the first event is {first:?}") };
-        let (offers, updates) = (Vec::new(), VecDeque::new());
+        let offers = Vec::new();
+        let updates = VecDeque::new();
         Ok(Self { client, subscribed, epoch, log, events, offers, updates, requests: 0 })
     }
 
@@ -114,7 +115,8 @@ impl Scheduler {
             .context("no update in time")?
             .context("wait for an update")?;
         let status = self.updates.pop_front().context("an update was just there")?;
-        let (task_id, sequence) = (status.task_id.clone(), status.sequence);
+        let task_id = status.task_id.clone();
+        let sequence = status.sequence;
         let acknowledgements = vec![Acknowledgement { task_id, sequence }];
         let request = AcknowledgeRequest { session_id: self.session(), acknowledgements };
         self.client.acknowledge(request).await.context("acknowledge")?;

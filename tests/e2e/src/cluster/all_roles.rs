@@ -31,7 +31,8 @@ impl AllRoles {
     pub async fn start(agents: usize) -> Result<Self> {
         harness::require!(Program("haproxy"));
         let services = Services::start(agents, |_| {}).await?;
-        let (cluster, marathon) = (&services.cluster, &services.marathon.api.address);
+        let cluster = &services.cluster;
+        let marathon = &services.marathon.api.address;
         let names = NameServer::start(cluster.home(), cluster.binary(), &cluster.address, marathon)?;
         let batch = Batch::start(cluster).await?;
         let balancer = Balancer::start(cluster.home(), cluster.binary(), marathon).await?;

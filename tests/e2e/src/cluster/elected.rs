@@ -206,7 +206,8 @@ impl Elected {
         if index > 0 {
             arguments.extend(self.auth.flags(Role::Master));
         }
-        let (name, directory) = (format!("master{index}"), self.directory.path());
+        let name = format!("master{index}");
+        let directory = self.directory.path();
         let process =
             Process::start_with(&name, directory, &self.binary, &arguments, &[logins_below(directory)])?.watched();
         self.masters[index].process = Some(process);

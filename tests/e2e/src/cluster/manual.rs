@@ -44,7 +44,8 @@ impl ManualCluster {
         let directory = harness::directory("cluster").context("make a directory")?;
         // Tasks of other users have to reach their sandboxes.
         std::fs::set_permissions(&directory, std::os::unix::fs::PermissionsExt::from_mode(0o755))?;
-        let (binary, masters) = (proffer(Profile::Dev)?, address()?);
+        let binary = proffer(Profile::Dev)?;
+        let masters = address()?;
         Ok(Self { _cleanup: KillOnDrop(directory.path().to_owned()), directory, binary, masters })
     }
 

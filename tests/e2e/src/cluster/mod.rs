@@ -126,7 +126,8 @@ impl Plan {
         for _ in self.agents.iter().filter(|_| self.proxied) {
             links.push(Proxy::start(&address).await?);
         }
-        let (agents, disks) = (Vec::new(), Vec::new());
+        let agents = Vec::new();
+        let disks = Vec::new();
         let mut cluster =
             Cluster { agents, master, address, auth, links, cleanup, disks, directory, plan: self, binary };
         for index in 0..cluster.plan.agents.len() {
@@ -245,7 +246,8 @@ impl Cluster {
         arguments.push(self.agent_directory(index).display().to_string());
         arguments.extend(self.auth.flags(Role::Agent));
         arguments.extend(self.plan.agents[index].iter().cloned());
-        let (name, directory) = (format!("agent{index}"), self.directory.path());
+        let name = format!("agent{index}");
+        let directory = self.directory.path();
         match self.plan.machines.get(index) {
             Some(machine) => {
                 machine.start(&name, directory, &self.binary, &arguments, &self.plan.environment).map(Process::watched)

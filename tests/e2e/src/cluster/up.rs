@@ -22,7 +22,8 @@ pub const FREE_PORTS: [&str; 8] = ["--marathon-port", "0", "--batch-port", "0", 
 /// Variables that give marathon-lite service ports of its own, because HAProxy would share them with another test's.
 #[must_use]
 pub fn service_ports(ports: &Ports) -> [(&'static str, String); 2] {
-    let (first, last) = (ports.all().start.to_string(), (ports.all().end - 1).to_string());
+    let first = ports.all().start.to_string();
+    let last = (ports.all().end - 1).to_string();
     [("PROFFER_MARATHON_LOCAL_PORT_MIN", first), ("PROFFER_MARATHON_LOCAL_PORT_MAX", last)]
 }
 
@@ -50,7 +51,8 @@ impl LocalCluster {
 
     #[must_use]
     pub fn up_with(agents: u32, flags: &[&str], environment: &[(&str, &str)]) -> Self {
-        let (home, port) = (harness::directory("up").unwrap(), own_port().unwrap());
+        let home = harness::directory("up").unwrap();
+        let port = own_port().unwrap();
         let ports = [Ports::claim().unwrap(), Ports::claim().unwrap()];
         let mut command = Command::new(program());
         command.args(["up", "--port", &port.to_string(), "--agents", &agents.to_string()]).args(FREE_PORTS);

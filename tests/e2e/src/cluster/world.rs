@@ -132,7 +132,8 @@ impl<C: Running> World<C> {
     #[must_use]
     pub fn request(&self, incarnation: u64) -> SubscribeRequest {
         let subscribed = &self.scheduler.subscribed;
-        let (id, name) = (subscribed.framework_id.clone(), "faults".to_owned());
+        let id = subscribed.framework_id.clone();
+        let name = "faults".to_owned();
         let framework = Some(FrameworkInfo { id, name, ..FrameworkInfo::default() });
         SubscribeRequest { framework, incarnation, cluster_id: subscribed.cluster_id.clone(), ..Default::default() }
     }

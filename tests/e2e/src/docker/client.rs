@@ -66,7 +66,8 @@ impl Client {
     /// Runs a script that must succeed, and returns its trimmed standard output.
     pub async fn run(&self, script: &str) -> Result<String> {
         let output = self.output(script).await?;
-        let (out, errors) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+        let out = String::from_utf8_lossy(&output.stdout);
+        let errors = String::from_utf8_lossy(&output.stderr);
         ensure!(output.status.success(), "{script}\n{}\n{out}{errors}", output.status);
         Ok(out.trim().to_owned())
     }

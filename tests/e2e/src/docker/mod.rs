@@ -184,7 +184,9 @@ impl PoolPlan {
         for (flags, engine) in plan.agents.iter_mut().zip(engines) {
             flags.extend(["--docker-socket".to_owned(), engine.socket().display().to_string()]);
         }
-        let (binary, master, machines) = (Some(binary), words(self.master), machines.to_vec());
+        let binary = Some(binary);
+        let master = words(self.master);
+        let machines = machines.to_vec();
         Plan { binary, security: self.security, master, host: TEST_HOST, machines, ..plan }
     }
 }
@@ -262,7 +264,8 @@ impl Pool {
     }
 
     async fn join_engines(&self) -> Result<()> {
-        let (first, address) = (self.engine(0), &self.machines[0].address);
+        let first = self.engine(0);
+        let address = &self.machines[0].address;
         first.run(&format!("docker swarm init --advertise-addr {address}")).await?;
         let token = first.run("docker swarm join-token --quiet worker").await?;
         for index in 1..self.engines.len() {

@@ -217,7 +217,8 @@ fn start(machine: Option<&Machine>, directory: &Path, keeps_containers: bool, ki
             // The engine starts itself anew for some work, so a loader with other libraries would not be enough.
             let script = format!("mount -t overlay overlay -o \"lowerdir=$0:/usr\" /usr\n{}", kind.script());
             let before = ["--mount", "sh", "-ec", &script, &programs.display().to_string()].map(str::to_owned);
-            (program, arguments) = ("unshare", before.into_iter().chain(arguments).collect());
+            program = "unshare";
+            arguments = before.into_iter().chain(arguments).collect();
         }
         return machine.start("dockerd", directory, Path::new(program), &arguments, &environment).map(Process::watched);
     }

@@ -57,7 +57,10 @@ impl Pebble {
         let directory = directory.join("pebble");
         fs::create_dir_all(&directory)?;
         let authority = super::https::certify(&directory)?;
-        let (port, management, dns, dns_management) = (free_port()?, free_port()?, free_port()?, free_port()?);
+        let port = free_port()?;
+        let management = free_port()?;
+        let dns = free_port()?;
+        let dns_management = free_port()?;
         let config = json!({"pebble": {
             "listenAddress": format!("{host}:{port}"),
             "managementListenAddress": format!("127.0.0.1:{management}"),
@@ -108,7 +111,8 @@ impl Pebble {
     }
 
     async fn ask(&self, host: &str, port: u16, flag: &str) -> Result<(String, String)> {
-        let (resolve, url) = (format!("{host}:{port}:127.0.0.1"), format!("https://{host}:{port}/"));
+        let resolve = format!("{host}:{port}:127.0.0.1");
+        let url = format!("https://{host}:{port}/");
         let arguments = [flag, "--resolve", &resolve, "--write-out", "\u{1}%{certs}", &url];
         let printed = curl(&self.root(), &arguments).await?;
         let (body, certificates) = printed.split_once('\u{1}').context("curl printed no certificates")?;

@@ -21,7 +21,8 @@ pub struct Postgres {
 impl Postgres {
     pub async fn start(password: &'static str) -> Result<Self> {
         harness::require!(File("/usr/lib/postgresql"), Program("psql"));
-        let (directory, port) = (harness::directory("postgres")?, own_port()?);
+        let directory = harness::directory("postgres")?;
+        let port = own_port()?;
         fs::write(directory.path().join("password"), password)?;
         if Uid::effective().is_root() {
             std::os::unix::fs::chown(directory.path(), Some(NOBODY), Some(NOBODY))?;

@@ -29,7 +29,8 @@ fn environment(requirements: &Path) -> Result<PathBuf> {
 /// also pin the indirect dependencies, because old packages ask for versions that are no longer available.
 pub fn download(requirements: &Path) -> Result<PathBuf> {
     let home = environment(requirements)?;
-    let (python, complete) = (home.join("bin/python"), home.join("complete"));
+    let python = home.join("bin/python");
+    let complete = home.join("complete");
     let lock = File::create(home.with_extension("lock")).context("make a lock")?;
     let _turn = Flock::lock(lock, FlockArg::LockExclusive).map_err(|(_, error)| error).context("wait for a lock")?;
     if !complete.exists() {

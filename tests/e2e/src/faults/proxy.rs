@@ -317,7 +317,8 @@ mod tests {
     #[tokio::test]
     async fn a_cut_way_there_loses_what_is_sent_and_its_connection_in_the_end() -> Result<()> {
         let mut world = World::start().await?;
-        let (mut stream, mut other) = (world.connect().await?, world.connect().await?);
+        let mut stream = world.connect().await?;
+        let mut other = world.connect().await?;
         answers(&mut stream, 1).await?;
         answers(&mut other, 2).await?;
         world.proxy.cut_to_server();

@@ -101,7 +101,9 @@ fn ends<'a>(history: &'a History, found: &mut Found) -> BTreeMap<&'a TaskKey, &'
         let differs = is_terminal(seen.state) && seen.state != end.state;
         let lives = !is_terminal(seen.state) && seen.state != TaskState::TaskUnknown && !again;
         if differs || lives {
-            let (key, state, end) = (&seen.key, seen.state.as_str_name(), end.state.as_str_name());
+            let key = &seen.key;
+            let state = seen.state.as_str_name();
+            let end = end.state.as_str_name();
             found.add(Rule::TerminalStatesAreFinal, format!("{key} is {state} after {end}"));
         }
     }
@@ -220,7 +222,8 @@ fn epochs(history: &History, found: &mut Found) {
     }
     let ran: BTreeSet<(&TaskKey, &str)> = history.runs.iter().map(|run| (&run.key, run.agent.as_str())).collect();
     for launch in &history.launches {
-        let (key, epoch) = (&launch.key, launch.offer_epoch);
+        let key = &launch.key;
+        let epoch = launch.offer_epoch;
         if launch.outcome == Outcome::Accepted && epoch < launch.session_epoch {
             let detail = format!("{key} was launched on an offer of epoch {epoch} in epoch {}", launch.session_epoch);
             found.add(Rule::NoOfferOfAnOldEpochIsHonoured, detail);

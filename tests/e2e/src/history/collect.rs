@@ -29,7 +29,8 @@ pub async fn observe(cluster: &impl Running, log: &Log) -> Result<()> {
 /// What an agent shows of itself.
 pub async fn shown(auth: &Auth, address: &str) -> Result<serde_json::Value> {
     let answer = auth.http().get(address, "/api/v1/state")?.send().await?;
-    let (status, body) = (answer.status(), answer.text().await?);
+    let status = answer.status();
+    let body = answer.text().await?;
     anyhow::ensure!(status.is_success(), "{status}: {body}");
     Ok(serde_json::from_str(&body)?)
 }

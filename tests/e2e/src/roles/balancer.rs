@@ -51,7 +51,9 @@ impl Balancer {
     /// The same with this port for virtual hosts.
     pub async fn start_at(directory: &Path, binary: &Path, marathon: &str, http: u16) -> Result<Self> {
         harness::require!(Program("haproxy"), Program("/bin/busybox"));
-        let (own, stats, https) = (free_port()?, free_port()?, free_port()?);
+        let own = free_port()?;
+        let stats = free_port()?;
+        let https = free_port()?;
         let home = directory.join("haproxy");
         let own = format!("127.0.0.1:{own}");
         let flags = [
@@ -70,7 +72,8 @@ impl Balancer {
         arguments.extend(auth.flags(Role::Balancer));
         arguments.extend(auth.tokens().map(|tokens| format!("--master={}", tokens.master)));
         let process = Process::start("haproxy-gen", directory, binary, &arguments)?.watched();
-        let (directory, binary) = (directory.to_owned(), binary.to_owned());
+        let directory = directory.to_owned();
+        let binary = binary.to_owned();
         let balancer =
             Self { process, _haproxy: KillOnDrop(home), http, https, own, auth, directory, binary, arguments };
         balancer.answers().await?;

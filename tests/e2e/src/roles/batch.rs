@@ -43,7 +43,8 @@ impl Batch {
     }
 
     async fn launch(cluster: &Cluster, flags: &[&str], environment: &[(String, String)]) -> Result<Self> {
-        let (address, links) = (format!("127.0.0.1:{}", free_port()?), cluster.home().join("bin"));
+        let address = format!("127.0.0.1:{}", free_port()?);
+        let links = cluster.home().join("bin");
         let home = cluster.home().join("batch").display().to_string();
         let mut arguments =
             ["batch", "--master", &cluster.address, "--listen", &address, "--dir", &home].map(str::to_owned).to_vec();

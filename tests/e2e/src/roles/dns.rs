@@ -22,7 +22,8 @@ pub struct NameServer {
 impl NameServer {
     /// Starts one that follows the master and the marathon-lite at these addresses.
     pub fn start(directory: &Path, binary: &Path, master: &str, marathon: &str) -> Result<Self> {
-        let (port, http) = (free_port()?.to_string(), free_port()?.to_string());
+        let port = free_port()?.to_string();
+        let http = free_port()?.to_string();
         let listen = format!("127.0.0.1:{port}");
         let home = directory.join("dns").display().to_string();
         let own = ["dns", "--dir", &home, "--listen", &listen, "--http-port", &http, "--forward", "none"];

@@ -45,7 +45,9 @@ impl Marathon {
         arguments.extend(auth.flags(Role::Framework));
         auth.note(&address);
         let process = Process::start(name, directory, binary, &arguments)?.watched();
-        let (name, directory, binary) = (name.to_owned(), directory.to_owned(), binary.to_owned());
+        let name = name.to_owned();
+        let directory = directory.to_owned();
+        let binary = binary.to_owned();
         let marathon = Self { process, api: Api::new(&address), name, directory, binary, arguments };
         marathon.api.answers().await?;
         Ok(marathon)

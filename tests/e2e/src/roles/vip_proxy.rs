@@ -19,7 +19,8 @@ impl VipProxy {
     /// caller must have entered a [`crate::process::machine::Network`].
     pub fn start(directory: &Path, binary: &Path, marathon: &str, range: &str) -> Result<Self> {
         harness::require!(Program("haproxy"));
-        let (home, auth) = (directory.join("vip-proxy"), Auth::at(marathon));
+        let home = directory.join("vip-proxy");
+        let auth = Auth::at(marathon);
         let own = format!("haproxy-gen --stable-addresses {range} --marathon {marathon} --listen 127.0.0.1:0");
         let mut arguments: Vec<String> = own.split(' ').map(str::to_owned).collect();
         arguments.extend(["--stop-haproxy".to_owned(), format!("--dir={}", home.display())]);

@@ -35,7 +35,8 @@ impl Session {
 
     /// Sends the next number, and checks the answer.
     pub async fn check(&mut self) -> Result<()> {
-        let (name, number) = (&self.name, self.answers + 2);
+        let name = &self.name;
+        let number = self.answers + 2;
         self.input.write_all(format!("{number}\n").as_bytes()).await.with_context(|| format!("{name} has ended"))?;
         let answer =
             timeout(2 * WAIT_TIMEOUT, self.output.next_line()).await.with_context(|| format!("{name} hangs"))??;

@@ -118,7 +118,8 @@ impl Web {
     #[must_use]
     pub fn extremes(&self, app: &str, since: usize) -> Extremes {
         let wrote = self.wrote(app);
-        let (mut running, mut up) = (BTreeSet::new(), BTreeSet::new());
+        let mut running = BTreeSet::new();
+        let mut up = BTreeSet::new();
         let mut extremes = Extremes { fewest_up: usize::MAX, most_running: 0 };
         for (index, one) in wrote.iter().enumerate() {
             match one.what {

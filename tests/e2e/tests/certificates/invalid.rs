@@ -13,7 +13,8 @@ async fn last_words(site: &ManualCluster, name: &str, flags: &str) -> Result<Str
 
 #[harness::test]
 async fn wrong_tokens_are_explained() -> Result<()> {
-    let (site, other) = (ManualCluster::new()?, ManualCluster::new()?);
+    let site = ManualCluster::new()?;
+    let other = ManualCluster::new()?;
     let _masters = (site.found("").await?, other.found("").await?);
     let once = site.run("token create agent --uses 1 --quiet").await?;
     let _first = site.agent("first", &format!("--join {once}"))?;
@@ -60,7 +61,8 @@ async fn a_clock_that_is_off_by_a_day_is_named() -> Result<()> {
     let token = site.run("token create agent --quiet").await?;
     for (name, offset) in [("behind", "-1d"), ("ahead", "+1d")] {
         let directory = site.home().join(name).display().to_string();
-        let (binary, join) = (site.binary().display().to_string(), token.as_str());
+        let binary = site.binary().display().to_string();
+        let join = token.as_str();
         let line =
             ["-m", "-f", offset, &binary, "agent", "--listen", "127.0.0.1:0", "--dir", &directory, "--join", join];
         let arguments = line.map(str::to_owned);

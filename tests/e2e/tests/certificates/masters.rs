@@ -10,7 +10,9 @@ use nix::sys::signal::Signal;
 
 #[harness::test]
 async fn a_standby_takes_over_with_users_certificates_and_the_audit_log() -> Result<()> {
-    let (ensemble, mut site, second) = (Ensemble::start(1).await?, ManualCluster::new()?, address()?);
+    let ensemble = Ensemble::start(1).await?;
+    let mut site = ManualCluster::new()?;
+    let second = address()?;
     let zk = format!("--zk {} --zk-session-timeout 8s", ensemble.address("/proffer"));
     let mut first = site.found(&zk).await?;
     let line = format!("master --secure --listen {second} {zk}");
@@ -23,7 +25,8 @@ async fn a_standby_takes_over_with_users_certificates_and_the_audit_log() -> Res
     site.eventually("token create agent", |command| command.ends_with(&format!(",{second}"))).await?;
     site.masters = format!("{},{second}", site.masters);
     let _agent = join_agent(&site, "agent").await?;
-    let (joe, (_run, task)) = (site.run("user add joe --may view --quiet").await?, start_lasting(&site).await?);
+    let joe = site.run("user add joe --may view --quiet").await?;
+    let (_run, task) = start_lasting(&site).await?;
     let has_entry = || std::fs::read(site.home().join("second/history/history.sqlite-wal")).ok();
     let is_there = |bytes: &Vec<u8>| bytes.windows(12).any(|part| part == b"joe may view");
     e2e::wait::until("the standby has the entry", || async { has_entry().filter(is_there) }).await?;

@@ -44,8 +44,12 @@ async fn tasks(site: &ManualCluster) -> Result<Vec<(Value, Value)>> {
 
 #[harness::test]
 async fn a_running_cluster_is_secured_without_ending_a_task() -> Result<()> {
-    let (ensemble, mut site) = (Ensemble::start(1).await?, ManualCluster::new()?);
-    let (own, other, marathon, batch) = (site.masters.clone(), address()?, address()?, address()?);
+    let ensemble = Ensemble::start(1).await?;
+    let mut site = ManualCluster::new()?;
+    let own = site.masters.clone();
+    let other = address()?;
+    let marathon = address()?;
+    let batch = address()?;
     site.masters = ensemble.address("/proffer");
     let mut first = Role::start(&site, "first", format!("master --listen {own} --zk {}", site.masters))?;
     site.connected(0).await?;

@@ -15,7 +15,8 @@ use std::sync::{
 async fn certificates_are_renewed_and_recovered_after_all_have_expired() -> Result<()> {
     let flags = "--certificate-lifetime 8s";
     let Small { site, mut master, mut agent } = Small::start(flags).await?;
-    let ((_run, task), first) = (start_lasting(&site).await?, agent_machine(&site).await?);
+    let (_run, task) = start_lasting(&site).await?;
+    let first = agent_machine(&site).await?;
     site.eventually(MACHINES, |list| {
         machine(list, "agent:").is_some_and(|now| now["expires_ms"] != first["expires_ms"])
     })
@@ -55,7 +56,8 @@ async fn an_agent_that_was_off_for_too_long_comes_back_with_a_new_token() -> Res
 #[harness::test]
 async fn the_authority_is_replaced_while_a_task_runs() -> Result<()> {
     let Small { site, master: _master, mut agent } = Small::start("").await?;
-    let ((_run, task), old_authority) = (start_lasting(&site).await?, site.run("ca show").await?);
+    let (_run, task) = start_lasting(&site).await?;
+    let old_authority = site.run("ca show").await?;
     let old_token = site.run("user add joe --may view --quiet").await?;
     let old_certificate = std::fs::read(site.home().join("agent/security/certificate.pem"))?;
 
@@ -129,7 +131,8 @@ async fn an_agent_cannot_register_under_the_id_of_another() -> Result<()> {
 
 #[harness::test]
 async fn an_agent_with_a_new_address_gets_a_certificate_for_it_and_its_instances_follow() -> Result<()> {
-    let (site, marathon) = (ManualCluster::new()?, address()?);
+    let site = ManualCluster::new()?;
+    let marathon = address()?;
     let _master = site.found("").await?;
     let token = site.run("token create agent --quiet").await?;
     let mut agent = site.agent("agent", &format!("--hostname 127.0.0.5 --join {token}"))?;

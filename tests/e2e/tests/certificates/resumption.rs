@@ -32,7 +32,9 @@ async fn is_resumed(master: &str, credential: &Credential) -> Result<bool> {
 
 #[harness::test]
 async fn a_standby_resumes_sessions_once_it_leads() -> Result<()> {
-    let (ensemble, mut site, second) = (Ensemble::start(1).await?, ManualCluster::new()?, address()?);
+    let ensemble = Ensemble::start(1).await?;
+    let mut site = ManualCluster::new()?;
+    let second = address()?;
     let zk = format!("--zk {} --zk-session-timeout 8s", ensemble.address("/proffer"));
     let mut leader = site.found(&zk).await?;
     let token = site.run("token create master --quiet").await?;
@@ -65,7 +67,8 @@ async fn tickets_end_with_the_authority() -> Result<()> {
 #[harness::test]
 async fn a_revoked_machine_is_refused_although_it_has_a_ticket() -> Result<()> {
     let Small { site, master: _master, agent: _agent } = Small::start("").await?;
-    let (credential, machine) = (agent_credential(&site)?, agent_machine(&site).await?);
+    let credential = agent_credential(&site)?;
+    let machine = agent_machine(&site).await?;
     is_resumed(&site.masters, &credential).await?;
     site.run(&format!("token withdraw {}", machine["principal"].as_str().unwrap())).await?;
     assert!(is_resumed(&site.masters, &credential).await?);

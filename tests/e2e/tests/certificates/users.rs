@@ -79,7 +79,9 @@ async fn the_last_administrator_stays_and_gets_a_lost_token_back() -> Result<()>
 
 #[harness::test]
 async fn a_cluster_of_one_machine_asks_for_credentials_from_its_first_user_on() -> Result<()> {
-    let (site, marathon, batch) = (ManualCluster::new()?, address()?, address()?);
+    let site = ManualCluster::new()?;
+    let marathon = address()?;
+    let batch = address()?;
     let port = |address: &str| address.rsplit(':').next().unwrap_or_default().to_owned();
     let ports =
         format!("--port {} --marathon-port {} --batch-port {}", port(&site.masters), port(&marathon), port(&batch));
@@ -145,7 +147,8 @@ async fn other_clients_can_use_the_names_in_dns() -> Result<()> {
     harness::require!(Program("curl"));
     let site = e2e::cluster::manual::ManualCluster::new()?;
     let _master = site.found("").await?;
-    let (token, marathon) = (site.run("token create service --quiet").await?, e2e::cluster::manual::address()?);
+    let token = site.run("token create service --quiet").await?;
+    let marathon = e2e::cluster::manual::address()?;
     let _marathon = site.start("marathon", &format!("marathon --join {token} --listen {marathon}"))?;
     site.eventually("server list", |servers| servers.contains(&marathon)).await?;
     std::fs::write(site.home().join("ca.pem"), site.run("ca show").await?)?;

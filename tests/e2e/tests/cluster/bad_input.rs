@@ -44,7 +44,8 @@ async fn a_malformed_task_is_refused_and_the_others_run() -> Result<()> {
         .map(|verdict| (verdict.task_id.as_str(), verdict.rejection.as_ref().map_or("", |rejection| &rejection.field)))
         .collect();
     let at = "accepts[0].operations[0].launch.tasks";
-    let (id, name) = (format!("{at}[0].id"), format!("{at}[2].resources[2].name"));
+    let id = format!("{at}[0].id");
+    let name = format!("{at}[2].resources[2].name");
     assert_eq!(told, [("bad/id", id.as_str()), ("good", ""), ("nameless", name.as_str())]);
     scheduler.reaches("good", TaskState::TaskFinished).await?;
     Ok(())

@@ -297,7 +297,8 @@ async fn gpus_without_device_files_are_a_problem() -> Result<()> {
 #[harness::test]
 async fn nvidia_smi_loads_the_driver_after_a_boot() -> Result<()> {
     let root = harness::directory("files")?;
-    let (place, card) = (root.path().display(), root.path().join("sys/bus/pci/devices/0000:00:00.0"));
+    let place = root.path().display();
+    let card = root.path().join("sys/bus/pci/devices/0000:00:00.0");
     imitate_nvidia(&root.path().join("loaded"), 0, Some(STAND_INS[0]))?;
     fs::create_dir_all(&card)?;
     fs::write(card.join("vendor"), "0x10de\n")?;

@@ -40,7 +40,8 @@ async fn anybody_deploys_apps_as_the_agents_user() -> Result<()> {
     let home = cluster.directory.path();
     let marathon = Marathon::start("marathon", home, cluster.binary(), &cluster.address, &[]).await?;
     assert!(marathon.process.printed().contains(WARNING), "{}", marathon.process.printed());
-    let (file, user) = (home.join("user"), own_user()?);
+    let file = home.join("user");
+    let user = own_user()?;
     let line = format!("id -un > {}; exec sleep 1000", file.display());
     marathon.api.post("/v2/apps", &json!({"id": "/app", "cmd": line, "cpus": 0.1, "mem": 16})).await?;
     until("the app runs as the agent's user", || async {

@@ -9,7 +9,11 @@ use proffer_proto::v1::{TaskInfo, TaskState};
 
 #[harness::test]
 async fn a_task_gets_a_core_and_its_scheduler_gets_the_usage() -> Result<()> {
-    run_pinned_and_measured(|task| (task.exclusive_cores, task.report_usage) = (Some(true), Some(true))).await
+    run_pinned_and_measured(|task| {
+        task.exclusive_cores = Some(true);
+        task.report_usage = Some(true);
+    })
+    .await
 }
 
 #[harness::test]

@@ -57,7 +57,8 @@ async fn a_restarted_master_knows_its_frameworks_and_their_tasks() -> Result<()>
     let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
     scheduler.run(witnessed(&cluster, "long", "sleep 4")).await?;
     scheduler.reaches("long", TaskState::TaskRunning).await?;
-    let (first, log) = (scheduler.subscribed.clone(), scheduler.log.clone());
+    let first = scheduler.subscribed.clone();
+    let log = scheduler.log.clone();
     cluster.restart_master().await?;
     let framework =
         FrameworkInfo { id: first.framework_id.clone(), name: "e2e".to_owned(), ..FrameworkInfo::default() };

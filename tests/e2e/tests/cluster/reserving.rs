@@ -116,7 +116,8 @@ async fn data_returns_with_a_gone_agents_directory_and_only_volume_rm_destroys_i
 }
 
 async fn in_pages_of_one(cluster: &Cluster) -> Result<Vec<String>> {
-    let (mut ids, mut token) = (Vec::new(), String::new());
+    let mut ids = Vec::new();
+    let mut token = String::new();
     loop {
         let request = ListVolumesRequest { page: Some(Page { size: 1, token }) };
         let page = cluster.operator().await?.list_volumes(request).await?.into_inner();

@@ -34,7 +34,8 @@ async fn of_two_schedulers_with_the_same_incarnation_the_later_one_stays() -> Re
     let start = async || {
         let framework =
             Framework::builder("twins").master(&cluster.address).id_file(&id_file).incarnation(0).build()?;
-        let (handle, (sender, subscribed)) = (framework.handle(), oneshot::channel());
+        let handle = framework.handle();
+        let (sender, subscribed) = oneshot::channel();
         let running = tokio::spawn(async move { framework.run(&mut Twin { subscribed: Some(sender) }).await });
         subscribed.await.context("the scheduler subscribes")?;
         anyhow::Ok((running, handle))

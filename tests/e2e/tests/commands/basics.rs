@@ -30,7 +30,8 @@ fn the_master_lists_both_frameworks_as_soon_as_the_cluster_is_up() {
 #[harness::test]
 fn addresses_of_other_servers_are_noticed() {
     let cluster = LocalCluster::up(1);
-    let (master, marathon) = (cluster.address.as_str(), cluster.marathon.as_str());
+    let master = cluster.address.as_str();
+    let marathon = cluster.marathon.as_str();
     for (command, said) in [
         (["agents", "--master", marathon].as_slice(), "the server at this address is not a master"),
         (&["app", "list", "--marathon", master], "the server at this address is not marathon-lite"),
@@ -286,7 +287,8 @@ fn agents_are_taken_out_of_use_and_given_back() {
         let agents = cluster.json(&["agents", "--json"]);
         agents.as_array().unwrap().iter().map(|agent| agent[key].as_str().unwrap().to_owned()).collect()
     };
-    let (ids, hostnames) = (agents("id"), agents("hostname"));
+    let ids = agents("id");
+    let hostnames = agents("hostname");
     cluster.proffer(&["agent", "drain", &hostnames[0], "--deadline", "10s", "--wait"]).success().stdout("");
     assert_eq!(agents("duty")[0], "DRAINED");
     cluster.proffer(&["agent", "drain", &ids[0]]).success();

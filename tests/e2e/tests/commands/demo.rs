@@ -13,7 +13,8 @@ const NOBODY: u32 = 65534;
 
 /// Runs the demo, which must pass and leave no files. Returns the names of its parts.
 fn demo(mut command: Command, directory: &Path) -> Vec<String> {
-    let (temporary, ports) = (harness::directory("files").unwrap(), Ports::claim().unwrap());
+    let temporary = harness::directory("files").unwrap();
+    let ports = Ports::claim().unwrap();
     fs::set_permissions(&temporary, Permissions::from_mode(0o777)).unwrap();
     command.args(["demo", "--json"]).current_dir(directory).envs(service_ports(&ports)).env("TMPDIR", temporary.path());
     let output = command.env("HOME", directory).output().unwrap();
@@ -27,7 +28,8 @@ fn demo(mut command: Command, directory: &Path) -> Vec<String> {
 #[harness::test]
 fn the_demo_passes_with_and_without_root_docker_and_haproxy() {
     e2e::require!(Root, Docker, Mounts, Program("haproxy"));
-    let (home, empty) = (harness::directory("files").unwrap(), harness::directory("files").unwrap());
+    let home = harness::directory("files").unwrap();
+    let empty = harness::directory("files").unwrap();
     let has = |parts: &[String]| {
         ["map-docker", "docker-api", "service-traffic"].map(|name| parts.iter().any(|part| part == name))
     };

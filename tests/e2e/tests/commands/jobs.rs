@@ -145,7 +145,8 @@ fn a_script_starts_an_mpi_program_of_either_family_on_several_agents() {
 fn logs_prints_the_file_that_a_job_writes_to_or_fails() {
     let cluster = LocalCluster::up(1);
     let directory = harness::directory("files").unwrap();
-    let (place, line) = (directory.path().display().to_string(), "echo out $PROFFER_PROCID; echo error >&2");
+    let place = directory.path().display().to_string();
+    let line = "echo out $PROFFER_PROCID; echo error >&2";
     let run = |options: &[&str]| submit(&cluster, &[options, &["-W", "-c", "0.1", "--", "sh", "-c", line]].concat());
     let logs = |arguments: &[&str]| cluster.proffer(&[&["job", "logs"], arguments].concat());
 

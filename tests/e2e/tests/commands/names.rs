@@ -47,7 +47,8 @@ fn every_command_takes_every_form_of_a_tasks_name() {
     let job = saying("job");
     let submit = ["job", "submit", "-c", "0.1", "--mem", "16", "--array", "3", "--job-name", "train", "--"];
     cluster.proffer(&[&submit[..], &["sh", "-c", &job]].concat()).success();
-    let ((web, marathon), (clock, _)) = (running(&cluster, "web.shop"), running(&cluster, "clock"));
+    let (web, marathon) = running(&cluster, "web.shop");
+    let (clock, _) = running(&cluster, "clock");
     let instance = clock.strip_suffix(".clock").unwrap();
     // The word that it prints, a word of its history, and its names.
     let table = [
@@ -56,7 +57,8 @@ fn every_command_takes_every_form_of_a_tasks_name() {
         ("job", "1", format!("1 1_3 train batch/1 {}", running(&cluster, "train").0)),
     ];
     for (word, _, names) in &table {
-        let (first, line) = (names.split(' ').next().unwrap(), format!("{word}\n"));
+        let first = names.split(' ').next().unwrap();
+        let line = format!("{word}\n");
         block_until(word, || printed(&cluster.proffer(&["files", first, "note", "--cat"])) == line);
         for name in names.split(' ') {
             let note = format!("{name}:note");

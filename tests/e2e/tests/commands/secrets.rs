@@ -11,7 +11,8 @@ fn printed(cluster: &LocalCluster, arguments: &[&str]) -> String {
 
 #[harness::test]
 fn a_job_keeps_its_version_of_a_secret_and_a_canary_waits_for_promotion() {
-    let (cluster, directory) = (LocalCluster::up(1), harness::directory("files").unwrap());
+    let cluster = LocalCluster::up(1);
+    let directory = harness::directory("files").unwrap();
     let write = |name: &str, text: &str| {
         fs::write(directory.path().join(name), text).unwrap();
         directory.path().join(name).display().to_string()
@@ -44,7 +45,8 @@ fn a_job_keeps_its_version_of_a_secret_and_a_canary_waits_for_promotion() {
     block_until("no job needs the file", || cluster.proffer(&["config", "rm", "/shop/job.conf"]).try_success().is_ok());
 
     // A job of Slurm's kind gets the variable, and does not pass it on to a job that it submits.
-    let (program, place) = (program().display().to_string(), directory.path().display());
+    let program = program().display().to_string();
+    let place = directory.path().display();
     let script = format!(
         "#!/bin/sh\n#SBATCH --mem=256 --chdir={place} --output=out\necho $PW\n\
          {program} job submit --hold {} 2>/dev/null\n",

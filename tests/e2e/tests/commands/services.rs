@@ -84,7 +84,8 @@ fn a_deployment_that_fails_says_why_and_is_taken_back() {
 
 #[harness::test]
 fn a_failed_release_fails_again_until_it_is_rolled_back() {
-    let (cluster, files) = (LocalCluster::up(1), harness::directory("files").unwrap());
+    let cluster = LocalCluster::up(1);
+    let files = harness::directory("files").unwrap();
     let file = files.path().join("web.yaml");
     std::fs::write(&file, "{id: /web, cmd: sleep 1000, cpus: 1000, mem: 16}").unwrap();
     let apply = || failure(&cluster.proffer(&["apply", "-f", file.to_str().unwrap(), "--timeout", "1s"]).code(1));

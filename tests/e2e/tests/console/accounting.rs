@@ -29,7 +29,8 @@ impl Site {
     async fn start() -> Result<Self> {
         harness::require!(Program("curl"), Program("python3"));
         let cluster = ManualCluster::new()?;
-        let (master, token) = (cluster.found("").await?, cluster.run("token create agent --quiet").await?);
+        let master = cluster.found("").await?;
+        let token = cluster.run("token create agent --quiet").await?;
         let agent = cluster.agent("n1", &format!("--join {token} --hostname n1 --docker-socket no-engine"))?;
         let user = if Uid::effective().is_root() { "daemon".to_owned() } else { own_user()? };
         cluster.run(&format!("user change admin --unix-user {user}")).await?;
@@ -46,7 +47,8 @@ impl Site {
     }
 
     async fn shell(&self, line: &str) -> Result<String> {
-        let (home, mut command) = (self.cluster.home(), Command::new("bash"));
+        let home = self.cluster.home();
+        let mut command = Command::new("bash");
         let token = fs::read_to_string(home.join("master/security/administrator.token"))?;
         command.args(["-c", line]).envs(self.cluster.environment()).env("PROFFER_TOKEN", token.trim());
         command.env("PROFFER_BATCH", &self.batch).env("PATH", format!("{}/bin:/usr/bin:/bin", home.display()));
@@ -116,7 +118,8 @@ fn counts_in_file(instance: &str) -> String {
 async fn sqlite_has_every_element_once_after_the_leader_is_killed() -> Result<()> {
     let (zookeeper, mut site) = tokio::try_join!(Ensemble::start(1), Box::pin(Site::start()))?;
     let flags = format!("--zk {} --zk-session-timeout 4s", zookeeper.address("/batch"));
-    let (leader, standby) = (site.batch("first", &flags).await?, site.batch("second", &flags).await?);
+    let leader = site.batch("first", &flags).await?;
+    let standby = site.batch("second", &flags).await?;
     site.submit().await?;
     site.prints(&counts_in_file("second"), "20 20").await.context("the standby copies the records")?;
     fs::write(site.cluster.home().join("go"), "")?;
@@ -139,7 +142,8 @@ async fn a_leader_gets_the_steps_of_an_outage_and_the_records_of_a_standby() -> 
     fs::write(site.cluster.home().join("go"), "")?;
     site.cluster.eventually("tasks --json", |output| output.contains("FINISHED")).await?;
     let leader = site.batch("second", &flags).await?;
-    let (sacct, steps) = ("sacct -nPD -j 1 -o jobname", "batch\nbefore\nduring");
+    let sacct = "sacct -nPD -j 1 -o jobname";
+    let steps = "batch\nbefore\nduring";
     site.prints(sacct, steps).await?;
     site.cluster.run("backup create saved").await?;
     drop(leader);
@@ -160,7 +164,8 @@ async fn postgres_has_every_element_once_after_a_kill_and_an_outage() -> Result<
         tokio::try_join!(Ensemble::start(1), Box::pin(Postgres::start("secret")), Box::pin(Site::start()))?;
     let history = format!("--history {}", postgres.url("secret"));
     let flags = format!("--zk {} --zk-session-timeout 4s {history}", zookeeper.address("/batch"));
-    let (leader, standby) = (site.batch("first", &flags).await?, site.batch("second", &flags).await?);
+    let leader = site.batch("first", &flags).await?;
+    let standby = site.batch("second", &flags).await?;
     site.submit().await?;
     until("half of it is recorded", async || postgres.select(COUNTS).await.ok().filter(|counts| counts == "20 20"))
         .await?;
@@ -191,7 +196,8 @@ async fn postgres_has_every_element_once_after_a_kill_and_an_outage() -> Result<
 async fn ended_jobs_leave_a_small_store_and_the_next_leader_still_finds_them() -> Result<()> {
     let (zookeeper, mut site) = tokio::try_join!(Ensemble::start(1), Box::pin(Site::start()))?;
     let flags = format!("--zk {} --zk-session-timeout 4s --store-mib 4", zookeeper.address("/batch"));
-    let (leader, _standby) = (site.batch("first", &flags).await?, site.batch("second", &flags).await?);
+    let leader = site.batch("first", &flags).await?;
+    let _standby = site.batch("second", &flags).await?;
     site.shell("mkdir -m 777 ran").await?;
     // Together, these jobs are larger than the store.
     let submit = "BIG=$(head -c 75000 /dev/urandom | base64 -w 0) sbatch -Q -o /dev/null --mem 64";

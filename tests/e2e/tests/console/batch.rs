@@ -43,20 +43,23 @@ impl User {
 
     async fn post(&self, path: &str, body: Value) -> Result<Value> {
         let response = self.send(Method::POST, path, "application/json", body.to_string()).await?;
-        let (status, text) = (response.status(), response.text().await?);
+        let status = response.status();
+        let text = response.text().await?;
         ensure!(status.is_success(), "{path}: {status}: {text}");
         Ok(serde_json::from_str(&text)?)
     }
 
     /// Submits a line for the shell with further settings.
     async fn submit(&self, line: &str, mut spec: Value) -> Result<()> {
-        (spec["command"], spec["mem"]) = (json!(["sh", "-c", line]), json!(64));
+        spec["command"] = json!(["sh", "-c", line]);
+        spec["mem"] = json!(64);
         self.post("/v1/jobs", spec).await.map(drop)
     }
 
     /// Presses a job's button, and returns the status of the answer.
     async fn press(&self, action: &str, job: &str) -> Result<u16> {
-        let (path, kind) = (format!("/ui/actions/{action}"), "application/x-www-form-urlencoded");
+        let path = format!("/ui/actions/{action}");
+        let kind = "application/x-www-form-urlencoded";
         Ok(self.send(Method::POST, &path, kind, format!("job={job}")).await?.status().as_u16())
     }
 
@@ -89,7 +92,8 @@ async fn agent(site: &ManualCluster, name: &str) -> Result<Process> {
 
 /// Starts an instance, and returns it with the administrator as its user once it answers.
 async fn batch(site: &ManualCluster, name: &str, flags: &str) -> Result<(Process, User)> {
-    let (listen, token) = (address()?, site.run("token create service --quiet").await?);
+    let listen = address()?;
+    let token = site.run("token create service --quiet").await?;
     let process = site.start(name, &format!("batch --join {token} --listen {listen} {flags}"))?;
     let administrator = std::fs::read_to_string(site.home().join("master/security/administrator.token"))?;
     let user = User::new(&administrator, &listen)?;
@@ -101,7 +105,8 @@ async fn batch(site: &ManualCluster, name: &str, flags: &str) -> Result<(Process
 async fn a_job_that_can_never_start_is_a_problem_until_it_is_cancelled() -> Result<()> {
     harness::require!(Root);
     let site = ManualCluster::new()?;
-    let (_master, _agent) = (site.found("").await?, agent(&site, "n1").await?);
+    let _master = site.found("").await?;
+    let _agent = agent(&site, "n1").await?;
     let (_batch, administrator) = batch(&site, "batch", "--role hpc").await?;
     site.connected(1).await?;
     let ann = User::add(&site, "ann", "jobs", &administrator.address).await?;
@@ -134,7 +139,8 @@ async fn a_job_that_can_never_start_is_a_problem_until_it_is_cancelled() -> Resu
 async fn output_is_for_the_owner_and_a_dry_run_knows_who_would_lose_work() -> Result<()> {
     harness::require!(Root);
     let site = ManualCluster::new()?;
-    let (_master, _agent) = (site.found("").await?, agent(&site, "n1").await?);
+    let _master = site.found("").await?;
+    let _agent = agent(&site, "n1").await?;
     let (_batch, administrator) = batch(&site, "batch", "").await?;
     let ann = User::add(&site, "ann", "jobs", &administrator.address).await?;
     let eve = User::add(&site, "eve", "view", &administrator.address).await?;
@@ -149,7 +155,8 @@ async fn output_is_for_the_owner_and_a_dry_run_knows_who_would_lose_work() -> Re
     assert!(!page.contains("answer 42") && !page.contains("/ui/actions/"), "{page}");
 
     let detail: Value = serde_json::from_str(&ann.sees("/v1/jobs/1", &["RUNNING"]).await?)?;
-    let (framework, first) = (detail["framework"].as_str().unwrap(), &detail["runs"][0]["tasks"][0]["agent"]);
+    let framework = detail["framework"].as_str().unwrap();
+    let first = &detail["runs"][0]["tasks"][0]["agent"];
     let output = format!("/ui/output?framework={framework}&task=1.1.0");
     hears(&mut ann.get(&output).await?, "answer 42").await?;
     assert_eq!(eve.get(&output).await?.status(), 403);
@@ -168,8 +175,10 @@ async fn output_is_for_the_owner_and_a_dry_run_knows_who_would_lose_work() -> Re
 
 #[harness::test(multi_thread)]
 async fn a_standby_serves_live_pages_and_repeats_no_event_as_leader() -> Result<()> {
-    let (zookeeper, site) = (Ensemble::start(1).await?, ManualCluster::new()?);
-    let (_master, _agent) = (site.found("").await?, agent(&site, "n1").await?);
+    let zookeeper = Ensemble::start(1).await?;
+    let site = ManualCluster::new()?;
+    let _master = site.found("").await?;
+    let _agent = agent(&site, "n1").await?;
     let flags = format!("--zk {}", zookeeper.address("/batch"));
     let (mut leader, _) = batch(&site, "first", &flags).await?;
     let (_standby, user) = batch(&site, "second", &flags).await?;
@@ -194,7 +203,8 @@ async fn a_standby_serves_live_pages_and_repeats_no_event_as_leader() -> Result<
 #[harness::test(multi_thread)]
 async fn jobs_show_their_output_their_own_history_and_a_silent_agent() -> Result<()> {
     let site = ManualCluster::new()?;
-    let (_master, agent) = (site.found("--ping-interval 500ms --ping-misses 1000").await?, agent(&site, "n1").await?);
+    let _master = site.found("--ping-interval 500ms --ping-misses 1000").await?;
+    let agent = agent(&site, "n1").await?;
     let (_first, first) = batch(&site, "first", "").await?;
     let (_second, second) = batch(&site, "second", "--framework-name other").await?;
     site.eventually("status --json", |status| {
@@ -202,8 +212,8 @@ async fn jobs_show_their_output_their_own_history_and_a_silent_agent() -> Result
         (0..2).all(|at| status["servers"][at]["framework_id"].as_str().is_some_and(|id| !id.is_empty()))
     })
     .await?;
-    let (file, user) =
-        (site.home().join("job.out"), nix::unistd::User::from_uid(nix::unistd::getuid())?.context("a user")?.name);
+    let file = site.home().join("job.out");
+    let user = nix::unistd::User::from_uid(nix::unistd::getuid())?.context("a user")?.name;
     let script = "#!/bin/sh\necho answer $((6 * 7)); exec sleep 600";
     first.post("/v1/jobs", json!({"script": script, "slurm": {}, "output": file, "run_as": user, "mem": 64})).await?;
     second.submit("true", json!({"name": "patient", "held": true})).await?;
@@ -245,7 +255,8 @@ async fn jobs_show_their_output_their_own_history_and_a_silent_agent() -> Result
 #[harness::test(multi_thread)]
 async fn the_form_submits_a_job_once_and_keeps_a_refused_script() -> Result<()> {
     let site = ManualCluster::new()?;
-    let (_master, _agent) = (site.found("").await?, agent(&site, "n1").await?);
+    let _master = site.found("").await?;
+    let _agent = agent(&site, "n1").await?;
     let (_batch, administrator) = batch(&site, "batch", "").await?;
     let viewer = User::add(&site, "vic", "view", &administrator.address).await?;
     let submit = async |user: &User, settings: &str| {

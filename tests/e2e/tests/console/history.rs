@@ -40,7 +40,9 @@ async fn standby(site: &ManualCluster, name: &str, flags: &str, texts: &[&str]) 
 
 #[harness::test]
 async fn the_history_shows_a_task_that_ended_two_leaders_ago() -> Result<()> {
-    let (ensemble, mut site, addresses) = (Ensemble::start(1).await?, ManualCluster::new()?, [address()?, address()?]);
+    let ensemble = Ensemble::start(1).await?;
+    let mut site = ManualCluster::new()?;
+    let addresses = [address()?, address()?];
     let zk = format!("--zk {} --zk-session-timeout 6s", ensemble.address("/proffer"));
     let mut first = site.found(&zk).await?;
     site.masters = format!("{},{}", site.masters, addresses.join(","));

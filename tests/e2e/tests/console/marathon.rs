@@ -113,7 +113,8 @@ async fn deployment_events(cluster: &Cluster, app: &str, count: usize) -> Result
 #[harness::test]
 async fn a_crash_loop_is_shown_everywhere_until_it_is_rolled_back() -> Result<()> {
     let services = Services::start(1, |_| ()).await?;
-    let (api, cluster) = (&services.marathon.api, &services.cluster);
+    let api = &services.marathon.api;
+    let cluster = &services.cluster;
     let admin = Viewer::new(cluster.auth.credential(), &services.marathon);
     let good = api.post("/v2/apps", &app("/shop/web")).await?["version"].as_str().context("a version")?.to_owned();
     admin.sees("/ui/apps/shop/web", &["1 of 1 running", "up 42"]).await?;
@@ -153,8 +154,8 @@ async fn viewers_see_and_change_only_what_they_may() -> Result<()> {
     let api = &services.marathon.api;
     api.put("/v2/apps", &json!([app("/shop/web"), app("/bank/vault")])).await?;
     api.settles().await?;
-    let (alice, vera) =
-        (Viewer::user(&services, "alice", "deploy:/shop").await?, Viewer::user(&services, "vera", "view").await?);
+    let alice = Viewer::user(&services, "alice", "deploy:/shop").await?;
+    let vera = Viewer::user(&services, "vera", "view").await?;
 
     for (path, texts) in
         [("/ui/", &["/shop/web"][..]), ("/ui/deployments", &[]), ("/ui/apps/shop/web", &["up 42", "Scale"])]
@@ -167,8 +168,8 @@ async fn viewers_see_and_change_only_what_they_may() -> Result<()> {
     assert_eq!(alice.get("/ui/apps/shop/none").await?.status(), 404);
     let page = vera.sees("/ui/apps/bank/vault", &["1 of 1 running", "needs the permission"]).await?;
     assert!(!page.contains("up 42") && !page.contains("/ui/actions/"), "{page}");
-    let (framework, task) =
-        (api.get("/v2/info").await?["frameworkId"].take(), api.tasks("/bank/vault").await?[0]["id"].take());
+    let framework = api.get("/v2/info").await?["frameworkId"].take();
+    let task = api.tasks("/bank/vault").await?[0]["id"].take();
     let output = format!("/ui/output?framework={framework}&task={task}").replace('"', "");
     for viewer in [&alice, &vera] {
         assert_eq!(viewer.get(&output).await?.status(), 403);
@@ -200,9 +201,11 @@ async fn viewers_see_and_change_only_what_they_may() -> Result<()> {
 #[harness::test]
 async fn a_standby_serves_pages_and_a_new_leader_repeats_no_event() -> Result<()> {
     let (cluster, ensemble) = tokio::try_join!(Plan::agents(1, "cpus:1;mem:256").start(), Ensemble::start(1))?;
-    let (home, zk) = (cluster.directory.path(), ensemble.address("/marathon"));
+    let home = cluster.directory.path();
+    let zk = ensemble.address("/marathon");
     let start = async |name| Marathon::start(name, home, cluster.binary(), &cluster.address, &["--zk", &zk]).await;
-    let (first, second) = (start("first").await?, start("second").await?);
+    let first = start("first").await?;
+    let second = start("second").await?;
     let viewer = Viewer::new(cluster.auth.credential(), &second);
     let mut changes = viewer.get("/ui/changes").await?;
     ensure!(changes.chunk().await?.is_some_and(|chunk| chunk.starts_with(b"data: ")), "a standby passes the stream on");
@@ -253,10 +256,12 @@ fn fingerprint(page: &str) -> Result<&str> {
 #[harness::test]
 async fn the_editor_applies_only_what_a_dry_run_has_shown_and_keeps_hidden_values() -> Result<()> {
     let services = Services::start(1, |_| ()).await?;
-    let (api, admin) = (&services.marathon.api, Viewer::new(services.cluster.auth.credential(), &services.marathon));
+    let api = &services.marathon.api;
+    let admin = Viewer::new(services.cluster.auth.credential(), &services.marathon);
     admin.sees("/ui/", &["New app"]).await?;
     let mut new = app("/shop/web");
-    (new["env"], new["resourceLimits"]) = (json!({"KEY": "hunter2"}), json!({"mem": "unlimited"}));
+    new["env"] = json!({"KEY": "hunter2"});
+    new["resourceLimits"] = json!({"mem": "unlimited"});
     new["cmd"] =
         "echo score $(if test $(cat /proc/self/oom_score_adj) -ge 250; then echo raised; fi); exec sleep 600".into();
     let new = new.to_string();

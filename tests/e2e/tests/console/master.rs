@@ -64,7 +64,8 @@ async fn pages_show_each_viewer_what_they_may_see_and_do() -> Result<()> {
     assert_eq!(other.get(&page).await?.0, StatusCode::NOT_FOUND);
     assert!(!other.sees("/", "You have no tasks.").await?.contains("n1"));
 
-    let (agent_page, form) = (format!("/ui/agents/{agent}"), format!("agent={agent}"));
+    let agent_page = format!("/ui/agents/{agent}");
+    let form = format!("agent={agent}");
     assert!(!viewer.sees(&agent_page, "active").await?.contains("/ui/actions/"));
     let (status, refusal) = viewer.send(Method::POST, "/ui/actions/drain", &form).await?;
     assert!(status == StatusCode::FORBIDDEN && refusal.contains("<h1>Not allowed"), "{refusal}");

@@ -43,7 +43,8 @@ struct Prometheus {
 impl Prometheus {
     async fn start(roles: &AllRoles) -> Result<Self> {
         harness::require!(Program("prometheus"));
-        let (cluster, listen) = (&roles.services.cluster, address()?);
+        let cluster = &roles.services.cluster;
+        let listen = address()?;
         let home = cluster.home();
         let mut settings = fs::read_to_string(packaged("prometheus/prometheus.yml"))?.replace("15s", "1s");
         for (role, address) in roles.servers().await? {
@@ -80,7 +81,8 @@ impl Prometheus {
 
     /// The dashboard's queries that find nothing, or lack a label that their legend shows.
     async fn empty_panels(&self, dashboard: &Value) -> Result<Vec<String>> {
-        let (mut empty, placeholder) = (Vec::new(), Regex::new(r"\{\{(\w+)\}\}")?);
+        let mut empty = Vec::new();
+        let placeholder = Regex::new(r"\{\{(\w+)\}\}")?;
         for target in objects_with("expr", dashboard) {
             let text = |field: &str| target[field].as_str().unwrap_or_default();
             let labels: Vec<_> = placeholder.captures_iter(text("legendFormat")).map(|one| one[1].to_owned()).collect();
@@ -113,7 +115,8 @@ fn promtool(command: &mut Command) -> Result<()> {
 /// Every metric has the prefix and follows the naming rules, unless its help says that it is an old name.
 async fn check_names(roles: &AllRoles) -> Result<()> {
     harness::require!(Program("promtool"));
-    let (cluster, name) = (&roles.services.cluster, Regex::new(r"^(?:# \w+ )?(\w+)")?);
+    let cluster = &roles.services.cluster;
+    let name = Regex::new(r"^(?:# \w+ )?(\w+)")?;
     for (role, address) in roles.servers().await? {
         let request = cluster.auth.http().get(&address, "/metrics")?.header("accept", "text/plain");
         let text = request.send().await?.error_for_status()?.text().await?;
@@ -134,7 +137,8 @@ async fn check_names(roles: &AllRoles) -> Result<()> {
 async fn prometheus_fills_the_dashboard_and_alerts_on_a_crash_loop() -> Result<()> {
     let roles = AllRoles::start(1).await?;
     let prometheus = Prometheus::start(&roles).await?;
-    let (marathon, batch) = (&roles.services.marathon.api, &roles.batch.api);
+    let marathon = &roles.services.marathon.api;
+    let batch = &roles.batch.api;
     let web = json!({"id": "/shop/web", "cmd": "sleep 600", "cpus": 0.1, "mem": 16, "portDefinitions": []});
     marathon.post("/v2/apps", &web).await?;
     batch.post("/v1/jobs", &json!({"command": ["sleep", "600"], "cpus": 0.5})).await?;

@@ -24,8 +24,8 @@ impl World {
     async fn start() -> Result<Self> {
         let site = ManualCluster::new()?;
         let master = site.found("").await?;
-        let (agent_token, service_token) =
-            (site.run("token create agent --quiet").await?, site.run("token create service --quiet").await?);
+        let agent_token = site.run("token create agent --quiet").await?;
+        let service_token = site.run("token create service --quiet").await?;
         let listen = address()?;
         let marathon = site.start("marathon", &format!("marathon --listen {listen} --join {service_token}"))?;
         let at = format!("--marathon {listen}");
@@ -94,7 +94,8 @@ fn moves(answer: &Value) -> Vec<String> {
 #[harness::test]
 async fn a_real_drain_and_a_real_apply_confirm_their_dry_runs() -> Result<()> {
     let mut world = World::start().await?;
-    let (free, unique) = (json!([]), json!([["hostname", "UNIQUE"]]));
+    let free = json!([]);
+    let unique = json!([["hostname", "UNIQUE"]]);
     let on_old = json!([app("/large", 3.0, 1, &free), app("/small", 0.5, 1, &free), app("/unique", 0.25, 1, &unique)]);
     world.site.run(&world.apply(&on_old)?).await?;
     world.add_agent("new", 2).await?;

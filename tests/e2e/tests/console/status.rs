@@ -62,7 +62,8 @@ async fn an_unreachable_agent_is_a_problem_until_its_remedy_is_run() -> Result<(
 
 #[harness::test]
 async fn a_service_is_listed_and_is_a_problem_while_it_is_down() -> Result<()> {
-    let (site, listen) = (ManualCluster::new()?, address()?);
+    let site = ManualCluster::new()?;
+    let listen = address()?;
     let _master = site.found("").await?;
     let line = format!("marathon --listen {listen} --join {}", site.run("token create service --quiet").await?);
     let mut marathon = site.start("marathon", &line)?;
@@ -126,7 +127,9 @@ async fn a_server_that_dies_with_the_master_is_a_problem_until_it_is_removed() -
 #[harness::test]
 async fn a_watcher_sees_a_wrong_clock_a_missing_zookeeper_server_and_the_next_leader() -> Result<()> {
     harness::require!(Program("faketime"));
-    let (ensemble, site, second) = (Ensemble::start(1).await?, ManualCluster::new()?, address()?);
+    let ensemble = Ensemble::start(1).await?;
+    let site = ManualCluster::new()?;
+    let second = address()?;
     let stopped = address()?;
     let zk = format!("--zk zk://{},{stopped}/proffer", ensemble.hosts()[0]);
     let mut first = site.found(&zk).await?;

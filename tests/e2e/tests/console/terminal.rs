@@ -147,7 +147,8 @@ async fn a_terminal_has_keys_and_a_size_and_is_restored(scene: &Scene, stty: &st
     grantpt(&outer).and(unlockpt(&outer))?;
     let path = ptsname_r(&outer)?;
     let inner = File::options().read(true).write(true).custom_flags(OFlag::O_NOCTTY.bits()).open(&path)?;
-    let (screen, before) = (Screen(outer, Mutex::default()), tcgetattr(&inner)?);
+    let screen = Screen(outer, Mutex::default());
+    let before = tcgetattr(&inner)?;
     let resize = |rows| Command::new("stty").args(["-F", &path, "rows", rows, "cols", "91"]).status();
     let size_is =
         |rows| format!("until [ \"$({stty} size)\" = '{rows} 91' ]; do :; done; echo $(({rows} + 100))rows\n");

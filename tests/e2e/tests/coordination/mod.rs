@@ -69,7 +69,8 @@ async fn what_one_term_wrote_the_next_reads() -> Result<()> {
 async fn a_standby_leads_when_the_leader_goes_and_everybody_finds_it() -> Result<()> {
     let ensemble = Ensemble::start(3).await?;
     let address = ensemble.address("/proffer");
-    let (first, second) = (store(&address)?, store(&address)?);
+    let first = store(&address)?;
+    let second = store(&address)?;
     let detector = Detector::new(address.parse()?);
     let mut leading = begin(&first, "a:1").await?;
     assert_eq!(detector.leader(WAIT_TIMEOUT).await.map(|leader| leader.address), Ok("a:1".to_owned()));

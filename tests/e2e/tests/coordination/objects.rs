@@ -29,7 +29,8 @@ fn put(key: &str, expected: Expected, value: Vec<u8>) -> Operation {
 async fn objects_outlive_their_leader_and_one_that_was_cut_off_changes_none() -> Result<()> {
     let ensemble = Ensemble::start(1).await?;
     let link = Proxy::start(&ensemble.hosts()[0]).await?;
-    let (store, cut) = (store(&ensemble.address("/objects"))?, store(&format!("zk://{}/objects", link.address()))?);
+    let cut = store(&format!("zk://{}/objects", link.address()))?;
+    let store = store(&ensemble.address("/objects"))?;
     let (mut first, mut tenure) = begin(&cut, "a:1").await?;
     let values = vec![put("large", Expected::Absent, vec![7; LARGE]), put("small", Expected::Absent, vec![1])];
     assert_eq!(first.commit(values).await?, 1);

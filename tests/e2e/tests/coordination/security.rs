@@ -73,7 +73,10 @@ async fn is_told(address: &str, cause: &str) -> Result<()> {
 #[harness::test(multi_thread)]
 async fn every_role_works_with_a_generated_ensemble_with_tls() -> Result<()> {
     let site = prepare()?;
-    let (first, second, followers, election) = (own_port()?, own_port()?, own_port()?, own_port()?);
+    let first = own_port()?;
+    let second = own_port()?;
+    let followers = own_port()?;
+    let election = own_port()?;
     generate(&site, "127.0.0.1 127.0.0.2", 1).await?;
     let printed = generate(&site, "127.0.0.1 127.0.0.2", 2).await?;
     let zk = printed.replace("127.0.0.1:2281,127.0.0.2:2281", &format!("127.0.0.1:{first},127.0.0.1:{second}"));
@@ -85,7 +88,8 @@ async fn every_role_works_with_a_generated_ensemble_with_tls() -> Result<()> {
     let token = site.run("token create agent --quiet").await?;
     let _agent = site.agent("agent", &format!("--join {token} --master {zk}"))?;
     let commands = site.run_as("", "token create service").await?;
-    let (commands, mut frameworks) = (commands.output + &commands.errors, Vec::new());
+    let commands = commands.output + &commands.errors;
+    let mut frameworks = Vec::new();
     for role in ["marathon", "batch"] {
         let line = commands.lines().find_map(|line| line.trim().strip_prefix(&format!("proffer {role} ")));
         let flags =

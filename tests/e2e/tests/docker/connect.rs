@@ -89,7 +89,8 @@ async fn up_shares_an_engine_with_another_cluster_and_leaves_nothing_there() -> 
     let pool = PoolPlan { agents: 1, ..PoolPlan::default() }.start().await?;
     pool.docker.run("docker run -d --name foreign -v foreign:/data $IMAGE sleep 600").await?;
 
-    let (port, socket) = (free_port()?, pool.engines[0].socket().display().to_string());
+    let port = free_port()?;
+    let socket = pool.engines[0].socket().display().to_string();
     let user = pool.docker.with("PROFFER_MASTER", &format!("127.0.0.1:{port}")).with(access::token::VARIABLE, "");
     let user = user.with("PROFFER_DOCKER_SOCKET", &socket).with("PROFFER_DNS_FORWARD", "none");
     let ports = format!("--port {port} --marathon-port 0 --batch-port 0 --http-port 0 --dns-port 0");

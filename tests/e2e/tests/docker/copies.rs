@@ -51,8 +51,9 @@ fn open_sockets(engine: &e2e::external::docker_engine::Engine) -> Result<()> {
 async fn the_volumes_of_a_gone_agent_are_named_and_can_be_removed() -> Result<()> {
     require_pool!();
     let mut pool = PoolPlan { security: Security::Secured, ..PoolPlan::default() }.start().await?;
-    let (ann, bob, operator) =
-        (pool.user("ann", "developer").await?, pool.user("bob", "developer").await?, pool.docker.clone());
+    let ann = pool.user("ann", "developer").await?;
+    let bob = pool.user("bob", "developer").await?;
+    let operator = pool.docker.clone();
     let run = "docker run -d --name db --stop-signal KILL -v rows:/data -v logs:/logs";
     ann.run(&format!("{run} -e constraint:node==node2 $IMAGE sleep 600")).await?;
     operator
@@ -82,7 +83,8 @@ async fn the_volumes_of_a_gone_agent_are_named_and_can_be_removed() -> Result<()
 async fn a_gone_agent_that_joins_again_has_its_volumes_and_no_unseen_containers() -> Result<()> {
     require_pool!();
     let mut pool = PoolPlan::default().start().await?;
-    let (docker, run) = (pool.docker.clone(), "docker run -d --name db --restart always -v rows:/data");
+    let docker = pool.docker.clone();
+    let run = "docker run -d --name db --restart always -v rows:/data";
     docker.run(&format!("{run} -e constraint:node==node2 $IMAGE sleep 600; docker exec db touch /data/row")).await?;
     pool.cluster.kill_agent(1).await?;
     pool.kill_node_executor(1).await?;

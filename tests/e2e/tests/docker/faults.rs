@@ -151,7 +151,8 @@ async fn claims_follow_what_the_engine_the_network_and_operators_do() -> Result<
     pool.claims_are(&["always", "once"]).await?;
 
     pool.engines[1].signal(Signal::SIGSTOP)?;
-    let (front, name) = (&pool.address, "0".repeat(64));
+    let front = &pool.address;
+    let name = "0".repeat(64);
     let lists = format!("curl -fsS http://{front}/volumes & curl -fsSi http://{front}/images/json");
     let listed = pool.docker.run(&format!("{lists} & docker volume rm -f {name} 2>&1 & wait")).await;
     pool.engines[1].signal(Signal::SIGCONT)?;

@@ -14,7 +14,8 @@ use std::path::Path;
 /// Prints the file `/version` of an image on both agents.
 pub(crate) async fn both_run(docker: &Client, image: &str, version: &str) -> Result<()> {
     let run = |node| format!("docker run --rm --network none -e constraint:node=={node} {image} cat /version");
-    let (first, second) = (run("node1"), run("node2"));
+    let first = run("node1");
+    let second = run("node2");
     tokio::try_join!(docker.prints(&first, version), docker.prints(&second, version)).map(drop)
 }
 
@@ -84,9 +85,11 @@ async fn every_agent_runs_the_current_image_of_a_name() -> Result<()> {
 async fn an_outdated_copy_never_replaces_an_image_whose_engine_is_down() -> Result<()> {
     e2e::require_pool!();
     let mut pool = PoolPlan { security: Security::Secured, ..PoolPlan::default() }.start().await?;
-    let (alice, admin) = (pool.user("alice", "docker").await?, pool.docker.clone());
+    let alice = pool.user("alice", "docker").await?;
+    let admin = pool.docker.clone();
     let ready = "docker info | grep -c 'ready, Docker'";
-    let (base, at_first) = ("proffer-test/busybox", "--build-arg constraint:node==node1");
+    let base = "proffer-test/busybox";
+    let at_first = "--build-arg constraint:node==node1";
     build(&admin, base, "old", "-t app -t shared -t removed --build-arg constraint:node==node2").await?;
     both_run(&admin, "removed", "old").await?;
     build(&admin, base, "new", &format!("-t app {at_first}")).await?;
@@ -113,9 +116,12 @@ async fn an_outdated_copy_never_replaces_an_image_whose_engine_is_down() -> Resu
 async fn an_app_keeps_its_image_when_the_tag_moves() -> Result<()> {
     e2e::require_pool!(Program("docker-registry"));
     let pool = PoolPlan::default().start().await?;
-    let (_registry, cluster, docker) = (registry(&pool).await?, &pool.cluster, &pool.docker);
+    let _registry = registry(&pool).await?;
+    let cluster = &pool.cluster;
+    let docker = &pool.docker;
     let _marathon = Marathon::start("marathon", cluster.home(), cluster.binary(), &cluster.address, &[]).await?;
-    let (first, name) = (pool.engine(0), "localhost:5000/app");
+    let first = pool.engine(0);
+    let name = "localhost:5000/app";
     let app = json!({"id": "/web", "cmd": "cat /version; echo; exec sleep 600", "cpus": 1.5, "mem": 32, "portDefinitions": [],
         "container": {"type": "DOCKER", "docker": {"image": name}}});
     docker.write("app.json", &app.to_string())?;
@@ -132,7 +138,9 @@ async fn users_cannot_replace_shared_images_or_those_of_others() -> Result<()> {
     e2e::require_pool!(Program("docker-registry"));
     let mut pool = PoolPlan { security: Security::Secured, ..PoolPlan::default() }.start().await?;
     let _registry = registry(&pool).await?;
-    let (alice, bob, admin) = (pool.user("alice", "docker").await?, pool.user("bob", "docker").await?, &pool.docker);
+    let alice = pool.user("alice", "docker").await?;
+    let bob = pool.user("bob", "docker").await?;
+    let admin = &pool.docker;
     let name = "localhost:5000/app";
     admin.eventually("docker images --format '{{.Repository}}'", "proffer-test/busybox").await?;
     build(admin, "proffer-test/busybox", "shared", &format!("-t {name}")).await?;

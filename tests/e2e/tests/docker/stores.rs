@@ -17,7 +17,8 @@ async fn both_image_stores_keep_users_apart_and_share_images() -> Result<()> {
     let kinds = &[Kind::Containerd, Kind::Classic];
     let mut pool = PoolPlan { security: Security::Secured, kinds, ..PoolPlan::default() }.start().await?;
     let _registry = registry(&pool).await?;
-    let (ann, joe) = (pool.user("ann", "docker").await?, pool.user("joe", "docker").await?);
+    let ann = pool.user("ann", "docker").await?;
+    let joe = pool.user("joe", "docker").await?;
     for (index, kind) in kinds.iter().enumerate() {
         let status = pool.engine(index).run("docker info --format '{{.DriverStatus}}'").await?;
         ensure!(status.contains("io.containerd.snapshotter") == (*kind == Kind::Containerd), "{status}");
@@ -28,7 +29,8 @@ async fn both_image_stores_keep_users_apart_and_share_images() -> Result<()> {
 }
 
 async fn a_pull_only_replaces_pulled_images(pool: &Pool, user: &Client) -> Result<()> {
-    let (admin, pull) = (&pool.docker, format!("docker pull {NAME}"));
+    let admin = &pool.docker;
+    let pull = format!("docker pull {NAME}");
     // The front sees neither the build nor the push, as if an app had pulled the image.
     build(&pool.engine(0), "proffer-test/busybox", "registry", &format!("-t {NAME}")).await?;
     pool.engine(0).run(&format!("docker push {NAME}")).await?;
@@ -77,9 +79,11 @@ async fn private_names_stay_hidden(admin: &Client, ann: &Client, joe: &Client) -
 }
 
 async fn an_image_has_one_id(pool: &Pool) -> Result<()> {
-    let (docker, on_first) = (&pool.docker, "docker create -e constraint:node==node1");
+    let docker = &pool.docker;
+    let on_first = "docker create -e constraint:node==node1";
     let commit = "docker commit $(docker create -e constraint:node==node2 $IMAGE true)";
-    let (id, untagged) = (docker.run(&format!("{commit} one")).await?, docker.run(commit).await?);
+    let id = docker.run(&format!("{commit} one")).await?;
+    let untagged = docker.run(commit).await?;
     let loads = "docker events --since 10m --until $(date +%s.%N) --filter event=load | wc -l";
     let before: u32 = pool.engine(0).run(loads).await?.parse()?;
     for (name, image) in

@@ -37,7 +37,8 @@ async fn follow_events(client: &Client) -> Result<Process> {
 async fn the_pool_is_one_engine_and_a_part_of_the_cluster() -> Result<()> {
     e2e::require_pool!();
     let pool = PoolPlan { front: "--wait 10s", ..PoolPlan::default() }.start().await?;
-    let (docker, events) = (&pool.docker, follow_events(&pool.docker).await?);
+    let docker = &pool.docker;
+    let events = follow_events(&pool.docker).await?;
     docker.run("docker network create back; docker volume create data").await?;
     let run = "docker run -d --stop-timeout 0 --cpu-shares 1536";
     docker
@@ -145,7 +146,8 @@ async fn a_standby_passes_everything_on_and_then_takes_over() -> Result<()> {
         until("the front answers", answers).await.with_context(|| front.printed())?;
         fronts.push((front, address));
     }
-    let ((leader, _), (_, standby)) = (&fronts[0], &fronts[1]);
+    let (leader, _) = &fronts[0];
+    let (_, standby) = &fronts[1];
     ensure!(ask(standby, Method::GET, "/metrics").await?.1.contains("proffer_docker_leads 0"));
     let docker = pool.docker.at(&format!("tcp://{standby}"));
     docker.prints("echo hello | docker run --rm -i $IMAGE cat", "hello").await?;
@@ -189,8 +191,10 @@ async fn published_ports_answer_at_a_standby_on_another_machine() -> Result<()> 
 async fn a_lost_permission_ends_streams_ports_and_the_socket() -> Result<()> {
     e2e::require_pool!();
     let mut pool = PoolPlan { agents: 1, security: Security::Secured, ..PoolPlan::default() }.start().await?;
-    let (ann, joe) = (pool.user("ann", "docker").await?, pool.user("joe", "docker").await?);
-    let (mut of_ann, of_joe) = (follow_events(&ann).await?, follow_events(&joe).await?);
+    let ann = pool.user("ann", "docker").await?;
+    let joe = pool.user("joe", "docker").await?;
+    let mut of_ann = follow_events(&ann).await?;
+    let of_joe = follow_events(&joe).await?;
     let options = "-p 31500:80 --network private -v /var/run/docker.sock:/var/run/docker.sock";
     ann.run(&format!("docker network create private; docker run -d --name secret {options} $IMAGE httpd -f")).await?;
     let mut attached = ann.start("exec", "docker exec secret sh -c 'echo begun; sleep 999'")?;
@@ -204,7 +208,8 @@ async fn a_lost_permission_ends_streams_ports_and_the_socket() -> Result<()> {
     joe.run("docker run --name other $IMAGE true").await?;
     has_printed(&of_joe, "container die other").await?;
     has_printed(&of_ann, "network connect private").await?;
-    let (seen, own) = (of_joe.printed(), of_ann.printed());
+    let seen = of_joe.printed();
+    let own = of_ann.printed();
     ensure!(!seen.contains("secret") && !seen.contains("private") && !own.contains("other"), "{seen}\n{own}");
     joe.prints("docker info --format '{{.Containers}}'", "1").await?;
 

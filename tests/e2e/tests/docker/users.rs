@@ -46,7 +46,8 @@ volumes:
 async fn a_user_runs_a_compose_file_and_reaches_neither_other_users_nor_the_machine() -> Result<()> {
     e2e::require_pool!(Program("/usr/bin/docker-compose"));
     let mut pool = PoolPlan { security: Security::Secured, ..PoolPlan::default() }.start().await?;
-    let (ann, joe) = (pool.user("ann", "docker").await?, pool.user("joe", "docker").await?);
+    let ann = pool.user("ann", "docker").await?;
+    let joe = pool.user("joe", "docker").await?;
     ann.write("shop/docker-compose.yml", PROJECT)?;
     ann.write("shop/Dockerfile", "ARG IMAGE\nFROM $IMAGE\nRUN touch /built\n")?;
     ann.run("cd shop; /usr/bin/docker-compose up -d").await?;
@@ -71,7 +72,8 @@ async fn users_prune_only_their_own_volumes_and_use_only_the_memory_that_they_cl
     e2e::require_pool!();
     let plan = PoolPlan { agents: 1, security: Security::Secured, ..PoolPlan::default() };
     let mut pool = PoolPlan { front: "--mem-limit claim --wait 10s", ..plan }.start().await?;
-    let (ann, joe) = (pool.user("ann", "docker").await?, pool.user("joe", "docker").await?);
+    let ann = pool.user("ann", "docker").await?;
+    let joe = pool.user("joe", "docker").await?;
     // Side by side, because a container without room is only refused after the front's wait.
     tokio::try_join!(volumes_and_memory_are_limited(&pool, &ann), containers_count_for_the_budget(&pool, &joe))?;
     Ok(())
@@ -92,7 +94,8 @@ async fn containers_count_for_the_budget(pool: &Pool, joe: &Client) -> Result<()
 }
 
 async fn volumes_and_memory_are_limited(pool: &Pool, ann: &Client) -> Result<()> {
-    let (admin, engine) = (&pool.docker, pool.engine(0));
+    let admin = &pool.docker;
+    let engine = pool.engine(0);
     let limit = "docker inspect -f '{{.HostConfig.Memory}}' made";
     ann.prints(&format!("docker create --name made -v /a $IMAGE true >&2; {limit}"), "268435456").await?;
     ann.fails("docker update --memory 1g --memory-swap 1g --memory-reservation 64m made", 1, "cannot raise").await?;
@@ -119,8 +122,10 @@ async fn volumes_and_memory_are_limited(pool: &Pool, ann: &Client) -> Result<()>
 async fn tasks_reach_only_their_owners_networks_and_images_which_a_purge_removes() -> Result<()> {
     e2e::require_pool!();
     let mut pool = PoolPlan { agents: 1, security: Security::Secured, ..PoolPlan::default() }.start().await?;
-    let (ann, joe) = (pool.user("ann", "docker,framework:lab").await?, pool.user("joe", "docker,framework:lab").await?);
-    let (admin, engine) = (pool.docker.clone(), pool.engine(0));
+    let ann = pool.user("ann", "docker,framework:lab").await?;
+    let joe = pool.user("joe", "docker,framework:lab").await?;
+    let admin = pool.docker.clone();
+    let engine = pool.engine(0);
     ann.run("docker network create --internal back; docker create --name db --network back -v data:/d $IMAGE true")
         .await?;
     let id = ann.run("docker commit db own").await?;

@@ -23,10 +23,12 @@ struct Servers {
 
 impl Servers {
     fn new(site: &ManualCluster, flags: impl Fn(&str) -> String) -> Result<Self> {
-        let (marathon, batch) = (address()?, address()?);
+        let marathon = address()?;
+        let batch = address()?;
         let line = |role, listen: &str| (role, format!("{role} --listen {listen} {}", flags(role)));
         let lines = [line("master", &site.masters), line("marathon", &marathon), line("batch", &batch)];
-        let (marathon, batch) = (format!("--marathon {marathon}"), format!("--batch {batch}"));
+        let marathon = format!("--marathon {marathon}");
+        let batch = format!("--batch {batch}");
         Ok(Self { running: Vec::new(), lines, marathon, batch })
     }
 
@@ -78,7 +80,8 @@ fn shell(site: &ManualCluster, line: &str) -> Result<()> {
 
 #[harness::test]
 async fn a_secured_cluster_comes_back_on_a_wiped_zookeeper_and_a_new_master() -> Result<()> {
-    let (mut ensemble, site) = (Ensemble::start(1).await?, site()?);
+    let mut ensemble = Ensemble::start(1).await?;
+    let site = site()?;
     let zk = |role: &str| ensemble.address(&format!("/{role}"));
     let master = site.found(&format!("--zk {}", zk("master"))).await?;
     let token = site.run("token create service --quiet").await?;
@@ -145,7 +148,8 @@ async fn a_secured_cluster_comes_back_on_a_wiped_zookeeper_and_a_new_master() ->
 
 #[harness::test]
 async fn a_framework_refuses_the_zookeeper_path_of_its_master() -> Result<()> {
-    let (site, zk) = (site()?, format!("zk://{}/proffer", address()?));
+    let site = site()?;
+    let zk = format!("zk://{}/proffer", address()?);
     let mut refusing = site.start("marathon", &format!("marathon --listen {} --zk {zk} --master {zk}", address()?))?;
     assert_eq!(refusing.ended().await?.code(), Some(2), "{}", refusing.printed());
     says(&refusing, "give the framework a path of its own").await.map(drop)

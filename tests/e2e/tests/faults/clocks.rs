@@ -87,7 +87,8 @@ async fn an_agent_whose_clock_jumps_ends_nothing() -> Result<()> {
 
 /// Creates the cluster's authority eleven years ago.
 async fn found_long_ago(site: &ManualCluster) -> Result<()> {
-    let (clock, directory) = (Clock::new()?, site.home().join("master").display().to_string());
+    let clock = Clock::new()?;
+    let directory = site.home().join("master").display().to_string();
     clock.set("-11y")?;
     let environment = [site.environment(), clock.environment()?].concat();
     let arguments = ["master", "--secure", "--listen", &site.masters, "--dir", &directory].map(str::to_owned);
@@ -109,7 +110,8 @@ async fn an_expired_authority_only_stops_other_clients_and_can_be_replaced() -> 
     let _master = site.found("").await?;
     let _agent = site.agent("agent", &format!("--join {}", site.run("token create agent --quiet").await?))?;
     let curl_errors = async || {
-        let (file, address) = (site.home().join("ca.pem"), format!("https://{}/", site.masters));
+        let file = site.home().join("ca.pem");
+        let address = format!("https://{}/", site.masters);
         std::fs::write(&file, site.run("ca show").await?)?;
         let ran = Command::new("curl").args(["-sS", "--noproxy", "*", &address, "--cacert"]).arg(file).output().await?;
         anyhow::Ok(String::from_utf8(ran.stderr)?)

@@ -103,11 +103,13 @@ async fn a_second_agent_in_a_work_directory_is_refused() -> Result<()> {
 async fn an_agent_in_a_copied_work_directory_is_refused() -> Result<()> {
     let mut world = start(plan(1, "cpus:4;mem:1024")).await?;
     let ids = world.launch_waiting("t", 2).await?;
-    let (original, copy) = (world.cluster.agent_directory(0), world.cluster.directory.path().join("copy"));
+    let original = world.cluster.agent_directory(0);
+    let copy = world.cluster.directory.path().join("copy");
     let copied = std::process::Command::new("cp").arg("-a").args([&original, &copy]).status()?;
     assert!(copied.success());
     let arguments = ["agent", "--master", &world.cluster.address, "--listen", "127.0.0.1:0", "--dir", "copy"];
-    let (home, binary) = (world.cluster.directory.path(), world.cluster.binary());
+    let home = world.cluster.directory.path();
+    let binary = world.cluster.binary();
     let mut second = Process::start("copied", home, binary, &arguments.map(str::to_owned))?;
     assert!(!second.ended().await?.success());
     let said = format!("is a copy of {}", original.display());
@@ -121,7 +123,8 @@ async fn an_agent_that_is_not_root_removes_read_only_directories() -> Result<()>
     e2e::require!(Root);
     let cluster = e2e::cluster::manual::ManualCluster::new()?;
     let _master = cluster.start("master", &format!("master --listen {}", cluster.masters))?;
-    let (directory, binary) = (cluster.home().join("agent"), cluster.home().join("proffer"));
+    let directory = cluster.home().join("agent");
+    let binary = cluster.home().join("proffer");
     // The build's directory may be closed to other users.
     fs::copy(cluster.binary(), &binary)?;
     fs::create_dir(&directory)?;

@@ -55,7 +55,8 @@ async fn a_volume_of_the_past_release_keeps_its_data() -> Result<()> {
     let installed = directory.path().join("proffer");
     replace(&installed, &past_release::proffer(RELEASE)?)?;
     let mut plan = plan(1, "cpus:2;mem:1024;disk:100");
-    (plan.security, plan.binary) = (Security::Open, Some(installed.clone()));
+    plan.security = Security::Open;
+    plan.binary = Some(installed.clone());
     let mut cluster = plan.start().await?;
     let mut marathon =
         Marathon::start("marathon", cluster.home(), &installed, &cluster.address, &["--role", "db"]).await?;
@@ -82,12 +83,14 @@ async fn a_volume_of_the_past_release_keeps_its_data() -> Result<()> {
 #[harness::test]
 async fn setup_adds_an_agent_to_a_past_master() -> Result<()> {
     let past = past_release::proffer(RELEASE)?;
-    let (site, home) = (Site::start().await?, harness::directory("master")?);
+    let site = Site::start().await?;
+    let home = harness::directory("master")?;
     let arguments = ["master", "--listen", "10.0.0.1:5050", "--dir", "state"].map(str::to_owned);
     let _master = Process::start("master", home.path(), &past, &arguments)?.watched();
     let file = home.path().join("state/security/administrator.token");
     let token = until("the cluster is secured", async || std::fs::read_to_string(&file).ok()).await?;
-    let (agent, master) = (site.add("node1", "10.0.0.11").await?, "--master 10.0.0.1:5050");
+    let agent = site.add("node1", "10.0.0.11").await?;
+    let master = "--master 10.0.0.1:5050";
     let join =
         agent.run(&format!("PROFFER_TOKEN={} proffer token create agent --quiet {master}", token.trim())).await?;
     let said = agent.run(&format!("proffer setup agent {master} --join {join} 2>&1")).await?;
@@ -109,7 +112,8 @@ async fn upgrades(parts: [Part; 3]) -> Result<()> {
     let mut world = start(plan).await?;
     let mut marathons = Vec::new();
     for (name, program) in [("past", &versions.past), ("today", &versions.today)] {
-        let (home, master) = (world.cluster.directory.path(), world.cluster.address.as_str());
+        let home = world.cluster.directory.path();
+        let master = world.cluster.address.as_str();
         marathons.push(Marathon::start(name, home, program, master, &["--framework-name", name]).await?);
     }
     let mut waiting = works(&mut world, &versions, &marathons, "past-").await?;
@@ -154,7 +158,8 @@ async fn runs(program: &Path, master: &str) -> Result<()> {
     let arguments = ["run", "--cpus", "0.1", "--mem", "16", "--instances", "2", "--", "echo", "hello"];
     let output =
         Command::new(program).args(arguments).env("PROFFER_MASTER", master).output().await.context("run a task")?;
-    let (said, errors) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    let said = String::from_utf8_lossy(&output.stdout);
+    let errors = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success() && said.matches("hello").count() == 2, "{}: {said}{errors}", program.display());
     Ok(())
 }

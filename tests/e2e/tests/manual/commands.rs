@@ -26,7 +26,8 @@ impl Checker {
 
     /// Checks the words after `proffer`.
     fn check(&mut self, words: &[&str]) -> Result<()> {
-        let (mut depth, mut help) = (0, self.help(&[])?);
+        let mut depth = 0;
+        let mut help = self.help(&[])?;
         while (depth == 0 || help.contains("\nCommands:\n"))
             && words.get(depth).is_some_and(|word| !word.starts_with('-'))
         {
@@ -100,7 +101,9 @@ fn arguments(command: &[String]) -> Option<Vec<&str>> {
 
 #[test]
 fn commands_and_flags_exist() -> Result<()> {
-    let (mut checker, mut checked, mut mistakes) = (Checker::default(), 0, Vec::new());
+    let mut checker = Checker::default();
+    let mut checked = 0;
+    let mut mistakes = Vec::new();
     for page in Page::all()? {
         for line in lines(&page) {
             for words in line.commands.iter().filter_map(|command| arguments(command)) {

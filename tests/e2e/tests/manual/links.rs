@@ -14,7 +14,8 @@ fn anchors(page: &Page) -> BTreeSet<String> {
         let Some(heading) = line.strip_prefix('#').map(|rest| rest.trim_start_matches('#').trim()) else { continue };
         let mut slug = heading.to_lowercase().replace(' ', "-");
         slug.retain(|character| character.is_alphanumeric() || "-_".contains(character));
-        let (mut anchor, mut repeats) = (slug.clone(), 0);
+        let mut anchor = slug.clone();
+        let mut repeats = 0;
         while !anchors.insert(anchor) {
             repeats += 1;
             anchor = format!("{slug}-{repeats}");
@@ -36,8 +37,10 @@ fn follow(page: &Page, link: &str) -> Result<()> {
 
 #[test]
 fn links_resolve() -> Result<()> {
-    let (code, link) = (Regex::new("`[^`]*`")?, Regex::new(r"\]\(([^)\s]+)\)")?);
-    let (mut followed, mut mistakes) = (0, Vec::new());
+    let code = Regex::new("`[^`]*`")?;
+    let link = Regex::new(r"\]\(([^)\s]+)\)")?;
+    let mut followed = 0;
+    let mut mistakes = Vec::new();
     for page in Page::all()? {
         for line in page.prose().map(|line| code.replace_all(line, "")) {
             for found in link.captures_iter(&line).filter(|found| !found[1].contains("://")) {

@@ -34,7 +34,8 @@ impl Page {
 
     pub(crate) fn read(path: &Path) -> Result<Self> {
         let text = read(path)?;
-        let (mut lines, mut parts) = (text.lines(), Vec::new());
+        let mut lines = text.lines();
+        let mut parts = Vec::new();
         while let Some(line) = lines.next() {
             let Some(language) = line.trim_start().strip_prefix("```") else {
                 parts.push(Part::Line(line.to_owned()));

@@ -119,7 +119,8 @@ impl Catalog {
 
 /// Starts an app and a job that keep running, ends a job, and asks the name server.
 async fn give_work(roles: &AllRoles) -> Result<()> {
-    let (marathon, batch) = (&roles.services.marathon.api, &roles.batch.api);
+    let marathon = &roles.services.marathon.api;
+    let batch = &roles.batch.api;
     let app = json!({"id": "/web", "cmd": "sleep 600", "cpus": 0.1, "mem": 16, "labels": {"HAPROXY_0_BIND_ADDR": "127.0.0.1"}});
     marathon.post("/v2/apps", &app).await?;
     // The wrong label is a problem, which has a subject.

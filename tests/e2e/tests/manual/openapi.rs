@@ -6,13 +6,15 @@ use serde_json::Value;
 
 /// A page with the routes and types of a description. The types named `first` come before the others.
 pub(crate) fn markdown(api: &Value, first: &[&str]) -> String {
-    let (title, about) = (text(&api["info"]["title"]), text(&api["info"]["description"]));
+    let title = text(&api["info"]["title"]);
+    let about = text(&api["info"]["description"]);
     let mut page = format!("# {title}\n\n{about} A test generates this page from `/openapi.json`.\n\n## Routes\n");
     for (path, operations) in entries(&api["paths"]) {
         for (method, operation) in entries(operations) {
             page += &format!("\n### `{} {path}`\n\n{}\n\n", method.to_uppercase(), text(&operation["summary"]));
             for parameter in items(&operation["parameters"]) {
-                let (name, kind) = (text(&parameter["name"]), type_of(&parameter["schema"]));
+                let name = text(&parameter["name"]);
+                let kind = type_of(&parameter["schema"]);
                 let required = if parameter["required"] == true { ", required" } else { "" };
                 page += &format!("- `{name}` ({kind}{required}): {}\n", meaning(parameter));
             }

@@ -17,7 +17,9 @@ fn named<'a>(pattern: &Regex, text: &'a str) -> Vec<&'a str> {
 
 #[test]
 fn named_paths_exist() -> Result<()> {
-    let (pattern, mut checked, mut mistakes) = (Regex::new(PATH)?, 0, Vec::new());
+    let pattern = Regex::new(PATH)?;
+    let mut checked = 0;
+    let mut mistakes = Vec::new();
     let pages = Page::all()?.into_iter().map(|page| page.path);
     for page in pages.chain(files(Path::new("tests/fixtures"), "md")?) {
         let text = read(&page)?;

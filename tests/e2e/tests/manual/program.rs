@@ -10,7 +10,8 @@ use std::process::Command;
 /// A command that sees none of the user's variables and logins. Its addresses name a port of this test where nothing
 /// listens, so it cannot reach a cluster on the default ports.
 pub(crate) fn isolated(arguments: &[&str]) -> Result<Command> {
-    let (mut command, nowhere) = (Command::new(proffer(Profile::Dev)?), nowhere()?);
+    let mut command = Command::new(proffer(Profile::Dev)?);
+    let nowhere = nowhere()?;
     command.args(arguments).env_clear();
     command.envs(["PROFFER_MASTER", "PROFFER_MARATHON", "PROFFER_BATCH"].map(|name| (name, &nowhere)));
     Ok(command)

@@ -14,7 +14,8 @@ fn libraries(arguments: &[&str]) -> Result<BTreeSet<String>> {
 
 #[test]
 fn the_tests_build_the_libraries_of_the_demo_with_the_same_features() -> Result<()> {
-    let (of_demo, of_tests) = (libraries(&["--edges", "normal,no-proc-macro"])?, libraries(&["--workspace"])?);
+    let of_demo = libraries(&["--edges", "normal,no-proc-macro"])?;
+    let of_tests = libraries(&["--workspace"])?;
     assert!(of_demo.len() > 100, "{of_demo:#?}");
     let built_twice: Vec<_> = of_demo.difference(&of_tests).collect();
     assert!(built_twice.is_empty(), "the tests add features to these, so add them for `cli` too: {built_twice:#?}");

@@ -17,8 +17,11 @@ impl Line {
     }
 
     pub(crate) fn parse(text: &str) -> Self {
-        let (mut commands, mut words, mut word) = (Vec::new(), Vec::new(), String::new());
-        let (mut quote, mut end) = (None, text.len());
+        let mut commands = Vec::new();
+        let mut words = Vec::new();
+        let mut word = String::new();
+        let mut quote = None;
+        let mut end = text.len();
         for (position, character) in text.char_indices() {
             match (quote, character) {
                 (Some(open), _) if open == character => quote = None,

@@ -33,7 +33,8 @@ fn in_source() -> Result<BTreeSet<String>> {
             }
         }
     }
-    let (mut found, listed) = (names(&source)?, Regex::new(r#"\("([A-Z_]+)","#)?);
+    let mut found = names(&source)?;
+    let listed = Regex::new(r#"\("([A-Z_]+)","#)?;
     for path in OF_JOBS {
         let code = code(Path::new(path))?;
         let bare = listed.captures_iter(&code).map(|one| one[1].to_owned());
@@ -45,7 +46,8 @@ fn in_source() -> Result<BTreeSet<String>> {
 
 #[test]
 fn the_reference_and_the_source_name_the_same_variables() -> Result<()> {
-    let (source, listed) = (in_source()?, names(&read("docs/reference/variables.md")?)?);
+    let source = in_source()?;
+    let listed = names(&read("docs/reference/variables.md")?)?;
     let of_flags = names(&(read("docs/reference/commands.md")? + &read("docs/reference/overview.md")?))?;
     let missing: Vec<_> = source.difference(&listed).filter(|name| !of_flags.contains(*name)).collect();
     assert!(missing.is_empty(), "add these to docs/reference/variables.md: {missing:?}");

@@ -20,7 +20,8 @@ pub(crate) const HOST: &str = "shop.example.com";
 
 /// Writes the page's files, and returns its commands.
 fn read_page(work: &Path) -> Result<Vec<Line>> {
-    let (mut lines, mut file) = (Vec::new(), None);
+    let mut lines = Vec::new();
+    let mut file = None;
     for part in Page::read(Path::new("docs/services/web-application.md"))?.parts {
         match (part, file.take()) {
             (Part::Line(line), _) => {
@@ -82,7 +83,8 @@ pub(crate) async fn follow(
 #[harness::test]
 async fn the_web_application_runs_on_one_machine() -> Result<()> {
     require!(Root, Mounts, NetworkNamespaces, Program("haproxy"), Program("pebble"), Program("psql"));
-    let (_network, home) = (Network::enter()?, harness::directory("files")?);
+    let _network = Network::enter()?;
+    let home = harness::directory("files")?;
     let home = home.path();
     let pebble = Pebble::start(home, Setup::local(80)).await?;
     let mut up = Command::new(e2e::binary::program());
@@ -101,7 +103,8 @@ async fn the_web_application_runs_on_one_machine() -> Result<()> {
         command.env("PATH", format!("{}:{}", home.display(), std::env::var("PATH")?));
         let ended =
             tokio::time::timeout(Duration::from_secs(180), command.output()).await.context(line.to_owned())??;
-        let (output, errors) = (String::from_utf8_lossy(&ended.stdout), String::from_utf8_lossy(&ended.stderr));
+        let output = String::from_utf8_lossy(&ended.stdout);
+        let errors = String::from_utf8_lossy(&ended.stderr);
         ensure!(ended.status.success(), "{line}: {output}{errors}");
         Ok(output.trim().to_owned())
     };

@@ -25,7 +25,8 @@ struct Service<'a> {
 /// Reads a line as a shell does: words between blanks. None: it names no port, so nobody listens for it.
 fn read(line: &str) -> Option<Service<'_>> {
     let mut words = line.split_whitespace();
-    let (app, port) = (words.next()?, words.next()?.parse().ok()?);
+    let app = words.next()?;
+    let port = words.next()?.parse().ok()?;
     Some(Service { app, port, servers: words.collect() })
 }
 
@@ -56,7 +57,8 @@ async fn proxies_are_made_from_lines_of_text() -> Result<()> {
     let cluster = agents(2)?.start().await?;
     let directory = cluster.directory.path();
     let marathon = Marathon::start("marathon", directory, cluster.binary(), &cluster.address, &[]).await?;
-    let (front, back) = (free_port()?, free_port()?);
+    let front = free_port()?;
+    let back = free_port()?;
     let ports = json!([{"port": front, "name": "front"}, {"port": back, "name": "back"}]);
     marathon.api.post("/v2/apps", &web("/shop/web", &json!({"instances": 2, "portDefinitions": ports}))).await?;
     let silent = json!({"id": "/silent", "cmd": "sleep 1000", "cpus": 0.1, "mem": 16, "portDefinitions": []});

@@ -11,12 +11,14 @@ use serde_json::{Value, json};
 #[harness::test]
 async fn services_start_in_order_and_change_without_a_gap() -> Result<()> {
     let services = Services::start(2, |_| ()).await?;
-    let (api, web) = (&services.marathon.api, &services.web);
+    let api = &services.marathon.api;
+    let web = &services.web;
     let mut front = rolling::app(web, "/shop/front");
     front["dependencies"] = json!(["/shop/db"]);
     api.put("/v2/groups/shop", &json!({"apps": [front, web.app("/shop/db", "data", 1)]})).await?;
     api.settles().await?;
-    let (db, front) = (web.wrote("/shop/db"), web.wrote("/shop/front"));
+    let db = web.wrote("/shop/db");
+    let front = web.wrote("/shop/front");
     assert!(db[1].what == RecordKind::Up && db[1].at <= front[0].at, "{db:?} comes before {front:?}");
 
     let change = json!({"env": web.environment("two")});
@@ -53,11 +55,13 @@ async fn ids(api: &Api, app: &str) -> Result<Vec<String>> {
 #[harness::test]
 async fn what_a_deployment_changed_is_set_back_and_nothing_else() -> Result<()> {
     let services = Services::start(1, |_| ()).await?;
-    let (api, web) = (&services.marathon.api, &services.web);
+    let api = &services.marathon.api;
+    let web = &services.web;
     api.post("/v2/apps", &web.app("/front", "one", 2)).await?;
     api.post("/v2/apps", &json!({"id": "/other", "cmd": "sleep 1000", "cpus": 0.1, "mem": 16})).await?;
     api.settles().await?;
-    let (before, was) = (ids(api, "/front").await?, api.get("/v2/apps/front").await?["app"]["cmd"].clone());
+    let before = ids(api, "/front").await?;
+    let was = api.get("/v2/apps/front").await?["app"]["cmd"].clone();
 
     let broken = json!({"cmd": "exit 1"});
     let id = api.put("/v2/apps/front", &broken).await?["deploymentId"].clone();
@@ -93,7 +97,8 @@ async fn what_a_deployment_changed_is_set_back_and_nothing_else() -> Result<()> 
 #[harness::test]
 async fn the_first_of_a_new_version_is_looked_at_before_the_rest_follows() -> Result<()> {
     let services = Services::start(1, |_| ()).await?;
-    let (api, web) = (&services.marathon.api, &services.web);
+    let api = &services.marathon.api;
+    let web = &services.web;
     api.post("/v2/apps", &web.app("/front", "one", 3)).await?;
     api.settles().await?;
     let careful = json!({"canarySteps": [{"instances": 1, "pauseSeconds": 3}]});
@@ -110,7 +115,8 @@ async fn the_first_of_a_new_version_is_looked_at_before_the_rest_follows() -> Re
 #[harness::test]
 async fn the_old_stay_until_the_new_are_ready() -> Result<()> {
     let services = Services::start(1, |_| ()).await?;
-    let (api, web) = (&services.marathon.api, &services.web);
+    let api = &services.marathon.api;
+    let web = &services.web;
     let mut app = web.app("/front", "one", 1);
     app["portDefinitions"] = json!([{"port": 0, "name": "http"}]);
     app["readinessChecks"] = json!([{
@@ -138,7 +144,8 @@ async fn the_old_stay_until_the_new_are_ready() -> Result<()> {
 #[harness::test]
 async fn a_deployment_goes_on_when_the_master_is_back() -> Result<()> {
     let mut services = Services::start(2, |_| ()).await?;
-    let (api, web) = (services.marathon.api.clone(), services.web.clone());
+    let api = services.marathon.api.clone();
+    let web = services.web.clone();
     api.post("/v2/apps", &rolling::app(&web, "/front")).await?;
     api.settles().await?;
     let rolling = Rolling::watch(&web, "/front", services.poll());

@@ -55,7 +55,8 @@ impl Ring {
         let ports = Ports::claim()?;
         let cluster = services::plan(2, &ports).start().await?;
         let ensemble = Ensemble::start(1).await?;
-        let (home, zk) = (cluster.directory.path(), ensemble.address("/marathon"));
+        let home = cluster.directory.path();
+        let zk = ensemble.address("/marathon");
         let web = Web::new(&home.join("web"))?;
         let mut instances = Vec::new();
         for name in ["first", "second", "third"] {
@@ -130,7 +131,8 @@ fn watch(api: Api, answers: Arc<Mutex<Vec<Value>>>) -> JoinHandle<()> {
 fn stays_known(answers: &[Value]) -> Result<()> {
     let mut healthy = BTreeSet::new();
     for task in answers.iter().filter_map(Value::as_array).flatten().filter(|task| task["state"] == "TASK_RUNNING") {
-        let (id, alive) = (task["id"].to_string(), task["healthCheckResults"][0]["alive"] == true);
+        let id = task["id"].to_string();
+        let alive = task["healthCheckResults"][0]["alive"] == true;
         ensure!(alive || !healthy.contains(&id), "it was healthy before: {task}");
         if alive {
             healthy.insert(id);

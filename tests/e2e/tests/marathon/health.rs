@@ -73,7 +73,8 @@ async fn the_sick_are_replaced_whoever_asks_them_and_nobody_becomes_unknown() ->
     }
     // Those that marathon-lite asks itself are killed with the failure after the last one that is allowed; the others by
     // their executor, which says why.
-    let (mut failures, mut kills) = ([0; 4], 0);
+    let mut failures = [0; 4];
+    let mut kills = 0;
     while kills < 4 {
         let Event { kind, data, .. } = events.next().await?.context("the stream goes on")?;
         let Some(app) = first.iter().position(|task| data["taskId"] == **task) else { continue };
@@ -94,13 +95,15 @@ async fn the_unreachable_are_replaced_or_waited_for_and_never_there_twice() -> R
     let quick = ["--ping-interval", "1s", "--ping-misses", "5"].map(str::to_owned);
     let mut services = Services::start(2, |plan| plan.master = quick.into()).await?;
     let api = services.marathon.api.clone();
-    let (mut moving, mut staying) = (services.web.app("/moving", "one", 1), services.web.app("/staying", "one", 1));
+    let mut moving = services.web.app("/moving", "one", 1);
+    let mut staying = services.web.app("/staying", "one", 1);
     moving["constraints"] = json!([["prefer:hostname", "IS", hosts::name(1)]]);
     staying["constraints"] = json!([["hostname", "IS", hosts::name(1)]]);
     staying["unreachableStrategy"] = json!({"inactiveAfterSeconds": 1000, "expungeAfterSeconds": 2000});
     api.put("/v2/apps", &json!([moving, staying])).await?;
     api.settles().await?;
-    let (moved, stayed) = (healthy(&api, "/moving", &[]).await?, healthy(&api, "/staying", &[]).await?);
+    let moved = healthy(&api, "/moving", &[]).await?;
+    let stayed = healthy(&api, "/staying", &[]).await?;
     assert_eq!(api.tasks("/moving").await?[0]["host"], hosts::name(1), "the wish is fulfilled");
 
     services.cluster.kill_agent(0).await?;

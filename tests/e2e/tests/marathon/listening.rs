@@ -15,7 +15,8 @@ pub(crate) fn agents(count: usize) -> Result<Plan> {
     for (number, flags) in (1..).zip(&mut plan.agents) {
         let mut resources = "cpus:4;mem:2048;ports:[".to_owned();
         for index in 0..PORTS {
-            let (port, comma) = (free_port()?, if index == 0 { "" } else { "," });
+            let port = free_port()?;
+            let comma = if index == 0 { "" } else { "," };
             write!(resources, "{comma}{port}-{port}")?;
         }
         resources.push(']');

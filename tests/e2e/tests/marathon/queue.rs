@@ -33,7 +33,8 @@ async fn the_queue_says_why_in_numbers() -> Result<()> {
     let services = Services::start(2, |_| ()).await?;
     let api = &services.marathon.api;
     let app = |id: &str, cpus: f64| json!({"id": id, "cmd": "sleep 1000", "cpus": cpus, "mem": 16});
-    let (mut nowhere, mut greedy) = (app("/nowhere", 0.1), app("/greedy", 0.1));
+    let mut nowhere = app("/nowhere", 0.1);
+    let mut greedy = app("/greedy", 0.1);
     nowhere["constraints"] = json!([["hostname", "LIKE", "10\\..*"]]);
     greedy["mem"] = json!(100_000);
     api.put("/v2/apps", &json!([app("/large", 64.0), nowhere, greedy])).await?;

@@ -38,7 +38,8 @@ async fn a_store_that_was_restored_from_a_backup_is_led_again() -> Result<()> {
     marathon.api.settles().await?;
     let before = marathon.api.tasks("/old").await?;
     marathon.kill().await?;
-    let (store, backup) = (home.join("marathon/objects.redb"), home.join("backup"));
+    let store = home.join("marathon/objects.redb");
+    let backup = home.join("backup");
     fs::copy(&store, &backup)?;
     // The master learns of later schedulers than the backup knows.
     for _ in 0..2 {
@@ -60,7 +61,8 @@ async fn a_store_that_was_restored_from_a_backup_is_led_again() -> Result<()> {
 #[harness::test]
 async fn apps_get_the_secrets_of_one_directory_and_no_others() -> Result<()> {
     let cluster = Plan::agents(1, "cpus:2;mem:512;ports:[31000-31099]").start().await?;
-    let (secrets, seen) = (cluster.directory.path().join("secrets"), cluster.directory.path().join("seen"));
+    let secrets = cluster.directory.path().join("secrets");
+    let seen = cluster.directory.path().join("seen");
     fs::create_dir(&secrets)?;
     fs::write(secrets.join("password"), "s3cr3t\n")?;
     let flags = ["--secrets-dir", &secrets.display().to_string()];

@@ -48,7 +48,8 @@ async fn resolves(server: &str, app: &str) -> Result<()> {
 
 #[harness::test]
 async fn everybody_finds_the_standbys_when_the_first_machine_freezes() -> Result<()> {
-    let (ensemble, site) = (Ensemble::start(1).await?, ManualCluster::new()?);
+    let ensemble = Ensemble::start(1).await?;
+    let site = ManualCluster::new()?;
     let zk = |path: &str| format!("--zk {} --zk-session-timeout 4s", ensemble.address(path));
     let mut first = vec![site.found(&zk("/proffer")).await?];
     let joining = format!("--hostname {} --join {}", hosts::name(1), site.run("token create agent --quiet").await?);
@@ -57,7 +58,8 @@ async fn everybody_finds_the_standbys_when_the_first_machine_freezes() -> Result
     let framework = |role: &str, name: &str, address: &str| {
         site.start(name, &format!("{role} --listen {address} --join {service} {}", zk(&format!("/{role}"))))
     };
-    let (marathon, names) = (address()?, address()?);
+    let marathon = address()?;
+    let names = address()?;
     first.extend([framework("marathon", "marathon1", &marathon)?, framework("batch", "batch1", &address()?)?]);
     let dns = format!("dns --listen {names} --http-port 0 --forward none --marathon {marathon} --join {service}");
     let _dns = site.start("dns", &dns)?;
@@ -74,7 +76,8 @@ async fn everybody_finds_the_standbys_when_the_first_machine_freezes() -> Result
         stores(&site, server, &[&master2, &marathon2, &batch2]).await?;
     }
     // The job has only its own credential, and the address of the instance that started it.
-    let (home, binary) = (site.home().display(), site.binary().display());
+    let home = site.home().display();
+    let binary = site.binary().display();
     let script = format!(
         "#!/bin/sh\ntouch {home}/started\nuntil [ -e {home}/go ]; do sleep 0.1; done\n\
          unset PROFFER_MASTER; XDG_CONFIG_HOME=/dev/null squeue -h -j $SLURM_JOB_ID -o %T > {home}/seen 2>&1\n"
@@ -112,7 +115,9 @@ async fn everybody_finds_the_standbys_when_the_first_machine_freezes() -> Result
 
 #[harness::test]
 async fn a_frozen_master_is_skipped_and_named() -> Result<()> {
-    let (site, frozen, closed) = (ManualCluster::new()?, address()?, address()?);
+    let site = ManualCluster::new()?;
+    let frozen = address()?;
+    let closed = address()?;
     let mut other = site.start("other", &format!("master --listen {frozen}"))?;
     let _master = site.start("master", &format!("master --listen {}", site.masters))?;
     says(&other, "listens").await?;
@@ -134,7 +139,9 @@ async fn a_frozen_master_is_skipped_and_named() -> Result<()> {
 #[harness::test]
 async fn a_submission_waits_for_a_restart_and_stored_addresses_lead_to_no_other_cluster() -> Result<()> {
     harness::require!(Program("curl"));
-    let (site, listen, elsewhere) = (ManualCluster::new()?, address()?, address()?);
+    let site = ManualCluster::new()?;
+    let listen = address()?;
+    let elsewhere = address()?;
     let mut master = site.start("master", &format!("master --listen {}", site.masters))?;
     let start = || site.start("batch", &format!("batch --listen {listen}"));
     let mut batch = start()?;

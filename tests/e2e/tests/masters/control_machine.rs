@@ -14,11 +14,13 @@ use std::fs;
 #[harness::test]
 async fn a_control_machine_in_the_foreground_uses_the_operators_zookeeper_and_pauses() -> Result<()> {
     require!(Root, Mounts, NetworkNamespaces);
-    let (_network, home) = (Network::enter()?, harness::directory("control")?);
-    let (zookeeper, home) = (Ensemble::start(1).await?, home.path());
+    let _network = Network::enter()?;
+    let home = harness::directory("control")?;
+    let zookeeper = Ensemble::start(1).await?;
+    let home = home.path();
     let start = |line: &str| {
-        let (name, words) =
-            (format!("command{}", fs::read_dir(home)?.count()), line.split(' ').map(str::to_owned).collect::<Vec<_>>());
+        let name = format!("command{}", fs::read_dir(home)?.count());
+        let words = line.split(' ').map(str::to_owned).collect::<Vec<_>>();
         let environment = [("HOME", home), ("XDG_CONFIG_HOME", home), ("PROFFER_CONTROL_DIR", &home.join("state"))];
         Process::start_with(
             &name,

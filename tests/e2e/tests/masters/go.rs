@@ -27,7 +27,8 @@ fn commands_with(text: &str) -> Result<&'static str> {
 pub(crate) async fn build(proffer: &Path, directory: &str) -> Result<PathBuf> {
     e2e::require!(Program("/usr/bin/go"), Program("/usr/bin/protoc-gen-go"), Program("/usr/bin/protoc-gen-go-grpc"));
     let home = Path::new(env!("CARGO_TARGET_TMPDIR")).join(directory);
-    let (project, programs) = (home.join("src/proffer"), home.join("src/bin"));
+    let project = home.join("src/proffer");
+    let programs = home.join("src/bin");
     if home.join("src").exists() {
         fs::remove_dir_all(home.join("src"))?;
     }
@@ -78,10 +79,13 @@ async fn the_go_sample_starts_at_a_standby_and_survives_a_failover() -> Result<(
     // With a short session, a stall could make a standby the leader before the sample has asked it.
     let zk = format!("--zk {}", ensemble.address("/proffer"));
     let mut leader = site.found(&zk).await?;
-    let (given, other, joining) = (address()?, address()?, site.run("token create master --quiet").await?);
+    let given = address()?;
+    let other = address()?;
+    let joining = site.run("token create master --quiet").await?;
     let standby =
         |name, address| site.start(name, &format!("master --secure --listen {address} --join {joining} {zk}"));
-    let (mut first_standby, _other_standby) = (standby("given", &given)?, standby("other", &other)?);
+    let mut first_standby = standby("given", &given)?;
+    let _other_standby = standby("other", &other)?;
     let _agent = site.agent("agent", &format!("--join {}", site.run("token create agent --quiet").await?))?;
     site.eventually("status --json", |status| status.contains(&given) && status.contains(&other)).await?;
     fs::write(site.home().join("ca.pem"), site.run("ca show").await?)?;

@@ -27,7 +27,8 @@ fn expected(cluster: &Cluster) -> String {
 
 async fn output(cluster: &Cluster, task: TaskInfo) -> Result<String> {
     let mut scheduler = Scheduler::subscribe(&cluster.address, &task.id).await?;
-    let (id, sandbox) = (task.id.clone(), cluster.sandbox(0, &scheduler.subscribed.framework_id, &task.id));
+    let id = task.id.clone();
+    let sandbox = cluster.sandbox(0, &scheduler.subscribed.framework_id, &task.id);
     scheduler.run(task).await?;
     let errors = || fs::read_to_string(sandbox.join("stderr")).unwrap_or_default();
     scheduler.reaches(&id, TaskState::TaskFinished).await.with_context(errors)?;
@@ -77,8 +78,11 @@ async fn containers_are_told() -> Result<()> {
 
 #[harness::test]
 async fn new_tasks_are_told_of_new_masters_and_a_new_authority() -> Result<()> {
-    let (ensemble, site) = (Ensemble::start(1).await?, ManualCluster::new()?);
-    let (election, first, second) = (ensemble.address("/proffer"), &site.masters, address()?);
+    let ensemble = Ensemble::start(1).await?;
+    let site = ManualCluster::new()?;
+    let election = ensemble.address("/proffer");
+    let first = &site.masters;
+    let second = address()?;
     let mut leader = site.found(&format!("--zk {election}")).await?;
     let token = site.run("token create agent --quiet").await?;
     let _agents = [

@@ -36,7 +36,8 @@ pub(crate) fn begun(evidence: &Path) -> usize {
 pub(crate) async fn came_right(map: Child, evidence: &Path, count: usize) -> Result<()> {
     File::create(evidence.with_extension("end"))?;
     let output = tokio::time::timeout(e2e::wait::WAIT_TIMEOUT, map.wait_with_output()).await??;
-    let (out, error) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    let out = String::from_utf8_lossy(&output.stdout);
+    let error = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "{}\n{error}", output.status);
     let results: BTreeSet<&str> = out.lines().filter_map(|line| line.strip_prefix("done ")).collect();
     ensure!(results.len() == count, "{} of {count} results\n{error}", results.len());

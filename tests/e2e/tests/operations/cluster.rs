@@ -82,7 +82,8 @@ impl Cluster {
     pub(crate) async fn start() -> Result<Self> {
         e2e::require!(Program("pebble"));
         let site = Site::start().await?;
-        let (user, evidence) = (site.add("laptop", "10.0.0.2").await?, install_programs(&site)?);
+        let user = site.add("laptop", "10.0.0.2").await?;
+        let evidence = install_programs(&site)?;
         let pebble =
             Pebble::start(site.directory(), Setup { host: TEST_HOST, sites: (BALANCER, 80), ..Setup::local(80) })
                 .await?;
@@ -162,7 +163,8 @@ impl Cluster {
     /// Waits until every instance of the site answers through the load balancer, and no request fails any more.
     pub(crate) async fn wait_for_site(&self) -> Result<()> {
         eventually(async || {
-            let (instances, recently) = (self.site_instances().await?, now() - 2_000);
+            let instances = self.site_instances().await?;
+            let recently = now() - 2_000;
             ensure!(instances.len() == self.instances, "{} instances should run, not {instances:?}", self.instances);
             let record = self.record.borrow();
             let answers = |[id, _]: &[String; 2]| record.answers.get(id).is_some_and(|time| *time > recently);

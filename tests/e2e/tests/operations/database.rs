@@ -74,7 +74,8 @@ impl Cluster {
 
     /// The machine of the database is lost. It returns after a restore of a backup without the last row.
     pub(crate) async fn lose_database_and_restore(&mut self) -> Result<()> {
-        let (index, backup) = (self.database_machine().await?, self.back_up().await?);
+        let index = self.database_machine().await?;
+        let backup = self.back_up().await?;
         self.add_row().await?;
         let fault = self.cut_power(index).await?;
         self.wait_for_problem("proffer volume detach").await?;

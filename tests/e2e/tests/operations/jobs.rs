@@ -62,7 +62,8 @@ impl Jobs {
         let text = fs::read_to_string(&self.evidence).unwrap_or_default();
         for line in text.split_inclusive('\n').filter_map(|line| line.strip_suffix('\n')) {
             let [what, element, machine, start] = line.split(' ').collect::<Vec<_>>()[..] else { bail!("{line:?}") };
-            let (own, start) = (runs.entry(element.to_owned()).or_default(), start.parse()?);
+            let own = runs.entry(element.to_owned()).or_default();
+            let start = start.parse()?;
             match what {
                 "start" => own.push(Run { machine: machine.parse()?, start, is_finished: false }),
                 _ => {

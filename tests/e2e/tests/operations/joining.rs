@@ -30,7 +30,8 @@ pub(super) fn token_in(setup: &str) -> &str {
 impl Cluster {
     /// Tries what operators get wrong, on a control machine, an agent and a new machine.
     pub(crate) async fn check_joining(&self) -> Result<()> {
-        let (control, agent) = (&self.machines[1], &self.machines[3]);
+        let control = &self.machines[1];
+        let agent = &self.machines[3];
         let members =
             async || Ok::<_, anyhow::Error>(self.json("token list --machines").await?.as_array().map(Vec::len));
         let before = (members().await?, control.children().await?);

@@ -35,7 +35,8 @@ const CHANGES: [Operation; 5] = [
 /// Opens one session of each kind. The session with the database connects from `agent` to this address.
 async fn open_sessions(cluster: &Cluster, name: &str, agent: &str, database: &str) -> Result<Vec<Session>> {
     let site = &cluster.user.site;
-    let (laptop, login) = (site.shell("ann", "laptop"), site.shell("ann", "login"));
+    let laptop = site.shell("ann", "laptop");
+    let login = site.shell("ann", "login");
     laptop.run(&format!("proffer app add /{name} cmd='touch input; exec tail -f input' cpus=0.1 mem=32")).await?;
     let append = format!("proffer exec /{name} -- sh -c \"echo $((n * n)) >>input\" </dev/null");
     let follow = format!("proffer logs -f /{name} > >(sed -u 's/.* | //')");
@@ -69,7 +70,8 @@ async fn keep_using(session: &mut Session, is_over: &Cell<bool>) -> Result<()> {
 
 /// Keeps an agent drained for this time. The cluster must have no problem meanwhile.
 async fn drain(cluster: &mut Cluster, index: usize, time: Duration) -> Result<()> {
-    let (began, host) = (now(), cluster.machines[index].host().clone());
+    let began = now();
+    let host = cluster.machines[index].host().clone();
     cluster.user.run(&format!("proffer agent drain {host} --wait")).await?;
     watch(cluster, time).await?;
     cluster.user.run(&format!("proffer agent reactivate {host}")).await?;
@@ -79,7 +81,8 @@ async fn drain(cluster: &mut Cluster, index: usize, time: Duration) -> Result<()
 
 /// Keeps jobs running and checks the cluster for this time.
 async fn watch(cluster: &mut Cluster, time: Duration) -> Result<()> {
-    let (start, mut pace) = (Instant::now(), pace(10_000));
+    let start = Instant::now();
+    let mut pace = pace(10_000);
     while start.elapsed() < time {
         pace.tick().await;
         cluster.jobs.keep_busy().await?;
@@ -89,7 +92,9 @@ async fn watch(cluster: &mut Cluster, time: Duration) -> Result<()> {
 }
 
 async fn make_changes(cluster: &mut Cluster, drainable: &[usize], usage: &mut Usage) -> Result<()> {
-    let (start, duration, mut random) = (Instant::now(), duration()?, StdRng::seed_from_u64(seed()?));
+    let start = Instant::now();
+    let duration = duration()?;
+    let mut random = StdRng::seed_from_u64(seed()?);
     // A run of 90 minutes has drains of three minutes.
     let drain_time = (duration / 30).max(Duration::from_secs(10));
     usage.sample(start.elapsed(), &cluster.machines).await?;

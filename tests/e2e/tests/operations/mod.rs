@@ -96,7 +96,9 @@ fn duration() -> Result<Duration> {
 }
 
 async fn operate(cluster: &mut Cluster) -> Result<()> {
-    let (start, duration, mut random) = (Instant::now(), duration()?, StdRng::seed_from_u64(seed()?));
+    let start = Instant::now();
+    let duration = duration()?;
+    let mut random = StdRng::seed_from_u64(seed()?);
     let shop = Shop::of(cluster)?;
     Box::pin(shop.serves_during("an agent joins", cluster.add_last_agent())).await?;
     cluster.jobs.submit_backlog().await?;
@@ -128,8 +130,10 @@ async fn operate(cluster: &mut Cluster) -> Result<()> {
 async fn with_visitors(operate: impl AsyncFnOnce(&mut Cluster) -> Result<()>) -> Result<Cluster> {
     println!("seed {}", seed()?);
     let mut cluster = Box::pin(Cluster::start()).await.context("set up the cluster")?;
-    let (visitors, record) = (Rc::clone(&cluster.visitors), Rc::clone(&cluster.record));
-    let (user, evidence) = (cluster.user.clone(), cluster.evidence.clone());
+    let visitors = Rc::clone(&cluster.visitors);
+    let record = Rc::clone(&cluster.record);
+    let user = cluster.user.clone();
+    let evidence = cluster.evidence.clone();
     let load = async {
         tokio::join!(
             visitors.send_requests(&record),

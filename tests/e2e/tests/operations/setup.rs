@@ -45,7 +45,8 @@ impl Manual {
         while machines.len() < 5 {
             machines.push(self.add_machine().await?);
         }
-        let (first, token) = (&machines[0], "/var/lib/proffer/master/security/administrator.token");
+        let first = &machines[0];
+        let token = "/var/lib/proffer/master/security/administrator.token";
         ensure!(first.shell.run("proffer whoami").await?.contains("administrator"), "the operator is not logged in");
         fs::copy(first.shell.path(token), self.user.home().join("token"))?;
         self.user.run(&format!("proffer login {}:5050 <token", first.address)).await?;
@@ -77,7 +78,8 @@ impl Manual {
 
 /// The manual's line with the secrets of a printed command. None: the line does not begin with that command.
 fn completed(line: &str, printed: &str) -> Option<String> {
-    let (shown, printed): (Vec<&str>, Vec<&str>) = (line.split(' ').collect(), printed.split(' ').collect());
+    let shown: Vec<&str> = line.split(' ').collect();
+    let printed: Vec<&str> = printed.split(' ').collect();
     let (own, added) = shown.split_at_checked(printed.len())?;
     let fits = own.iter().zip(&printed).all(|(shown, printed)| shown == printed || shown.starts_with(SECRET));
     fits.then(|| [&printed, added].concat().join(" "))

@@ -24,7 +24,8 @@ impl Shop {
 
     /// Fails if a request does while `operation` runs.
     pub(crate) async fn serves_during(&self, title: &str, operation: impl Future<Output = Result<()>>) -> Result<()> {
-        let (begun, mut times) = (Instant::now(), Vec::new());
+        let begun = Instant::now();
+        let mut times = Vec::new();
         let visit = async {
             let mut pace = pace(500);
             loop {
@@ -39,7 +40,8 @@ impl Shop {
             failed = Box::pin(visit) => failed,
         };
         times.sort_unstable();
-        let (median, longest) = (times.get(times.len() / 2).unwrap_or(&0), times.last().unwrap_or(&0));
+        let median = times.get(times.len() / 2).unwrap_or(&0);
+        let longest = times.last().unwrap_or(&0);
         println!(
             "{:4} s  {title}: {} visits, median {median} ms, longest {longest} ms",
             begun.elapsed().as_secs(),

@@ -51,7 +51,8 @@ impl Visitors {
     pub(crate) async fn send_requests(&self, record: &RefCell<Record>) {
         let urls = IntervalStream::new(pace(100)).enumerate().map(|(count, _)| [PLAIN, SECURE][count % 2]);
         let visit = async |url| {
-            let (sent, answer) = (now(), self.get(url).await);
+            let sent = now();
+            let answer = self.get(url).await;
             let mut record = record.borrow_mut();
             record.requests += 1;
             match answer {
@@ -67,7 +68,8 @@ impl Visitors {
         let mut pace = pace(500);
         loop {
             pace.tick().await;
-            let (mut task, mut heard) = (String::new(), now());
+            let mut task = String::new();
+            let mut heard = now();
             let read = async {
                 let mut answer = self.client.get("http://stream.test/stream").send().await?.error_for_status()?;
                 while let Some(data) = answer.chunk().await? {

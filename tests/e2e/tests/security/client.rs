@@ -68,7 +68,8 @@ impl Client {
     /// The answer to a request that succeeds. Null if it is no JSON.
     pub(crate) async fn ask(&self, method: &str, address: &str, body: &Value) -> Result<Value> {
         let response = self.send(method, address, body).await?;
-        let (status, text) = (response.status(), response.text().await?);
+        let status = response.status();
+        let text = response.text().await?;
         ensure!(status.is_success(), "{method} {address}: {status}: {text}");
         Ok(serde_json::from_str(&text).unwrap_or_default())
     }

@@ -124,7 +124,8 @@ impl Cluster {
 
     async fn join(&mut self, role: Role, flags: &str) -> Result<()> {
         let port = own_port()?;
-        let (listen, token) = (format!("127.0.0.1:{port}"), self.site.run(role.token_command()).await?);
+        let listen = format!("127.0.0.1:{port}");
+        let token = self.site.run(role.token_command()).await?;
         let own = match role {
             Role::Agent => format!(
                 "--listen {listen} --hostname {} --resources cpus:32;mem:32768;ports:[{}-{}] --stop-tasks \

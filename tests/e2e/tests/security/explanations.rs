@@ -44,7 +44,9 @@ async fn prints(site: &ManualCluster, token: &str, line: &str, wanted: &str) -> 
 async fn only_viewers_learn_whose_framework_holds_the_room() -> Result<()> {
     let cluster =
         Cluster::start(ManualCluster::new()?, &[Role::Agent, Role::Marathon, Role::Batch], |_| String::new()).await?;
-    let (site, user, viewer) = (&cluster.site, task_user()?, &cluster.tokens[0]);
+    let site = &cluster.site;
+    let user = task_user()?;
+    let viewer = &cluster.tokens[0];
     let ann = cluster.add_user("ann", &format!("--may framework:mergers --unix-user {user}")).await?;
     let bob = cluster.add_user("bob", &format!("--may jobs,deploy:/shop,framework:bob --unix-user {user}")).await?;
     site.connected(1).await?;
@@ -78,7 +80,8 @@ async fn only_viewers_learn_whose_framework_holds_the_room() -> Result<()> {
     }
     // A scheduler asks in its own session.
     let mut lines = BufReader::new(waiting.stderr.take().context("no pipe")?).lines();
-    let (mut note, deadline) = (String::new(), Instant::now() + WAIT_TIMEOUT);
+    let mut note = String::new();
+    let deadline = Instant::now() + WAIT_TIMEOUT;
     while !note.contains("other framework") {
         note = timeout_at(deadline, lines.next_line()).await.context(note)??.context("`run` has ended")?;
         assert!(is_discreet(&note), "{note}");

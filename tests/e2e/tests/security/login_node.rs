@@ -23,7 +23,8 @@ use tokio::{io::AsyncWriteExt, net::UnixListener, process::Command};
 
 /// Runs a line of the shell as a Unix user who has no home, no login and no address of a master.
 async fn run_as(site: &ManualCluster, user: &str, line: &str) -> Result<String> {
-    let (user, home) = (User::from_name(user)?.context("no such user")?, site.home().display());
+    let user = User::from_name(user)?.context("no such user")?;
+    let home = site.home().display();
     let mut command = Command::new("/bin/sh");
     command.args(["-c", line]).uid(user.uid.as_raw()).gid(user.gid.as_raw()).current_dir(mailbox(site)?).env_clear();
     command.env("PROFFER_LOGIN_NODE_SOCKET", format!("{home}/run/socket")).env("HOME", "/nonexistent");
@@ -31,7 +32,8 @@ async fn run_as(site: &ManualCluster, user: &str, line: &str) -> Result<String> 
 }
 
 fn start(site: &ManualCluster, name: &str) -> Result<Process> {
-    let (home, masters) = (site.home().display(), &site.masters);
+    let home = site.home().display();
+    let masters = &site.masters;
     let line =
         format!("login-node --token-file {home}/node.token --master {masters} --socket {home}/run/socket --min-uid 1");
     Process::start(name, site.home(), site.binary(), &words(&line))
@@ -41,7 +43,8 @@ fn start(site: &ManualCluster, name: &str) -> Result<Process> {
 async fn unix_users_and_their_jobs_need_no_login() -> Result<()> {
     e2e::require!(Root);
     let cluster = Cluster::start(ManualCluster::new()?, &[Role::Agent, Role::Batch], |_| String::new()).await?;
-    let (site, file) = (&cluster.site, cluster.site.home().join("node.token"));
+    let site = &cluster.site;
+    let file = cluster.site.home().join("node.token");
     site.run("slurm link bin").await?;
     let token = site.run("token create login-node --quiet").await?;
     fs::write(&file, format!("\u{feff}{token}\r\n"))?;
@@ -88,14 +91,16 @@ async fn unix_users_and_their_jobs_need_no_login() -> Result<()> {
 async fn every_command_has_the_login_and_the_policy_of_its_user() -> Result<()> {
     e2e::require!(Root);
     let cluster = Cluster::start(ManualCluster::new()?, &[Role::Agent, Role::Batch], |_| String::new()).await?;
-    let (site, file) = (&cluster.site, cluster.site.home().join("node.token"));
+    let site = &cluster.site;
+    let file = cluster.site.home().join("node.token");
     site.run("slurm link bin").await?;
     fs::write(&file, site.run("token create login-node --may developer --quiet").await?)?;
     fs::set_permissions(&file, fs::Permissions::from_mode(0o600))?;
     let node = start(site, "node")?;
     says(&node, "Unix users are logged in").await?;
 
-    let (home, show) = (User::from_name("daemon")?.context("no user")?.dir, "sh -c 'echo $HOME $(umask)'");
+    let home = User::from_name("daemon")?.context("no user")?.dir;
+    let show = "sh -c 'echo $HOME $(umask)'";
     for command in [
         "$PROFFER run -- SHOW",
         "$PROFFER map -- SHOW ::: 1",
@@ -138,7 +143,8 @@ async fn give_short_tokens(listener: UnixListener, node: Token, addresses: Addre
 async fn commands_outlast_their_first_token() -> Result<()> {
     e2e::require!(Root);
     let cluster = Cluster::start(ManualCluster::new()?, &[Role::Agent, Role::Batch], |_| String::new()).await?;
-    let (site, socket) = (&cluster.site, cluster.site.home().join("run/socket"));
+    let site = &cluster.site;
+    let socket = cluster.site.home().join("run/socket");
     site.run("slurm link bin").await?;
     let node = site.run("token create login-node --may developer --quiet").await?.parse()?;
     fs::create_dir_all(site.home().join("run"))?;

@@ -34,7 +34,8 @@ const PRINT_SECRET: &str = "--secret-env KEY=secret:/shop/key -- printenv KEY";
 async fn jobs_get_secrets_without_marathon_and_only_while_their_user_may_use_them() -> Result<()> {
     e2e::require!(Root);
     let cluster = start(&[Role::Agent, Role::Batch]).await?;
-    let (site, ann) = (&cluster.site, cluster.add_user("ann", "--may jobs,deploy:/shop").await?);
+    let site = &cluster.site;
+    let ann = cluster.add_user("ann", "--may jobs,deploy:/shop").await?;
     let missing = site.refusal(&ann, &format!("job submit {PRINT_SECRET}")).await?;
     assert!(missing.contains("/shop/key does not exist"), "{missing}");
     set_secret(&cluster, &ann, "first").await?;
@@ -70,7 +71,8 @@ async fn teammates_change_the_secret_of_an_app_and_of_jobs() -> Result<()> {
 async fn a_removed_users_work_stops_and_a_new_user_with_the_name_gets_none_of_it() -> Result<()> {
     e2e::require!(Root);
     let cluster = start(&[Role::Agent, Role::Batch]).await?;
-    let (site, first) = (&cluster.site, cluster.add_user("sam", "--may jobs").await?);
+    let site = &cluster.site;
+    let first = cluster.add_user("sam", "--may jobs").await?;
     let first_id = output_of_job(&cluster, &first, "-- id -u").await?;
     cluster.run_as(&first, "job submit --schedule @yearly -- true").await?;
     cluster.run_as(&first, "job submit --hold -- id -u").await?;
@@ -106,7 +108,8 @@ async fn the_persistent_volumes_of_a_removed_user_are_listed_and_stay() -> Resul
     let agents = site.eventually("agent list --json", |listed| listed.contains("hostname")).await?;
     let agents: serde_json::Value = serde_json::from_str(&agents)?;
     for name in ["ann", "bob"] {
-        let (token, agent) = (cluster.add_user(name, "--may operate").await?, agents[0]["id"].as_str().unwrap());
+        let token = cluster.add_user(name, "--may operate").await?;
+        let agent = agents[0]["id"].as_str().unwrap();
         cluster.run_as(&token, &format!("agent reserve {agent} {name} --role db --volume of-{name}:1")).await?;
     }
     let left = site.run("user remove ann --purge").await?;
@@ -125,7 +128,8 @@ async fn console_lists(cluster: &Cluster, page: &str, payers: &[&str]) -> Result
 async fn one_limit_and_one_bill_cover_jobs_and_other_work() -> Result<()> {
     e2e::require!(Root);
     let cluster = start(&[Role::Agent, Role::Marathon, Role::Batch]).await?;
-    let (site, ann) = (&cluster.site, cluster.add_user("ann", "--may developer").await?);
+    let site = &cluster.site;
+    let ann = cluster.add_user("ann", "--may developer").await?;
     fs::write(site.home().join("policy.toml"), "per_user = { cpus = 2 }")?;
     site.run("job policy apply policy.toml").await?;
     fs::write(site.home().join("app.json"), r#"{"id": "/shop/web", "cmd": "exec sleep 1000", "cpus": 4}"#)?;

@@ -62,7 +62,8 @@ struct Visitor<'a> {
 
 impl Visitor<'_> {
     fn arguments(&self, url: &str, accept: &str) -> Vec<String> {
-        let (home, token) = (self.cluster.site.home().display(), &self.cluster.tokens[0]);
+        let home = self.cluster.site.home().display();
+        let token = &self.cluster.tokens[0];
         words(&format!("-fsSLN --noproxy * --cacert {home}/site.pem -u any:{token} -H Accept:{accept} {url}"))
     }
 
@@ -86,9 +87,12 @@ impl Visitor<'_> {
     async fn crawl(&self) -> Result<BTreeSet<String>> {
         let link = Regex::new(r##" (href|src|action|data-follow)="([^"#]+)""##)?;
         let starts = Role::ALL.map(|role| format!("{}/{}/", self.base, prefix(role)));
-        let (mut open, mut seen, mut streams) = (starts.to_vec(), BTreeSet::new(), BTreeSet::new());
+        let mut open = starts.to_vec();
+        let mut seen = BTreeSet::new();
+        let mut streams = BTreeSet::new();
         while let Some(url) = open.pop() {
-            let (page, from) = (self.get(&url, &[]).await?, Url::parse(&url)?);
+            let page = self.get(&url, &[]).await?;
+            let from = Url::parse(&url)?;
             for (_, [attribute, target]) in link.captures_iter(&page).map(|found| found.extract::<2>()) {
                 let target = from.join(target)?;
                 let is_inside = starts.iter().any(|start| target.as_str().starts_with(start));
@@ -109,14 +113,17 @@ impl Visitor<'_> {
 #[harness::test]
 async fn pages_and_streams_work_behind_the_manuals_nginx() -> Result<()> {
     harness::require!(Program("/usr/sbin/nginx"), Program("curl"), Program("openssl"));
-    let (zookeeper, port, standby) = (Ensemble::start(1).await?, own_port()?, address()?);
+    let zookeeper = Ensemble::start(1).await?;
+    let port = own_port()?;
+    let standby = address()?;
     let base = format!("https://localhost:{port}");
     let flags = |role: Role| {
         let zk = if role == Role::Master { format!("--zk {}", zookeeper.address("/proffer")) } else { String::new() };
         format!("--console-url {base}/{}/ {zk}", prefix(role))
     };
     let cluster = Cluster::start(ManualCluster::new()?, &Role::ALL[1..], flags).await?;
-    let (site, user) = (&cluster.site, task_user()?);
+    let site = &cluster.site;
+    let user = task_user()?;
     let token = site.run(Role::Master.token_command()).await?;
     let _standby =
         site.start("standby", &format!("master --secure --listen {standby} --join {token} {}", flags(Role::Master)))?;

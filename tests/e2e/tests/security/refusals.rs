@@ -27,7 +27,8 @@ async fn recorded(site: &ManualCluster, principal: &str, action: &str, object: &
 async fn a_refusal_names_what_is_enough_and_is_recorded_with_its_object() -> Result<()> {
     let cluster =
         Cluster::start(ManualCluster::new()?, &[Role::Agent, Role::Marathon, Role::Batch], |_| String::new()).await?;
-    let (site, user) = (&cluster.site, task_user()?);
+    let site = &cluster.site;
+    let user = task_user()?;
     let app = json!({"id": "/shop/web", "cmd": "exec sleep 600", "cpus": 0.1, "user": user, "portDefinitions": []});
     cluster.administrator.ask("POST", &cluster.at(Role::Marathon, "/v2/apps"), &app).await?;
     let ann = cluster.add_user("ann", &format!("--may jobs --unix-user {user}")).await?;
@@ -68,7 +69,8 @@ async fn a_refusal_names_what_is_enough_and_is_recorded_with_its_object() -> Res
     site.run("user remove ann").await?;
     site.refusal(&ann, "role set late --weight 2").await?;
     recorded(site, "user:ann", "change role", "late").await?;
-    let (ann, apps) = (Client::of_token(&ann)?, cluster.at(Role::Marathon, "/v2/apps"));
+    let ann = Client::of_token(&ann)?;
+    let apps = cluster.at(Role::Marathon, "/v2/apps");
     assert_eq!(ann.send("GET", &apps, &Value::Null).await?.status(), 401);
     recorded(site, "user:ann", "GET", "/v2/apps").await
 }

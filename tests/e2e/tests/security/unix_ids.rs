@@ -61,7 +61,8 @@ async fn postgres_keeps_its_data_across_the_switch_and_back() -> Result<()> {
 async fn mpi_runs_under_its_owners_id() -> Result<()> {
     e2e::require!(Root, Mounts, Program("mpicc.mpich"), Program("mpicc.openmpi"));
     let cluster = Cluster::start(ManualCluster::new()?, &[Role::Agent, Role::Batch], |_| String::new()).await?;
-    let (site, directory) = (&cluster.site, mailbox(&cluster.site)?);
+    let site = &cluster.site;
+    let directory = mailbox(&cluster.site)?;
     let ann = cluster.add_user("ann", "--may jobs").await?;
     site.run("slurm link bin").await?;
     fs::write(directory.join("sum.c"), SUM)?;

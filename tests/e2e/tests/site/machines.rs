@@ -43,7 +43,8 @@ async fn machines_share_only_the_home_of_agents_and_can_fail() -> Result<()> {
 #[harness::test]
 async fn no_machine_outlives_a_killed_test() -> Result<()> {
     e2e::site::image()?;
-    let (binary, directory) = (e2e::binary::program(), harness::directory("site")?);
+    let binary = e2e::binary::program();
+    let directory = harness::directory("site")?;
     let directory = directory.path();
     e2e::process::machine::Network::enter()?;
     let steps = r#""$0" start "$1" $$ && "$0" add node1 10.0.0.11 && "$0" freeze node1 && kill -KILL $$"#;

@@ -59,7 +59,8 @@ async fn leading_machine(site: &Site) -> Result<String> {
 #[harness::test]
 async fn main_uses_work_before_and_after_the_leader_is_cut_off() -> Result<()> {
     let site = Site::with_cluster(3).await?;
-    let (laptop, program) = (site.shell("ann", "laptop"), format!("python {SCRIPTS}/containers.py"));
+    let laptop = site.shell("ann", "laptop");
+    let program = format!("python {SCRIPTS}/containers.py");
     let mut scheduler = Session::open("scheduler", &laptop, &program).await?;
     run(&site, &[("ann", "laptop", "marathon.sh 10.0.0.5 first"), ("bob", "login", "mpi.sh openmpi4")]).await?;
 

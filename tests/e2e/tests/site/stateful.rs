@@ -52,7 +52,8 @@ async fn inject(site: &Site, fault: Fault) -> Result<()> {
 
 /// Checks by the engine's events that each server's container has ended before its next one starts. Returns the starts.
 async fn count_single_writers(node: &Shell) -> Result<usize> {
-    let (events, name) = (node.run("cat events").await?, Regex::new(r"(?:amy|ben)-\d")?);
+    let events = node.run("cat events").await?;
+    let name = Regex::new(r"(?:amy|ben)-\d")?;
     let mut running = BTreeSet::new();
     for event in events.lines() {
         let server = name.find(event).with_context(|| format!("no server in {event}"))?.as_str();

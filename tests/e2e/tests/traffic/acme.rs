@@ -76,7 +76,8 @@ async fn a_label_gets_a_certificate_that_outlasts_failures_and_is_renewed() -> R
     require!(Program("pebble"), Program("haproxy"));
     let ports = Ports::claim()?;
     let cluster = plan(1, &ports).start().await?;
-    let (directory, binary) = (cluster.directory.path(), cluster.binary());
+    let directory = cluster.directory.path();
+    let binary = cluster.binary();
     let http = own_port()?;
     let mut pebble = Pebble::start(directory, Setup { validity: VALIDITY, ..Setup::local(http) }).await?;
     let flags = pebble.flags();
@@ -135,11 +136,14 @@ async fn an_order_outlasts_a_busy_server_and_a_restart_and_is_replaced_early() -
     require!(Program("pebble"), Program("haproxy"), Program("/usr/bin/python3"));
     let ports = Ports::claim()?;
     let cluster = plan(1, &ports).start().await?;
-    let (directory, binary, http, port) = (cluster.directory.path(), cluster.binary(), own_port()?, own_port()?);
+    let directory = cluster.directory.path();
+    let binary = cluster.binary();
+    let http = own_port()?;
+    let port = own_port()?;
     let binding = Some(("kid", "c2VjcmV0IG9mIGF0IGxlYXN0IDMyIGJ5dGVzIG9mIGxlbmd0aA"));
     let pebble = Pebble::start(directory, Setup { binding, ..Setup::local(http) }).await?;
-    let (home, script) =
-        (directory.join("pebble"), concat!(env!("CARGO_MANIFEST_DIR"), "/tests/traffic/python/busy_acme.py"));
+    let home = directory.join("pebble");
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/traffic/python/busy_acme.py");
     fs::write(home.join("busy"), "")?;
     let front = Process::start(
         "front",

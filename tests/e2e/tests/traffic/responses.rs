@@ -30,14 +30,16 @@ async fn counter(balancer: &Balancer, name: &str) -> Option<f64> {
 
 #[harness::test(multi_thread)]
 async fn errors_become_metrics_charts_and_a_problem() -> Result<()> {
-    let (mut plan, ports) = (Plan::agents(1, ""), Ports::claim()?);
+    let mut plan = Plan::agents(1, "");
+    let ports = Ports::claim()?;
     let own = ports.of_agent(0, 1);
     let resources = format!("cpus:4;mem:1024;ports:[{}-{}]", own.start, own.end - 1);
     plan.agents[0] = ["--hostname", &hosts::name(1), "--resources", &resources].map(str::to_owned).into();
     let cluster = plan.start().await?;
     let directory = cluster.directory.path();
     let marathon = Marathon::start("marathon", directory, cluster.binary(), &cluster.address, &[]).await?;
-    let (api, balancer) = (&marathon.api, Balancer::start(directory, cluster.binary(), &marathon.api.address).await?);
+    let api = &marathon.api;
+    let balancer = Balancer::start(directory, cluster.binary(), &marathon.api.address).await?;
     let mut app = web("web", "1", 1);
     app["cmd"] = json!(FAILING);
     app["healthChecks"] = json!([{"protocol": "TCP", "intervalSeconds": 1}]);

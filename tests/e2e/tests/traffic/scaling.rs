@@ -41,7 +41,8 @@ async fn apps_follow_their_load_and_spread_to_a_new_agent() -> Result<()> {
     cluster.wait_for_agents(AgentState::Connected, 1).await?;
     let directory = cluster.directory.path();
     let marathon = Marathon::start("marathon", directory, cluster.binary(), &cluster.address, &[]).await?;
-    let (api, balancer) = (&marathon.api, Balancer::start(directory, cluster.binary(), &marathon.api.address).await?);
+    let api = &marathon.api;
+    let balancer = Balancer::start(directory, cluster.binary(), &marathon.api.address).await?;
 
     let mut app = web("web", "1", 1);
     app["autoscale"] = json!({"maxInstances": 2, "requestsPerSecond": 0.1});

@@ -70,7 +70,9 @@ async fn no_request_fails_while_a_secret_changes_and_is_rolled_back() -> Result<
     let home = services.cluster.directory.path().to_owned();
     fs::set_permissions(&home, fs::Permissions::from_mode(0o711))?;
     let balancer = Balancer::start(&home, services.cluster.binary(), &services.marathon.api.address).await?;
-    let (old, new, config) = (format!("old{MARK}"), format!("new{MARK}"), "x".repeat(CONFIG_BYTES_MAX));
+    let old = format!("old{MARK}");
+    let new = format!("new{MARK}");
+    let config = "x".repeat(CONFIG_BYTES_MAX);
     let mut app = web("web", "1", 2);
     app["cmd"] = "echo $PW $(cat pw) $(wc -c < web.conf) > index.html; exec /bin/busybox httpd -f -p $PORT0".into();
     app["secrets"] = json!({"pw": {"source": "secret:/shop/pw"}, "conf": {"source": "config:/shop/web.conf"}});

@@ -95,10 +95,12 @@ impl Shell<'_> {
 #[harness::test]
 async fn stable_addresses_serve_processes_and_containers_of_their_machine() -> Result<()> {
     require!(Root, Mounts, NetworkNamespaces, Program("haproxy"), Program("dockerd"), Program("iptables"));
-    let (network, directory) = (Network::enter()?, harness::directory("files")?);
+    let network = Network::enter()?;
+    let directory = harness::directory("files")?;
     let home = directory.path();
     let _cleanup = KillOnDrop(home.to_owned());
-    let (machine, other) = (network.add(1, home).await?, network.add(2, home).await?);
+    let machine = network.add(1, home).await?;
+    let other = network.add(2, home).await?;
     let engine = Engine::start_on(&machine, &home.join("engine"), false).await?;
     busybox(&engine.client()?).await?;
     let shell = Shell { machine: &machine, home };
@@ -163,7 +165,8 @@ async fn stable_addresses_serve_processes_and_containers_of_their_machine() -> R
 #[harness::test]
 async fn stable_addresses_are_on_loopback_without_the_capability() -> Result<()> {
     require!(Root, Mounts, NetworkNamespaces, Program("haproxy"));
-    let (network, directory) = (Network::enter()?, harness::directory("files")?);
+    let network = Network::enter()?;
+    let directory = harness::directory("files")?;
     let home = directory.path();
     let _cleanup = KillOnDrop(home.to_owned());
     let machine = network.add(1, home).await?;

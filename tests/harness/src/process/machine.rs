@@ -76,7 +76,8 @@ impl Network {
 
     /// Adds `node1` at 10.0.0.11, `node2` at 10.0.0.12, and so on. It shares the process ids of the test.
     pub async fn add(&self, number: usize, directory: &Path) -> Result<Machine> {
-        let (name, host) = (&format!("node{number}"), u8::try_from(10 + number)?);
+        let name = &format!("node{number}");
+        let host = u8::try_from(10 + number)?;
         self.boot(MachinePlan { name, host, has_own_pids: false, setup: "" }, directory).await
     }
 
@@ -97,7 +98,8 @@ impl Network {
         let init = Init(Process::spawn(name, directory, command.args(["bash", "-ec", &boot]))?.watched());
         // Until then, commands would run in the namespaces of the test.
         until("the machine has booted", async || fs::remove_file(directory.join(format!("{name}.up"))).ok()).await?;
-        let (pid, address) = (init.0.pid(), format!("10.0.0.{host}"));
+        let pid = init.0.pid();
+        let address = format!("10.0.0.{host}");
         // With a fixed hardware address, the neighbours reach it at once after a reboot.
         let peer = format!("name eth0 address 02:00:00:00:01:{host:02x} netns {pid}");
         run(&format!("ip link add name {name} master br0 up type veth peer {peer}"))?;

@@ -86,7 +86,8 @@ impl World {
     fn release_agent(&mut self, index: AgentIndex) {
         let early = self.sabotages(Switch::EndBeforeSync);
         let host = &mut self.agents[index.0 as usize];
-        let (stored, safe) = (host.stored, if early { host.stored } else { host.durability.safe().0 });
+        let stored = host.stored;
+        let safe = if early { host.stored } else { host.durability.safe().0 };
         let released = host.outbox.release(|recipient| match recipient {
             Recipient::Master(_) => safe,
             _ => stored,

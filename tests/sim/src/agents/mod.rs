@@ -154,8 +154,11 @@ impl World {
         let synced = host.synced;
         host.core = Some(core);
         host.outbox = Outbox::default();
-        (host.link, host.registered, host.failures) = (None, false, 0);
-        (host.hint, host.tries) = (None, index.0);
+        host.link = None;
+        host.registered = false;
+        host.failures = 0;
+        host.hint = None;
+        host.tries = index.0;
         host.unacknowledged.clear();
         self.checker.journal_replaced(index, synced);
         self.kernel.note(format_args!("{index} starts"));
@@ -240,7 +243,8 @@ impl World {
         let server = (Host::Master(master), self.master(master).life);
         let id = self.kernel.network.open((Host::Agent(index), life), server);
         let host = self.agent_mut(index);
-        (host.link, host.master) = (Some(id), Some(master));
+        host.link = Some(id);
+        host.master = Some(master);
         self.kernel.note(format_args!("{index} opens link {} to {master}", id.0));
         self.kernel.send(id, Side::Client, Packet::AgentLink);
         self.give_agent(index, Input::LinkOpened { link: LinkId(id.0) });
@@ -249,7 +253,8 @@ impl World {
     fn retry_link(&mut self, index: AgentIndex) {
         let host = self.agent_mut(index);
         host.failures = (host.failures + 1).min(6);
-        let (life, failures) = (host.life, host.failures);
+        let life = host.life;
+        let failures = host.failures;
         let pause = RECONNECT.pause_after(failures);
         let mut pause = self.kernel.rngs.backoff.between(pause / 2, pause);
         if self.agent(index).hint.is_some() && failures as usize <= self.masters.len() + 1 {
@@ -395,7 +400,8 @@ impl World {
         host.journal.crash(&mut self.kernel.rngs.disk);
         let after = host.journal.entries().len();
         host.synced = host.synced.min(after);
-        (host.link, host.registered) = (None, false);
+        host.link = None;
+        host.registered = false;
         host.unacknowledged.clear();
         self.checker.journal_settled(index, host.journal.entries());
         self.followers.remove(&Host::Agent(index));

@@ -80,7 +80,8 @@ impl Haproxy {
             Command::SetWeight(key, weight) => self.server(key)?.weight = *weight,
             Command::SetAddress(key, address, port) => {
                 let server = self.server(key)?;
-                (server.address, server.port) = (Some(*address), *port);
+                server.address = Some(*address);
+                server.port = *port;
             }
             Command::ShutdownSessions(key) => self.server(key)?.sessions = 0,
             Command::DeleteServer(key) => {

@@ -134,7 +134,8 @@ impl World {
         let stopping = stopping_tasks.stopping(apps);
         drains.spare(stopping_tasks.servers_of(&stopping));
 
-        let (running, directory) = (haproxy.running.clone(), Params::default().directory);
+        let running = haproxy.running.clone();
+        let directory = Params::default().directory;
         let applied = Applied { topology: stored.loaded.as_ref(), directory: &directory };
         let plan = plan(&running, model, rendered, applied, drains, self.kernel.now.now(0).monotonic, DRAIN_TIMEOUT);
         let commands = plan.batches.iter().flat_map(|batch| &batch.commands);

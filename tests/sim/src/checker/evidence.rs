@@ -155,10 +155,12 @@ impl Checker {
     pub fn task_started(&mut self, index: AgentIndex, key: &TaskKey, info: &AgentInfo) {
         self.evidence.started += 1;
         let record = self.evidence.tasks.entry(key.clone()).or_default();
-        let (before, accepted) = (record.started, record.accepted);
+        let before = record.started;
+        let accepted = record.accepted;
         let resources = record.resources.as_registered();
         let ran = record.runs();
-        (record.started, record.ended) = (Some(index), None);
+        record.started = Some(index);
+        record.ended = None;
         let over = record.over.map(|over| over.state);
         let dropped = record.rejected || matches!(over, Some(TaskState::Dropped | TaskState::Error));
         if let Some(before) = before {

@@ -242,7 +242,8 @@ pub(super) fn every_job_ends(world: &World) -> Option<String> {
 
 /// Each element has run to its end and is shown so, unless it was cancelled, fails, ran too long or lost its dependency.
 pub(super) fn every_element_has_run(world: &World) -> Option<String> {
-    let (history, (_, view)) = (&world.checker.jobs, world.batch()?);
+    let history = &world.checker.jobs;
+    let (_, view) = world.batch()?;
     let succeeds = |spec: &Spec| spec.environment.get(PLAN_VARIABLE).is_some_and(|plan| plan.ends_with(" 0"));
     let has_succeeded = |id: JobId| view.jobs.get(&id).is_some_and(|job| job.outcome() == Some(Outcome::Completed));
     let must_run = |id: &JobId, spec: &Spec| !history.cancelled.contains(id) && afterok(spec).is_none_or(has_succeeded);

@@ -136,7 +136,8 @@ impl Checker {
     fn log_begins(&mut self, index: u64, epoch: Epoch) {
         let history = &mut self.log;
         history.newest = Some((epoch, index));
-        (history.batch, history.partial) = (Vec::new(), None);
+        history.batch = Vec::new();
+        history.partial = None;
         self.elected = epoch;
         self.registry.settled();
     }

@@ -63,7 +63,8 @@ enum InvalidReason {
 
 impl Offers {
     pub(super) fn made(&mut self, now: Time, epoch: Epoch, offer: &Offer) {
-        let (framework, role) = (offer.framework.clone(), offer.role.clone());
+        let framework = offer.framework.clone();
+        let role = offer.role.clone();
         let record = Record { framework, role, epoch, made: now, state: State::Outstanding };
         // A resumed stream shows offers again that were made before.
         self.records.entry(offer.id.clone()).or_insert(record);

@@ -137,7 +137,8 @@ impl PolicyHistory {
 impl Checker {
     /// An operator applies a policy. With `is_alone`, no other framework and no fault takes agents from the jobs.
     pub fn policy_applied(&mut self, policy: Policy, is_alone: bool) {
-        (self.policy.policy, self.policy.is_alone) = (Some(policy), is_alone);
+        self.policy.policy = Some(policy);
+        self.policy.is_alone = is_alone;
     }
 
     /// The batch framework has accepted a job, which the view already shows.

@@ -127,7 +127,8 @@ pub(super) fn is_in_stack(id: &str) -> bool {
 
 /// Whatever has happened, the stack runs as its correct file says.
 pub(super) fn a_correct_file_repairs_the_stack(world: &World) -> Option<String> {
-    let (stack, (_, view)) = (world.stack.as_ref()?, world.marathon()?);
+    let stack = world.stack.as_ref()?;
+    let (_, view) = world.marathon()?;
     if !stack.is_repair {
         return Some("the correct file is not applied yet".to_owned());
     }

@@ -137,7 +137,9 @@ fn every_accepted_task_ends_or_runs(world: &World) -> Option<String> {
         let on_lost = record.started.is_some_and(|index| world.agents[index.0 as usize].lost);
         let settled = (alive && record.runs()) || (on_lost && record.seen == Some(TaskState::Unreachable));
         (!settled).then(|| {
-            let (seen, started, ended) = (record.seen, record.started, record.ended);
+            let seen = record.seen;
+            let started = record.started;
+            let ended = record.ended;
             format!("{key}: seen {seen:?}, started {started:?}, ended {ended:?}")
         })
     })

@@ -109,7 +109,8 @@ impl Checker {
     /// Answers arrive in any order, but all confirmed batches must form one line.
     fn confirm(&mut self, id: &FrameworkId, batch: u64) {
         let confirmed = self.states.confirmed(id);
-        let (older, newer) = (batch.min(confirmed), batch.max(confirmed));
+        let older = batch.min(confirmed);
+        let newer = batch.max(confirmed);
         if !self.states.includes(newer, older) {
             let detail = format!("{id}: batch {older} is stored, and batch {newer} is stored without it");
             self.violate(Invariant::NoAcknowledgedWriteIsLost, detail);

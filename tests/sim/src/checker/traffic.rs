@@ -90,7 +90,8 @@ impl Checker {
 /// HAProxy has a backend for each app and no other; apps that want the same port count as one. The app's host name
 /// leads there, and its servers are the running instances.
 pub(super) fn haproxy_serves_the_healthy_instances(world: &World) -> Option<String> {
-    let (haproxy, (_, view)) = (&world.balancer.as_ref()?.haproxy, world.marathon()?);
+    let haproxy = &world.balancer.as_ref()?.haproxy;
+    let (_, view) = world.marathon()?;
     let backends = &haproxy.running.backends;
     let balanced = || view.root.apps().filter(|app| app.run_once.is_none());
     let claims = balanced().map(|app| app.labels.get("HAPROXY_0_PORT").map_or(app.id.as_str(), String::as_str));

@@ -44,7 +44,8 @@ impl World {
 
     /// Hands the master's list of agents to a core whose demands depend on it.
     pub(super) fn send_agents(&mut self, index: SchedulerIndex) {
-        let (now, has_master) = (self.kernel.now, self.leading().is_some());
+        let now = self.kernel.now;
+        let has_master = self.leading().is_some();
         let Some(term) = self.term_mut(index).filter(|term| has_master && term.agents_due <= now) else { return };
         if matches!(&term.shown, View::Batch(view) if view.subscribed && view.needs_agents) {
             term.agents_due = now + AGENTS_EVERY;

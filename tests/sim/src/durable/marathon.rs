@@ -63,10 +63,12 @@ impl World {
 
     /// The scheduler's core reacts to an input, if it is marathon-lite's.
     pub(super) fn give_marathon(&mut self, index: SchedulerIndex, input: Input) {
-        let (now, input) = (self.kernel.now.now(0), self.tamper_marathon_input(input));
+        let now = self.kernel.now.now(0);
+        let input = self.tamper_marathon_input(input);
         let Some(Core::Marathon(core)) = self.term_mut(index).map(|term| &mut term.core) else { return };
         let is_users_kill = matches!(input, Input::Command { command: Command::KillInstances { .. }, .. });
-        let (before, mut effects) = (core.view(), Vec::new());
+        let before = core.view();
+        let mut effects = Vec::new();
         core.handle(now, input, &mut effects);
         let after = core.view();
         // The decisions of a replaced leader are never stored.

@@ -75,7 +75,8 @@ impl World {
     /// A scheduler process has started. If its framework has stored state, it rebuilds its core.
     pub(crate) fn begin_term_of_scheduler(&mut self, index: SchedulerIndex) {
         let framework = self.framework(self.scheduler(index).framework);
-        let (behaviour, objects) = (framework.behaviour.clone(), self.tamper_objects(framework.objects.clone()));
+        let behaviour = framework.behaviour.clone();
+        let objects = self.tamper_objects(framework.objects.clone());
         let recovered = match behaviour {
             Behaviour::Marathon => self.recover_marathon(index, &objects),
             Behaviour::Jobs => self.recover_batch(&objects),

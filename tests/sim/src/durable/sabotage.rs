@@ -23,7 +23,8 @@ use std::{collections::BTreeSet, time::Duration};
 impl Switch {
     /// The world for a rule of marathon-lite, haproxy-gen or the batch framework.
     pub(crate) fn durable_world(self, seed: u64) -> Option<Settings> {
-        let (marathon, batch) = (("marathon", "services", Behaviour::Marathon), ("jobs", "jobs", Behaviour::Jobs));
+        let marathon = ("marathon", "services", Behaviour::Marathon);
+        let batch = ("jobs", "jobs", Behaviour::Jobs);
         let (framework, fault) = match self {
             Self::AppAcknowledgedBeforePersist | Self::InstanceIdsRepeat => (marathon, Some(FaultKind::Failover)),
             Self::DrainPolicyIgnored | Self::DrainHurried => (marathon, Some(FaultKind::Drain)),
@@ -51,7 +52,8 @@ impl Switch {
             Self::JobLimitsForgotten | Self::LicencesMiscounted | Self::WideJobsOverlooked => {
                 let length = Duration::from_secs(if self == Self::WideJobsOverlooked { 900 } else { 60 });
                 let mut settings = Settings::small(seed, vec![batch], length, BTreeSet::new());
-                (settings.masters, settings.agents) = (1, 2);
+                settings.masters = 1;
+                settings.agents = 2;
                 settings.load_with_policy();
                 return Some(settings);
             }
@@ -63,7 +65,8 @@ impl Switch {
             _ => return None,
         };
         let mut settings = Settings::small(seed, vec![framework], Duration::from_secs(60), fault.into_iter().collect());
-        (settings.masters, settings.agents) = (1, 4);
+        settings.masters = 1;
+        settings.agents = 4;
         settings.fault_mean = Duration::from_secs(if fault == Some(FaultKind::Restore) { 4 } else { 15 });
         settings.request_mean = Duration::from_secs(3);
         if matches!(

@@ -37,7 +37,8 @@ impl World {
     /// The volumes of a scheduler's role according to the leading master, if there is one.
     pub(super) fn volume_list(&self, index: SchedulerIndex) -> Option<VolumeList> {
         self.leading()?;
-        let (role, mut volumes) = (&self.framework(self.scheduler(index).framework).role, Vec::new());
+        let role = &self.framework(self.scheduler(index).framework).role;
+        let mut volumes = Vec::new();
         for (id, agent) in &self.model.agents {
             for volume in agent.volumes().filter(|one| one.info.role.as_ref().is_none_or(|own| own == role)) {
                 let presence = match (volume.state, agent.state) {
@@ -48,7 +49,8 @@ impl World {
                     _ => Presence::Unreachable,
                 };
                 let app = volume.info.app.as_deref().and_then(|app| PathId::parse(app).ok());
-                let (agent, host) = (id.clone(), agent.info.hostname.clone());
+                let host = agent.info.hostname.clone();
+                let agent = id.clone();
                 volumes.push(ListedVolume {
                     name: volume.info.id,
                     agent,

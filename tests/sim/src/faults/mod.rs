@@ -240,7 +240,8 @@ impl World {
             }
             Fault::SchedulerCrash(index) => {
                 self.crash_scheduler(index);
-                let (framework, down) = (self.scheduler(index).framework, self.draw_length(100, 15_000));
+                let framework = self.scheduler(index).framework;
+                let down = self.draw_length(100, 15_000);
                 self.kernel.after(down, Event::SchedulerTakesOver(framework));
             }
             Fault::SchedulerCut(index) => self.cut_scheduler(fault, index),

@@ -41,7 +41,8 @@ impl SeededRng {
 
     /// A duration from `low` to `high`.
     pub fn between(&mut self, low: Duration, high: Duration) -> Duration {
-        let (low, high) = (low.as_micros() as u64, high.as_micros() as u64);
+        let low = low.as_micros() as u64;
+        let high = high.as_micros() as u64;
         Duration::from_micros(if high > low { self.0.random_range(low..=high) } else { low })
     }
 

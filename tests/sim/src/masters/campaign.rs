@@ -165,7 +165,8 @@ impl World {
             return self.reconnect(index, number);
         };
         let Some(campaign) = self.campaign_mut(index, number) else { return };
-        (campaign.connection, campaign.open) = (Some(connection), false);
+        campaign.connection = Some(connection);
+        campaign.open = false;
         let session = campaign.session;
         self.kernel.send(connection, Side::Client, Packet::ToZooKeeper(ToZooKeeper::Open(index, session)));
     }
@@ -188,7 +189,8 @@ impl World {
         let number = campaign.number;
         match packet {
             Some(Packet::FromZooKeeper(FromZooKeeper::Opened(session))) => {
-                (campaign.session, campaign.open) = (session, true);
+                campaign.session = session;
+                campaign.open = true;
                 campaign.connected += 1;
                 self.give_campaign(index, Input::Connected);
             }
@@ -281,7 +283,8 @@ impl World {
 
     /// All is read: the first entry of the next epoch is written.
     fn begin_epoch(&mut self, index: MasterIndex) {
-        let (stamp, fresh) = (self.stamp(), self.coordination.fresh_cluster());
+        let stamp = self.stamp();
+        let fresh = self.coordination.fresh_cluster();
         let Some(campaign) = self.master_mut(index).campaign.as_deref_mut() else { return };
         let number = campaign.number;
         let Some(takeover) = &mut campaign.takeover else { return };

@@ -133,7 +133,8 @@ impl World {
         let input = self.tamper_master_input(input);
         let mut effects = std::mem::take(&mut self.master_effects);
         term.core.handle(self.kernel.now.now(skew), input, &mut effects);
-        let (mut leaving, has_acted) = (Vec::new(), !effects.is_empty());
+        let mut leaving = Vec::new();
+        let has_acted = !effects.is_empty();
         for effect in effects.drain(..) {
             let Some(effect) = self.tamper_master_effect(effect) else { continue };
             self.checker.master_makes(self.kernel.now, term.epoch, &watch, &effect);

@@ -204,7 +204,8 @@ impl World {
         if self.settings.compacts && self.kernel.rngs.disk.once_in(2) {
             registry = self.compact_directory(index, epoch, registry);
         }
-        let (cluster, log) = (self.coordination.cluster.clone(), TermLog::Embedded(registry.len()));
+        let cluster = self.coordination.cluster.clone();
+        let log = TermLog::Embedded(registry.len());
         self.begin_term(index, cluster, epoch, registry, log);
     }
 
@@ -215,7 +216,8 @@ impl World {
         registry: Vec<RegistryChange>,
     ) -> Vec<RegistryChange> {
         let now = self.kernel.now.now(self.master(index).skew_ms);
-        let (cluster, length) = (self.coordination.cluster.clone(), registry.len());
+        let cluster = self.coordination.cluster.clone();
+        let length = registry.len();
         let snapshot = Master::recover(self.master_config(), cluster, epoch, registry, now).snapshot();
         self.kernel.note(format_args!("{index} compacts the log from {length} to {}", snapshot.len()));
         self.checker.log_compacted(snapshot.len());
@@ -232,7 +234,8 @@ impl World {
         registry: Vec<RegistryChange>,
         log: TermLog,
     ) {
-        let (life, records) = (self.master(index).life, registry.len());
+        let life = self.master(index).life;
+        let records = registry.len();
         let now = self.kernel.now.now(self.master(index).skew_ms);
         let registry = self.tamper_registry(registry);
         let term = Term {
@@ -250,7 +253,8 @@ impl World {
         self.kernel.note(format_args!("{index} leads in epoch {epoch} with {records} records"));
         // A leader whose term began late does not hide the one that has begun a higher epoch meanwhile.
         if epoch >= self.coordination.epoch || self.coordination.cluster != cluster {
-            (self.coordination.epoch, self.coordination.leader) = (epoch, Some(index));
+            self.coordination.epoch = epoch;
+            self.coordination.leader = Some(index);
             self.coordination.cluster = cluster;
             self.model.clear();
             self.checker.term_begun();
@@ -370,7 +374,9 @@ impl World {
         let state = std::mem::replace(&mut host.state, MasterState::Down);
         host.life.0 += 1;
         let inbox = std::mem::take(&mut host.inbox);
-        (host.stalled, host.campaign, host.cluster) = (None, None, None);
+        host.stalled = None;
+        host.campaign = None;
+        host.cluster = None;
         self.followers.remove(&Host::Master(index));
         if let MasterState::Leading(term) = state {
             self.lose_calls(index, *term, inbox);

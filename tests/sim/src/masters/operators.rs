@@ -53,7 +53,8 @@ impl World {
     /// An operator drains an agent without a deadline, and lets its jobs finish.
     pub(crate) fn drain_gently(&mut self, index: AgentIndex) {
         let Some(agent) = self.agent(index).id.clone() else { return };
-        let (max_grace, deadline) = (None, None);
+        let max_grace = None;
+        let deadline = None;
         self.operate(OperatorCall::DrainAgent { agent, max_grace, deadline, mark_gone: false, let_jobs_finish: true });
     }
 

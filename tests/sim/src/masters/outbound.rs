@@ -125,7 +125,8 @@ impl World {
 
     /// Sends the end of a call back to its caller.
     pub(super) fn end_call(&mut self, index: MasterIndex, caller: Caller, result: CallResult) {
-        let (from, to) = (Host::Master(index), Host::Scheduler(caller.scheduler));
+        let from = Host::Master(index);
+        let to = Host::Scheduler(caller.scheduler);
         let quality = self.kernel.network.quality();
         let message_fault = self.kernel.message_fault(to, interference::result(&result));
         let lost = self.kernel.network.is_cut(from, to)

@@ -78,7 +78,8 @@ fn batch(changes: &[RegistryChange], bytes_max: usize) -> VecDeque<(Content, Mea
 /// A snapshot as entries, and what each means.
 fn snapshot(changes: Vec<RegistryChange>, upto: u64, bytes_max: usize) -> VecDeque<(Content, Meaning)> {
     let contents = pieces(&changes, bytes_max);
-    let (count, whole) = (contents.len(), Rc::new(changes));
+    let count = contents.len();
+    let whole = Rc::new(changes);
     let entries = contents.into_iter().enumerate();
     let piece = |index| Meaning::Piece { index, count, whole: Rc::clone(&whole), upto };
     entries.map(|(index, content)| (content, piece(index))).collect()
@@ -101,7 +102,8 @@ impl World {
             return;
         }
         let changes = std::mem::take(&mut writer.pending);
-        let (entries, upto) = (batch(&changes, bytes_max), writer.last);
+        let entries = batch(&changes, bytes_max);
+        let upto = writer.last;
         writer.job = Some(Job { entries, upto, snapshot: false, first: None, writing: None });
         self.write_next(index);
     }
@@ -126,7 +128,8 @@ impl World {
     fn write_next(&mut self, index: MasterIndex) {
         let stamp = self.stamp();
         let Some(writer) = self.writer_mut(index) else { return };
-        let (campaign, author) = (writer.campaign, writer.author.clone());
+        let campaign = writer.campaign;
+        let author = writer.author.clone();
         let Some(job) = &mut writer.job else { return };
         let Some((content, meaning)) = job.entries.pop_front() else { return self.finish_job(index) };
         let entry = author.seal(content, stamp);
@@ -140,7 +143,8 @@ impl World {
         let doubted = self.takes_for_lost(index);
         let stamp = self.stamp();
         let Some(writer) = self.writer_mut(index) else { return };
-        let (campaign, author) = (writer.campaign, writer.author.clone());
+        let campaign = writer.campaign;
+        let author = writer.author.clone();
         let Some(job) = &mut writer.job else { return };
         job.first.get_or_insert(entry);
         let written = job.writing.take();
@@ -183,7 +187,8 @@ impl World {
         let Some(writer) = self.writer_mut(index) else { return };
         let Some(job) = writer.job.take() else { return };
         writer.stored = job.upto;
-        let (author, begun) = (writer.author.clone(), writer.begun);
+        let author = writer.author.clone();
+        let begun = writer.begun;
         self.checker.log_acknowledged(author.epoch, job.upto);
         self.release_master(index);
         let first = job.first.unwrap_or(begun);

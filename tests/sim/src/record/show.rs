@@ -163,7 +163,8 @@ pub fn servers(world: &World) -> String {
 pub fn jobs(world: &World) -> String {
     let mut text = String::new();
     for job in world.batch().into_iter().flat_map(|(_, view)| view.jobs.values()) {
-        let (ended, total) = (job.tally.over(), job.tally.total);
+        let ended = job.tally.over();
+        let total = job.tally.total;
         let _ =
             writeln!(text, "{} {}: {ended} of {total} ended, {} completed", job.id, job.spec.name, job.tally.completed);
     }

@@ -193,7 +193,8 @@ impl World {
                 let Body::ToAgent(_, ToAgent::Launch(order)) = &mut effect.body else { return Some(effect) };
                 for task in order.launch.tasks.iter_mut().filter(|task| task.successor_of().is_some()) {
                     let task = Arc::make_mut(task);
-                    (task.options.successor_of, task.resources) = (None, tiny());
+                    task.options.successor_of = None;
+                    task.resources = tiny();
                 }
             }
             _ => {}

@@ -35,7 +35,8 @@ impl World {
                     return;
                 }
                 let host = self.framework_mut(owner);
-                (host.id, host.cluster) = (Some(framework.clone()), Some(cluster));
+                host.id = Some(framework.clone());
+                host.cluster = Some(cluster);
                 self.checker.framework_named(owner, framework);
             }
             Effect::Warn(_) => {}

@@ -167,7 +167,8 @@ impl FrameworkHost {
         if was_over {
             return;
         }
-        (known.state, known.since) = (Some(state), now);
+        known.state = Some(state);
+        known.since = now;
         if state.is_terminal() || state == TaskState::Unknown {
             known.state = Some(state);
             self.active -= 1;
@@ -196,7 +197,8 @@ impl FrameworkHost {
 
     /// Its id is dead: it begins anew.
     fn begin_anew(&mut self) {
-        (self.id, self.cluster) = (None, None);
+        self.id = None;
+        self.cluster = None;
         self.tasks.clear();
         self.active = 0;
     }
@@ -313,7 +315,11 @@ impl World {
         host.stalled = None;
         host.session = Some(Session::new(config));
         host.offers.clear();
-        (host.subscribed, host.suppressed, host.outcome, host.acts, host.asks) = (false, false, None, false, true);
+        host.subscribed = false;
+        host.suppressed = false;
+        host.outcome = None;
+        host.acts = false;
+        host.asks = true;
         host.streams.clear();
         host.tick_at = Time::NEVER;
         self.begin_term_of_scheduler(index);
@@ -369,7 +375,8 @@ impl World {
         let owner = self.scheduler(index).framework;
         let newest = self.framework(owner).scheduler == Some(index);
         let host = self.scheduler_mut(index);
-        (host.session, host.term) = (None, None);
+        host.session = None;
+        host.term = None;
         host.subscribed = false;
         host.offers.clear();
         host.life.0 += 1;

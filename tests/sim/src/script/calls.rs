@@ -105,7 +105,9 @@ impl Runner {
         let refuse = words.option_duration("refuse")?.unwrap_or(REFUSE_DEFAULT);
         let length = words.option_duration("for")?;
         let code: i32 = words.option_value("exit")?.unwrap_or(0);
-        let (group, own, all_or_nothing) = (words.flag("group"), words.flag("own"), words.flag("whole"));
+        let group = words.flag("group");
+        let own = words.flag("own");
+        let all_or_nothing = words.flag("whole");
         let command = length.map_or("run for ever".to_owned(), |length| format!("run {} {code}", length.as_millis()));
         let rest = words.rest();
         let mut acceptances = Vec::new();

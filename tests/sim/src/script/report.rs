@@ -87,9 +87,11 @@ fn run_block(runner: &mut Runner, block: &Block) -> Result<String, Failure> {
 
 /// The lines of both texts, those that are the same in front and at the end left out.
 fn difference(expected: &str, actual: &str) -> Vec<String> {
-    let (expected, actual): (Vec<&str>, Vec<&str>) = (expected.lines().collect(), actual.lines().collect());
+    let expected: Vec<&str> = expected.lines().collect();
+    let actual: Vec<&str> = actual.lines().collect();
     let front = expected.iter().zip(&actual).take_while(|(one, other)| one == other).count();
-    let (expected, actual) = (&expected[front..], &actual[front..]);
+    let expected = &expected[front..];
+    let actual = &actual[front..];
     let back = expected.iter().rev().zip(actual.iter().rev()).take_while(|(one, other)| one == other).count();
     let missing = expected[..expected.len() - back].iter().map(|line| format!("- {line}"));
     let new = actual[..actual.len() - back].iter().map(|line| format!("+ {line}"));

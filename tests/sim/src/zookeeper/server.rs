@@ -68,7 +68,8 @@ impl World {
             _ => ensemble.begin_session(of, connection),
         };
         if let Some(session) = ensemble.sessions.get_mut(&number) {
-            (session.connection, session.silent) = (Some(connection), None);
+            session.connection = Some(connection);
+            session.silent = None;
         }
         ensemble.connections.insert(connection, Connection { session: Some(number), ready: now });
         self.answer_from_zookeeper(connection, FromZooKeeper::Opened(Some(number)));
@@ -78,7 +79,8 @@ impl World {
         let Some(ensemble) = &mut self.coordination.ensemble else { return };
         let Some(there) = ensemble.connections.get_mut(&connection) else { return };
         there.ready = there.ready.max(self.kernel.now + delay);
-        let (at, session) = (there.ready, there.session);
+        let at = there.ready;
+        let session = there.session;
         self.kernel.queue.plan(at, Event::ZooKeeperServes { connection, session, turn: Box::new(turn) });
     }
 
@@ -235,7 +237,8 @@ impl World {
             return;
         }
         for session in ensemble.sessions.values_mut() {
-            (session.connection, session.silent) = (None, None);
+            session.connection = None;
+            session.silent = None;
         }
         self.listen_to_sessions();
     }

@@ -51,15 +51,17 @@ fn record_of(seed: u64, frameworks: Frameworks) -> Vec<u8> {
     assert!(world.rested_at.is_some(), "seed {seed}: {:?}", world.checker.violations);
     assert!(world.faults > 20, "only {} faults happened", world.faults);
     assert!(world.checker.evidence.started > 20, "only {} tasks ran", world.checker.evidence.started);
-    let (changes, jobs) = (world.checker.apps.changes, world.checker.jobs.submitted.len());
+    let changes = world.checker.apps.changes;
+    let jobs = world.checker.jobs.submitted.len();
     assert!(changes > 3 && jobs > 3, "only {changes} changes of apps and {jobs} jobs were acknowledged");
     file.0.take()
 }
 
 #[test]
 fn the_same_seed_gives_the_same_bytes_and_another_seed_others() {
-    let (first, again, other) =
-        (record_of(1, Frameworks::All), record_of(1, Frameworks::All), record_of(2, Frameworks::All));
+    let first = record_of(1, Frameworks::All);
+    let again = record_of(1, Frameworks::All);
+    let other = record_of(2, Frameworks::All);
     assert!(first == again, "{}", first_difference(&first, &again));
     assert!(first != other, "two seeds gave the same record");
 }
@@ -84,7 +86,8 @@ fn a_record_is_run_again_line_by_line() {
 #[test]
 fn a_record_that_ends_too_soon_or_too_late_is_noticed() {
     let record = &*RECORD;
-    let (cut, longer) = (record[..record.len() / 2].to_vec(), [&record[..], b"1.0 1 more\n"].concat());
+    let cut = record[..record.len() / 2].to_vec();
+    let longer = [&record[..], b"1.0 1 more\n"].concat();
     let difference = |record: Vec<u8>| replay(Cursor::new(record), None).expect("the record reads").difference;
     assert!(difference(cut).is_some());
     assert_eq!(difference(longer), Some(("1.0 1 more".to_owned(), String::new())));
@@ -119,7 +122,8 @@ fn a_replay_stops_at_an_event_and_shows_the_state() {
 
 fn first_difference(one: &[u8], other: &[u8]) -> String {
     let lines = |bytes: &[u8]| String::from_utf8_lossy(bytes).lines().map(str::to_owned).collect::<Vec<_>>();
-    let (one, other) = (lines(one), lines(other));
+    let one = lines(one);
+    let other = lines(other);
     let different = one.iter().zip(&other).find(|(one, other)| one != other);
     different.map_or("one record is longer".to_owned(), |(one, other)| format!("{one}\n{other}"))
 }

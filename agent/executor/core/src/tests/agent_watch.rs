@@ -2,7 +2,8 @@ use super::*;
 
 /// Runs `job`, which may outlast its agent by a minute, and `service`, which has no such limit.
 fn world() -> World {
-    let (mut world, mut job) = (World::new(), task("job"));
+    let mut world = World::new();
+    let mut job = task("job");
     job.options.stop_without_agent = Some(Duration::from_secs(60));
     job.kill_policy.grace = Some(Duration::from_secs(3600));
     world.run(job);

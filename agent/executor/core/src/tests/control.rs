@@ -88,7 +88,8 @@ fn messages_are_read_as_they_are_written_and_no_part_of_one_panics() {
     let mut seed = 1_u64;
     for _ in 0..200 {
         seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-        let (number, has) = ((seed >> 32) as u32, |bit: u32| seed >> (60 + bit) & 1 == 1);
+        let number = (seed >> 32) as u32;
+        let has = |bit: u32| seed >> (60 + bit) & 1 == 1;
         let control = TaskControl {
             task: id("12_3.1.0"),
             number,

@@ -48,7 +48,8 @@ mod tests {
         assert_eq!(confined(wanted.clone(), "root"), wanted);
         let host = confined(wanted, "nobody");
         assert_eq!(host.security_opt.unwrap(), ["no-new-privileges"]);
-        let (limit, most) = (&host.ulimits.unwrap()[0], getrlimit(Resource::RLIMIT_NOFILE).unwrap().1);
+        let limit = &host.ulimits.unwrap()[0];
+        let most = getrlimit(Resource::RLIMIT_NOFILE).unwrap().1;
         assert_eq!((limit.soft, limit.hard), (Some(64), i64::try_from(most).ok()));
     }
 }

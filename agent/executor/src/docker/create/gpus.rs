@@ -150,8 +150,8 @@ mod tests {
     fn with_the_hook_the_engine_knows_the_device_files() {
         let file = proffer_proto::storage::v1::GpuFile { path: "/dev/full".to_owned(), number: None };
         let gpu = Gpu { names: vec!["0".to_owned()], files: vec![file], cdi_name: String::new() };
-        let (inventory, mut host) =
-            (GpuInventory { gpus: vec![gpu], ..GpuInventory::default() }, HostConfig::default());
+        let inventory = GpuInventory { gpus: vec![gpu], ..GpuInventory::default() };
+        let mut host = HostConfig::default();
         let support = Support { engine_kind: EngineKind::Docker, has_hook: true, has_cdi: true };
         request(&inventory, &[GpuDevice::from_index(0)], 1, support, &mut host).unwrap();
         assert_eq!(host.devices.unwrap()[0].path_on_host.as_deref(), Some("/dev/full"));

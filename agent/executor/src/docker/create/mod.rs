@@ -53,7 +53,8 @@ const STOP_TIMEOUT_DEFAULT: i32 = 10;
 
 /// What the engine is asked to create. Makes the directories for volumes in the sandbox.
 pub(crate) fn body(spec: &Spec, engine_kind: EngineKind) -> Result<ContainerCreateBody, Error> {
-    let (docker, command) = (&spec.docker, &spec.task.command);
+    let docker = &spec.docker;
+    let command = &spec.task.command;
     let mapped = matches!(docker.network, Network::Bridge | Network::Named(_));
     let ports = if mapped { docker.port_mappings.as_slice() } else { &[] };
     let mut body = ContainerCreateBody {
@@ -219,7 +220,8 @@ fn limits(spec: &Spec) -> Vec<ResourcesUlimits> {
 /// All mounts. Paths of the machine are bound as `docker run -v` does it, because the engine then creates missing
 /// directories.
 fn volumes(spec: &Spec) -> Result<(Vec<String>, Vec<Mount>), Error> {
-    let (mut binds, sandbox) = (Vec::new(), staging::place(&spec.sandbox, &spec.docker));
+    let mut binds = Vec::new();
+    let sandbox = staging::place(&spec.sandbox, &spec.docker);
     let mut mounts = vec![bind(sandbox.to_string_lossy().into_owned(), SANDBOX, false)];
     let mut add_host = |source: &str, path: &str, read_only: bool| -> Result<(), Error> {
         let path = in_container(path);

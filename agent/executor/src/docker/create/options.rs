@@ -88,7 +88,10 @@ fn set_option(setting: Setting, body: &mut ContainerCreateBody) {
         Setting::ReadOnly(read_only) => host.readonly_rootfs = Some(read_only),
         Setting::Runtime(runtime) => host.runtime = Some(runtime),
         Setting::Security(option) => add(&mut host.security_opt, option),
-        Setting::SystemPaths => (host.masked_paths, host.readonly_paths) = (Some(Vec::new()), Some(Vec::new())),
+        Setting::SystemPaths => {
+            host.masked_paths = Some(Vec::new());
+            host.readonly_paths = Some(Vec::new());
+        }
         Setting::SharedMemory(bytes) => host.shm_size = Some(bytes),
         Setting::StopSignal(signal) => body.stop_signal = Some(signal),
         Setting::KernelParameter(name, value) => {

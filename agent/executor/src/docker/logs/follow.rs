@@ -74,7 +74,8 @@ impl Follow {
     pub(crate) fn new(docker: Docker, id: String, sandbox: PathBuf, rotation: Rotation) -> Self {
         let (done, complete) = watch::channel(false);
         let writes = Arc::new(AtomicU64::new(0));
-        let (counted, directory) = (Arc::clone(&writes), sandbox.clone());
+        let counted = Arc::clone(&writes);
+        let directory = sandbox.clone();
         let task = tokio::spawn(async move {
             follow(&docker, &id, (&sandbox, rotation), &counted).await;
             // Nobody may wait.
@@ -106,7 +107,8 @@ impl PendingOutput {
     }
 
     async fn wait_within(mut self, stall: Duration, most: Duration) -> bool {
-        let (since, mut before) = (Instant::now(), self.writes.load(Ordering::Relaxed));
+        let since = Instant::now();
+        let mut before = self.writes.load(Ordering::Relaxed);
         while timeout(stall, self.complete.wait_for(|complete| *complete)).await.is_err() {
             let now = self.writes.load(Ordering::Relaxed);
             if now == before || since.elapsed() >= most {

@@ -100,7 +100,8 @@ impl RotatingFile {
     }
 
     fn rotate(&mut self) -> io::Result<()> {
-        let (draft, next) = (segments::draft(&self.path), segments::next(&self.path));
+        let draft = segments::draft(&self.path);
+        let next = segments::next(&self.path);
         skip_missing(fs::remove_file(&draft))?;
         skip_missing(fs::remove_file(&next))?;
         let file = OpenOptions::new().append(true).create_new(true).mode(0o644).open(&next)?;
@@ -113,7 +114,9 @@ impl RotatingFile {
         }
         let by = Move { from, to, length: self.length };
         segments::shift(&self.path, by, self.rotation, || fs::rename(&next, &self.path))?;
-        (self.inode, self.length, self.file) = (file.metadata()?.ino(), 0, file);
+        self.inode = file.metadata()?.ino();
+        self.length = 0;
+        self.file = file;
         Ok(())
     }
 }
@@ -136,7 +139,8 @@ impl Output {
         for (stream, name) in ["stdout", "stderr"].into_iter().enumerate() {
             let mut file = RotatingFile::open(sandbox.join(name), rotation)?;
             let [inode, length, stamp, count, open] = [0, 1, 2, 3, 4].map(|field| numbers[stream * FIELDS + field]);
-            let (inode, length) = (inode.cast_unsigned(), length.cast_unsigned());
+            let inode = inode.cast_unsigned();
+            let length = length.cast_unsigned();
             if file.inode == inode && file.length > length {
                 file.cut(length)?;
             }

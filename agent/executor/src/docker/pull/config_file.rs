@@ -93,7 +93,8 @@ fn login(entry: &Object) -> Result<Option<DockerCredentials>, Error> {
         Some(auth) => decode(&auth).ok_or(Error::Auth).map(Some)?.unzip(),
         None => (text(entry, "username"), text(entry, "password")),
     };
-    let (identitytoken, registrytoken) = (text(entry, "identitytoken"), text(entry, "registrytoken"));
+    let identitytoken = text(entry, "identitytoken");
+    let registrytoken = text(entry, "registrytoken");
     let is_complete = password.is_some() || identitytoken.is_some() || registrytoken.is_some();
     let login = DockerCredentials { username, password, identitytoken, registrytoken, ..DockerCredentials::default() };
     Ok(is_complete.then_some(login))

@@ -68,7 +68,8 @@ pub(crate) async fn pull(
     let steps = docker.create_image(Some(options), None, credentials.as_ref().ok().cloned()).map(|step| {
         step.map_err(|error| match Error::of("pull the image", &error) {
             Error::Refused { reason, .. } => {
-                let (image, reason) = (image.to_owned(), with_login_hint(reason, &credentials));
+                let image = image.to_owned();
+                let reason = with_login_hint(reason, &credentials);
                 if missing { Error::MissingImage { image, reason } } else { Error::Pull { image, reason } }
             }
             other => other,

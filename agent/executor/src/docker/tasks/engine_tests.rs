@@ -38,7 +38,8 @@ impl Bench {
     async fn new() -> Self {
         static NUMBER: AtomicU64 = AtomicU64::new(0);
         let mark = format!("{}-{}", process::id(), NUMBER.fetch_add(1, Ordering::Relaxed));
-        let (engine, image) = (Engine::new(Settings::default()), format!("proffer-test/works:{mark}"));
+        let engine = Engine::new(Settings::default());
+        let image = format!("proffer-test/works:{mark}");
         let framework = FrameworkId::new(format!("works-{mark}")).unwrap();
         // Agrees on the version of the interface.
         engine.list(Vec::new()).await.unwrap();

@@ -96,13 +96,16 @@ impl Containers {
     pub(crate) fn start(&mut self, context: &ExecutorContext, launch: Arc<TaskLaunch>, group: Vec<Arc<TaskLaunch>>) {
         let cancelled = CancellationToken::new();
         self.starts.insert(launch.task.id.clone(), cancelled.clone());
-        let (engine, events, known) = (self.engine.clone(), self.events.clone(), Arc::clone(&self.known));
+        let engine = self.engine.clone();
+        let events = self.events.clone();
+        let known = Arc::clone(&self.known);
         lock(&known).insert(launch.task.id.clone(), None);
         let mut spec = spec(context, &launch);
         tokio::spawn(async move {
             let task = launch.task.id.clone();
             let progress = {
-                let (events, task) = (events.clone(), task.clone());
+                let events = events.clone();
+                let task = task.clone();
                 move |message: String| {
                     // Progress is worth nothing when there is no room for it.
                     let _ = events.try_send(Event::Input(Input::Progress { task: task.clone(), message }));
@@ -145,7 +148,9 @@ impl Containers {
 
     /// Finds a task's container by its labels.
     pub(crate) fn adopt(&self, context: &ExecutorContext, launch: Arc<TaskLaunch>) {
-        let (engine, events, known) = (self.engine.clone(), self.events.clone(), Arc::clone(&self.known));
+        let engine = self.engine.clone();
+        let events = self.events.clone();
+        let known = Arc::clone(&self.known);
         lock(&known).insert(launch.task.id.clone(), None);
         let wanted = stable_labels(context, &launch);
         tokio::spawn(async move {
@@ -199,7 +204,9 @@ impl Containers {
     pub(crate) fn stop(&self, task: &TaskId, hard: bool, order: StopOrder) {
         let Some(id) = lock(&self.known).get(task).cloned().flatten() else { return };
         self.engine.ending().insert(id.clone());
-        let (engine, events, task) = (self.engine.clone(), self.events.clone(), task.clone());
+        let engine = self.engine.clone();
+        let events = self.events.clone();
+        let task = task.clone();
         tokio::spawn(async move {
             let stopped = if hard { engine.signal(&id, "SIGKILL").await } else { engine.stop(&id, order).await };
             let Err(error) = stopped else { return };

@@ -111,7 +111,8 @@ fn a_file_for_standard_output_is_complete_or_an_error() {
 #[test]
 fn an_interrupted_copy_leaves_the_old_file() {
     let home = tempfile::tempdir().unwrap();
-    let (old, new) = (home.path().join("old"), home.path().join("new"));
+    let old = home.path().join("old");
+    let new = home.path().join("new");
     fs::write(&old, "old").unwrap();
     fs::write(&new, [7; 5000]).unwrap();
     let whole = packed(&new);
@@ -126,8 +127,10 @@ fn an_interrupted_copy_leaves_the_old_file() {
 #[test]
 fn nothing_is_written_outside_the_destination() {
     let home = tempfile::tempdir().unwrap();
-    let (inside, outside) = (home.path().join("inside"), home.path().join("outside"));
-    let (target, absolute) = (outside.to_str().unwrap(), format!("{}/file", outside.display()));
+    let inside = home.path().join("inside");
+    let outside = home.path().join("outside");
+    let target = outside.to_str().unwrap();
+    let absolute = format!("{}/file", outside.display());
     fs::create_dir(&inside).unwrap();
     fs::create_dir(&outside).unwrap();
     let top = (Directory, "top", "");

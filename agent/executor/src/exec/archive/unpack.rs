@@ -22,7 +22,8 @@ pub fn unpack(
     top: Option<&OsStr>,
     warn: &mut dyn FnMut(String),
 ) -> io::Result<()> {
-    let (mut is_empty, mut place) = (true, None);
+    let mut is_empty = true;
+    let mut place = None;
     let unpacked = for_each_entry(&mut from, INTERRUPTED, &mut |entry| {
         // Its holes can be of any size, so writing it might never end.
         if entry.header().entry_type().is_gnu_sparse() {
@@ -117,7 +118,8 @@ impl Place {
 
     fn add(&mut self, path: &[OsString], entry: &mut Entry<'_, '_>, warn: &mut dyn FnMut(String)) -> io::Result<()> {
         let below = path.strip_prefix(self.top.as_slice()).ok_or_else(|| misplaced(path))?;
-        let (target, attributes) = ([&self.renamed, below].concat(), Attributes::of(entry, PERMISSIONS)?);
+        let target = [&self.renamed, below].concat();
+        let attributes = Attributes::of(entry, PERMISSIONS)?;
         match Member::of(entry)? {
             // The top was checked, and must stay what it is.
             Some(Member::Symlink(_)) if below.is_empty() => Err(misplaced(path)),

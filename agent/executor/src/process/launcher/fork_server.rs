@@ -77,7 +77,8 @@ impl ForkServer {
     }
 
     pub(crate) fn on_reaped(&mut self) {
-        (self.alive, self.reaped) = (false, true);
+        self.alive = false;
+        self.reaped = true;
     }
 
     pub(crate) fn stream(&self) -> BorrowedFd<'_> {

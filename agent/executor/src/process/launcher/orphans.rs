@@ -57,7 +57,8 @@ impl Orphans {
         orphans.remove_cgroups();
         for (task, recorded) in &earlier.tasks {
             if let Recorded::Started(started) = recorded {
-                let (pid, start_ticks) = (Pid::from_raw(started.pid), started.start_ticks);
+                let pid = Pid::from_raw(started.pid);
+                let start_ticks = started.start_ticks;
                 let ran = is_running(started.pid, start_ticks);
                 let shim = Some(started.guardian_pid).filter(|shim| *shim > 0);
                 let copier = Pid::from_raw(shim.unwrap_or(started.nursery_pid));
@@ -242,7 +243,8 @@ mod tests {
     #[test]
     fn who_is_in_the_group_is_not_signalled_again() {
         let start = || Command::new("sleep").arg("1000").process_group(0).spawn().unwrap();
-        let (mut member, mut other) = (start(), start());
+        let mut member = start();
+        let mut other = start();
         let group = pid(&member);
         signal_others([&member, &other].map(pid), group, Signal::SIGTERM);
         assert_eq!(other.wait().unwrap().signal(), Some(Signal::SIGTERM as i32));

@@ -90,7 +90,9 @@ impl Records {
         if self.length > self.limit
             && let Ok((file, length)) = rewrite(&self.live)
         {
-            (self.file, self.length, self.limit) = (file, length, limit_for(length));
+            self.file = file;
+            self.length = length;
+            self.limit = limit_for(length);
         }
         Ok(())
     }
@@ -136,7 +138,8 @@ fn rewrite(live: &Contents) -> io::Result<(File, u64)> {
 
 fn header_record(live: &Contents) -> LauncherRecord {
     let header = Header { cluster_id: String::new(), format: FORMAT, minimum_reader: FORMAT };
-    let (cgroup, earlier_cgroups) = (live.cgroup.clone(), live.earlier_cgroups.clone());
+    let cgroup = live.cgroup.clone();
+    let earlier_cgroups = live.earlier_cgroups.clone();
     let begun = LauncherBegun { header: Some(header), boot_id: boot_id(), cgroup, earlier_cgroups };
     LauncherRecord { record: Some(Record::Begun(begun)) }
 }
@@ -155,7 +158,8 @@ fn decode(bytes: &[u8]) -> Contents {
     while let Ok(Some(LauncherRecord { record })) = frames.next() {
         if let Some(Record::Begun(begin)) = record {
             begun = begin.header.is_some_and(|header| header.minimum_reader <= FORMAT) && begin.boot_id == boot_id();
-            (contents.cgroup, contents.earlier_cgroups) = (begin.cgroup, begin.earlier_cgroups);
+            contents.cgroup = begin.cgroup;
+            contents.earlier_cgroups = begin.earlier_cgroups;
         } else if begun {
             contents.note(record);
         }

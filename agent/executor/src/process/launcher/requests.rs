@@ -91,7 +91,9 @@ mod tests {
         };
         let bytes = LauncherRequest { request: Some(Request::Start(spec.clone())) }.encode_to_vec();
         let Ok(Incoming::Start(start)) = Incoming::decode(&bytes) else { panic!("it is a start") };
-        let (task_id, pids_max, cores) = ("t".to_owned(), Some(0), vec![4, 5]);
+        let task_id = "t".to_owned();
+        let pids_max = Some(0);
+        let cores = vec![4, 5];
         let expected = Placement {
             task_id,
             cpus_milli: 1,

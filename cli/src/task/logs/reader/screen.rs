@@ -141,7 +141,8 @@ mod tests {
     /// The text for these bytes. It must be the same wherever they are cut in two.
     fn shown(keeps_colours: bool, bytes: &[u8]) -> String {
         let cut_at = |place| {
-            let (mut filter, (first, second)) = (Filter { keeps_colours, ..Filter::default() }, bytes.split_at(place));
+            let mut filter = Filter { keeps_colours, ..Filter::default() };
+            let (first, second) = bytes.split_at(place);
             [filter.text(first), filter.text(second), filter.end()].concat()
         };
         (1..bytes.len()).for_each(|place| assert_eq!(cut_at(place), cut_at(0), "cut at {place}"));

@@ -84,7 +84,8 @@ async fn listed(client: &BatchClient, words: &[String]) -> Result<Vec<Id>, Failu
         match word.split_once('=').map(|(name, value)| (keyword(name, &["jobid", "jobname", "name"]), value)) {
             Some((Some("jobid"), ids)) => lists.push(ids.to_owned()),
             Some((Some(_), name)) => {
-                let (users, states) = (users::usual(client).await?, Some(State::LIVE.to_vec()));
+                let users = users::usual(client).await?;
+                let states = Some(State::LIVE.to_vec());
                 let selection = Selection { names: [name.to_owned()].into(), users, states, ..Selection::default() };
                 lists.extend(entry::fetch(client, &selection).await?.iter().map(|job| job.row.job.to_string()));
             }
@@ -100,8 +101,8 @@ async fn listed(client: &BatchClient, words: &[String]) -> Result<Vec<Id>, Failu
 fn refusal_reason(id: &Id, parts: &[Entry], change: &Change) -> Option<&'static str> {
     let Some(first) = parts.first().filter(|_| id.step.is_none()) else { return Some(INVALID_JOB) };
     let requeues = matches!(change, Change::Requeue | Change::RequeueHold);
-    let (changes_job, is_part) =
-        (*change != Change::Requeue, id.target.elements.is_some() || id.target.number != first.row.job);
+    let changes_job = *change != Change::Requeue;
+    let is_part = id.target.elements.is_some() || id.target.number != first.row.job;
     let is_setting = matches!(change, Change::Priority(_) | Change::Nice(_) | Change::Settings(_));
     let obstacles = [
         (changes_job && parts.iter().all(|part| part.row.end_ms.is_some()), "Job has already finished"),

@@ -58,7 +58,8 @@ pub(super) async fn update(client: &BatchClient, words: &[String]) -> Result<i32
 /// The master has states of its own, which this command does not change.
 async fn warn_if_still_out(client: &BatchClient, list: &str) {
     let mut out = nodes::fetch(client).await.unwrap_or_default();
-    let (names, is_all) = (hostlist::expand(list).unwrap_or_default(), list.eq_ignore_ascii_case("all"));
+    let names = hostlist::expand(list).unwrap_or_default();
+    let is_all = list.eq_ignore_ascii_case("all");
     out.retain(|node| node.reason_text().is_some() && (is_all || names.iter().any(|name| nodes::is_named(node, name))));
     if !out.is_empty() {
         eprintln!(

@@ -105,7 +105,8 @@ impl Request {
 
     /// Fails unless the thing is new for `create`, and exists for the other verbs.
     fn check_presence(&self, verb: Verb, exists: bool) -> Result<(), Failure> {
-        let (noun, name) = (self.noun(), &self.name);
+        let noun = self.noun();
+        let name = &self.name;
         match (verb, exists) {
             (Verb::Create, true) => Err(Failure::Other(format!("{noun} {name} exists already; use scontrol update"))),
             (Verb::Update | Verb::Delete, false) => {
@@ -117,7 +118,8 @@ impl Request {
 
     /// `listed` is the partition as `sinfo` shows it, which the policy may lack.
     fn edit_partition(&self, policy: &mut Policy, verb: Verb, listed: Option<&Group>) -> Result<(), Failure> {
-        let (name, is_stored) = (&self.name, policy.partitions.contains_key(&self.name));
+        let name = &self.name;
+        let is_stored = policy.partitions.contains_key(&self.name);
         if verb == Verb::Delete && listed.is_some() && !is_stored {
             return Err(Failure::Other(format!(
                 "partition {name} is not in the policy; change the agents' attribute `partition`"

@@ -29,7 +29,8 @@ pub(super) fn partition(Group { name, partition, nodes }: &Group) -> Vec<String>
     let max_time = limit(partition.longest_time().map(|time| time.0), clock);
     let max_nodes = partition.limits.lowest(partition.per_user).max_nodes;
     let max_nodes = limit(max_nodes.map(u64::from), |nodes| nodes.to_string());
-    let (preemption, state) = (partition.preemption.as_ref(), state_name(partition));
+    let preemption = partition.preemption.as_ref();
+    let state = state_name(partition);
     let grace = preemption.and_then(|one| one.grace_time).map_or(0, |time| time.0);
     vec![
         format!("PartitionName={name}"),

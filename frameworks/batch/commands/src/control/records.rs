@@ -24,7 +24,10 @@ pub(super) fn job(job: &Entry, is_detailed: bool, gpus: &BTreeMap<String, String
 }
 
 fn status(job: &Entry) -> Vec<String> {
-    let (row, request, owner, (code, signal)) = (&job.row, &job.request, job.owner(), job.exit());
+    let row = &job.row;
+    let request = &job.request;
+    let owner = job.owner();
+    let (code, signal) = job.exit();
     let throttle = request.at_once.map(|count| format!(" ArrayTaskThrottle={count}")).unwrap_or_default();
     let array = job.indices().map(|indices| format!(" ArrayJobId={} ArrayTaskId={indices}{throttle}", row.job));
     let [account, qos, dependency] = [job.label("account"), job.label("qos"), &job.details().dependency].map(or_null);
@@ -39,7 +42,8 @@ fn status(job: &Entry) -> Vec<String> {
 }
 
 fn times(job: &Entry) -> Vec<String> {
-    let (row, request) = (&job.row, &job.request);
+    let row = &job.row;
+    let request = &job.request;
     let times = [Some(row.submitted_ms), job.eligible_ms(), row.start_ms.or(row.end_ms), job.expected_end_ms()];
     let [submit, eligible, start, end] = times.map(|at| moment(at, "Unknown"));
     let [accrued, evaluated] = [job.accrued_ms(), Some(job.evaluated_ms())].map(|at| moment(at, "Unknown"));
@@ -53,7 +57,10 @@ fn times(job: &Entry) -> Vec<String> {
 }
 
 fn resources(job: &Entry) -> Vec<String> {
-    let (details, cpus, tasks, each) = (job.details(), job.amounts().cpus, job.request.tasks, job.cpus_per_task());
+    let details = job.details();
+    let cpus = job.amounts().cpus;
+    let tasks = job.request.tasks;
+    let each = job.cpus_per_task();
     let (host, session) = job.submitter();
     let most = if job.most_nodes() > job.nodes() { format!("-{}", job.most_nodes()) } else { String::new() };
     let mut lines = vec![
@@ -89,7 +96,8 @@ fn shares(job: &Entry, gpu_names: &BTreeMap<String, String>) -> Vec<String> {
 }
 
 fn requirements(job: &Entry) -> Vec<String> {
-    let (details, cpus) = (job.details(), job.least_cpus());
+    let details = job.details();
+    let cpus = job.least_cpus();
     let licenses = or_null(job.label("licenses"));
     let unit = if job.request.mem_per_cpu { "CPU" } else { "Node" };
     vec![
@@ -127,7 +135,8 @@ fn texts(job: &Entry) -> Vec<String> {
 
 pub(super) fn node(node: &Node) -> Vec<String> {
     let Node { name, total: Amounts { cpus, mem, .. }, used, disk, .. } = node;
-    let (features, state) = (or_null(&nodes::features(node)), nodes::states(node).join("+").to_ascii_uppercase());
+    let features = or_null(&nodes::features(node));
+    let state = nodes::states(node).join("+").to_ascii_uppercase();
     let started = nodes::is_responding(node).then_some(node.since_ms);
     let mut lines = vec![
         format!("NodeName={name} CoresPerSocket=1"),

@@ -111,7 +111,8 @@ impl Options {
         let named: BTreeSet<JobId> =
             ids.iter().filter(|id| id.target.elements.is_none()).map(|id| id.target.number).collect();
         let splits_arrays = !self.state.is_empty() || self.nodelist.is_some();
-        let (mut pending, mut running) = (Vec::new(), Vec::new());
+        let mut pending = Vec::new();
+        let mut running = Vec::new();
         // Later and pending jobs go first, or the end of the others would start them.
         for parts in entries.chunk_by(|one, next| one.row.job == next.row.job).rev() {
             let job = parts[0].row.job;
@@ -138,11 +139,15 @@ impl Options {
     /// Signals the jobs of one id, or all that match the filters. Reports failures, and returns the exit code.
     async fn send(&self, client: &BatchClient, id: Option<&Id>, signal: i32) -> Result<i32, Failure> {
         let jobs = self.select(client, id.map(std::slice::from_ref).unwrap_or_default()).await?;
-        let (mut code, mut is_found) = (0, false);
+        let mut code = 0;
+        let mut is_found = false;
         for job in &jobs {
             match self.send_to(client, job, id.and_then(|id| id.step), signal).await {
                 Ok(was_sent) => is_found |= was_sent,
-                Err(failure) => (code, is_found) = (failure.report("scancel"), true),
+                Err(failure) => {
+                    code = failure.report("scancel");
+                    is_found = true;
+                }
             }
         }
         let is_pending = jobs.iter().any(|job| job.row.state == State::Pending);
@@ -192,7 +197,8 @@ pub(crate) async fn scancel(arguments: &[String]) -> Result<i32, Failure> {
     let options: Options = arguments::parse("scancel", arguments)?;
     let read = |name: &str| name.parse().map_err(|_| plain_failure(format!("Unknown job signal: {name}")));
     let SignalNumber(signal) = options.signal.as_deref().map_or(Ok(SignalNumber(KILL)), read)?;
-    let (client, ids) = (BatchClient::from_environment()?, arguments::ids(&options.ids)?);
+    let client = BatchClient::from_environment()?;
+    let ids = arguments::ids(&options.ids)?;
     if ids.is_empty() {
         // An empty id comes from an unset variable, and must not widen the selection.
         if !options.ids.is_empty() || options.filters()? == Selection::default() {

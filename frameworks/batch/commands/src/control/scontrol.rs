@@ -96,7 +96,9 @@ pub(super) fn keyword(word: &str, keywords: &[&'static str]) -> Option<&'static 
 /// Runs one command, and returns the exit code.
 pub(crate) async fn scontrol(arguments: &[String]) -> Result<i32, Failure> {
     let Options { command, oneliner, json, details, .. } = arguments::parse("scontrol", arguments)?;
-    let (client, name, words) = (BatchClient::from_environment()?, &command[0], &command[1..]);
+    let client = BatchClient::from_environment()?;
+    let name = &command[0];
+    let words = &command[1..];
     if let Some(verb @ ("hold" | "uhold" | "release" | "requeue" | "requeuehold" | "suspend" | "resume")) =
         keyword(name, &COMMANDS)
     {
@@ -187,8 +189,8 @@ async fn write_script(client: &BatchClient, words: &[String]) -> Result<(), Fail
     let failed = |why| plain_failure(format!("job script retrieval failed: {why}"));
     let target: Target = id.parse().map_err(|_| failed(INVALID_JOB))?;
     let found = entry::find(client, &target).await?.pop().ok_or_else(|| failed(INVALID_JOB))?;
-    let (job, why) =
-        (found.row.job, if found.request.script { "Access/permission denied" } else { "the job has no script" });
+    let job = found.row.job;
+    let why = if found.request.script { "Access/permission denied" } else { "the job has no script" };
     let detail: JobDetail = client.get(&[&job.to_string()], &[("brief", "true".to_owned())]).await?;
     let script = detail.spec.script.ok_or_else(|| failed(why))?;
     let file = words.get(2).cloned().unwrap_or_else(|| format!("slurm-{}.sh", target.number));

@@ -114,7 +114,8 @@ async fn steps(client: &BatchClient, id: Option<&str>, form: Form) -> Result<(),
 }
 
 async fn agents(client: &BatchClient, list: Option<&str>, form: Form) -> Result<(), Failure> {
-    let (mut wanted, mut nodes) = (arguments::hosts(list)?, nodes::fetch(client).await?);
+    let mut wanted = arguments::hosts(list)?;
+    let mut nodes = nodes::fetch(client).await?;
     nodes.retain(|node| list.is_none() || wanted.iter().any(|name| nodes::is_named(node, name)));
     wanted.retain(|name| !nodes.iter().any(|node| nodes::is_named(node, name)));
     match wanted.first() {
@@ -142,7 +143,8 @@ async fn partition(client: &BatchClient, name: Option<&str>, form: Form) -> Resu
 }
 
 async fn reservations(client: &BatchClient, name: Option<&str>, form: Form) -> Result<(), Failure> {
-    let (mut all, nodes) = (client.policy().await?.policy.reservations, nodes::fetch(client).await?);
+    let mut all = client.policy().await?.policy.reservations;
+    let nodes = nodes::fetch(client).await?;
     all.retain(|one, _| name.is_none_or(|name| name == one));
     match name {
         _ if !all.is_empty() => {

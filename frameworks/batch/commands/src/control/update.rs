@@ -91,7 +91,8 @@ fn resize(resources: &mut Resize, setting: &str, value: &str) -> Option<()> {
         "numtasks" => resources.tasks = Some(count()?),
         "numnodes" => {
             let NodeCount(least, most) = parsed(value)?;
-            (resources.nodes, resources.nodes_max) = (Some(least), Some(most));
+            resources.nodes = Some(least);
+            resources.nodes_max = Some(most);
         }
         "numcpus" => resources.cpus = Some(count()?),
         "cpuspertask" => resources.cpus_per_task = Some(count()?),
@@ -126,7 +127,8 @@ fn time_limit(text: &str) -> Option<u64> {
 }
 
 fn read(words: &[String]) -> Result<Changes, Failure> {
-    let (mut wanted, mut words) = (Changes::default(), words.iter());
+    let mut wanted = Changes::default();
+    let mut words = words.iter();
     while let Some(word) = words.next() {
         // `TimeLimit+=5` means `TimeLimit=+5`.
         let word = match word.split_once('=') {

@@ -78,7 +78,8 @@ fn contents(path: &Path) -> Result<String, String> {
 
 /// The lines without comments, each with the number at which it starts. A final backslash continues a line.
 fn logical_lines(text: &str) -> Vec<(usize, String)> {
-    let (mut lines, mut is_continued) = (Vec::<(usize, String)>::new(), false);
+    let mut lines = Vec::<(usize, String)>::new();
+    let mut is_continued = false;
     let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
     for (number, line) in (1..).zip(text.split_terminator(['\n', '\r'])) {
         let comment = line.match_indices('#').map(|(at, _)| at).find(|at| !line[..*at].ends_with('\\'));
@@ -95,7 +96,8 @@ fn logical_lines(text: &str) -> Vec<(usize, String)> {
 
 /// Reads `NAME=VALUE NAME = "A VALUE"`.
 fn settings(line: &str) -> Result<Vec<Setting>, String> {
-    let (mut all, mut rest) = (Vec::new(), line.trim());
+    let mut all = Vec::new();
+    let mut rest = line.trim();
     while !rest.is_empty() {
         let named = rest.split_once('=').map(|(name, after)| (name.trim_end(), after));
         let (name, after) = named.filter(|(name, _)| !name.contains(char::is_whitespace)).ok_or_else(|| {

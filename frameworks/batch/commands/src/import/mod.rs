@@ -186,7 +186,8 @@ impl Conversion {
     }
 
     fn read_hostnames(&mut self, line: &Line, setting: &Setting) -> Result<(), Rejected> {
-        let (names, hosts) = (self.expand(&line.first, &line.first.value)?, self.expand(setting, &setting.value)?);
+        let names = self.expand(&line.first, &line.first.value)?;
+        let hosts = self.expand(setting, &setting.value)?;
         if hosts.len() != 1 && hosts.len() < names.len() {
             return Err(setting.invalid(format!("write one hostname for each of the {} nodes", names.len())));
         }
@@ -232,11 +233,13 @@ impl Conversion {
         if self.import.policy.partitions.len() >= ENTRIES_MAX {
             return Err(line.first.invalid(format!("a policy can have at most {ENTRIES_MAX} partitions")));
         }
-        let (name, mut settings) = (&line.first.value, self.defaults.clone());
+        let name = &line.first.value;
+        let mut settings = self.defaults.clone();
         let what = format!("partition {name}");
         inherit(&mut settings, &line.rest);
         for setting in settings.iter_mut().filter(|setting| setting.is("Nodes")) {
-            (setting.value, setting.operator) = (self.hosts(setting)?, Operator::Set);
+            setting.value = self.hosts(setting)?;
+            setting.operator = Operator::Set;
         }
         if !self.preempts_by_partition {
             let is_preemption = |setting: &&Setting| setting.is("PreemptMode") || setting.is("GraceTime");

@@ -40,7 +40,8 @@ pub(super) async fn allocate(tool: Tool, mut options: JobOptions, words: &[Strin
         _ => options.get(OptionName::Immediate)?.map_or(Duration::MAX, Duration::from_secs).max(NOTICE_AFTER),
     };
     let job = Submission::new(tool, options, words.to_vec(), None, &inherited::variables())?;
-    let (client, mut interrupted) = (BatchClient::from_environment()?, pin!(interruption()?));
+    let client = BatchClient::from_environment()?;
+    let mut interrupted = pin!(interruption()?);
     let failed = |why: &str| Failure::Other(format!("{NOT_ALLOCATED}: {why}"));
     let mut submitted = Box::pin(job.submit(&client, None, command));
     let id = tokio::select! {
@@ -115,7 +116,8 @@ fn interruption() -> Result<impl Future<Output = ()>, Failure> {
 
 /// The same without Ctrl-C.
 pub(super) fn termination() -> Result<impl Future<Output = ()>, Failure> {
-    let (mut terminate, mut hangup) = (signal(SignalKind::terminate())?, signal(SignalKind::hangup())?);
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut hangup = signal(SignalKind::hangup())?;
     Ok(async move {
         tokio::select! {
             _ = terminate.recv() => {}

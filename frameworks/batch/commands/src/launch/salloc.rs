@@ -12,7 +12,8 @@ use tokio::process::Command;
 /// Runs a command on this machine while it holds a job, and returns the command's exit code.
 pub(crate) async fn salloc(arguments: &[String]) -> Result<i32, Failure> {
     let (options, mut words) = Tool::Salloc.parse(arguments)?;
-    let (directory, is_quiet) = (submission::directory(&options)?, options.has(OptionName::Quiet));
+    let directory = submission::directory(&options)?;
+    let is_quiet = options.has(OptionName::Quiet);
     let say = |text: String| {
         if !is_quiet {
             eprintln!("salloc: {text}");

@@ -59,9 +59,12 @@ pub(crate) async fn sbcast(arguments: &[String]) -> Result<i32, Failure> {
     if destination.ends_with('/') {
         destination.push_str(source.rsplit('/').next().unwrap_or_default());
     }
-    let (mode, time) = (format!("{:o}", file.mode() & 0o777), format!("@{}", file.mtime()));
-    let (force, time) = (if force { "force" } else { "" }, if preserve { &time } else { "" });
-    let (nodes, size) = (job.hosts.len() as u32, file.len().to_string());
+    let mode = format!("{:o}", file.mode() & 0o777);
+    let time = format!("@{}", file.mtime());
+    let force = if force { "force" } else { "" };
+    let time = if preserve { &time } else { "" };
+    let nodes = job.hosts.len() as u32;
+    let size = file.len().to_string();
     let step = Step {
         request: StepRequest {
             name: "sbcast".to_owned(),

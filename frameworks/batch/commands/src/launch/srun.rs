@@ -140,7 +140,8 @@ fn distribute(step: &mut Step, options: &JobOptions, variables: &Variables, job:
             let nodes = hosts.iter().map(|host| job.position(host)).collect::<Result<Vec<_>, _>>()?;
             let mut counts: BTreeMap<usize, u32> = BTreeMap::new();
             nodes.iter().for_each(|node| *counts.entry(*node).or_default() += 1);
-            (step.request.tasks, step.request.nodes) = (nodes.len() as u32, (counts.len() as u32, counts.len() as u32));
+            step.request.tasks = nodes.len() as u32;
+            step.request.nodes = (counts.len() as u32, counts.len() as u32);
             step.request.counts = counts.into_iter().collect();
             Distribution::Arbitrary(nodes)
         }

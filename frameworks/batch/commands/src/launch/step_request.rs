@@ -33,7 +33,8 @@ pub(super) fn of(options: &JobOptions, variables: &Variables, job: &Allocation) 
     }
     let usable = (0..job.hosts.len()).filter(|node| !excluded.contains(node)).count().max(1) as u32;
     let NodeCount(least, most) = range.unwrap_or(NodeCount(1, usable));
-    let (most, per_node) = (most.min(usable), options.count(OptionName::NtasksPerNode)?);
+    let most = most.min(usable);
+    let per_node = options.count(OptionName::NtasksPerNode)?;
     let by_gpus = options.count(OptionName::NtasksPerGpu)?.zip(GpuRequest::of(options)?.total);
     let by_gpus = by_gpus.map(|(each, gpus)| each.saturating_mul(gpus).max(1));
     let filling =

@@ -20,7 +20,8 @@ pub(crate) struct Directives {
 
 /// Reads the lines before the first command.
 pub(crate) fn read(script: &str) -> Result<Directives, Failure> {
-    let (mut found, mut parser) = (Directives::default(), None);
+    let mut found = Directives::default();
+    let mut parser = None;
     let head = script.lines().take_while(|line| line.trim_start().chars().next().is_none_or(|first| first == '#'));
     for (number, line) in (1..).zip(head) {
         let behind = |mark| line.strip_prefix(mark).filter(|rest: &&str| rest.starts_with([' ', '\t', '-']));

@@ -23,7 +23,8 @@ pub(crate) enum Tool {
 fn argument(option: OptionName, help: Option<&'static str>, tool: Tool) -> Arg {
     let syntax = option.syntax();
     let (letter, long) = syntax.split_once(' ').unwrap_or(("", syntax));
-    let (name, (names, value)) = (option.long(), long.split_once('=').unwrap_or((long, "")));
+    let name = option.long();
+    let (names, value) = long.split_once('=').unwrap_or((long, ""));
     let argument = Arg::new(name).long(name).short(letter.chars().next()).action(ArgAction::Append);
     let argument = argument.aliases(names.trim_end_matches('?').split('|').skip(1)).help(help).hide(help.is_none());
     if value.is_empty() {

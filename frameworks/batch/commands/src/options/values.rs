@@ -173,7 +173,8 @@ impl FromStr for EarlySignal {
         let (flags, rest) = text.rsplit_once(':').unwrap_or(("", text));
         let (signal, seconds) = rest.split_once('@').unwrap_or((rest, "60"));
         let seconds = seconds.parse().ok().filter(|_| flags.chars().all(|flag| "BbRr:".contains(flag)));
-        let (seconds, SignalNumber(signal)) = (seconds.ok_or("write it as USR1@60 or B:USR1@60")?, signal.parse()?);
+        let seconds = seconds.ok_or("write it as USR1@60 or B:USR1@60")?;
+        let SignalNumber(signal) = signal.parse()?;
         Ok(Self(Warning { signal, seconds, to_script: flags.contains(['B', 'b']) }))
     }
 }

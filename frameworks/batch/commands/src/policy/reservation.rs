@@ -14,7 +14,8 @@ const YEAR_SECONDS: u64 = 365 * 86_400;
 
 /// Applies settings. A new start alone moves the reservation and keeps its length.
 pub(crate) fn set_all(reservation: &mut Reservation, settings: &[Setting]) -> Result<(), Rejected> {
-    let (mut length_ms, mut end) = (reservation.end.0.saturating_sub(reservation.start.0), None);
+    let mut length_ms = reservation.end.0.saturating_sub(reservation.start.0);
+    let mut end = None;
     for setting in settings {
         match setting.key(&NAMES)? {
             "StartTime" => reservation.start = moment(setting)?,

@@ -69,7 +69,8 @@ pub(crate) fn hosts(list: Option<&str>) -> Result<BTreeSet<String>, Failure> {
 pub(crate) fn states(lists: &[String]) -> Result<Option<Vec<State>>, Failure> {
     let mut states = Vec::new();
     for word in items(lists) {
-        let (upper, before) = (word.to_ascii_uppercase(), states.len());
+        let upper = word.to_ascii_uppercase();
+        let before = states.len();
         states.extend(State::all().filter(|state| ["ALL", state.name(), state.code()].contains(&upper.as_str())));
         if states.len() == before && !UNUSED_STATES.split(' ').any(|name| name == upper) {
             let valid = State::all().map(State::name).collect::<Vec<_>>().join(",");
@@ -116,7 +117,8 @@ pub(crate) struct Id {
 
 /// Reads lists of ids. Commas and spaces outside of brackets separate them.
 pub(crate) fn ids(lists: &[String]) -> Result<Vec<Id>, Failure> {
-    let (all, mut is_inside) = (lists.join(","), false);
+    let all = lists.join(",");
+    let mut is_inside = false;
     let words = all.split(|c: char| {
         is_inside = c == '[' || (is_inside && c != ']');
         !is_inside && (c == ',' || c.is_whitespace())

@@ -80,6 +80,7 @@ pub(crate) async fn sdiag(arguments: &[String]) -> Result<i32, Failure> {
         return print(&format!("{document:#}\n")).map(|()| 0);
     }
     let [now, since] = [now_ms, all.since_ms].map(|at| format!("{} ({})", notation::moment(Some(at), ""), at / 1000));
-    let (stars, lines) = ("*".repeat(55), lines.map(|(text, _, value)| format!("{text}{value}\n")).concat());
+    let stars = "*".repeat(55);
+    let lines = lines.map(|(text, _, value)| format!("{text}{value}\n")).concat();
     print(&format!("{stars}\nsdiag output at {now}\nData since      {since}\n{stars}\n{lines}")).map(|()| 0)
 }

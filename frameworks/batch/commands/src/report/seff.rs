@@ -32,7 +32,8 @@ pub(crate) async fn seff(arguments: &[String]) -> Result<i32, Failure> {
         eprintln!("Job not found.");
         return Ok(2);
     };
-    let (state, cpus) = (job.row.state, job.amounts().cpus);
+    let state = job.row.state;
+    let cpus = job.amounts().cpus;
     let exit = job.row.end_ms.map(|_| format!(" (exit code {})", job.exit().0)).unwrap_or_default();
     let mut lines = vec![format!("Job ID: {}", job.number())];
     lines.extend(job.indices().map(|_| format!("Array Job ID: {}", job.id())));
@@ -61,11 +62,13 @@ pub(crate) async fn seff(arguments: &[String]) -> Result<i32, Failure> {
 }
 
 fn efficiency(job: &Entry) -> [String; 5] {
-    let (used, held) = (job.consumed().unwrap_or_default(), job.amounts());
+    let used = job.consumed().unwrap_or_default();
+    let held = job.amounts();
     let percent = |part: u64, whole: u64| if whole == 0 { 0.0 } else { 100.0 * part as f64 / whole as f64 };
     let wall_ms = job.row.end_ms.zip(job.started_ms()).map_or(0, |(end, start)| end.saturating_sub(start));
-    let (cpu_ms, peak_kib, held_kib) =
-        (used.user_ms + used.system_ms, used.peak_bytes / 1024 * job.nodes(), held.mem.saturating_mul(1024));
+    let cpu_ms = used.user_ms + used.system_ms;
+    let peak_kib = used.peak_bytes / 1024 * job.nodes();
+    let held_kib = held.mem.saturating_mul(1024);
     [
         format!("CPU Utilized: {}", clock((cpu_ms + 500) / 1000)),
         format!(

@@ -115,11 +115,13 @@ pub(crate) async fn sprio(arguments: &[String]) -> Result<i32, Failure> {
     let preset = [(options.norm, NORMALIZED), (options.long, LONG)].into_iter().find(|(is_chosen, _)| *is_chosen);
     let layout = Layout::of_letters(options.format.as_deref().unwrap_or(preset.map_or(USUAL, |one| one.1)), COLUMNS);
     layout.invalid.iter().for_each(|name| eprintln!("sprio: error: Invalid job format specification: {name}"));
-    let (client, ids) = (BatchClient::from_environment()?, arguments::ids(&options.jobs)?);
+    let client = BatchClient::from_environment()?;
+    let ids = arguments::ids(&options.jobs)?;
     let users = users::as_owners(&client, users::selected(&options.users, false)).await?;
     let partitions = arguments::items(&options.partition);
     let rows: Vec<PriorityRow> = client.ask_below("priorities", Method::GET, &[], &[], None).await.map_err(outdated)?;
-    let (highest, now_ms) = (rows.len(), jiff::Timestamp::now().as_millisecond().unsigned_abs());
+    let highest = rows.len();
+    let now_ms = jiff::Timestamp::now().as_millisecond().unsigned_abs();
     let is_selected = |(_, row): &(usize, PriorityRow)| {
         (ids.is_empty() || ids.iter().any(|id| id.target.number == row.job))
             && (users.is_empty() || users.contains(&row.user))

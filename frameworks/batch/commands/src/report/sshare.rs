@@ -70,7 +70,8 @@ pub(crate) async fn sshare(arguments: &[String]) -> Result<i32, Failure> {
     let table = options.style.table(FIELDS, if options.long { LONG } else { USUAL })?;
     let client = BatchClient::from_environment()?;
     let users = users::selected(&options.users, options.users.is_empty());
-    let (users, accounts) = (users::as_owners(&client, users).await?, arguments::items(&options.accounts));
+    let users = users::as_owners(&client, users).await?;
+    let accounts = arguments::items(&options.accounts);
     let rows: Vec<ShareRow> = client.ask_below("shares", Method::GET, &[], &[], None).await.map_err(outdated)?;
     let all: f64 = rows.iter().filter(|row| !row.user.is_empty()).map(|row| row.used_cpu_seconds).sum();
     let is_selected = |row: &ShareRow| {

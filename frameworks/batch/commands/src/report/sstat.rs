@@ -109,7 +109,8 @@ pub(crate) async fn sstat(arguments: &[String]) -> Result<i32, Failure> {
     if ids.is_empty() {
         return Err(Failure::Other("You didn't give me any jobs to stat.".to_owned()));
     }
-    let (client, mut lines) = (BatchClient::from_environment()?, Vec::new());
+    let client = BatchClient::from_environment()?;
+    let mut lines = Vec::new();
     for id in ids {
         let before = lines.len();
         let failed = |failure: Failure| failure.during(Call::MeasureSteps(id.text.clone()));

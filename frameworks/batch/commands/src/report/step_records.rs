@@ -18,14 +18,17 @@ pub(crate) async fn fetch(client: &BatchClient, id: Option<&str>) -> Result<Vec<
     if !listing.unknown.is_empty() {
         return Err(plain_failure(format!("slurm_get_job_steps error: {INVALID_JOB}")));
     }
-    let (jobs, named) = (entry::entries(listing, Units::Exact), Named::by(&ids));
+    let jobs = entry::entries(listing, Units::Exact);
+    let named = Named::by(&ids);
     let steps = jobs.iter().flat_map(|job| named.steps_of(job)).filter(|step| step.entry.row.end_ms.is_none());
     Ok(steps.map(|step| lines(&step)).collect())
 }
 
 fn lines(StepEntry { step, tasks, entry }: &StepEntry) -> Vec<String> {
-    let (start, time_limit) = (moment(entry.row.start_ms, "Unknown"), limit(entry.request.time_limit_seconds, clock));
-    let (cpus, nodes) = (if *step == Step::Batch { 0 } else { entry.amounts().cpus }, entry.nodes());
+    let start = moment(entry.row.start_ms, "Unknown");
+    let time_limit = limit(entry.request.time_limit_seconds, clock);
+    let cpus = if *step == Step::Batch { 0 } else { entry.amounts().cpus };
+    let nodes = entry.nodes();
     let tres = if *step == Step::Batch { "(null)".to_owned() } else { format!("cpu={cpus},node={nodes}") };
     vec![
         format!("StepId={}.{step} UserId={} StartTime={start} TimeLimit={time_limit}", entry.id(), entry.owner().uid),

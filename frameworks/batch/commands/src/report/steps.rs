@@ -87,8 +87,10 @@ pub(super) async fn running(
     };
     layout.invalid.iter().for_each(|name| eprintln!("squeue: error: Invalid job step format specification: {name}"));
     selection.jobs.extend(ids.iter().map(|id| id.target.clone()));
-    (selection.states, selection.steps) = (Some(vec![State::Running, State::Suspended, State::Completing]), true);
-    let (jobs, named) = (entry::fetch(&BatchClient::from_environment()?, &selection).await?, Named::by(ids));
+    selection.states = Some(vec![State::Running, State::Suspended, State::Completing]);
+    selection.steps = true;
+    let jobs = entry::fetch(&BatchClient::from_environment()?, &selection).await?;
+    let named = Named::by(ids);
     let mut steps: Vec<StepEntry> = jobs.iter().flat_map(|job| named.steps_of(job)).collect();
     steps.retain(|step| step.entry.row.end_ms.is_none());
     steps.sort_by_key(|step| (step.entry.number(), step.step == Step::Batch));
@@ -99,7 +101,8 @@ pub(super) async fn running(
 fn script(job: &Entry, records: &[StepRecord]) -> Option<StepEntry> {
     let start_ms = job.started_ms().filter(|_| job.request.script)?;
     let mut entry = job.clone();
-    (entry.row.name, entry.row.submitted_ms) = ("batch".to_owned(), start_ms);
+    entry.row.name = "batch".to_owned();
+    entry.row.submitted_ms = start_ms;
     let run = entry.row.run.as_mut()?;
     run.hosts.truncate(1);
     let steps =
@@ -112,9 +115,12 @@ fn script(job: &Entry, records: &[StepRecord]) -> Option<StepEntry> {
 }
 
 fn numbered(job: &Entry, record: &StepRecord) -> StepEntry {
-    let (mut entry, result) = (job.clone(), record.result.unwrap_or_default());
+    let mut entry = job.clone();
+    let result = record.result.unwrap_or_default();
     let row = &mut entry.row;
-    (row.name, row.submitted_ms, row.start_ms) = (record.name.clone(), record.start_ms, Some(record.start_ms));
+    row.name = record.name.clone();
+    row.submitted_ms = record.start_ms;
+    row.start_ms = Some(record.start_ms);
     row.end_ms = record.end_ms.or(row.end_ms);
     row.state = match record.result {
         None if row.end_ms.is_none() => State::Running,
@@ -124,14 +130,17 @@ fn numbered(job: &Entry, record: &StepRecord) -> StepEntry {
         _ => State::Ended(Outcome::Cancelled),
     };
     let exit_code = if result.signal == 0 { result.exit_code } else { 0 };
-    let (hosts, signal, consumed) = (hosts(job, record), result.signal, result.consumed);
+    let hosts = hosts(job, record);
+    let signal = result.signal;
+    let consumed = result.consumed;
     row.run = Some(Box::new(Run { hosts, exit_code, signal, consumed, ..Run::default() }));
     StepEntry { step: Step::Numbered(record.number), tasks: record.tasks, entry }
 }
 
 /// The agents of a step. Only the sum of its cpus is recorded, so the first agent has them all.
 fn hosts(job: &Entry, record: &StepRecord) -> Vec<(String, Amounts)> {
-    let (positions, mut cpus) = (record.nodes.parse::<Array>(), u64::from(record.cpus));
+    let positions = record.nodes.parse::<Array>();
+    let mut cpus = u64::from(record.cpus);
     let hosts = positions.iter().flat_map(Array::indices).filter_map(|position| job.hosts().get(position as usize));
     hosts.map(|(name, held)| (name.clone(), Amounts { cpus: std::mem::take(&mut cpus), ..*held })).collect()
 }

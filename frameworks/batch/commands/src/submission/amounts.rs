@@ -43,7 +43,8 @@ impl GpuRequest {
             Some(count)
         };
         let per_node = count(options.get(OptionName::GpusPerNode)?.or(of_gres));
-        let (per_task, total) = (count(options.get(OptionName::GpusPerTask)?), count(options.get(OptionName::Gpus)?));
+        let per_task = count(options.get(OptionName::GpusPerTask)?);
+        let total = count(options.get(OptionName::Gpus)?);
         Ok(Self { per_task, per_node, total, ..request })
     }
 }
@@ -78,12 +79,21 @@ pub(super) fn add(spec: &mut Spec, options: &JobOptions) -> Result<(), Failure> 
     match (&mut spec.slurm, memory) {
         (Some(slurm), _) => {
             slurm.gpu_spread = (!has_layout && gpus_per_task > 1).then(|| gpu_spread(options));
-            (slurm.memory, slurm.gpus_per_node, slurm.nodes_max) = (memory, gpus_per_node, nodes_max);
-            (spec.mem, spec.gpus) = (mem, gpus_per_task.into());
+            slurm.memory = memory;
+            slurm.gpus_per_node = gpus_per_node;
+            slurm.nodes_max = nodes_max;
+            spec.mem = mem;
+            spec.gpus = gpus_per_task.into();
         }
         (None, Memory::Share) => spec.gpus = gpus_each.ceil(),
-        (None, Memory::PerNode(all)) => (spec.mem, spec.gpus) = (all as f64 / sharing, gpus_each.ceil()),
-        (None, Memory::PerTask | Memory::All) => (spec.mem, spec.gpus) = (mem, gpus_each.ceil()),
+        (None, Memory::PerNode(all)) => {
+            spec.mem = all as f64 / sharing;
+            spec.gpus = gpus_each.ceil();
+        }
+        (None, Memory::PerTask | Memory::All) => {
+            spec.mem = mem;
+            spec.gpus = gpus_each.ceil();
+        }
     }
     Ok(())
 }
@@ -92,7 +102,8 @@ pub(super) fn add(spec: &mut Spec, options: &JobOptions) -> Result<(), Failure> 
 fn add_listed_tasks(spec: &mut Spec, options: &JobOptions) -> Result<bool, Failure> {
     let counts = Order::of(options)?.tasks_by_host();
     let Some(slurm) = spec.slurm.as_mut().filter(|_| !counts.is_empty()) else { return Ok(false) };
-    (spec.tasks, spec.nodes) = (Some(counts.values().sum()), u32::try_from(counts.len()).ok());
+    spec.tasks = Some(counts.values().sum());
+    spec.nodes = u32::try_from(counts.len()).ok();
     spec.tasks_per_node = counts.values().copied().max();
     if !options.has(OptionName::Overcommit) {
         slurm.tasks_by_host = counts;
@@ -109,7 +120,8 @@ fn add_counted_features(spec: &mut Spec, options: &JobOptions) -> Result<Option<
         let sum = counted.iter().map(|(_, count)| *count).fold(0, u32::saturating_add);
         spec.nodes = Some(sum.min(spec.tasks.unwrap_or(sum)));
     }
-    let (nodes, tasks) = (spec.nodes.unwrap_or(1), spec.tasks());
+    let nodes = spec.nodes.unwrap_or(1);
+    let tasks = spec.tasks();
     if least > nodes {
         return Err(Failure::Usage(format!("--constraint asks for {least} agents, and the job has {nodes}")));
     }

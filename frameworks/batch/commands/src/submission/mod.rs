@@ -89,7 +89,8 @@ impl Submission {
         spec.environment = environment::of_job(&spec, &options, own)?.into();
         if spec.slurm.is_some() && options.has(OptionName::Overcommit) {
             // The job has the cpus of one task per agent. Its variables keep the number of tasks for `srun`.
-            (spec.tasks, spec.tasks_per_node) = (None, None);
+            spec.tasks = None;
+            spec.tasks_per_node = None;
         }
         add_command(&mut spec, words);
         let mut notes = warnings::of_job(&spec, &options, is_wrapped)?;
@@ -238,7 +239,8 @@ fn remove_new_fields<T>(answer: &Result<T, Refusal>, body: &mut Value, removed: 
     let (Err(Refusal::Refused { status: 400, message }), Some(fields)) = (answer, body.as_object_mut()) else {
         return false;
     };
-    let (is_unknown, before) = (|name: &str| message.contains(&format!("unknown field `{name}`")), fields.len());
+    let is_unknown = |name: &str| message.contains(&format!("unknown field `{name}`"));
+    let before = fields.len();
     if is_unknown("login") {
         removed.extend(fields.remove("login").filter(|login| login.get("gid").is_some()).map(|_| "your group"));
     } else if policy::NEW_FIELDS.into_iter().any(is_unknown) {

@@ -87,9 +87,12 @@ pub(super) fn add_slurm(spec: &mut Spec, options: &JobOptions, program: Option<&
     spec.kill_grace_seconds.get_or_insert(KILL_WAIT_SECONDS);
     if spec.script.is_some() {
         let usual = if spec.array.is_some() { "slurm-%A_%a.out" } else { "slurm-%j.out" };
-        (spec.output, spec.error) = (file(OptionName::Output).or(Some(usual.to_owned())), file(OptionName::Error));
+        spec.output = file(OptionName::Output).or(Some(usual.to_owned()));
+        spec.error = file(OptionName::Error);
     } else {
-        (spec.output, spec.error, spec.requeue) = (None, None, false);
+        spec.output = None;
+        spec.error = None;
+        spec.requeue = false;
     }
     Ok(())
 }

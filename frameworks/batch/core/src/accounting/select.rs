@@ -112,7 +112,8 @@ impl Record {
 
     /// Whether it meets the conditions of a selection, apart from its list of jobs.
     fn is_selected(&self, selection: &Selection, now_ms: u64) -> bool {
-        let (row, (from, to)) = (&self.row, selection.period.first_and_last(now_ms));
+        let row = &self.row;
+        let (from, to) = selection.period.first_and_last(now_ms);
         let end_ms = row.end_ms.unwrap_or(now_ms);
         let overlaps = |first: u64, last: u64| first <= to && last >= from;
         let has = |wanted: &BTreeSet<String>, value: &str| wanted.is_empty() || wanted.contains(value);

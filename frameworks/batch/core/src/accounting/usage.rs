@@ -69,7 +69,8 @@ impl View {
         let states = Some(State::all().filter(|state| !matches!(state, State::Pending | State::Ended(_))).collect());
         let listing = self.list(&Caller::Unknown, &Selection { states, ..Selection::default() }, &[], now)?;
         let sum = |row: &Row, period: &Range<u64>| {
-            let (start_ms, request) = (row.start_ms?, listing.requests.get(row.request)?);
+            let start_ms = row.start_ms?;
+            let request = listing.requests.get(row.request)?;
             let held: Amounts = row.run.as_ref()?.hosts.iter().map(|(_, held)| *held).sum();
             let held_ms = period.end.min(now.wall.0).checked_sub(period.start.max(start_ms))?;
             // As in the database, each period loses the same share for suspensions.

@@ -111,7 +111,8 @@ impl Batch {
             spec.run_as = Some(default_unix_user(&successor).to_owned());
         }
         self.change_job(id, |job| {
-            (job.user, job.submitter) = (successor.id().to_owned(), Some(successor.principal.to_string()));
+            job.user = successor.id().to_owned();
+            job.submitter = Some(successor.principal.to_string());
         });
         self.replace_spec(&job, spec);
     }

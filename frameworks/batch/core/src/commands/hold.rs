@@ -146,7 +146,8 @@ impl Batch {
             return Err(Refused::Conflict(format!("job {id} has a schedule; name elements of one of its runs")));
         }
         let indices = elements.as_ref().map(|elements| self.chosen(&job, elements)).transpose()?;
-        let (is_held, is_administrator) = (change != HoldChange::Release, is_administrator(caller));
+        let is_held = change != HoldChange::Release;
+        let is_administrator = is_administrator(caller);
         let is_locked = match &indices {
             Some(indices) => indices.iter().any(|index| job.admin_holds.has(*index)),
             None => job.has_admin_holds(),

@@ -62,7 +62,10 @@ impl Resize {
         self.apply_memory(spec, sharing);
         if let Some(gpus) = self.gpus_per_node {
             spec.gpus = if spec.slurm.is_some() { 0.0 } else { gpus.div_ceil(sharing).into() };
-            spec.slurm.iter_mut().for_each(|slurm| (slurm.gpus_per_node, slurm.gpu_spread) = (gpus, None));
+            spec.slurm.iter_mut().for_each(|slurm| {
+                slurm.gpus_per_node = gpus;
+                slurm.gpu_spread = None;
+            });
             spec.environment.retain(|name, _| !name.starts_with("SLURM_GPUS"));
         }
         if let Some(gres) = self.gres {

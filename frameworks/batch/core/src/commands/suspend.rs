@@ -31,11 +31,13 @@ impl Batch {
             };
             return Err(Refused::Conflict(why.to_owned()));
         }
-        let (now_ms, count) = (self.now.wall.0, u32::try_from(changed.len()).unwrap_or(u32::MAX));
+        let now_ms = self.now.wall.0;
+        let count = u32::try_from(changed.len()).unwrap_or(u32::MAX);
         for (id, element) in changed {
             let suspended_ms = element.suspended_ms(now_ms);
             self.control(id, element, |control| {
-                (control.suspended_ms, control.suspended_since_ms) = (suspended_ms, suspends.then_some(now_ms));
+                control.suspended_ms = suspended_ms;
+                control.suspended_since_ms = suspends.then_some(now_ms);
             });
         }
         Ok(Answer::Done(count))

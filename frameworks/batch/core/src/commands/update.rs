@@ -182,7 +182,8 @@ impl Batch {
                 return Err(invalid("dependency", "Circular job dependency"));
             }
         }
-        let (sets_time, resizes) = (update.time_limit(&job)?.is_some(), update.resources.is_some());
+        let sets_time = update.time_limit(&job)?.is_some();
+        let resizes = update.resources.is_some();
         let is_operator = caller.require_operator(&self.view, "extend running elements").is_ok();
         let time = match sets_time {
             false => TimeChange::None,
@@ -274,7 +275,8 @@ impl Batch {
             }
             (job.dependencies, job.predecessor) = Default::default();
             let spec = spec.owned_by(&job.user);
-            (job.shape, job.spec) = (Arc::new(Shape::of(&spec)), Arc::new(spec));
+            job.shape = Arc::new(Shape::of(&spec));
+            job.spec = Arc::new(spec);
         });
     }
 }

@@ -61,7 +61,8 @@ impl Batch {
         before: Option<&Demand>,
     ) -> Option<Vec<Place<'a>>> {
         let beside_services = |place: &Place<'a>| {
-            let (info, all) = (place.info, place.info.resources.quantities());
+            let info = place.info;
+            let all = place.info.resources.quantities();
             let Some(listed) = self.demands.agents.get(place.id) else { return *place };
             let free = &all.minus(&listed.services);
             Place { tasks: needs.fits(&NodeResources { info, free, is_whole: is_whole(info, free) }), ..*place }
@@ -79,8 +80,10 @@ impl Batch {
         partition: Option<&str>,
         needs: &Needs<'_>,
     ) -> (Vec<Place<'_>>, BTreeSet<AgentId>) {
-        let (view, now_ms) = (&self.view, self.now.wall.0);
-        let (mut usable, mut closed) = (Vec::new(), view.maintenance.closed(spec, now_ms));
+        let view = &self.view;
+        let now_ms = self.now.wall.0;
+        let mut usable = Vec::new();
+        let mut closed = view.maintenance.closed(spec, now_ms);
         closed.extend(view.agents_out_of_service());
         for (id, info) in self.all_agents() {
             if view.is_in_service(&info.hostname)
@@ -123,7 +126,8 @@ fn anywhere(spec: &Spec, usable: &[Place<'_>], agents: usize) -> Option<Demand> 
 
 /// Until the master has listed the agents, they may be more or larger than the offered ones.
 fn on_unknown_agents(spec: &Spec, usable: &[Place<'_>]) -> Option<Demand> {
-    let (needs, unknown) = (Needs::of(spec), AgentInfo::default());
+    let needs = Needs::of(spec);
+    let unknown = AgentInfo::default();
     let (count, tasks, per_agent) =
         parts(spec, needs.nodes.unwrap_or_else(|| needs.tasks.div_ceil(needs.per_node.max(1))));
     let agents = usable.iter().map(|place| place.info).chain([&unknown]);
@@ -140,7 +144,8 @@ fn parts(spec: &Spec, agents: u32) -> (u32, u32, Option<u32>) {
 
 /// The demand of an element whose agents are chosen.
 pub(super) fn at_places(spec: &Spec, places: &[Place<'_>]) -> Option<Demand> {
-    let (needs, agents) = (Needs::of(spec), u32::try_from(places.len()).ok()?);
+    let needs = Needs::of(spec);
+    let agents = u32::try_from(places.len()).ok()?;
     let size = |place: &Place<'_>| (place.id.clone(), needs.amounts_on(place.info, place.tasks));
     let mut sizes: BTreeMap<AgentId, Quantities> = places.iter().map(size).collect();
     let total = sizes.values().fold(Quantities::default(), |sum, size| sum.plus(size));

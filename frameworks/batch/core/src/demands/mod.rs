@@ -124,7 +124,8 @@ impl Batch {
     pub(crate) fn state_demands(&mut self) {
         self.demands.is_changed = false;
         if self.now.monotonic >= self.demands.periods_expire {
-            (self.demands.periods, self.demands.periods_expire) = (self.periods(), self.now.monotonic + REFRESH);
+            self.demands.periods = self.periods();
+            self.demands.periods_expire = self.now.monotonic + REFRESH;
         }
         self.view.refused_periods.take_if(|_| self.demands.periods.is_empty());
         let mut all = if self.view.refused_periods.is_some() { Vec::new() } else { self.demands.periods.clone() };

@@ -7,7 +7,8 @@ use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
 
 impl Batch {
     pub(super) fn demands_of_preemptors(&self) -> Vec<Demand> {
-        let (mut demands, mut seen) = (self.claimed_room(), BTreeSet::new());
+        let mut demands = self.claimed_room();
+        let mut seen = BTreeSet::new();
         for demand in &mut demands {
             for (agent, tasks) in demand.agents.iter().filter_map(|id| self.preemptions.victims.get_key_value(id)) {
                 // The master adds up the replaced tasks of all demands, so one task is enough to name a shared agent.

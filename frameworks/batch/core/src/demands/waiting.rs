@@ -35,12 +35,16 @@ impl Batch {
         let turns = self.first_turns();
         self.name_entries(&turns);
         self.refresh_entries(&turns);
-        let (mut demands, mut names, mut counts) = (Vec::new(), Vec::new(), self.view.counts.clone());
+        let mut demands = Vec::new();
+        let mut names = Vec::new();
+        let mut counts = self.view.counts.clone();
         let claimed: Vec<JobId> = self.open_claims().map(|claim| claim.element.job).collect();
-        let (mut top_level, mut reserved) = (None, BTreeSet::new());
+        let mut top_level = None;
+        let mut reserved = BTreeSet::new();
         for turn in &turns {
             let Some(mut demand) = self.counted_demand(turn, &claimed, &mut counts) else { continue };
-            let (partition, level) = (turn.group.partition.as_deref().unwrap_or_default(), turn.group.level);
+            let partition = turn.group.partition.as_deref().unwrap_or_default();
+            let level = turn.group.level;
             // A job with a higher priority may take any room, also in an overlapping partition, so it has to see the parts.
             demand.offer_parts =
                 *top_level.get_or_insert(level) > level || self.competition.wants_parts(turn.job, self.now.monotonic);
@@ -58,7 +62,8 @@ impl Batch {
 
     /// The first job of each shape in each group, in the order of a round.
     fn first_turns(&self) -> Vec<Turn> {
-        let (mut turns, mut seen) = (self.early_turns(), BTreeSet::new());
+        let mut turns = self.early_turns();
+        let mut seen = BTreeSet::new();
         self.walk(|id, group, shape, job| {
             turns.push(Turn { id, group: Arc::clone(group), job, shape: Arc::clone(shape) });
             if turns.len() < TURNS_MAX { Next::Job } else { Next::Stop }
@@ -78,7 +83,8 @@ impl Batch {
             if entries.contains_key(&key) {
                 continue;
             }
-            let (mut id, mut number) = (format!("a job like {job}"), 1);
+            let mut id = format!("a job like {job}");
+            let mut number = 1;
             while entries.values().any(|entry| entry.id == id) {
                 number += 1;
                 id = format!("a job like {job} ({number})");
@@ -89,7 +95,8 @@ impl Batch {
 
     /// Compares the most outdated entries with the agents.
     fn refresh_entries(&mut self, turns: &[Turn]) {
-        let (now, agents) = (self.now.monotonic, self.demands.agents.len().max(self.known.len()));
+        let now = self.now.monotonic;
+        let agents = self.demands.agents.len().max(self.known.len());
         let expires =
             |turn: &Turn| self.demands.waiting.get(&(turn.id, Arc::clone(&turn.shape))).map(|entry| entry.expires);
         let mut due: Vec<&Turn> = turns.iter().filter(|turn| expires(turn) <= Some(now)).collect();
@@ -101,7 +108,8 @@ impl Batch {
                 .job(turn.job)
                 .and_then(|job| self.demand_for(&job.next_spec(), turn.group.partition.as_deref(), before));
             if let Some(entry) = self.demands.waiting.get_mut(&key) {
-                (entry.template, entry.expires) = (template, now + REFRESH);
+                entry.template = template;
+                entry.expires = now + REFRESH;
             }
         }
     }
@@ -131,7 +139,8 @@ fn charge(counts: &mut Counts, turn: &Turn, wanted: usize) -> usize {
         let times = |need: &Need| Need { amount: need.amount.saturating_mul(elements as u64), ..need.clone() };
         turn.group.needs.iter().map(times).collect()
     };
-    let (mut allowed, mut too_many) = (0, wanted + 1);
+    let mut allowed = 0;
+    let mut too_many = wanted + 1;
     while allowed + 1 < too_many {
         let half = usize::midpoint(allowed, too_many);
         match counts.shortage(turn.job, turn.group.level, &needs(half)) {

@@ -40,7 +40,8 @@ impl Element {
         for ((kind, name), _) in before.names().into_iter().zip(after.names()).filter(|(old, new)| old != new) {
             earlier.names.entry(kind.to_owned()).or_insert_with(|| name.unwrap_or_default().to_owned());
         }
-        let (own, most) = (self.time_limit_seconds(before), after.time_limit_seconds.unwrap_or(u64::MAX));
+        let own = self.time_limit_seconds(before);
+        let most = after.time_limit_seconds.unwrap_or(u64::MAX);
         match time {
             TimeChange::None if before.time_limit_seconds != after.time_limit_seconds => {
                 earlier.time_limit_seconds = Some(own.unwrap_or(0));
@@ -60,8 +61,8 @@ impl Batch {
             let earlier = before.settings_to_keep(&job.spec, after, time);
             if earlier != before.earlier {
                 // Nothing happens to the element, so there is neither a record nor mail.
-                let (id, element) =
-                    (ElementId { job: job.id, index: *index }, Element { earlier, ..(**before).clone() });
+                let id = ElementId { job: job.id, index: *index };
+                let element = Element { earlier, ..(**before).clone() };
                 self.outbox.put(&Key::Element(id), crate::store::element(&element));
                 self.show_element(id, element);
             }

@@ -63,7 +63,8 @@ impl Batch {
     /// What the next attempt requests after this outcome. None if the job has not asked for that, or is at its limit.
     pub(crate) fn grow(&self, job: &Job, element: &Element, outcome: Outcome) -> Option<Grown> {
         let retries = if job.spec.retries > 0 { job.spec.retries } else { GROWTHS_DEFAULT };
-        let (spec, before) = (element.spec_for_attempt(&job.spec), element.grown.unwrap_or_default());
+        let spec = element.spec_for_attempt(&job.spec);
+        let before = element.grown.unwrap_or_default();
         match outcome {
             _ if element.failures >= retries => None,
             Outcome::OutOfMemory => {

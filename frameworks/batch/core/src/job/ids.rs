@@ -52,7 +52,9 @@ impl RankId {
     #[must_use]
     pub fn of(task: &TaskId) -> Option<Self> {
         let mut parts = task.as_str().split('.');
-        let (element, attempt, rank) = (parts.next()?, parts.next()?, parts.next()?);
+        let element = parts.next()?;
+        let attempt = parts.next()?;
+        let rank = parts.next()?;
         let (job, index) = element.split_once('_').unwrap_or((element, "0"));
         let element = ElementId { job: job.parse().ok()?, index: index.parse().ok()? };
         let id = Self { element, attempt: attempt.parse().ok()?, rank: rank.parse().ok()? };

@@ -258,7 +258,8 @@ impl Job {
                 [cpus.wrapping_add(one.cpus_milli), memory.wrapping_add(one.memory_bytes)]
             })
         };
-        let (before, after) = (self.elements.get(&index).map_or([0; 2], |before| sum(before)), sum(element));
+        let before = self.elements.get(&index).map_or([0; 2], |before| sum(before));
+        let after = sum(element);
         let Requested { cpus_milli, memory_bytes } = &mut self.requested;
         *cpus_milli = cpus_milli.wrapping_sub(before[0]).wrapping_add(after[0]);
         *memory_bytes = memory_bytes.wrapping_sub(before[1]).wrapping_add(after[1]);

@@ -49,9 +49,11 @@ pub(super) fn label<'a>(spec: &'a Spec, name: &str) -> Option<&'a str> {
 }
 
 pub(super) fn request(job: &Job, least: LeastMemory) -> Request {
-    let (spec, tasks) = (&job.spec, job.spec.tasks());
+    let spec = &job.spec;
+    let tasks = job.spec.tasks();
     let nodes = spec.nodes.unwrap_or_else(|| tasks.div_ceil(spec.tasks_per_node.unwrap_or(tasks).max(1)));
-    let (mut total, memory) = (amounts(spec, tasks), spec.slurm.as_ref().map(|slurm| slurm.memory));
+    let mut total = amounts(spec, tasks);
+    let memory = spec.slurm.as_ref().map(|slurm| slurm.memory);
     total.gpus += spec.slurm.as_ref().map_or(0, |slurm| u64::from(slurm.gpus_per_node) * u64::from(nodes));
     if let Some(Memory::PerNode(each)) = memory {
         total.mem = each.saturating_mul(nodes.into());
@@ -98,7 +100,8 @@ pub(super) fn run(job: &Job, element: &Element, with_steps: bool, now_ms: u64) -
             gpus: asked.gpus.max(rank.gpus.into()),
         }
     };
-    let (mut hosts, mut positions) = (Vec::<(String, Amounts)>::with_capacity(1), BTreeMap::new());
+    let mut hosts = Vec::<(String, Amounts)>::with_capacity(1);
+    let mut positions = BTreeMap::new();
     for rank in &element.ranks {
         let position = *positions.entry(&rank.agent).or_insert(hosts.len());
         match hosts.get_mut(position) {
@@ -128,7 +131,9 @@ pub(super) fn details(job: &Job, index: Option<u32>, element: Option<&Element>, 
         (None, Some(index)) => job.file(&pattern.replace("%j", &job.title(index)), index, element),
         _ => job.file(pattern, index.unwrap_or(NO_INDEX), element),
     };
-    let (mut features, mut required, mut excluded) = (Vec::new(), Vec::new(), Vec::new());
+    let mut features = Vec::new();
+    let mut required = Vec::new();
+    let mut excluded = Vec::new();
     for text in spec.constraints.iter().map(ToString::to_string) {
         let hosts: Option<Vec<&str>> = text.split('|').map(|one| one.strip_prefix("hostname=")).collect();
         match (hosts, text.strip_prefix("hostname!=").filter(|host| !host.contains('|'))) {

@@ -96,11 +96,13 @@ impl<'a> Lister<'a> {
     }
 
     fn add_job(&mut self, job: &'a Job, indices: Indices) -> Result<(), TooManyRows> {
-        let (selection, now_ms) = (self.selection, self.now.wall.0);
+        let selection = self.selection;
+        let now_ms = self.now.wall.0;
         if !selection.admits_job(job, now_ms) {
             return Ok(());
         }
-        (self.explanation, self.held) = (None, None);
+        self.explanation = None;
+        self.held = None;
         let named = indices.iter().flatten().filter_map(|index| job.elements.get_key_value(index));
         let all = indices.is_none().then_some(&job.elements).filter(|all| !all.is_empty());
         for (index, element) in named.chain(all.into_iter().flatten()) {
@@ -132,7 +134,8 @@ impl<'a> Lister<'a> {
                 self.listing.requests.push(request);
             }
         }
-        let (state, (start_ms, end_ms)) = (State::of(job, element), times(job, element));
+        let state = State::of(job, element);
+        let (start_ms, end_ms) = times(job, element);
         let index = if let [index] = indices { Some(*index) } else { None };
         let reason = self.reason(job, indices[0], element, state);
         let is_requeued = |one: &Element| state == State::Pending && !one.is_active() && one.attempt > one.unstarted;
@@ -183,7 +186,8 @@ impl<'a> Lister<'a> {
     }
 
     fn least_memory_for(&mut self, job: &'a Job) -> describe::LeastMemory {
-        let (agents, constraints) = (self.agents, &job.spec.constraints);
+        let agents = self.agents;
+        let constraints = &job.spec.constraints;
         if constraints.is_empty() || self.admitted_memory.len() * agents.len() >= COMPARISONS_MAX {
             return self.least_memory;
         }
@@ -205,7 +209,8 @@ impl<'a> Lister<'a> {
             let unsatisfiable = match self.held_by_policy(job).or_else(|| self.unsatisfiable(job)) {
                 Some(Reason::PartitionConfig) => self.view.unsatisfiable(job, self.agents.iter().copied()),
                 Some(Reason::UnavailableNodes) => {
-                    let (partitions, mut own) = (self.view.partitions_for(&job.spec), self.agents.to_vec());
+                    let partitions = self.view.partitions_for(&job.spec);
+                    let mut own = self.agents.to_vec();
                     own.retain(|agent| partitions.iter().any(|name| self.view.is_among(&job.spec, *name, agent)));
                     self.view.why_out_of_service(job, &own)
                 }

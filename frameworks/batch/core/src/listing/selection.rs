@@ -138,7 +138,9 @@ impl Selection {
 
     /// Whether an element of an admitted job matches, or those that never started.
     pub(super) fn admits(&self, job: &Job, element: Option<&Element>, now_ms: u64) -> bool {
-        let (state, (start, end), (from, to)) = (State::of(job, element), times(job, element), self.bounds(now_ms));
+        let state = State::of(job, element);
+        let (start, end) = times(job, element);
+        let (from, to) = self.bounds(now_ms);
         let overlaps = |first: u64, last: Option<u64>| first <= to && last.is_none_or(|last| last >= from);
         let was_in = |wanted: &State| match (self.period, wanted) {
             (Period::Between(..), State::Pending) => overlaps(job.submitted_ms, start.or(end)),
@@ -183,7 +185,8 @@ mod tests {
         let admits = |state, period, now_ms| {
             Selection { states: Some(vec![state]), period, ..Selection::default() }.admits(&job, None, now_ms)
         };
-        let (cancelled, early) = (State::Ended(crate::Outcome::Cancelled), Period::Between(Some(0), Some(2000)));
+        let cancelled = State::Ended(crate::Outcome::Cancelled);
+        let early = Period::Between(Some(0), Some(2000));
         assert_eq!(
             [State::Pending, State::Running, cancelled].map(|state| admits(state, early, 9000)),
             [true, false, false]

@@ -75,7 +75,8 @@ fn problem(group: &Group<'_>) -> Option<Problem> {
         framework: None,
         name: (*host).clone(),
     };
-    let (verb, state) = (if group.len() == 1 { "is" } else { "are" }, if oldest.is_down { "down" } else { "to drain" });
+    let verb = if group.len() == 1 { "is" } else { "are" };
+    let state = if oldest.is_down { "down" } else { "to drain" };
     Some(Problem {
         kind: ProblemKind::AgentSetup,
         severity: Severity::Warning,

@@ -108,7 +108,8 @@ impl Batch {
         if self.view.outages.is_empty() {
             return;
         }
-        let (mut busy, mut lost) = (BTreeSet::new(), Vec::new());
+        let mut busy = BTreeSet::new();
+        let mut lost = Vec::new();
         for id in self.attempts.keys() {
             let Some(element) = self.element(*id) else { continue };
             for (rank, place) in (0_u32..).zip(&element.ranks) {

@@ -7,7 +7,8 @@ use proto_types::{JobDetails, TaskStatus};
 impl Job {
     /// The details from which the executor makes a prolog's variables. A task's variables are the owner's to choose.
     pub(crate) fn prolog_details(&self, index: u32) -> JobDetails {
-        let (spec, number) = (&self.spec, self.number(index));
+        let spec = &self.spec;
+        let number = self.number(index);
         JobDetails {
             number: (number != self.id.0).then_some(number),
             index: spec.array.as_ref().map(|_| index.into()),

@@ -109,7 +109,8 @@ impl Batch {
         else {
             return false;
         };
-        let (needs, idle) = (Needs::of(spec), self.idle.iter().map(|(id, (_, info))| (id, info)));
+        let needs = Needs::of(spec);
+        let idle = self.idle.iter().map(|(id, (_, info))| (id, info));
         let usable = self.known.iter().chain(idle).filter(|(id, info)| {
             **id != agent
                 && self.view.is_in_service(&info.hostname)
@@ -123,7 +124,8 @@ impl Batch {
         // If it has failed everywhere, the agents are not at fault.
         self.view.start_failures.retain(|failure| !failure.is_of(spec) || tries_again && failure.agent != agent);
         if tries_again {
-            let (user, why) = ((spec.run_as.clone(), spec.id_owner.clone()), super::one_line(why, 500));
+            let user = (spec.run_as.clone(), spec.id_owner.clone());
+            let why = super::one_line(why, 500);
             self.view.start_failures.push(StartFailure {
                 agent,
                 host: rank.host.clone(),
@@ -139,7 +141,8 @@ impl Batch {
     }
 
     pub(crate) fn forget_start_failures(&mut self) {
-        let (before, now_ms) = (self.view.start_failures.len(), self.now.wall.0);
+        let before = self.view.start_failures.len();
+        let now_ms = self.now.wall.0;
         self.view.start_failures.retain(|failure| now_ms < failure.at_ms + AVOID_MS);
         if self.view.start_failures.len() < before {
             self.has_changes = true;

@@ -100,7 +100,8 @@ impl Batch {
             self.outbox.remove(&Key::Node(host.to_owned()));
             self.demands.invalidate();
             // An earlier leader may have declined its offers.
-            (self.has_changes, self.refused) = (true, true);
+            self.has_changes = true;
+            self.refused = true;
         }
     }
 }

@@ -29,7 +29,9 @@ impl Batch {
     /// Admits the new description of a job. What stays as it was is not checked, because the policy may have changed.
     /// With `only_waiting`, a longer time limit is not meant for the elements that run.
     pub(crate) fn admit_change(&self, job: &Job, spec: &mut Spec, only_waiting: bool) -> Result<(), Refused> {
-        let (view, user, before) = (&self.view, job.user.as_str(), &*job.spec);
+        let view = &self.view;
+        let user = job.user.as_str();
+        let before = &*job.spec;
         let is_moved = spec.names() != before.names() || spec.licenses != before.licenses;
         if is_moved {
             view.complete(user, spec, self.now.wall.0)?;
@@ -70,7 +72,9 @@ impl View {
                 invalid("partition", format!("No partition specified or system default partition: choose from {names}"))
             })?);
         }
-        let (known, mut chosen, mut refusal) = (self.partition_names(), Vec::new(), None);
+        let known = self.partition_names();
+        let mut chosen = Vec::new();
+        let mut refusal = None;
         for name in asked {
             let name = spelling(name, &known).ok_or_else(|| {
                 let why = missing("partition", name, &known);

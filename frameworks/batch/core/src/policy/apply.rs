@@ -79,6 +79,7 @@ impl Batch {
     }
 
     pub(crate) fn set_policy(&mut self, PolicyState { version, policy }: PolicyState) {
-        (self.view.policy_version, self.view.policy) = (version, Arc::new(policy));
+        self.view.policy_version = version;
+        self.view.policy = Arc::new(policy);
     }
 }

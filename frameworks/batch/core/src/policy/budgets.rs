@@ -30,14 +30,16 @@ impl Policy {
         }
         let mut limits = self.accounts.values().flat_map(|account| [account.limits, account.per_user]);
         if self.require_account || !budgets.partitions.is_empty() || limits.any(|one| !budget(one).is_unlimited()) {
-            (budgets.accounts, budgets.default_accounts) = (self.account_budgets(), self.default_accounts());
+            budgets.accounts = self.account_budgets();
+            budgets.default_accounts = self.default_accounts();
         }
         budgets
     }
 
     fn account_budgets(&self) -> BTreeMap<String, AccountBudget> {
         let all = self.accounts.iter().map(|(name, account)| {
-            let (limits, per_user) = (budget(account.limits), budget(account.per_user));
+            let limits = budget(account.limits);
+            let per_user = budget(account.per_user);
             (name.clone(), AccountBudget { parent: account.parent.clone(), limits, per_user })
         });
         all.collect()

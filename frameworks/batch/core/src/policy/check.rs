@@ -186,7 +186,8 @@ impl Policy {
         // By the host's name without its domain: the full names, and the positions of the reservations that have them.
         let mut taken: BTreeMap<String, Vec<(String, usize)>> = BTreeMap::new();
         for (position, (name, reservation)) in by_start.iter().enumerate() {
-            let (at, Reservation { start, end, .. }) = (|field| format!("reservations.{name}.{field}"), reservation);
+            let at = |field| format!("reservations.{name}.{field}");
+            let Reservation { start, end, .. } = reservation;
             if end <= start {
                 return wrong(at("end"), format!("{end} is not after the start, {start}"));
             }
@@ -201,7 +202,8 @@ impl Policy {
             }
             let is_open = |earlier: usize| by_start[earlier].1.end > *start && !by_start[earlier].1.maintenance;
             let overlap = |earlier: usize, place: &str| {
-                let (other, until) = (by_start[earlier].0, by_start[earlier].1.end.min(*end));
+                let other = by_start[earlier].0;
+                let until = by_start[earlier].1.end.min(*end);
                 wrong(at("agents"), format!("{name} overlaps with {other} on {place} from {start} to {until}"))
             };
             let has_all = |earlier: usize| is_for_all(reservation) || is_for_all(by_start[earlier].1);

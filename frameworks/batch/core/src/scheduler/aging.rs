@@ -59,7 +59,8 @@ impl Aging {
     pub(super) fn forget(&mut self, id: JobId, now: Monotonic) {
         for slot in self.partitions.values_mut() {
             if let Some((_, Stage::Promoted(since))) = slot.job.take_if(|(job, _)| *job == id) {
-                (slot.paused_until, slot.skipped) = (now + now.since(since), None);
+                slot.paused_until = now + now.since(since);
+                slot.skipped = None;
             }
         }
     }
@@ -93,10 +94,12 @@ impl Batch {
                 || self.competition.jobs(now).any(|other| other == job);
             match stage {
                 Stage::Passed(since) if now >= slot.paused_until.max(since + PASSING) => {
-                    (slot.job, self.has_changes) = (Some((job, Stage::Promoted(now))), true);
+                    slot.job = Some((job, Stage::Promoted(now)));
+                    self.has_changes = true;
                 }
                 Stage::Promoted(since) if now >= since + PASSING && !collects_room => {
-                    (slot.job, slot.skipped) = (None, Some(job))
+                    slot.job = None;
+                    slot.skipped = Some(job);
                 }
                 _ => {}
             }
@@ -105,7 +108,8 @@ impl Batch {
 
     /// The jobs that are wider than the last one that started in their partition, if only fair share put that first.
     fn wide_jobs(&self) -> BTreeMap<Partition, BTreeSet<JobId>> {
-        let (mut wide, mut visits) = (BTreeMap::<Partition, BTreeSet<JobId>>::new(), 0);
+        let mut wide = BTreeMap::<Partition, BTreeSet<JobId>>::new();
+        let mut visits = 0;
         self.walk(|_, group, _, id| {
             let slot = self.aging.partitions.get(&group.partition).filter(|slot| slot.job.is_none());
             let last = slot.and_then(|slot| slot.last_start.as_ref());

@@ -59,7 +59,8 @@ impl Reservation {
             })
             .collect();
         // More ends give more room. So their number is doubled until it is enough, and then narrowed down by halves.
-        let (mut end_times, mut few) = (Vec::new(), 0);
+        let mut end_times = Vec::new();
+        let mut few = 0;
         let mut place = loop {
             if let Some(found) = place(needs, &after(&now, &end_times)) {
                 break found;
@@ -80,7 +81,10 @@ impl Reservation {
         while few < enough {
             let half = few.midpoint(enough);
             match self::place(needs, &after(&now, &end_times[..half])) {
-                Some(found) => (enough, place) = (half, found),
+                Some(found) => {
+                    enough = half;
+                    place = found;
+                }
                 None => few = half + 1,
             }
         }

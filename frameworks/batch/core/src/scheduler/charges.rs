@@ -90,7 +90,8 @@ impl Batch {
     /// Counts all attempts again. A new leader does not know the chains, so it counts each successor, which errs on the
     /// safe side for the second that a successor may wait.
     pub(crate) fn recount(&mut self) {
-        (self.view.counts, self.charges) = (self.view.counts.without_jobs(), Charges::default());
+        self.view.counts = self.view.counts.without_jobs();
+        self.charges = Charges::default();
         self.view.shares.regroup(&self.view.policy, self.now.wall.0);
         self.share_other_work(1);
         self.count_other_work();

@@ -38,7 +38,8 @@ impl View {
         for (job, _, element) in hit.iter().filter(|(_, _, element)| !element.waits_on_agent()) {
             release(&mut scenario, job, element);
         }
-        let (offers, mut maintenance) = (scenario.offers(framework, role), Maintenance::default());
+        let offers = scenario.offers(framework, role);
+        let mut maintenance = Maintenance::default();
         offers.iter().for_each(|offer| maintenance.offered(offer));
         let places = offers.iter().map(RemainingAgent::of).collect();
         let mut simulation =
@@ -111,7 +112,8 @@ impl<'a> Simulation<'a> {
             let agents = count(self.places.len() as u64, "remaining agent");
             let constrained = if job.spec.constraints.is_empty() { "" } else { " within its constraints" };
             let maintenance = self.maintenance.explain(job, self.now_ms).map(|why| format!("; {why}"));
-            let (needs, maintenance) = (job.needs(), maintenance.unwrap_or_default());
+            let needs = job.needs();
+            let maintenance = maintenance.unwrap_or_default();
             return unplaceable(&format!("needs {needs}, and has no room on the {agents}{constrained}{maintenance}"));
         };
         let mut outcomes = Vec::new();

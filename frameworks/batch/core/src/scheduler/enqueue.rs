@@ -39,7 +39,9 @@ impl Batch {
     /// Puts a job into the queue, in those of its partitions in which the policy lets it start.
     pub(crate) fn enqueue(&mut self, id: JobId) {
         let Some(job) = self.view.jobs.get(&id) else { return };
-        let (spec, policy, now_ms) = (job.next_spec(), &self.view.policy, self.now.wall.0);
+        let spec = job.next_spec();
+        let policy = &self.view.policy;
+        let now_ms = self.now.wall.0;
         let own = policy.own_reservation(&spec);
         if self.queue.has(id, &spec) && own.is_none_or(|own| now_ms < own.last_start_ms()) {
             return;

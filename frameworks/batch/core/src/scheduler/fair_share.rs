@@ -112,7 +112,8 @@ impl Running {
     /// Adds the cost of an attempt from its start on. A negative cost takes that back.
     fn add(&mut self, cost: f64, from_ms: u64, now_ms: u64) {
         self.cpu_seconds += self.cost * seconds_between(self.at_ms, now_ms) + cost * seconds_between(from_ms, now_ms);
-        (self.cost, self.at_ms) = ((self.cost + cost).max(0.0), now_ms);
+        self.cost = (self.cost + cost).max(0.0);
+        self.at_ms = now_ms;
     }
 }
 
@@ -166,7 +167,8 @@ pub(super) fn shares_of(policy: &Policy, key: &str) -> u32 {
 impl Batch {
     /// Charges and stores the usage of an attempt that ends now.
     pub(crate) fn end_share(&mut self, job: &Job, attempt: &Attempt, held_ms: u64) {
-        let (key, now_ms) = (key_of(&self.view.policy, job), self.now.wall.0);
+        let key = key_of(&self.view.policy, job);
+        let now_ms = self.now.wall.0;
         for key in keys_above(&self.view.policy, &key).chain([key.to_string()]) {
             self.view
                 .shares

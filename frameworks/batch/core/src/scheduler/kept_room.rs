@@ -52,7 +52,8 @@ impl Competition {
 
 impl Batch {
     pub(super) fn protect_kept_room(&mut self, round: &mut Round, turn: &Turn, (spec, needs): (&Spec, &Needs<'_>)) {
-        let (Some(id), now) = (self.demands.id_of(turn), self.now.monotonic) else { return };
+        let Some(id) = self.demands.id_of(turn) else { return };
+        let now = self.now.monotonic;
         let has_cpus = |(_, node): &(usize, &Node)| {
             node.declined.is_none() && node.packing.left().scalar(&ResourceName::Cpus) > Scalar::ZERO
         };
@@ -99,7 +100,8 @@ impl Batch {
 
     /// Whether fewer tasks fit after the end of all jobs on the agent than on the empty agent.
     fn are_others_in_the_way(&self, node: &Node, needs: &Needs<'_>) -> bool {
-        let (info, free) = (&*node.info, &self.used_on(&node.agent).plus(&node.packing.left().quantities()));
+        let info = &*node.info;
+        let free = &self.used_on(&node.agent).plus(&node.packing.left().quantities());
         needs.fits(&NodeResources { info, free, is_whole: is_whole(info, free) }) < needs.fits_empty(info)
     }
 }

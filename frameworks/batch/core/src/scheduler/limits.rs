@@ -82,7 +82,8 @@ struct Table<'a> {
 impl Table<'_> {
     fn need(&self, measure: Measure, most: Option<u64>, amount: u64) -> Option<Need> {
         let most = most.filter(|_| amount > 0)?;
-        let (name, user) = (self.name.to_owned(), self.user.map(str::to_owned));
+        let name = self.name.to_owned();
+        let user = self.user.map(str::to_owned);
         Some(Need { counter: Counter { measure, scope: self.scope, name, user }, amount, most })
     }
 

@@ -102,7 +102,8 @@ impl Order {
     /// The user who had the turn has started something.
     pub(super) fn rescore(&mut self, view: &View) {
         for step in 1..self.path.len() {
-            let (parent, child) = (self.path[step - 1], self.path[step]);
+            let parent = self.path[step - 1];
+            let child = self.path[step];
             let score = self.score(view, child);
             if let Some(mut first) = self.branches[parent].turns.peek_mut() {
                 *first = Reverse((score, child as u64));
@@ -127,7 +128,9 @@ impl Batch {
         is_wanted: impl Fn(&Job) -> bool,
         mut has_place: impl FnMut(&Candidate) -> bool,
     ) {
-        let (mut visited, mut placed, mut counts) = (0, BTreeSet::new(), self.view.counts.clone());
+        let mut visited = 0;
+        let mut placed = BTreeSet::new();
+        let mut counts = self.view.counts.clone();
         self.walk(|id, group, shape, head| {
             if !self.job(head).is_some_and(|job| is_wanted(job)) {
                 return Next::Group;
@@ -144,7 +147,8 @@ impl Batch {
                         return Next::Group;
                     }
                     visited += 1;
-                    let (element, partition) = (ElementId { job: job.id, index: *index }, group.partition.clone());
+                    let element = ElementId { job: job.id, index: *index };
+                    let partition = group.partition.clone();
                     if !has_place(&Candidate { element, spec: job.spec_of(*index), partition }) {
                         return Next::Job;
                     }

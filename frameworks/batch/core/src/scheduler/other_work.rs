@@ -85,7 +85,8 @@ impl Batch {
 
     /// Adds the work that goes on to the fair shares, or with a negative sign takes it out.
     pub(super) fn share_other_work(&mut self, sign: i32) {
-        let (work, policy) = (&self.view.counts.other_work, &self.view.policy);
+        let work = &self.view.counts.other_work;
+        let policy = &self.view.policy;
         let held = work.held.iter().map(|(owner, held)| (owner, cost(*held), 0.0));
         let used = work.current.used.iter().map(|(owner, used)| (owner, 0.0, cost(*used)));
         for (owner, cost, cpu_seconds) in held.chain(used).filter(|(owner, ..)| is_name(owner)) {
@@ -96,7 +97,8 @@ impl Batch {
 
     /// Charges ended periods, each once.
     pub(crate) fn on_other_usage(&mut self, periods: &[UsagePeriod]) {
-        let (policy, billed_ms) = (Arc::clone(&self.view.policy), self.view.other_work_billed_ms);
+        let policy = Arc::clone(&self.view.policy);
+        let billed_ms = self.view.other_work_billed_ms;
         for period in periods.iter().filter(|period| period.end_ms > billed_ms) {
             for (owner, used) in period.used.iter().filter(|(owner, _)| is_name(owner)) {
                 self.charge(&policy.key_of_other_work(owner), cost(*used));

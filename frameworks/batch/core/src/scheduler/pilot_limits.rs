@@ -33,7 +33,8 @@ pub(super) fn misfit(spec: &Spec, agent: &AgentInfo) -> Option<Misfit> {
     }
     match spec.run_as.as_deref().filter(|_| user != "root")? {
         OWNER => {
-            let (owner, wanted) = (attribute(OWNER_ATTRIBUTE)?, spec.id_owner.as_ref()?);
+            let owner = attribute(OWNER_ATTRIBUTE)?;
+            let wanted = spec.id_owner.as_ref()?;
             (owner != *wanted).then_some(Misfit::OtherOwner)
         }
         wanted => (wanted != user && wanted != NOBODY).then_some(Misfit::OtherUser),

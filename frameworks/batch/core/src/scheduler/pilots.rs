@@ -258,9 +258,11 @@ impl<'a> Planner<'a> {
 
     /// Places one element, on as few further nodes as it needs. Returns whether there was room.
     fn place(&mut self, spec: &Spec, needs: &Needs<'_>, kind: usize, full: &mut usize) -> bool {
-        let (before, most) = (self.nodes.len(), self.request.most.saturating_sub(self.request.busy));
+        let before = self.nodes.len();
+        let most = self.request.most.saturating_sub(self.request.busy);
         // The nodes with room, and how many tasks fit on each.
-        let (mut roomy, mut fits) = (Vec::<usize>::new(), Vec::<(usize, u32)>::new());
+        let mut roomy = Vec::<usize>::new();
+        let mut fits = Vec::<(usize, u32)>::new();
         for at in *full..before.max(most) {
             if at >= before {
                 self.nodes.push(self.kinds[kind].clone());
@@ -277,7 +279,8 @@ impl<'a> Planner<'a> {
             for (position, tasks) in spread {
                 let node = &mut self.nodes[roomy[position]];
                 let taken = if needs.exclusive { node.free.clone() } else { needs.amounts_on(&node.info, tasks) };
-                (node.free, node.is_used) = (node.free.minus(&taken), true);
+                node.free = node.free.minus(&taken);
+                node.is_used = true;
             }
             return true;
         }

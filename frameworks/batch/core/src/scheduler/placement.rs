@@ -159,7 +159,8 @@ impl<'a> Needs<'a> {
 
     /// What each task needs on an agent, and what all of them need once.
     fn parts_on(&self, agent: &AgentInfo) -> (Quantities, Quantities) {
-        let (mut each, mut fixed) = (self.amounts.clone(), self.fixed.clone());
+        let mut each = self.amounts.clone();
+        let mut fixed = self.fixed.clone();
         let total = |name| agent.resources.scalar(&name);
         match self.memory {
             Some(Memory::All) if !agent.resources.is_empty() => fixed.set(&ResourceName::Mem, total(ResourceName::Mem)),
@@ -272,7 +273,8 @@ impl<'a> Needs<'a> {
         }
         let mut roomiest = fits.to_vec();
         roomiest.sort_by_key(|(index, count)| (Reverse(*count), *index));
-        let (mut left, mut spread) = (self.tasks, Vec::new());
+        let mut left = self.tasks;
+        let mut spread = Vec::new();
         for (index, count) in roomiest {
             let share = count.min(left);
             if share == 0 {

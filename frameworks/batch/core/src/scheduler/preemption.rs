@@ -79,7 +79,8 @@ impl Policy {
 
     /// How a job in this partition may preempt another. Never one in a more important partition, which could do the same.
     pub(super) fn preemption(&self, spec: &Spec, partition: Option<&str>, victim: &Spec) -> Option<&Preemption> {
-        let (own, other) = (self.partition_priority(partition), self.partition_priority(victim.partition()));
+        let own = self.partition_priority(partition);
+        let other = self.partition_priority(victim.partition());
         let qos = victim.qos().unwrap_or(NORMAL_QOS);
         let of_partition = || self.partitions.get(victim.partition()?)?.preemption.as_ref();
         if own >= other && self.preempted_qos(spec).iter().any(|name| name == qos) {
@@ -98,7 +99,9 @@ impl Batch {
         }
         self.preemptions.planned = now;
         self.preemptions.leftovers.retain(|_, (since, _)| now < *since + LEFTOVER_TIMEOUT);
-        let (mut waiting, mut plan, mut rooms) = (BTreeSet::new(), None, Vec::new());
+        let mut waiting = BTreeSet::new();
+        let mut plan = None;
+        let mut rooms = Vec::new();
         if self.view.subscribed && self.view.policy.has_preemption() {
             let preempts = |job: &Job| self.view.policy.preempts_any(&job.spec);
             self.visit_startable(CANDIDATES_MAX, preempts, |candidate| {
@@ -123,8 +126,10 @@ impl Batch {
     /// Demands the rooms and preempts their victims. If a claim needs idle room that was not offered for it yet, its
     /// victims run until the next plan, which knows whether the master could keep that room.
     fn claim_rooms(&mut self, rooms: Vec<(ElementId, Room)>) {
-        let (now, before) = (self.now.monotonic, std::mem::take(&mut self.preemptions.claims));
-        let (mut chosen, mut victims) = (BTreeSet::new(), Vec::new());
+        let now = self.now.monotonic;
+        let before = std::mem::take(&mut self.preemptions.claims);
+        let mut chosen = BTreeSet::new();
+        let mut victims = Vec::new();
         for (element, room) in rooms {
             let earlier = before.iter().find(|claim| claim.element == element);
             let is_new = earlier.is_none_or(|claim| claim.agents != room.agents);
@@ -160,7 +165,8 @@ impl Batch {
         self.preemptions.leftovers.remove(agent);
         self.nodes.remove_declined(agent);
         self.end_times.offered(agent);
-        (self.has_changes, self.refused) = (true, true);
+        self.has_changes = true;
+        self.refused = true;
     }
 
     /// The tasks of these and of earlier victims on the claimed agents.
@@ -194,14 +200,16 @@ impl Batch {
             grace_seconds: how.grace_time.map(|time| time.0).filter(|seconds| *seconds > 0).unwrap_or(usual_grace),
             ending,
         };
-        let (suspended_ms, successors) = (element.suspended_ms(self.now.wall.0), self.successors_near(job, element));
+        let suspended_ms = element.suspended_ms(self.now.wall.0);
+        let successors = self.successors_near(job, element);
         let element = element.clone().asked_to_end(ending, self.now.wall.0);
         for successor in successors {
             self.end_attempt(successor, Ending::Requeued);
         }
         self.control(id, element, |control| {
-            (control.suspended_ms, control.suspended_since_ms, control.preempted) =
-                (suspended_ms, None, Some(preempted));
+            control.suspended_ms = suspended_ms;
+            control.suspended_since_ms = None;
+            control.preempted = Some(preempted);
         });
         self.kill(id);
     }
@@ -241,9 +249,12 @@ impl Batch {
                     self.set_aside(node.clone());
                 }
                 node.declined = None;
-                (node.offers, node.packing, node.is_whole) = (Vec::new(), Packing::default(), false);
+                node.offers = Vec::new();
+                node.packing = Packing::default();
+                node.is_whole = false;
             }
-            (node.is_taken, *free) = (true, Quantities::default());
+            node.is_taken = true;
+            *free = Quantities::default();
         }
     }
 

@@ -124,7 +124,8 @@ impl Plan {
         claim: Option<&KeptAgents>,
         now_ms: u64,
     ) -> Option<Room> {
-        let (spec, partition) = (&*candidate.spec, candidate.partition.as_deref());
+        let spec = &*candidate.spec;
+        let partition = candidate.partition.as_deref();
         let request = candidate.request();
         if self.steps >= STEPS_MAX || self.hopeless.contains(&request) {
             return None;
@@ -132,8 +133,8 @@ impl Plan {
         self.steps += self.agents.len();
         let mut search =
             Search::new(spec, &self.agents, |agent| view.may_use(spec, partition, &agent.id, &agent.info, now_ms));
-        let (mut chosen, mut places) =
-            (Vec::new(), claim.and_then(|claim| search.claimed(claim)).or_else(|| search.place()));
+        let mut chosen = Vec::new();
+        let mut places = claim.and_then(|claim| search.claimed(claim)).or_else(|| search.place());
         for (position, one) in self.running.iter().enumerate() {
             if places.is_some() {
                 break;
@@ -154,11 +155,13 @@ impl Plan {
         // The more important ones are spared first.
         chosen.reverse();
         chosen.retain(|(position, _)| !search.spare(&self.running[*position], &places));
-        let (needs, free) = (search.needs, search.free);
+        let needs = search.needs;
+        let free = search.free;
         let victims = chosen.into_iter().map(|(position, how)| (self.running.remove(position), how.clone()));
         let victims: Vec<(Running, Preemption)> = victims.collect();
         for (at, _) in victims.iter().flat_map(|(victim, _)| &victim.held) {
-            (self.agents[*at].free, self.agents[*at].has_victims) = (free[*at].clone(), true);
+            self.agents[*at].free = free[*at].clone();
+            self.agents[*at].has_victims = true;
         }
         let used: BTreeMap<usize, u32> = places.into_iter().collect();
         let mut needs_idle_room = false;
@@ -192,7 +195,8 @@ impl<'a, 'spec> Search<'a, 'spec> {
     }
 
     fn count(&mut self, at: usize) {
-        let (info, free) = (&*self.agents[at].info, &self.free[at]);
+        let info = &*self.agents[at].info;
+        let free = &self.free[at];
         let room = NodeResources { info, free, is_whole: is_whole(info, free) };
         let fits = if self.is_usable[at] { self.needs.fits(&room) } else { 0 };
         self.total = self.total - u64::from(self.fits[at].1) + u64::from(fits);

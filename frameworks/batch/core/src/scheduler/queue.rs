@@ -117,7 +117,8 @@ impl Queue {
             return *id;
         }
         self.last_id += 1;
-        let (id, group) = (self.last_id, Arc::new(group));
+        let id = self.last_id;
+        let group = Arc::new(group);
         self.open.entry(group.level).or_default().insert(id);
         self.ids.insert(Arc::clone(&group), id);
         self.groups.insert(id, Members { group, by_shape: BTreeMap::new(), heads: BTreeMap::new(), held_by: None });

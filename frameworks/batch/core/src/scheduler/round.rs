@@ -234,7 +234,8 @@ impl Batch {
         let places = round.find_with_declined(&self.view, search);
         let places = places.filter(|places| self.excess(round, job, search, places).is_none());
         for (index, _) in places.into_iter().flatten() {
-            (round.nodes[index].is_awaited, round.nodes[index].is_taken) = (true, true);
+            round.nodes[index].is_awaited = true;
+            round.nodes[index].is_taken = true;
         }
         round.blocked_in(partition.as_ref()).shapes.insert(Arc::clone(&turn.shape));
         let may_keep = round.reservations.iter().all(|one| one.partition != *partition && one.job != job.id);
@@ -332,7 +333,8 @@ impl Round {
 
     /// Where a single task has its place. What had no room for one like it has none later in the round.
     fn find_one(&mut self, view: &View, search: &Search<'_>) -> Option<usize> {
-        let (partition, shape) = (&search.turn.group.partition, &search.turn.shape);
+        let partition = &search.turn.group.partition;
+        let shape = &search.turn.shape;
         let known = self.searches.iter().position(|known| known.1 == *shape && known.0 == *partition);
         let from = known.map_or(0, |known| self.searches.swap_remove(known).2);
         let has_room = |index: &usize| self.nodes[*index].is_open() && self.fit(view, *index, search) > 0;
@@ -349,14 +351,16 @@ impl Round {
 
     /// The same, unless the node takes no more tasks in this round, or a gang would have to share its offers.
     fn usable_fit(&self, view: &View, index: usize, search: &Search<'_>) -> u32 {
-        let (node, needs) = (&self.nodes[index], search.needs);
+        let node = &self.nodes[index];
+        let needs = search.needs;
         let is_usable = if needs.tasks == 1 && !needs.exclusive { node.is_open() } else { node.launched.is_empty() };
         if is_usable { self.fit(view, index, search) } else { 0 }
     }
 
     /// The same for room that may be declined.
     fn planned_fit(&self, view: &View, index: usize, search: &Search<'_>) -> u32 {
-        let (node, Search { spec, needs, turn, ends_ms }) = (&self.nodes[index], search);
+        let node = &self.nodes[index];
+        let Search { spec, needs, turn, ends_ms } = search;
         if node.is_taken || node.deadline_ms.is_some_and(|deadline| *ends_ms > deadline) {
             return 0;
         }

@@ -33,8 +33,10 @@ impl Batch {
         let now = self.now.monotonic;
         if let Some(declined) = &mut node.declined {
             if node.is_awaited && !declined.is_revived {
-                (declined.is_revived, declined.expires) = (true, now + 2 * ROUND_TRIP);
-                (self.has_changes, self.refused) = (true, true);
+                declined.is_revived = true;
+                declined.expires = now + 2 * ROUND_TRIP;
+                self.has_changes = true;
+                self.refused = true;
             }
         } else if !self.may_hold(&node) {
             self.decline(std::mem::take(&mut node.offers), REFUSE_NEEDED);
@@ -56,7 +58,8 @@ impl Batch {
     /// An offer replaces the declined and the freed room of its agent. If it is smaller, it has crossed the decline, or
     /// another framework has taken the rest.
     pub(crate) fn compare_with_declined(&mut self, offer: &Offer) {
-        let (agent, now) = (&offer.agent, self.now.monotonic);
+        let agent = &offer.agent;
+        let now = self.now.monotonic;
         let Some((at, mut expected)) = self.nodes.remove_declined(agent) else { return self.end_times.offered(agent) };
         let offered = offer.resources.quantities();
         let has_shrunk = expected.minus(&offered).get(&ResourceName::Cpus) > Scalar::ZERO;

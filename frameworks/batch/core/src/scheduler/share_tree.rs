@@ -18,14 +18,16 @@ impl View {
     /// The accounts, and the users that the caller sees.
     #[must_use]
     pub fn share_rows(&self, caller: &Caller, now: Now) -> Vec<ShareRow> {
-        let (tree, now_ms) = (self.share_tree(), now.wall.0);
+        let tree = self.share_tree();
+        let now_ms = now.wall.0;
         let ranks = self.ranks(&tree, now_ms);
         let rows_below = |parent: &str, depth: u32| {
             let children = tree.get(parent).into_iter().flatten();
             let all_shares: f64 = children.clone().map(|key| f64::from(shares_of(&self.policy, key))).sum();
             let all_usage: f64 = children.clone().map(|key| self.shares.score(key, now_ms)).sum();
             let row = |key: &String| {
-                let ((account, user), shares) = (split_key(key), shares_of(&self.policy, key));
+                let (account, user) = split_key(key);
+                let shares = shares_of(&self.policy, key);
                 ShareRow {
                     account: account.to_owned(),
                     user: user.to_owned(),
@@ -42,7 +44,8 @@ impl View {
             rows.sort_by_key(|row| row.user.is_empty());
             rows.into_iter().rev()
         };
-        let (mut rows, mut next) = (Vec::new(), rows_below("", 0).collect::<Vec<_>>());
+        let mut rows = Vec::new();
+        let mut next = rows_below("", 0).collect::<Vec<_>>();
         while let Some(row) = next.pop() {
             if row.user.is_empty() {
                 next.extend(rows_below(&format!("{}/", row.account), row.depth + 1));
@@ -102,7 +105,8 @@ impl View {
 
     /// The rank of each user's key, from 1 for the first down to almost 0.
     fn ranks<'a>(&self, tree: &'a Tree, now_ms: u64) -> BTreeMap<&'a str, f64> {
-        let (mut users, mut next) = (Vec::new(), vec![""]);
+        let mut users = Vec::new();
+        let mut next = vec![""];
         while let Some(key) = next.pop() {
             if !split_key(key).1.is_empty() {
                 users.push(key);

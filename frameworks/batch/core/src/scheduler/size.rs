@@ -98,7 +98,8 @@ impl View {
 
     /// Refuses a job that the limits on one job keep out of all its partitions, or that would escape a limit on memory.
     pub(crate) fn require_size(&self, user: &str, spec: &Spec) -> Result<(), Refused> {
-        let (policy, partitions) = (&self.policy, self.partitions_for(spec));
+        let policy = &self.policy;
+        let partitions = self.partitions_for(spec);
         let is_limited = |partition: &Option<&str>| policy.max_memory(user, spec, *partition).is_some();
         if partitions.iter().any(is_limited) && Size::least(spec).mem == 0 && !spec.memory_depends_on_agents() {
             return Err(invalid("mem", "the policy limits memory, so the job must request at least 1 MiB"));

@@ -65,7 +65,8 @@ impl View {
         {
             return StartEstimate::Never { why };
         }
-        let (needs, ends) = (Needs::of(&job.spec), self.ends(agents));
+        let needs = Needs::of(&job.spec);
+        let ends = self.ends(agents);
         let partitions = self.partitions_for(&job.spec);
         let place_at = |at_ms: u64| {
             partitions.iter().find_map(|partition| {
@@ -104,7 +105,8 @@ impl View {
     ) -> Option<Demand> {
         spec.admit_further_hosts();
         self.complete(user, &mut spec, now.0).ok()?;
-        let (needs, partitions) = (Needs::of(&spec), self.partitions_for(&spec));
+        let needs = Needs::of(&spec);
+        let partitions = self.partitions_for(&spec);
         let is_open = |one: &&FreeAgent<'_>| {
             needs.fits_empty(one.info) > 0
                 && partitions.iter().any(|partition| self.may_use(&spec, *partition, &one.id, one.info, now.0))
@@ -115,7 +117,8 @@ impl View {
         let mut planned = Demand::new("the job", &Resources::default(), parts as usize);
         planned.resources = needs.amounts_on(open.first()?.info, spec.pieces().checked_div(parts)?);
         planned.agents = open.iter().map(|agent| agent.id.clone()).collect();
-        (planned.per_agent, planned.whole_agents) = (per_agent, spec.exclusive);
+        planned.per_agent = per_agent;
+        planned.whole_agents = spec.exclusive;
         Some(planned.all_at_once())
     }
 
@@ -123,7 +126,8 @@ impl View {
         let infos: BTreeMap<&str, &AgentInfo> = agents.iter().map(|agent| (agent.id.as_str(), agent.info)).collect();
         let mut ends = Ends::new();
         for job in self.unended().filter(|job| job.tally.active > 0) {
-            let (Some(limit), needs) = (job.spec.time_limit_seconds, Needs::of(&job.spec)) else { continue };
+            let Some(limit) = job.spec.time_limit_seconds else { continue };
+            let needs = Needs::of(&job.spec);
             for element in job.elements.values().filter(|element| element.is_active() && !element.waits_on_agent()) {
                 let at_ms = element.running_ms.unwrap_or(element.begun_ms).saturating_add(limit.saturating_mul(1000));
                 for rank in &element.ranks {

@@ -44,7 +44,8 @@ pub fn expand_file(text: &str) -> Result<Vec<String>, InvalidHostlist> {
 }
 
 fn expand_entry(entry: &str, most: usize) -> Option<Vec<String>> {
-    let (mut names, mut rest) = (vec![String::new()], entry);
+    let mut names = vec![String::new()];
+    let mut rest = entry;
     while let Some((text, inside)) = rest.split_once('[') {
         let (ranges, after) = inside.split_once(']').filter(|_| names[0].len() + text.len() <= NAME_BYTES_MAX)?;
         let numbers = numbers(ranges, most / names.len())?;
@@ -60,7 +61,9 @@ fn numbers(ranges: &str, most: usize) -> Option<Vec<String>> {
     let mut numbers = Vec::new();
     for range in ranges.split(',') {
         let (first, last) = range.split_once('-').unwrap_or((range, range));
-        let (width, first, last) = (first.len(), first.parse::<u32>().ok()?, last.parse::<u32>().ok()?);
+        let width = first.len();
+        let first = first.parse::<u32>().ok()?;
+        let last = last.parse::<u32>().ok()?;
         if numbers.len() + last.checked_sub(first)? as usize >= most || width > NAME_BYTES_MAX {
             return None;
         }

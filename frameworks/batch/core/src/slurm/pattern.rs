@@ -38,7 +38,8 @@ impl Placeholders<'_> {
         if pattern.contains('\\') {
             return pattern.replace('\\', "");
         }
-        let (mut name, mut rest) = (String::new(), pattern);
+        let mut name = String::new();
+        let mut rest = pattern;
         while let Some((before, after)) = rest.split_once('%') {
             name.push_str(before);
             let tail = after.trim_start_matches(|c: char| c.is_ascii_digit());
@@ -52,7 +53,8 @@ impl Placeholders<'_> {
 
     /// Replaces the placeholders for a job without Slurm's conventions, where `%j` of an element is `12_3`.
     pub(crate) fn expand_plain(&self, pattern: &str) -> String {
-        let (mut name, mut characters) = (String::new(), pattern.chars());
+        let mut name = String::new();
+        let mut characters = pattern.chars();
         while let Some(character) = characters.next() {
             if character != '%' {
                 name.push(character);

@@ -41,7 +41,8 @@ impl Job {
     pub fn variables(&self, index: u32, element: &Element) -> Variables {
         let ranks = &element.ranks;
         let joined = |text: fn(&Rank) -> String| ranks.iter().map(text).collect::<Vec<_>>().join(",");
-        let (hosts, number) = (joined(|rank| rank.host.clone()), self.number(index).to_string());
+        let hosts = joined(|rank| rank.host.clone());
+        let number = self.number(index).to_string();
         let mut shared = vec![
             ("JOB_NAME", self.spec.title().to_owned()),
             ("JOB_USER", self.user.clone()),

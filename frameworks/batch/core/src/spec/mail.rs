@@ -143,7 +143,8 @@ mod tests {
     #[test]
     fn no_recipient_is_an_option_a_file_or_a_command() {
         let pieces = ["a", "7", "@", ".", ",", "-", "|", "/", " ", "\n", "\0", "$", "é", "+"];
-        let (mut seed, mut accepted) = (1_usize, 0);
+        let mut seed = 1_usize;
+        let mut accepted = 0;
         for _ in 0..5000 {
             let mut piece = || {
                 seed = seed.wrapping_mul(1_103_515_245).wrapping_add(12_345) % (1 << 31);

@@ -28,7 +28,8 @@ impl Spec {
 
     /// What each piece needs, and what the job needs once on each of its agents.
     pub(crate) fn needs(&self) -> (Resources, Resources) {
-        let (task, mut once) = (self.resources(), self.resources_per_node());
+        let task = self.resources();
+        let mut once = self.resources_per_node();
         let Some(spread) = self.gpu_spread() else { return (task, once) };
         let mut each = Resources::default();
         for (name, is_divided) in [

@@ -150,7 +150,8 @@ mod tests {
                 ("30 2 * * *", day, day + 3_600_000),
             ] {
                 let schedule: Schedule = format!("CRON_TZ={zone} {times}").parse().unwrap();
-                let (mut last, end) = (schedule.next(1_767_225_600_000).unwrap(), 1_798_761_600_000);
+                let mut last = schedule.next(1_767_225_600_000).unwrap();
+                let end = 1_798_761_600_000;
                 while last < end {
                     // Nobody asks at the very moment.
                     let next = schedule.next(last + 250).unwrap();

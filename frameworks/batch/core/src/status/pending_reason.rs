@@ -70,7 +70,8 @@ impl View {
             return Some(why);
         }
         let next = Job { spec: job.next_spec(), ..Job::clone(job) };
-        let (job, partition) = (&next, next.spec.partition().filter(|_| self.has_partitions()));
+        let job = &next;
+        let partition = next.spec.partition().filter(|_| self.has_partitions());
         let needs = |job| needs(job) + &partition.map(|name| format!(" in the partition {name}")).unwrap_or_default();
         let room = match self.latest_start(id) {
             Some(Wall(at)) if at > now.wall.0 => format!(
@@ -209,7 +210,8 @@ impl Job {
 
 /// What a job needs that is not free.
 fn needs(job: &Job) -> String {
-    let (tasks, (each, per_node)) = (job.spec.pieces(), job.spec.needs());
+    let tasks = job.spec.pieces();
+    let (each, per_node) = job.spec.needs();
     let exclusive = if job.spec.exclusive { ", for exclusive use" } else { "" };
     let required = job.spec.slurm.iter().flat_map(|slurm| &slurm.required_hosts).map(|host| format!("one is {host}"));
     let constraints: Vec<String> = job.spec.constraints.iter().map(ToString::to_string).chain(required).collect();

@@ -19,7 +19,8 @@ impl View {
     /// first one.
     #[must_use]
     pub fn held_by_policy(&self, job: &Job, now_ms: u64) -> Option<(Reason, String)> {
-        let (spec, policy) = (job.next_spec(), &self.policy);
+        let spec = job.next_spec();
+        let policy = &self.policy;
         let in_partition = |partition: Option<&str>| {
             policy.obstacle(&job.user, &spec, partition, now_ms).or_else(|| {
                 let needs = policy.running_needs(&job.user, &spec, partition, || self.expected_size(&spec));
@@ -48,7 +49,8 @@ impl View {
     /// The earliest reservation of others that keeps a job off some agents, with numbers.
     pub(crate) fn reservation_in_the_way(&self, spec: &Spec, now_ms: u64) -> Option<String> {
         let (name, one) = self.policy.reservations_in_the_way(spec, now_ms).min_by_key(|(_, one)| one.start)?;
-        let (agents, ends) = (&one.agents, span_ms(one.end.0.saturating_sub(now_ms)));
+        let agents = &one.agents;
+        let ends = span_ms(one.end.0.saturating_sub(now_ms));
         let begins = span_ms(one.start.0.saturating_sub(now_ms));
         Some(match spec.time_limit_seconds {
             _ if one.start.0 <= now_ms => format!("the reservation {name} has {agents:.200} for another {ends}"),
@@ -117,7 +119,8 @@ impl Policy {
         if let Some(why) = spec.qos().and_then(|name| self.qos_refusal(user, spec.account(), name)) {
             return Some((Reason::QOSNotAllowed, why));
         }
-        let (name, own) = (partition?, spec.account().unwrap_or("none"));
+        let name = partition?;
+        let own = spec.account().unwrap_or("none");
         let allowed = &self.partitions.get(name)?.allowed_accounts;
         (!allowed.is_empty() && !self.lists_account(allowed, spec.account())).then(|| {
             let why =

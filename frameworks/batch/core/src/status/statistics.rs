@@ -44,7 +44,9 @@ pub struct Statistics {
 
 impl Statistics {
     pub(crate) fn note_round(&mut self, turns: u32) {
-        (self.rounds, self.turns, self.last_turns) = (self.rounds + 1, self.turns + u64::from(turns), turns.into());
+        self.rounds = self.rounds + 1;
+        self.turns = self.turns + u64::from(turns);
+        self.last_turns = turns.into();
     }
 
     pub(crate) const fn note_end(&mut self, outcome: Outcome) {

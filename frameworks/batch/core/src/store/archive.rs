@@ -123,7 +123,8 @@ impl Batch {
     pub(crate) fn choose_for_archive(&mut self) {
         // Shared parts count as live until their last job has left.
         let excess = if self.is_short_of_room() { u64::MAX } else { self.excess_of_ended() };
-        let (mut bytes, mut chosen) = (0, Vec::new());
+        let mut bytes = 0;
+        let mut chosen = Vec::new();
         let is_on = self.config.archives && !self.view.restore.stops_queue();
         for (ended_ms, id) in self.sizes.ended.iter().filter(|(_, id)| self.may_leave(*id)).take(MOVE_JOBS_MAX) {
             if !is_on || bytes >= MOVE_BYTES_MAX || (bytes >= excess && ended_ms + STAY_MS > self.now.wall.0) {

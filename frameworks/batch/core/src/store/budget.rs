@@ -130,7 +130,8 @@ impl Batch {
 
     /// Checks that there is room for the jobs that a job of `user` needs in the store. They may return from the archive.
     pub(crate) fn require_room_again(&self, user: &str, jobs: impl IntoIterator<Item = JobId>) -> Result<(), Refused> {
-        let (mut returning, mut of_others) = (BTreeMap::<&str, u64>::new(), BTreeMap::<&str, Vec<u64>>::new());
+        let mut returning = BTreeMap::<&str, u64>::new();
+        let mut of_others = BTreeMap::<&str, Vec<u64>>::new();
         for job in jobs.into_iter().collect::<BTreeSet<_>>().into_iter().filter_map(|id| self.job(id)) {
             let mut bytes = self.sizes.of(job.id);
             if !self.sizes.has(job.id) {

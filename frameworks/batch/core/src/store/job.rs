@@ -84,9 +84,12 @@ impl<'a> StoredJob<'a> {
         if job.numbered_array().is_some() {
             job.numbering = self.numbering.unwrap_or_default();
         }
-        (job.cancelled, job.cancelled_by) = (self.cancelled, self.cancelled_by);
-        (job.submitter, job.submission) = (self.submitter.map(Into::into), self.submission);
-        (job.next_ms, job.last_run) = (self.next_ms, self.last_run);
+        job.cancelled = self.cancelled;
+        job.cancelled_by = self.cancelled_by;
+        job.submitter = self.submitter.map(Into::into);
+        job.submission = self.submission;
+        job.next_ms = self.next_ms;
+        job.last_run = self.last_run;
         if !self.held_elements.is_empty() {
             self.held_elements.parse::<Array>()?.indices().for_each(|index| job.set_held(index, true));
         }

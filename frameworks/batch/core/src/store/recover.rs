@@ -46,9 +46,11 @@ impl Batch {
         now: Now,
     ) -> Result<Self, Unreadable> {
         let mut batch = Self::new(config, now);
-        let (mut parts, mut is_restored) = (Parts::default(), false);
+        let mut parts = Parts::default();
+        let mut is_restored = false;
         for (key, bytes) in objects {
-            let (key, bytes) = (key.as_ref(), bytes.as_ref());
+            let key = key.as_ref();
+            let bytes = bytes.as_ref();
             let Some(name) = Key::parse(key) else { continue };
             is_restored |= name == Key::Restored;
             batch.recover_object(name, bytes, &mut parts).map_err(|why| Unreadable::new(&key, &why))?;

@@ -169,7 +169,8 @@ fn output_word(spec: &Spec, name: &str) -> String {
 
 /// Lets a container's job find its output file under the given name, if its user may write there.
 fn link_output(spec: &Spec, name: &str) -> String {
-    let (file, link) = (output_word(spec, name), quoted(name));
+    let file = output_word(spec, name);
+    let link = quoted(name);
     format!("[ -e {link} ] || {{ mkdir -p \"$(dirname {link})\" && ln -s {file} {link}; }} 2>/dev/null\n")
 }
 
@@ -198,7 +199,8 @@ fn run_last(
     if is_gang || spec.long_script().is_some() {
         return (shell(line), None);
     }
-    let (command, directory) = (spec.command.clone(), spec.directory.clone());
+    let command = spec.command.clone();
+    let directory = spec.directory.clone();
     match (Redirection { command, has_script: spec.script.is_some(), directory, output, error }).before(&line) {
         Some(described) => (shell(described), Some(JobStart::Redirected)),
         None => (shell(line), None),

@@ -6,8 +6,10 @@ use std::collections::BTreeMap;
 
 /// The environment of one task.
 pub(super) fn environment(attempt: &Attempt<'_>, rank: u32) -> BTreeMap<String, String> {
-    let (job, placements) = (attempt.job, attempt.placements);
-    let (spec, placement) = (&job.spec, &placements[rank as usize]);
+    let job = attempt.job;
+    let placements = attempt.placements;
+    let spec = &job.spec;
+    let placement = &placements[rank as usize];
     let nodes = placements.last().map_or(0, |last| last.node + 1);
     let mut hosts: Vec<&str> = placements.iter().map(|placement| placement.host.as_str()).collect();
     // Placements of one agent stand side by side.

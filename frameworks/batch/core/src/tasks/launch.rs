@@ -67,7 +67,8 @@ impl Batch {
         key: String,
         chain: Option<(&TaskId, ElementId)>,
     ) -> Option<TaskId> {
-        let (job, first) = (self.view.jobs.get(&id.job)?, chain.map(|(first, _)| first));
+        let job = self.view.jobs.get(&id.job)?;
+        let first = chain.map(|(first, _)| first);
         let grown = job.has_grown(id.index).then(|| Job { spec: job.spec_of(id.index), ..Job::clone(job) });
         let job = grown.as_ref().unwrap_or(job);
         let with_secrets = job.with_secret_variables();
@@ -86,7 +87,8 @@ impl Batch {
             ..before.next_attempt(self.view.restore.next_attempt(id.job, before.attempt), self.now.wall.0)
         };
         let key = (self.config.derive_key)(&element.key);
-        let (address, grace_seconds) = (&self.config.address, self.view.policy.kill_grace_seconds(&job.spec));
+        let address = &self.config.address;
+        let grace_seconds = self.view.policy.kill_grace_seconds(&job.spec);
         let attempt = Attempt {
             job,
             id,

@@ -18,10 +18,8 @@ pub(crate) fn check_size(user: &str, spec: &Spec) -> Result<(), InvalidSpec> {
     let job = Job::new(JobId(u32::MAX.into()), user.to_owned(), 0, spec.clone());
     let placement =
         Placement { node: 0, host: String::new(), slots: spec.tasks(), resources: spec.resources(), port: None };
-    let (id, element) = (
-        ElementId { job: job.id, index: 0 },
-        &Element { ranks: vec![placement.rank(String::new())], ..Element::new(0) },
-    );
+    let id = ElementId { job: job.id, index: 0 };
+    let element = &Element { ranks: vec![placement.rank(String::new())], ..Element::new(0) };
     let placements = std::slice::from_ref(&placement);
     let task = Attempt {
         job: &job,

@@ -224,7 +224,8 @@ impl Batch {
 
     /// Asks the tasks of an element to end that are not over.
     pub(crate) fn kill(&mut self, id: ElementId) {
-        let (tasks, policy) = (self.tasks_of(id), self.kill_policy(id));
+        let tasks = self.tasks_of(id);
+        let policy = self.kill_policy(id);
         let Some(attempt) = self.attempts.get_mut(&id) else { return };
         attempt.killed = Some(self.now.monotonic);
         let left = tasks.into_iter().zip(&attempt.ranks).filter(|(_, rank)| **rank != RankState::Over);
@@ -249,7 +250,8 @@ impl Batch {
 
     /// Tasks whose agents have not answered for too long count as lost.
     pub(crate) fn give_up_lost(&mut self) {
-        let (now, lost_after) = (self.now.monotonic, self.config.lost_after);
+        let now = self.now.monotonic;
+        let lost_after = self.config.lost_after;
         let is_lost = |rank: &RankState| matches!(rank, RankState::Unreachable(since) if now >= *since + lost_after);
         let lost: Vec<RankId> = self
             .attempts
@@ -279,7 +281,8 @@ impl Attempt {
     /// The last attempt of an element, before any of its tasks has reported.
     pub(crate) fn of(element: &Element, spec: &crate::Spec) -> Self {
         let (each, per_node) = spec.needs();
-        let (each, per_node) = (fair_share::cost(&each), fair_share::cost(&per_node));
+        let each = fair_share::cost(&each);
+        let per_node = fair_share::cost(&per_node);
         let cost = |rank: &crate::Rank| {
             let cpus = if spec.lacks_cpus() { rank.cpus.max(rank.slots) } else { rank.cpus };
             // The record also has what depends on the agent.

@@ -176,7 +176,8 @@ impl Batch {
         chain_started: Option<Wall>,
         end_ms: u64,
     ) {
-        let (now, ran_ms) = (self.now.wall.0, attempt.ran_ms());
+        let now = self.now.wall.0;
+        let ran_ms = attempt.ran_ms();
         if let Some((tasks, job)) = attempt.ends_chain.zip(self.view.job_mut(id.job)) {
             // The round trip does not count, or chains would be shortest where they save the most. For containers it
             // does, because their slow start comes before their first update.

@@ -9,7 +9,8 @@ use proto_types::{old_forms::SUPERVISOR_LINE, task::Command};
 
 /// The command of the supervisor on one agent. The other agents get the job's environment with each step.
 pub(super) fn command(attempt: &Attempt<'_>, slurm: &Slurm, node: u32) -> Command {
-    let (spec, element) = (&attempt.job.spec, attempt.element);
+    let spec = &attempt.job.spec;
+    let element = attempt.element;
     let mut config = SupervisorConfig {
         node,
         time_limit_seconds: spec.time_limit_seconds,

@@ -48,7 +48,8 @@ impl World {
     }
 
     fn sacct(&self, database: &Database, selection: &Selection, all_attempts: bool) -> Listing {
-        let (view, records) = (self.view(), database.values().cloned().collect());
+        let view = self.view();
+        let records = database.values().cloned().collect();
         let mut listing = view.list(&Caller::Unknown, selection, &[], self.now).unwrap();
         view.add_records(&mut listing, records, (&Caller::Unknown, selection), all_attempts);
         listing
@@ -64,7 +65,8 @@ fn lines(database: &Database) -> Vec<(&'static str, Option<u64>)> {
 #[test]
 fn every_attempt_is_recorded_once_wherever_the_leader_dies() {
     for crash_after in 0..60 {
-        let (mut world, mut database) = (World::accounted(), Database::new());
+        let mut world = World::accounted();
+        let mut database = Database::new();
         let job = world.submit("ann", r#"{"command": ["x"], "array": "1-4", "retries": 1}"#);
         world.crash_after = Some(crash_after);
         world.fail_running();
@@ -85,7 +87,8 @@ fn every_attempt_is_recorded_once_wherever_the_leader_dies() {
 
 #[test]
 fn nothing_is_forgotten_while_the_database_is_away() {
-    let (mut world, mut database) = (World::accounted(), Database::new());
+    let mut world = World::accounted();
+    let mut database = Database::new();
     world.submit("ann", r#"{"command": ["x"], "retries": 1}"#);
     world.pass(5);
     world.fail_running();
@@ -104,7 +107,8 @@ fn nothing_is_forgotten_while_the_database_is_away() {
 
 #[test]
 fn a_requeue_keeps_the_record_of_the_attempt_before() {
-    let (mut world, mut database) = (World::accounted(), Database::new());
+    let mut world = World::accounted();
+    let mut database = Database::new();
     let job = world.submit("ann", r#"{"command": ["x"]}"#);
     world.pass(2);
     world.ask(Command::Requeue { job, elements: None }).unwrap();
@@ -122,7 +126,8 @@ fn a_requeue_keeps_the_record_of_the_attempt_before() {
 
 #[test]
 fn the_wait_for_a_retry_is_no_usage() {
-    let (mut world, mut database) = (World::accounted(), Database::new());
+    let mut world = World::accounted();
+    let mut database = Database::new();
     world.config.keep = Duration::MAX;
     let job = world.submit("ann", r#"{"command": ["x"], "retries": 1}"#);
     world.pass(4);
@@ -142,7 +147,8 @@ fn the_wait_for_a_retry_is_no_usage() {
 
 #[test]
 fn forgotten_jobs_are_selected_like_the_others() {
-    let (mut world, mut database) = (World::accounted(), Database::new());
+    let mut world = World::accounted();
+    let mut database = Database::new();
     let array = world.submit("ann", r#"{"command": ["x"], "array": "1-9", "name": "many"}"#);
     world.pass(2);
     world.fail_running();
@@ -151,7 +157,8 @@ fn forgotten_jobs_are_selected_like_the_others() {
     world.pass(3);
     world.finish_all();
     world.write_to(&mut database);
-    let (all, during) = (Selection::default, Period::Between(Some(1_003_000), Some(1_004_000)));
+    let all = Selection::default;
+    let during = Period::Between(Some(1_003_000), Some(1_004_000));
     let selections = [
         Selection { details: true, steps: true, ..all() },
         Selection { users: ["bob".to_owned()].into(), hosts: ["a".to_owned()].into(), ..all() },
@@ -182,7 +189,9 @@ fn a_running_job_counts_with_its_time_in_each_period() {
 
 #[test]
 fn a_record_stays_small_whatever_its_job_says() {
-    let (mut world, mut database, long) = (World::accounted(), Database::new(), "é".repeat(25_000));
+    let mut world = World::accounted();
+    let mut database = Database::new();
+    let long = "é".repeat(25_000);
     let mut labels: BTreeMap<_, _> = (0..200).map(|number| (format!("x{number}"), "x".repeat(500))).collect();
     labels.extend(["comment", "wckey"].map(|name| (name.to_owned(), long.clone())));
     let spec = serde_json::json!({ "command": ["x", long], "name": long, "held": true, "slurm": { "labels": labels } });
@@ -202,7 +211,8 @@ fn months_are_counted_back_from_the_current_one() {
 
 #[test]
 fn an_outage_is_not_billed() {
-    let (mut world, mut database) = (World::accounted(), Database::new());
+    let mut world = World::accounted();
+    let mut database = Database::new();
     world.submit("ann", r#"{"command": ["x"]}"#);
     world.pass(5);
     world.end_during_outage(TaskState::Finished);
@@ -214,7 +224,8 @@ fn an_outage_is_not_billed() {
 
 #[test]
 fn a_long_successor_keeps_its_start_over_an_outage() {
-    let (mut world, mut database) = (World::accounted(), Database::new());
+    let mut world = World::accounted();
+    let mut database = Database::new();
     let job = world.submit("ann", r#"{"command": ["x"], "cpus": 2, "array": "1-100"}"#);
     world.finish_all();
     world.finish_all();
@@ -228,7 +239,8 @@ fn a_long_successor_keeps_its_start_over_an_outage() {
 #[test]
 fn an_agents_wrong_clock_changes_no_bill() {
     for start_ms in [400_000, 9_000_000] {
-        let (mut world, mut database) = (World::accounted(), Database::new());
+        let mut world = World::accounted();
+        let mut database = Database::new();
         world.submit("ann", r#"{"command": ["x"]}"#);
         let task = world.tasks.keys().next().unwrap().clone();
         let update = |state, sequence, at_ms| {
@@ -248,7 +260,8 @@ fn an_agents_wrong_clock_changes_no_bill() {
 
 #[test]
 fn a_restored_job_is_listed_once_with_its_real_times() {
-    let (mut world, mut database) = (World::accounted(), Database::new());
+    let mut world = World::accounted();
+    let mut database = Database::new();
     let job = world.submit("ann", r#"{"command": ["x"], "held": true}"#);
     let backup = world.store.clone();
     world.ask(Command::Release(job)).unwrap();
@@ -275,7 +288,8 @@ fn a_restored_job_is_listed_once_with_its_real_times() {
 
 #[test]
 fn a_record_has_all_steps_from_the_reports_or_from_the_sandbox() {
-    let (mut world, mut database) = (World::accounted(), Database::new());
+    let mut world = World::accounted();
+    let mut database = Database::new();
     world.config.key = Arc::new(|| "key".to_owned());
     world.crash();
     let job = world.submit("ann", r##"{"script": "#!/bin/sh", "slurm": {}, "retries": 2}"##);

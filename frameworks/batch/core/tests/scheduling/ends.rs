@@ -99,7 +99,8 @@ fn a_requeued_element_that_never_started_waits_for_its_counterpart_again() {
 
 #[test]
 fn aftercorr_means_afterok_unless_both_jobs_are_arrays() {
-    let (plain, array) = (r#""command": ["x"]"#, r#""command": ["x"], "array": "0-1""#);
+    let plain = r#""command": ["x"]"#;
+    let array = r#""command": ["x"], "array": "0-1""#;
     for (first, second) in [(plain, array), (array, plain)] {
         let mut world = World::new(&AGENTS);
         world.submit("ann", &format!("{{{first}}}"));

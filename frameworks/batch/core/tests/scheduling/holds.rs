@@ -20,7 +20,9 @@ fn with_held_array() -> (World, JobId) {
 
 #[test]
 fn only_an_administrator_releases_the_hold_of_one() {
-    let ((mut world, job), ann, operator) = (with_held_array(), user("ann", "jobs"), user("op", "operator"));
+    let (mut world, job) = with_held_array();
+    let ann = user("ann", "jobs");
+    let operator = user("op", "operator");
     ask(&mut world, &operator, Command::Hold(job)).unwrap();
     // The owner's own holds do not replace it.
     ask(&mut world, &ann, Command::Hold(job)).unwrap();
@@ -41,7 +43,8 @@ fn only_an_administrator_releases_the_hold_of_one() {
 
 #[test]
 fn the_owner_releases_the_elements_that_no_administrator_holds() {
-    let ((mut world, job), ann) = (with_held_array(), user("ann", "jobs"));
+    let (mut world, job) = with_held_array();
+    let ann = user("ann", "jobs");
     ask(&mut world, &user("op", "operator"), update(job, json!({"hold": "3"}))).unwrap();
     world.crash();
     world.settle();

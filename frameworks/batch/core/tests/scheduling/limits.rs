@@ -8,7 +8,8 @@ use serde_json::json;
 #[test]
 fn a_job_that_can_never_be_launched_is_rejected_with_the_limit() {
     let mut world = World::new(&[("a", "cpus:4;mem:4000")]);
-    let (large, half) = ("x".repeat(200_000), "x".repeat(100_000));
+    let large = "x".repeat(200_000);
+    let half = "x".repeat(100_000);
     let cases = [
         (json!({"command": ["a"], "environment": {"DATA": large}}), "DATA has 200005 bytes, and the limit is 131071"),
         (json!({"command": ["a", large]}), "an argument has 200000 bytes"),

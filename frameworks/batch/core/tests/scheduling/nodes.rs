@@ -84,7 +84,8 @@ fn a_job_that_needs_a_drained_node_does_not_hold_up_others() {
 fn the_jobs_of_a_node_that_is_down_run_elsewhere_if_they_may() {
     for crash_after in [None, Some(0), Some(1), Some(2), Some(3)] {
         let mut world = World::new(&[("a", "cpus:4;mem:4096")]);
-        let (again, once) = (submit(&mut world, ""), submit(&mut world, r#", "requeue": false"#));
+        let again = submit(&mut world, "");
+        let once = submit(&mut world, r#", "requeue": false"#);
         world.join("b", SIZE);
         world.crash_after = crash_after;
         set(&mut world, "a", WantedState::Down);
@@ -122,7 +123,8 @@ fn a_failed_job_drains_nothing_whatever_it_says() {
 #[test]
 fn wrong_updates_change_nothing() {
     let mut world = World::new(&[("n1.x", SIZE), ("n2.x", SIZE), ("n2.y", SIZE)]);
-    let (drain, long) = (Some(WantedState::Drain), "x".repeat(501));
+    let drain = Some(WantedState::Drain);
+    let long = "x".repeat(501);
     for (nodes, state, reason, said) in [
         ("n1,n3", drain, "r", "there is no node n3"),
         ("n[1-2]", drain, "r", "n2 could mean n2.x or n2.y"),

@@ -12,7 +12,8 @@ const SCRIPT: &str = r##"{"script": "#!/bin/sh", "slurm": {}, "environment": {"S
 
 /// A user whose Unix user has the same name with a prefix.
 pub(crate) fn user(name: &str, permissions: &str) -> Caller {
-    let (permissions, unix_user) = (permissions.parse().unwrap(), Some(format!("unix-{name}")));
+    let permissions = permissions.parse().unwrap();
+    let unix_user = Some(format!("unix-{name}"));
     Caller::Checked(Arc::new(Identity { permissions, unix_user, ..Identity::new(Kind::User, name) }))
 }
 
@@ -61,7 +62,8 @@ fn a_job_gets_its_submitters_names_and_no_token() {
 
 #[test]
 fn a_submission_needs_the_permissions_for_all_that_it_asks() {
-    let (mut world, ann) = (with_two_jobs(), user("ann", "jobs"));
+    let mut world = with_two_jobs();
+    let ann = user("ann", "jobs");
     for caller in [user("ann", "view"), task("other", "1.1.0")] {
         assert_lacks(&mut world, &caller, submit("anonymous", SCRIPT), "jobs");
     }
@@ -78,7 +80,8 @@ fn a_submission_needs_the_permissions_for_all_that_it_asks() {
 
 #[test]
 fn owners_and_tasks_only_change_their_own_job() {
-    let (mut world, job) = (with_two_jobs(), JobId(1));
+    let mut world = with_two_jobs();
+    let job = JobId(1);
     for caller in [user("bob", "developer"), task("f", "2.1.0"), task("other", "1.1.0")] {
         assert_lacks(&mut world, &caller, Command::Cancel { job, elements: None }, "jobs:all");
     }
@@ -91,7 +94,8 @@ fn owners_and_tasks_only_change_their_own_job() {
 
 #[test]
 fn nobody_acts_as_a_unix_user_without_the_permission() {
-    let (mut world, operator) = (with_two_jobs(), user("op", "operator"));
+    let mut world = with_two_jobs();
+    let operator = user("op", "operator");
     let update = Box::new(Update { name: Some("../.profile".to_owned()), ..Update::default() });
     assert_lacks(&mut world, &operator, Command::Update { job: JobId(1), update }, "run-as:unix-ann");
     ask(&mut world, &operator, Command::Requeue { job: JobId(1), elements: None }).unwrap();
@@ -102,7 +106,8 @@ fn nobody_acts_as_a_unix_user_without_the_permission() {
 #[test]
 fn each_caller_sees_its_part() {
     let world = with_two_jobs();
-    let (view, derive): (_, DeriveKey) = (world.view(), Arc::new(|_| "derived".to_owned()));
+    let view = world.view();
+    let derive: DeriveKey = Arc::new(|_| "derived".to_owned());
     // The number of rows, and of job 1: the script, the environment, the options and the key.
     let seen = |caller: Caller| {
         let rows = view.list(&caller, &Selection::default(), &[], world.now).unwrap().rows.len();
@@ -127,11 +132,13 @@ fn each_caller_sees_its_part() {
 
 #[test]
 fn a_job_submits_and_cancels_jobs_of_its_own_owner_and_unix_user() {
-    let (mut world, parent) = (with_two_jobs(), task("f", "1.1.0"));
+    let mut world = with_two_jobs();
+    let parent = task("f", "1.1.0");
     ask(&mut world, &parent, submit("anonymous", r#"{"docker": "image"}"#)).unwrap();
     let child = world.job(JobId(3));
     assert_eq!((child.user.as_str(), child.spec.run_as.as_deref()), ("ann", Some("unix-ann")));
-    let (container, as_root) = (task("f", "3.1.0"), r#"{"command": ["a"], "run_as": "root"}"#);
+    let container = task("f", "3.1.0");
+    let as_root = r#"{"command": ["a"], "run_as": "root"}"#;
     for (caller, owner, spec) in [(&parent, "bob", SCRIPT), (&parent, "ann", as_root), (&container, "ann", SCRIPT)] {
         let refusal = ask(&mut world, caller, submit(owner, spec)).unwrap_err().to_string();
         assert!(refusal.contains("can only submit jobs for ann"), "{refusal}");
@@ -144,7 +151,8 @@ fn a_job_submits_and_cancels_jobs_of_its_own_owner_and_unix_user() {
 
 #[test]
 fn an_operator_puts_only_plain_names_into_the_variables_of_others() {
-    let (mut world, operator) = (with_two_jobs(), user("op", "operator"));
+    let mut world = with_two_jobs();
+    let operator = user("op", "operator");
     let update = |text| Command::Update { job: JobId(1), update: serde_json::from_str(text).unwrap() };
     for text in [
         r#"{"labels": {"account": "../a"}}"#,
@@ -165,7 +173,9 @@ fn a_job_sees_the_records_of_its_owner() {
 
 #[test]
 fn a_request_can_be_refused_before_its_body_is_known() {
-    let (view, ann, viewer) = (with_two_jobs().view(), user("ann", "jobs"), user("vic", "view"));
+    let view = with_two_jobs().view();
+    let ann = user("ann", "jobs");
+    let viewer = user("vic", "view");
     assert!(ann.require_submission(&view).is_ok() && viewer.require_submission(&view).is_err());
     assert!(ann.require_control(&view, JobId(1)).is_ok() && ann.require_control(&view, JobId(2)).is_err());
 }

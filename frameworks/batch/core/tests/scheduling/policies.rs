@@ -167,7 +167,8 @@ fn jobs_stay_in_their_partition_also_under_the_next_leader() {
 
 #[test]
 fn agents_define_partitions_with_their_attribute() {
-    let (none, agents) = (Policy::default(), [agent("partition:gpu, long;partition:7"), agent("rack:a")]);
+    let none = Policy::default();
+    let agents = [agent("partition:gpu, long;partition:7"), agent("rack:a")];
     assert_eq!(none.partitions_of(&agents[0]), ["7", "gpu", "long"]);
     assert_eq!(none.partitions_of(&agents[1]), ["main"]);
     let policy = read(json!({"partitions": {"gpu": {"agents": "n2"}, "long": {}, "a": {"constraints": ["rack=a"]}}}));
@@ -197,7 +198,8 @@ fn a_new_leader_remembers_that_there_are_no_partitions() {
 
 #[test]
 fn an_edit_of_an_outdated_version_and_a_dry_run_change_nothing() {
-    let (mut world, other) = (lab(), json!({"licenses": {"a": 1}}));
+    let mut world = lab();
+    let other = json!({"licenses": {"a": 1}});
     assert!(matches!(world.ask(change(other.clone(), Some(0), false)), Err(Refused::Conflict(_))));
     world.ask(change(other.clone(), Some(1), true)).unwrap();
     assert_eq!(world.view().policy_version, 1);

@@ -23,7 +23,10 @@ pub(crate) fn apply(world: &mut World, policy: Value) {
 }
 
 fn submit(world: &mut World, qos: &str, cpus: u32, mut spec: Value) -> JobId {
-    (spec["command"], spec["mem"], spec["qos"], spec["cpus"]) = (json!(["a"]), 1.into(), qos.into(), cpus.into());
+    spec["command"] = json!(["a"]);
+    spec["mem"] = 1.into();
+    spec["qos"] = qos.into();
+    spec["cpus"] = cpus.into();
     let id = world.submit("ann", &spec.to_string());
     world.pass(3);
     id

@@ -86,7 +86,9 @@ fn a_thousand_jobs_make_few_problems() {
 fn only_a_description_that_is_newer_than_the_job_proves_anything() {
     let mut world = world();
     world.submit("ann", r#"{"command": ["x"], "cpus": 8}"#);
-    let (mut checker, view, now) = (ProblemChecker::default(), world.view(), world.now.wall.0);
+    let mut checker = ProblemChecker::default();
+    let view = world.view();
+    let now = world.now.wall.0;
     let small = cluster(&world);
     let mut check_pending = |cluster: &Cluster, at| checker.check_pending(&view, &Arc::new(cluster.clone()), Wall(at));
     let unknown = check_pending(&Cluster::default(), 0);
@@ -110,7 +112,8 @@ fn stuck(checker: &mut ProblemChecker, world: &World) -> Vec<String> {
 
 #[test]
 fn a_queue_that_does_not_move_is_a_problem_unless_its_jobs_are_held_or_impossible() {
-    let (mut world, mut checker) = (World::new(&[("a", "cpus:4;mem:4096")]), ProblemChecker::default());
+    let mut world = World::new(&[("a", "cpus:4;mem:4096")]);
+    let mut checker = ProblemChecker::default();
     world.occupy("a", "cpus:4");
     let mut after_a_minute = |world: &mut World| {
         stuck(&mut checker, world);
@@ -128,7 +131,8 @@ fn a_queue_that_does_not_move_is_a_problem_unless_its_jobs_are_held_or_impossibl
 
 #[test]
 fn a_job_whose_task_is_unreachable_is_a_problem_until_the_agent_returns() {
-    let (mut world, mut checker) = (world(), ProblemChecker::default());
+    let mut world = world();
+    let mut checker = ProblemChecker::default();
     world.submit("ann", r#"{"command": ["x"]}"#);
     let task = world.tasks.keys().next().unwrap().clone();
     let why_unreachable = |world: &World, away: &[&str]| {
@@ -148,7 +152,8 @@ fn a_job_whose_task_is_unreachable_is_a_problem_until_the_agent_returns() {
 
 #[test]
 fn a_job_is_a_problem_while_a_new_leader_gets_no_update_of_it() {
-    let (mut world, mut checker) = (world(), ProblemChecker::default());
+    let mut world = world();
+    let mut checker = ProblemChecker::default();
     world.submit("ann", r#"{"command": ["x"]}"#);
     let mut unanswered = Batch::recover(Config::default(), &world.store, world.now).unwrap();
     world.crash();

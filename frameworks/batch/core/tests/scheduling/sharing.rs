@@ -179,7 +179,8 @@ fn an_urgent_job_sees_the_room_that_is_kept_for_another_partition() {
 
 #[test]
 fn the_time_limit_of_a_lent_offer_does_not_bind_other_offers_of_its_agent() {
-    let (own, lent) = (("cpus:3;mem:1", None), ("cpus:1;mem:1", Some(60)));
+    let own = ("cpus:3;mem:1", None);
+    let lent = ("cpus:1;mem:1", Some(60));
     for parts in [[own, lent], [lent, own]] {
         let mut world = World::new(&[("a", SIZE)]);
         world.occupy("a", SIZE);

@@ -12,7 +12,9 @@ const AGENT: &str = "cpus:4;mem:4000;ports:[31000-31009]";
 
 /// Submits a job whose memory depends on its agents.
 fn sbatch(world: &mut World, user: &str, memory: &str, mut spec: Value) -> JobId {
-    (spec["script"], spec["mem"], spec["slurm"]) = (json!("#!/bin/sh"), json!(0), json!({"memory": memory}));
+    spec["script"] = json!("#!/bin/sh");
+    spec["mem"] = json!(0);
+    spec["slurm"] = json!({"memory": memory});
     world.submit(user, &spec.to_string())
 }
 

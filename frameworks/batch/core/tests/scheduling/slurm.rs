@@ -8,7 +8,9 @@ use serde_json::{Value, json};
 const AGENT: &str = "cpus:4;mem:4000;gpus:2;ports:[1-9]";
 
 fn sbatch(world: &mut World, mut spec: Value, slurm: Value) -> JobId {
-    (spec["script"], spec["mem"], spec["slurm"]) = ("#!/bin/sh".into(), 0.into(), slurm);
+    spec["script"] = "#!/bin/sh".into();
+    spec["mem"] = 0.into();
+    spec["slurm"] = slurm;
     world.submit("ann", &spec.to_string())
 }
 

@@ -9,7 +9,8 @@ const PLAIN: &str = r#"{"command": ["x"]}"#;
 
 fn world(store_bytes: u64) -> World {
     let mut world = World::new(&[("a", "cpus:4;mem:4000")]);
-    (world.config.store_bytes, world.config.archives) = (store_bytes, true);
+    world.config.store_bytes = store_bytes;
+    world.config.archives = true;
     world.crash();
     world
 }
@@ -50,13 +51,15 @@ fn an_archived_job_is_as_it_was_and_only_returns_if_it_is_needed() {
         id: "id".to_owned(),
         command: Box::new(submit("ann", r#"{"command": ["x"], "array": "1-2"}"#)),
     };
-    let (job, first) = (JobId(1), world.ask(once()));
+    let job = JobId(1);
+    let first = world.ask(once());
     world.finish_all();
     let before = world.view().detail(&batch_core::Caller::Unknown, job, world.now).unwrap();
     world.pass(2);
     assert!(archive(&mut world).is_empty());
     world.pass(3600);
-    let (archived, mut view) = (archive(&mut world), world.view());
+    let archived = archive(&mut world);
+    let mut view = world.view();
     view.add_archived(Job::clone(&archived[0]));
     assert_eq!(json!(view.detail(&batch_core::Caller::Unknown, job, world.now).unwrap()), json!(before));
 
@@ -87,7 +90,8 @@ fn an_archived_job_is_requeued_with_its_script_and_its_dependencies() {
     world.finish_all();
     world.finish_all();
     world.pass(3602);
-    let (archived, mut view) = (archive(&mut world), world.view());
+    let archived = archive(&mut world);
+    let mut view = world.view();
     let requeue = Command::Requeue { job, elements: None };
     view.add_archived(Job::clone(&archived[1]));
     assert_eq!(requeue.jobs_named(&view), [job, JobId(1)]);
@@ -129,7 +133,8 @@ fn ended_jobs_never_fill_the_store() {
 
 #[test]
 fn dependencies_on_archived_jobs_do_not_use_up_the_share_of_their_owner() {
-    let (mut world, mut archived) = (world(400_000), Vec::new());
+    let mut world = world(400_000);
+    let mut archived = Vec::new();
     for _ in 0..20 {
         let job = world.submit("bob", &large("b"));
         world.ask(Command::Cancel { job, elements: None }).unwrap();

@@ -14,7 +14,8 @@ fn cluster() -> World {
 }
 
 fn submit(world: &mut World, mut spec: Value) -> JobId {
-    (spec["script"], spec["retry_delay_seconds"]) = ("#!/bin/sh".into(), 1.into());
+    spec["script"] = "#!/bin/sh".into();
+    spec["retry_delay_seconds"] = 1.into();
     world.submit("ann", &spec.to_string())
 }
 
@@ -117,7 +118,8 @@ fn a_waiting_job_moves_only_where_the_policy_admits_it() {
 /// The MiB of each attempt of a job that always runs out of memory.
 fn memory_of_attempts(spec: Value) -> Vec<u64> {
     let mut world = cluster();
-    let (job, mut amounts) = (submit(&mut world, spec), Vec::new());
+    let job = submit(&mut world, spec);
+    let mut amounts = Vec::new();
     while let Some(task) = world.running().first().map(ToString::to_string) {
         amounts.push(world.tasks[task.as_str()].info.resources.scalar(&ResourceName::Mem).milli() / 1000);
         world.end(&task, TaskState::Failed, Some(Reason::ContainerLimitationMemory));

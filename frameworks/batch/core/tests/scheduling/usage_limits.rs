@@ -16,7 +16,8 @@ pub(crate) fn apply(world: &mut World, policy: Value) {
 }
 
 fn spec(mut fields: Value) -> Value {
-    (fields["command"], fields["mem"]) = (json!(["x"]), json!(1));
+    fields["command"] = json!(["x"]);
+    fields["mem"] = json!(1);
     fields
 }
 
@@ -147,7 +148,8 @@ fn a_chain_of_successors_counts_once_until_its_last_element_ends() {
     let mut world = large();
     apply(&mut world, json!({"per_user": {"running_jobs": 2}, "licenses": {"cad": 5}}));
     let job = submit(&mut world, "ann", json!({"array": "1-300", "licenses": {"cad": 1}}));
-    let (mut most_waiting, mut steps) = (0, 0);
+    let mut most_waiting = 0;
+    let mut steps = 0;
     while let Some(first) = world.running().first().map(|id| (*id).to_owned()) {
         assert!(world.running().len() <= 2, "{:?}", world.running());
         most_waiting = most_waiting.max(world.waiting().len());

@@ -89,7 +89,8 @@ fn a_successor_gets_the_waiting_jobs_and_runs_them_as_their_own_unix_user() {
 #[test]
 fn only_operators_run_code_under_the_id_of_another_owner() {
     let with_ids = |name, permissions: &str| {
-        let (permissions, unix_user) = (permissions.parse().unwrap(), Some(OWNER.to_owned()));
+        let permissions = permissions.parse().unwrap();
+        let unix_user = Some(OWNER.to_owned());
         Caller::Checked(Arc::new(Identity { permissions, unix_user, ..Identity::new(Kind::User, name) }))
     };
     let mut world = World::new(&[]);

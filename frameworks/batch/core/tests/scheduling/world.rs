@@ -328,7 +328,8 @@ impl World {
     }
 
     fn add_to_chain(&mut self, info: Arc<TaskInfo>) {
-        let (id, first) = (info.id.clone(), &self.tasks[info.successor_of().unwrap()]);
+        let id = info.id.clone();
+        let first = &self.tasks[info.successor_of().unwrap()];
         if !self.has_successors {
             let rejection =
                 Rejection { kind: RejectionKind::Conflict, field: String::new(), message: String::new(), free: None };
@@ -380,7 +381,8 @@ impl World {
 
     /// Offers occupied room in one event. Each part may be lent for some seconds.
     pub(crate) fn offer_together(&mut self, agent: &str, parts: [(&str, Option<u64>); 2]) {
-        let (mut offers, mut details) = (Vec::new(), Vec::new());
+        let mut offers = Vec::new();
+        let mut details = Vec::new();
         for (resources, seconds) in parts {
             self.vacate(agent, resources);
             self.agents.get_mut(agent).unwrap().lent_for = seconds.map(Duration::from_secs);
@@ -410,7 +412,8 @@ impl World {
     /// Plans an agent's maintenance and its drain, or cancels them.
     pub(crate) fn plan(&mut self, name: &str, maintenance: Option<Unavailability>, drain: Option<Drain>) {
         let agent = self.agents.get_mut(name).unwrap();
-        (agent.maintenance, agent.drain) = (maintenance, drain);
+        agent.maintenance = maintenance;
+        agent.drain = drain;
         let notice = AgentNotice::new(AgentId::new(name).unwrap(), Arc::clone(&agent.info), drain, maintenance);
         self.told.push_back(Input::Scheduler(SchedulerEvent::AgentNotices(AgentNotices::new(vec![notice], false))));
         self.settle();
@@ -419,7 +422,8 @@ impl World {
     /// The agent's next offers name these conditions.
     pub(crate) fn set_conditions(&mut self, name: &str, conditions: Vec<proto_types::AgentCondition>) {
         let agent = self.agents.get_mut(name).unwrap();
-        (agent.conditions, agent.refused) = (conditions, None);
+        agent.conditions = conditions;
+        agent.refused = None;
         self.settle();
     }
 
@@ -483,7 +487,8 @@ impl World {
 
     /// Offers what is free; false: nothing is to be offered.
     fn offer(&mut self) -> bool {
-        let (mut offers, mut details) = (Vec::new(), Vec::new());
+        let mut offers = Vec::new();
+        let mut details = Vec::new();
         self.make_offers(&mut offers, &mut details);
         self.offered += offers.len();
         let any = !offers.is_empty();

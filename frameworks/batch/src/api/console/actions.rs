@@ -17,7 +17,8 @@ pub(super) const REQUEUE: &str = "/ui/actions/requeue";
 
 /// The buttons that suit the job's state, and that the viewer may use.
 pub(super) fn offered(context: &PageContext, job: &Job) -> Vec<Action> {
-    let (id, is_open) = (job.id, !job.is_over());
+    let id = job.id;
+    let is_open = !job.is_over();
     let button = |label: &str, path, explanation: String| {
         let command = format!("proffer job {} {id}", label.to_lowercase());
         Action::post(label, path, explanation).hidden("job", id).confirm(format!("{label} job {id}")).command(command)
@@ -41,8 +42,8 @@ pub(super) fn offered(context: &PageContext, job: &Job) -> Vec<Action> {
 fn requeue_effect(job: &Job) -> String {
     match (job.spec.array.is_some(), job.counts().active) {
         (true, active) => {
-            let (stopped, ended) =
-                (count(active.into(), "running element"), count(job.tally.over().into(), "ended element"));
+            let stopped = count(active.into(), "running element");
+            let ended = count(job.tally.over().into(), "ended element");
             format!("Stops and reruns {stopped}, and reruns {ended}.")
         }
         (false, 0) => "Runs this job again from the start.".to_owned(),

@@ -65,7 +65,8 @@ pub(super) fn of_single(
         tasks,
         |filter, (_, (task, _))| filter.admits(&[&task.id, &task.host]),
         |(number, (task, rank))| {
-            let (used, requested) = (usage.get(&task.id), job.requested_by(rank));
+            let used = usage.get(&task.id);
+            let requested = job.requested_by(rank);
             vec![
                 task_link(context, &task.id),
                 cells::agent(rank, &context.frame.places),

@@ -30,7 +30,8 @@ pub(super) async fn show(mut context: PageContext, Path(number): Path<String>) -
     let ordered = elements::ordered(job);
     let chosen = context.request.query.get("element").and_then(|index| index.parse().ok()).or(index);
     let run = chosen.or(ordered.first().map(|(index, _)| *index)).and_then(|index| job.run(index));
-    let (cluster, subject) = (&context.console.cluster, context.view.subject(job));
+    let cluster = &context.console.cluster;
+    let subject = context.view.subject(job);
     let task_usage = async {
         match job.spec.array.is_none() && job.tally.active > 0 {
             true => cluster.usage(SubjectKind::Task, context.framework(), Some(&subject)).await,
@@ -54,8 +55,10 @@ pub(super) async fn show(mut context: PageContext, Path(number): Path<String>) -
 
 /// The heading, the buttons, and why the job is in its state.
 async fn top(context: &PageContext, job: &Job) -> Page {
-    let (problems, state) = (context.problems(), cells::state_of(job));
-    let (problem, why_unreachable) = (problem_of(&problems, job), context.view.why_unreachable(job, &context.away));
+    let problems = context.problems();
+    let state = cells::state_of(job);
+    let problem = problem_of(&problems, job);
+    let why_unreachable = context.view.why_unreachable(job, &context.away);
     let page = Page::new(job.display_name())
         .crumb(Cell::link("Jobs", "/ui"))
         .state(if problem.is_some() || why_unreachable.is_some() { Tone::Warn } else { cells::tone(state) }, state)

@@ -18,7 +18,8 @@ pub(super) async fn unended(context: PageContext) -> Response {
     let usage = context.console.cluster.usage(SubjectKind::Job, context.framework(), None).await;
     let mut jobs: Vec<&Job> = context.view.unended().filter(|job| context.sees(job)).collect();
     jobs.sort_by_key(|job| (job.tally.active == 0, job.spec.held, Reverse(job.spec.priority)));
-    let (problems, figures) = (context.problems(), figures(&jobs));
+    let problems = context.problems();
+    let figures = figures(&jobs);
     let columns = ["Job", "State", "User", "Priority", "Time", "CPUs", "Memory", "Reason for waiting"];
     let list = List::new(
         &context.request,
@@ -45,7 +46,8 @@ pub(super) async fn arrays(mut context: PageContext) -> Result<Response, Failure
     let columns = ["Job", "State", "User", "Ended", "Waiting", "Running", "Completed", "Failed", "Cancelled"];
     let list = List::new(&context.request, &columns, "There are no arrays. Submit one with sbatch --array.");
     let row = |job: &Job| {
-        let (tally, number) = (job.counts(), u64::from);
+        let tally = job.counts();
+        let number = u64::from;
         let ended = Cell::text(format!("{} of {}", tally.over(), tally.total));
         let ended = ended.bar(number(tally.over() + tally.active), number(tally.over()), number(tally.total));
         let counts = [tally.waiting(), tally.active, tally.completed, tally.unsuccessful(), tally.cancelled];
@@ -98,7 +100,9 @@ fn leading_cells(job: &Job) -> [Cell; 3] {
 }
 
 fn queue_row(context: &PageContext, job: &Job, used: Option<&v1::Usage>, problems: &[Problem]) -> Vec<Cell> {
-    let (now, problem, runs) = (now(), problem_of(problems, job), job.tally.active > 0);
+    let now = now();
+    let problem = problem_of(problems, job);
+    let runs = job.tally.active > 0;
     let [link, mut state, user] = leading_cells(job);
     let why_unreachable = context.view.why_unreachable(job, &context.away);
     if problem.is_some() || why_unreachable.is_some() {

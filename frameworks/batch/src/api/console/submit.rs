@@ -44,7 +44,8 @@ pub(super) async fn submit(context: PageContext, audited: Extension<Caller>, fie
     let submitted = async {
         let spec = json!(spec(&fields).map_err(|why| Failure::new(StatusCode::BAD_REQUEST, why))?);
         let submitter = jobs::Submitter::once(request_id(&fields, &spec));
-        let (term, caller) = (Extension(Arc::clone(&context.term)), Identified(context.caller.clone()));
+        let term = Extension(Arc::clone(&context.term));
+        let caller = Identified(context.caller.clone());
         jobs::submit(term, caller, audited, Query(submitter), spec.to_string().into()).await
     };
     match Box::pin(submitted).await {
@@ -134,7 +135,8 @@ mod tests {
     #[test]
     fn an_invalid_field_is_named() {
         for wrong in ["script=+", "script=%23SBATCH+-n2", "cpus=a", "mem=NaN", "tasks=-1", "time_limit=5", "array=x"] {
-            let (error, name) = (read(&format!("{wrong}&script=true")).unwrap_err(), wrong.split('=').next().unwrap());
+            let error = read(&format!("{wrong}&script=true")).unwrap_err();
+            let name = wrong.split('=').next().unwrap();
             assert!(error.starts_with(&format!("{name}: ")), "{error}");
         }
     }

@@ -18,7 +18,8 @@ const NONE: &str = "Nothing has run in these months.";
 pub(super) async fn show(context: PageContext) -> Result<Response, Failure> {
     let (names, periods): (Vec<String>, Vec<_>) = months(now().wall.0, MONTHS).into_iter().unzip();
     let read = Box::pin(accounting::required(&context.term)?.usage(&context.term, &context.caller, &periods)).await?;
-    let (filter, mut by_month) = (context.request.filter(), Vec::new());
+    let filter = context.request.filter();
+    let mut by_month = Vec::new();
     for (name, mut sums) in names.iter().zip(read) {
         sums.retain(|sum| filter.admits(&[&sum.user, &sum.account, &sum.partition, name]));
         by_month.push(sums);

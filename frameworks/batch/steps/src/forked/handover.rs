@@ -63,7 +63,8 @@ impl<T: Serialize> Handover<T> {
         file.write_all_at(&serde_json::to_vec(&record)?, 0)?;
         variables.insert(VARIABLE.to_owned(), pass(file).to_string());
         let name = variables.get("PROFFER_PROGRAM").map_or("proffer", String::as_str);
-        let (arguments, variables) = (Texts::new([[name], [role]])?, Texts::of_variables(&variables)?);
+        let arguments = Texts::new([[name], [role]])?;
+        let variables = Texts::of_variables(&variables)?;
         // SAFETY: the texts live through the call. An upgrade may have replaced the file, so the kernel's copy is used.
         unsafe {
             libc::execve(c"/proc/self/exe".as_ptr(), arguments.pointers().as_ptr(), variables.pointers().as_ptr())

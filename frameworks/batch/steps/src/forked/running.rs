@@ -59,7 +59,8 @@ impl Running {
             signals.thread_block()?;
             SignalFd::with_flags(&signals, SfdFlags::SFD_CLOEXEC)
         };
-        let (exits, signals) = (watch(&[Signal::SIGCHLD])?, watch(&JOB_SIGNALS)?);
+        let exits = watch(&[Signal::SIGCHLD])?;
+        let signals = watch(&JOB_SIGNALS)?;
         // SAFETY: to ignore a signal runs no code.
         unsafe { libc::signal(libc::SIGPIPE, libc::SIG_IGN) };
         let timer = TimerFd::new(ClockId::CLOCK_MONOTONIC, TimerFlags::TFD_CLOEXEC)?;

@@ -54,7 +54,8 @@ struct Shared<'a> {
 impl Texts {
     /// Each text is made of its parts.
     pub(super) fn new<'a, const PARTS: usize>(texts: impl IntoIterator<Item = [&'a str; PARTS]>) -> io::Result<Self> {
-        let (mut bytes, mut starts) = (Vec::new(), Vec::new());
+        let mut bytes = Vec::new();
+        let mut starts = Vec::new();
         for parts in texts {
             if parts.iter().any(|part| part.contains('\0')) {
                 return Err(io::ErrorKind::InvalidInput.into());
@@ -144,7 +145,9 @@ mod tests {
 
     #[test]
     fn a_command_is_not_started_after_a_signal() {
-        let (null, arguments, variables) = (File::open("/dev/null").unwrap(), ["sh".to_owned()], Variables::new());
+        let null = File::open("/dev/null").unwrap();
+        let arguments = ["sh".to_owned()];
+        let variables = Variables::new();
         let program = Program { path: Path::new("/none"), arguments: &arguments, variables: &variables, session: None };
         let signals: SigSet = std::iter::once(Signal::SIGUSR2).collect();
         signals.thread_block().unwrap();

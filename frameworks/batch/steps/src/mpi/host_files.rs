@@ -38,7 +38,8 @@ impl HostFile {
 
     /// The path of this file: in `shared` if that one lists these hosts, or else in the job's `own` directory.
     pub(super) fn provide(self, own: &Path, shared: &Path, hosts: &[Host]) -> io::Result<String> {
-        let (mut path, text) = (shared.join(self.name(hosts)), self.text(hosts));
+        let mut path = shared.join(self.name(hosts));
+        let text = self.text(hosts);
         if !has_text(&path, &text) {
             path = own.join(self.name(hosts));
             fs::create_dir_all(own)?;

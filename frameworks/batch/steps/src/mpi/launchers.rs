@@ -59,7 +59,8 @@ impl Launchers {
         // Scripts of earlier releases read this one.
         let lines: String = hosts.iter().map(|host| format!("{}\n", host.name).repeat(host.slots as usize)).collect();
         write_once(&tools.with_file_name("hostfile"), &lines)?;
-        let (mut fixed, mut open_mpi_5) = (ALWAYS.to_vec(), open_mpi.clone());
+        let mut fixed = ALWAYS.to_vec();
+        let mut open_mpi_5 = open_mpi.clone();
         fixed.extend(OPEN_MPI_DAEMONS);
         if hosts.len() > 1 {
             fixed.extend(SEVERAL_AGENTS);

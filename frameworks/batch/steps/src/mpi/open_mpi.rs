@@ -39,7 +39,9 @@ pub(crate) async fn serve(
     let mapping = if nodes.is_sorted() { "slot:OVERSUBSCRIBE" } else { "node:OVERSUBSCRIBE" };
     let places: Vec<String> = nodes.iter().map(ToString::to_string).collect();
     let placeholder = format!("exec \"$PROFFER_PROGRAM\" step-placeholder {} {}", grant.step, places.join(" "));
-    let (launcher, count, hosts) = (launcher.display().to_string(), nodes.len().to_string(), hosts.join(","));
+    let launcher = launcher.display().to_string();
+    let count = nodes.len().to_string();
+    let hosts = hosts.join(",");
     let options = ["--allow-run-as-root", "--bind-to", "none", "--map-by", mapping, "-n", &count, "--host", &hosts];
     let command = [&[launcher.as_str()], &options[..], &["/bin/sh", "-c", &placeholder]].concat();
     // The job's own host file has other numbers of slots.

@@ -79,7 +79,8 @@ impl Pmi {
     }
 
     fn handle(&mut self, rank: usize, message: Message) -> Result<(), Abort> {
-        let (size, own) = (self.nodes.len().to_string(), rank.to_string());
+        let size = self.nodes.len().to_string();
+        let own = rank.to_string();
         let command = message.field("cmd");
         let key = (command.ends_with("nodeattr").then(|| self.nodes[rank]), message.field("key").to_owned());
         let answer = match command {

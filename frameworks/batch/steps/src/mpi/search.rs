@@ -135,7 +135,8 @@ impl Search<'_> {
 
 /// Adds the path that each word has after the `cd` commands before it.
 fn with_directories(words: Vec<String>) -> Vec<String> {
-    let (mut directory, mut all) = (PathBuf::new(), Vec::new());
+    let mut directory = PathBuf::new();
+    let mut all = Vec::new();
     for word in words {
         if all.last().is_some_and(|last| last == "cd") {
             directory.push(&word);

@@ -32,7 +32,8 @@ pub(crate) fn ignore_if_marked() {
 /// The line that starts a marked daemon, changed so that the daemon keeps its blocked signals. dash unblocks all for a
 /// command that it forks.
 pub(crate) fn keep_blocked(line: &str) -> String {
-    let (mut is_quoted, mut last) = (false, 0);
+    let mut is_quoted = false;
+    let mut last = 0;
     for (position, letter) in line.char_indices() {
         is_quoted ^= letter == '"';
         if letter == ';' && !is_quoted {

@@ -195,7 +195,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_client_that_only_knows_the_public_key_is_refused() {
-        let (own, other) = (Pair::of("tls-1").unwrap(), Pair::of("tls-2").unwrap());
+        let own = Pair::of("tls-1").unwrap();
+        let other = Pair::of("tls-2").unwrap();
         for shown in [&own.key.cert, &other.key.cert] {
             let key = Arc::new(CertifiedKey::new(shown.clone(), Arc::clone(&other.key.key)));
             let configuration = ClientConfig::builder_with_provider(Arc::clone(&own.provider))

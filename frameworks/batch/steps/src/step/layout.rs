@@ -125,7 +125,9 @@ impl<'a> Layout<'a> {
 
     /// The task of a rank with these streams.
     pub(super) fn task(&self, rank: usize, [input, output, error]: [Stream; 3]) -> Task {
-        let (step, share, local) = (self.step, self.share(rank), self.places[rank].1 as usize);
+        let step = self.step;
+        let share = self.share(rank);
+        let local = self.places[rank].1 as usize;
         let part =
             |all: &[u32], each: u32| all.iter().copied().skip(local * each as usize).take(each as usize).collect();
         // Overlapping steps would all meet on the first cores.

@@ -80,7 +80,8 @@ impl Step {
         let grant: Result<Grant, String> = wire::read_json(&mut reservation).await.map_err(job.broken(0))?;
         let refused =
             |why| Error::Usage(format!("Unable to create step for job {}: {why}", self.variable("SLURM_JOB_ID")));
-        let (grant, job) = (grant.map_err(refused)?, Arc::new(job));
+        let grant = grant.map_err(refused)?;
+        let job = Arc::new(job);
         let too_old = || Error::Usage("--distribution=arbitrary needs an upgrade of the job's first agent".to_owned());
         let layout =
             Layout::new(self, &job, &grant, self.distribution.places(&grant.shares).ok_or_else(too_old)?, &mpi);

@@ -89,7 +89,8 @@ struct Task {
 impl<'a> Running<'a> {
     /// Opens the files and starts the tasks.
     pub(super) fn start(layout: &'a Layout<'a>) -> Result<Self, Error> {
-        let ((sender, events), mut sources) = (mpsc::channel(QUEUED_MAX), JoinSet::new());
+        let (sender, events) = mpsc::channel(QUEUED_MAX);
+        let mut sources = JoinSet::new();
         let (arrivals, signals) = mpsc::channel(QUEUED_MAX);
         for number in events::SIGNALS {
             sources.spawn(events::watch(number, arrivals.clone()).map_err(Error::here("cannot listen for signals"))?);
@@ -99,7 +100,8 @@ impl<'a> Running<'a> {
             _ => Box::new(io::stdin()),
         };
         let mut files = Files::new().map_err(Error::here("cannot use the standard streams"))?;
-        let (mut tasks, mut readers) = (BTreeMap::new(), Vec::new());
+        let mut tasks = BTreeMap::new();
+        let mut readers = Vec::new();
         for rank in 0..layout.size() {
             let [input, output, errors] = layout.routes(rank);
             let (first, output) =
@@ -289,7 +291,8 @@ impl<'a> Running<'a> {
     fn abort(&mut self, Abort { why, code }: Abort) {
         if !self.is_ending && !self.tasks.is_empty() {
             self.writer.print_error(&format!("Terminating StepId={}: {why}", self.layout.name()));
-            (self.cause, self.is_aborted) = (code, true);
+            self.cause = code;
+            self.is_aborted = true;
             self.end_all(libc::SIGTERM);
         }
     }

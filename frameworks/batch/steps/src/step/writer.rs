@@ -31,7 +31,8 @@ struct Text {
 impl Writer {
     pub(super) fn start() -> io::Result<Self> {
         let errors = Arc::new(io::stderr().as_fd().try_clone_to_owned()?.into());
-        let ((texts, unwritten), (done, results)) = (mpsc::channel::<Text>(), unbounded_channel());
+        let (texts, unwritten) = mpsc::channel::<Text>();
+        let (done, results) = unbounded_channel();
         std::thread::Builder::new().spawn(move || {
             for Text { mut file, bytes, is_optional } in unwritten {
                 let result = file.write_all(&bytes);

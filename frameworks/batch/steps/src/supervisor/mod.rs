@@ -108,7 +108,8 @@ struct State {
 /// # Errors
 /// The process is no task of such a job, or the job's files cannot be opened.
 pub async fn supervise() -> Result<i32, Error> {
-    let (mut own, now) = (inherited::variables(), Instant::now());
+    let mut own = inherited::variables();
+    let now = Instant::now();
     let running = Handover::<Started>::take(&mut own)?;
     let started = running.as_ref().and_then(|running| now.checked_sub(running.state.elapsed)).unwrap_or(now);
     let config = own.get(SUPERVISOR_CONFIG).and_then(|text| serde_json::from_str::<SupervisorConfig>(text).ok());
@@ -174,7 +175,8 @@ impl Supervisor {
         for handled in JOB_SIGNALS {
             drop(signal(SignalKind::from_raw(handled as i32)).map_err(Error::here("cannot listen for signals"))?);
         }
-        let (key, ending) = (allocation::key(&node_env.own)?, CancellationToken::new());
+        let key = allocation::key(&node_env.own)?;
+        let ending = CancellationToken::new();
         let cancel = ending.clone();
         tokio::spawn(async move { terminate.recv().await.map(|()| cancel.cancel()) });
         Ok(Arc::new(Self {

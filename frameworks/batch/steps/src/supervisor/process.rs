@@ -42,9 +42,11 @@ pub(super) fn add_session(
     job_cpus: usize,
     kept: Option<RawFd>,
 ) {
-    let (inherited, cores, has_terminal) =
-        (task.inherited.clone(), cores(&task.cpus, job_cpus), task.terminal.is_some());
-    let (score, blocked) = (crate::process::oom::ChildScore::new(), server_signals::blocked(variables));
+    let inherited = task.inherited.clone();
+    let cores = cores(&task.cpus, job_cpus);
+    let has_terminal = task.terminal.is_some();
+    let score = crate::process::oom::ChildScore::new();
+    let blocked = server_signals::blocked(variables);
     // SAFETY: between fork and exec, this only makes system calls.
     unsafe {
         command.pre_exec(move || {

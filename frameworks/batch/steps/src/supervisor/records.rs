@@ -163,7 +163,8 @@ async fn send(node_env: &NodeEnvironment, report: &StepReport) -> Option<()> {
     };
     let body = serde_json::to_value(report).ok()?;
     let send_to = |server: ApiAddress| {
-        let (credential, body) = (credential.clone(), &body);
+        let credential = credential.clone();
+        let body = &body;
         async move {
             let servers = Servers::at(vec![server]).ok()?.with(credential);
             timeout(TIMEOUT, servers.ask(&Method::POST, url, Some(body))).await.ok()?.ok().map(drop)
@@ -185,7 +186,8 @@ mod tests {
 
     #[test]
     fn every_end_is_reported_and_written_to_the_sandbox() {
-        let (mut records, sandbox) = (Records::default(), tempfile::tempdir().unwrap());
+        let mut records = Records::default();
+        let sandbox = tempfile::tempdir().unwrap();
         for step in 0..300 {
             records.begin(sandbox.path(), &StepRequest::default(), &Grant { step, shares: Vec::new() });
         }

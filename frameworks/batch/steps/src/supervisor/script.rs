@@ -109,7 +109,8 @@ async fn wait(supervisor: &Supervisor, script: Pid, limit: TimeLimit, mut errors
         supervisor.is_ending().await;
     }
     if supervisor.ending.is_cancelled() {
-        let (job, host) = (supervisor.node_env.variable("SLURM_JOB_ID"), supervisor.node_env.host());
+        let job = supervisor.node_env.variable("SLURM_JOB_ID");
+        let host = supervisor.node_env.host();
         let why = limit.cause(supervisor.node_env.sandbox());
         let now = proffer_client::datetime::show(now_ms());
         let line = format!("slurmstepd: error: *** JOB {job} ON {host} CANCELLED AT {now:.19}{why} ***\n");

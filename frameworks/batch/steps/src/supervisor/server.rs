@@ -40,7 +40,8 @@ pub(super) fn bind_locally(key: &str, node: usize) -> io::Result<net::UnixListen
 /// Serves the socket of [`bind_locally`].
 pub(super) fn listen_locally(supervisor: &Arc<Supervisor>, listener: net::UnixListener) -> io::Result<()> {
     listener.set_nonblocking(true)?;
-    let (listener, supervisor) = (UnixListener::from_std(listener)?, Arc::clone(supervisor));
+    let listener = UnixListener::from_std(listener)?;
+    let supervisor = Arc::clone(supervisor);
     tokio::spawn(async move {
         loop {
             admit(&supervisor, listener.accept().await.map(|(stream, _)| Plain::Left(stream))).await;

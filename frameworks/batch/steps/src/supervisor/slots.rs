@@ -53,7 +53,8 @@ impl Slots {
         let shares = counts.into_iter().map(|(node, tasks)| {
             let free = if request.overlap { &mut Free::all(&self.capacities[node]) } else { &mut self.free[node] };
             let take = |from: &mut BTreeSet<u32>, count: u32| (0..count).filter_map(|_| from.pop_first()).collect();
-            let (cpus, gpus) = (tasks * request.cpus_per_task, tasks * request.gpus_per_task + request.gpus_per_node);
+            let cpus = tasks * request.cpus_per_task;
+            let gpus = tasks * request.gpus_per_task + request.gpus_per_node;
             let is_whole = cpus == self.capacities[node].cpus;
             Share { node, tasks, cpus: take(&mut free.cpus, cpus), gpus: take(&mut free.gpus, gpus), is_whole }
         });
@@ -153,7 +154,8 @@ mod tests {
 
     #[test]
     fn steps_wait_for_cpus_and_gpus_unless_they_overlap() {
-        let (mut slots, one) = (slots(), StepRequest { gpus_per_node: 1, ..request(1, 2) });
+        let mut slots = slots();
+        let one = StepRequest { gpus_per_node: 1, ..request(1, 2) };
         let [first, second] = [(); 2].map(|()| slots.take(&one).unwrap().unwrap());
         assert_eq!((first.shares[0].node, second.shares[0].node, second.step), (0, 1, 1));
         assert_eq!((slots.take(&one), slots.take(&request(3, 2))), (Ok(None), Ok(None)));

@@ -82,7 +82,8 @@ impl Started {
             open_output(&directory.join(name), !task.append && is_first())
         };
         let input = file(&task.input, read)?;
-        let (mut output, mut errors) = (file(&task.output, write)?, file(&task.error, write)?);
+        let mut output = file(&task.output, write)?;
+        let mut errors = file(&task.error, write)?;
         let relay = Relay::insert(output.iter_mut().chain(&mut errors))?;
         let relay = relay.is_open().then(|| relay.spawn()).transpose()?;
         command.stdin(stdio(&task.input, input)).stdout(stdio(&task.output, output)).stderr(stdio(&task.error, errors));
@@ -97,7 +98,8 @@ impl Started {
     fn in_terminal(mut command: Command, size: (u16, u16)) -> io::Result<Self> {
         let opened = openpty(None, None)?;
         // Unlike the originals, the copies are not inherited by other programs.
-        let (ours, theirs) = (opened.master.try_clone()?, opened.slave.try_clone()?);
+        let ours = opened.master.try_clone()?;
+        let theirs = opened.slave.try_clone()?;
         drop(opened);
         terminal::resize(&ours, size);
         fcntl(&ours, FcntlArg::F_SETFL(OFlag::O_NONBLOCK))?;

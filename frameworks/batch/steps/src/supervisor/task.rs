@@ -66,7 +66,8 @@ pub(super) async fn run(
         wire::write(&mut link, Kind::Error, message.as_bytes()).await?;
         task.directory = Some("/tmp".to_owned());
     }
-    let (job, kills_before) = (variables.get("SLURM_JOB_ID").cloned().unwrap_or_default(), oom::kills());
+    let job = variables.get("SLURM_JOB_ID").cloned().unwrap_or_default();
+    let kills_before = oom::kills();
     match Started::start(supervisor, &task, variables) {
         Ok(started) => relay_streams(supervisor, link, &task, started, placeholder, &job, kills_before).await,
         Err(error) => {
@@ -91,8 +92,10 @@ async fn relay_streams(
     let group = subreaper.task();
     supervisor.state().tasks.insert(group, task.place);
     let (from, mut to) = tokio::io::split(link);
-    let ((frames, mut said), (inputs, unread)) = (mpsc::channel(4), mpsc::channel(1));
-    let (late, mut pumps) = (CancellationToken::new(), JoinSet::new());
+    let (frames, mut said) = mpsc::channel(4);
+    let (inputs, unread) = mpsc::channel(1);
+    let late = CancellationToken::new();
+    let mut pumps = JoinSet::new();
     for (kind, reader) in outputs {
         pumps.spawn(pump(reader, kind, frames.clone(), late.clone()));
     }
@@ -160,7 +163,8 @@ async fn relay_streams(
 
 /// The kills after `before` that count for a task that has ended: those that no other task has reported.
 fn claim_oom_kills(supervisor: &Supervisor, step: u32, before: OomKills, status: ExitStatus) -> OomKills {
-    let (now, mut state) = (oom::kills(), supervisor.state());
+    let now = oom::kills();
+    let mut state = supervisor.state();
     // All steps share the job's cgroup, so a task that succeeds may have nothing to do with a kill.
     if status.success() && state.tasks.values().flatten().any(|(other, _)| *other != step) {
         return OomKills::default();
@@ -215,7 +219,8 @@ async fn handle_frames(
 }
 
 async fn pump(mut from: Reader, kind: Kind, to: mpsc::Sender<Frame>, late: CancellationToken) {
-    let (mut buffer, mut late_bytes) = (Vec::with_capacity(OUTPUT_BYTES), 0);
+    let mut buffer = Vec::with_capacity(OUTPUT_BYTES);
+    let mut late_bytes = 0;
     while late_bytes <= LATE_BYTES_MAX {
         let count = tokio::select! {
             biased;

@@ -80,7 +80,8 @@ pub(super) fn list(root: &Path, is_file: bool) -> Result<(Listing, Option<String
         // Build directories are often too large, and an engine's containers leave files that only root can read.
         Err(why) => why,
     };
-    let (of_git, top) = (walk(root, true, |_| true)?, root.to_owned());
+    let of_git = walk(root, true, |_| true)?;
+    let top = root.to_owned();
     let listing = walk(root, false, move |entry| {
         let name = entry.path().strip_prefix(&top).ok().and_then(Path::to_str);
         let is_small = entry.metadata().is_ok_and(|found| found.is_file() && found.len() <= SMALL_BYTES_MAX);
@@ -98,7 +99,8 @@ fn walk(
     follows_git: bool,
     is_wanted: impl Fn(&ignore::DirEntry) -> bool + Send + Sync + 'static,
 ) -> Result<Listing> {
-    let (mut listing, mut walk) = (Listing::new(), ignore::WalkBuilder::new(root));
+    let mut listing = Listing::new();
+    let mut walk = ignore::WalkBuilder::new(root);
     // The ignore files above the top do not count, because the user has named it.
     walk.standard_filters(false)
         .git_ignore(follows_git)
@@ -177,7 +179,8 @@ pub(super) fn pack(root: &Path, names: &[String]) -> Result<File> {
 }
 
 fn append(builder: &mut tar::Builder<BufWriter<File>>, path: &Path, found: &Metadata, name: &str) -> io::Result<()> {
-    let (time, name) = (copies::sent_time(name, found.len(), found.mtime().max(0)), path_of(Path::new(ROOT), name));
+    let time = copies::sent_time(name, found.len(), found.mtime().max(0));
+    let name = path_of(Path::new(ROOT), name);
     let mut header = tar::Header::new_gnu();
     header.set_metadata(found);
     if found.is_dir() {

@@ -98,7 +98,9 @@ impl Copies {
         if !mounts::has_own_paths(&body) || !front.is_privileged().await?.is_some_and(|is| self.always || !is) {
             return front.send(Request::from_parts(head, bytes.into())).await;
         }
-        let (secret, directory, listed) = (self.secret()?, self.directory()?.to_owned(), volumes(front).await?);
+        let secret = self.secret()?;
+        let directory = self.directory()?.to_owned();
+        let listed = volumes(front).await?;
         let replaced = spawn_blocking(move || {
             let pool = listed.pool.clone();
             let origins = Origins { directory: &directory, pool: &pool };
@@ -274,6 +276,7 @@ fn creation_note(finder: &CopyFinder, volume: &str, root: &Path, is_due: bool) -
     let other = other.map(|(name, path)| {
         format!("; it lacks what containers have written to another copy of {}, in the volume {name}", path.display())
     });
-    let (root, other) = (root.display(), other.unwrap_or_default());
+    let root = root.display();
+    let other = other.unwrap_or_default();
     Some(format!("containers get a copy of {root}{without}, and their changes stay on the agent{other}"))
 }

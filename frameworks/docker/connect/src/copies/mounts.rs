@@ -95,7 +95,9 @@ pub(super) fn has_own_paths(body: &Value) -> bool {
 
 /// Returns the paths on this machine, by volume.
 pub(super) fn replace(body: &mut Value, finder: &CopyFinder) -> Result<BTreeMap<String, CopiedPath>> {
-    let (host_config, mut mounts, mut paths) = (&mut body["HostConfig"], Vec::new(), BTreeMap::new());
+    let host_config = &mut body["HostConfig"];
+    let mut mounts = Vec::new();
+    let mut paths = BTreeMap::new();
     for list in ["Binds", "Mounts"] {
         let Some(Value::Array(entries)) = host_config.get_mut(list) else { continue };
         for entry in std::mem::take(entries) {

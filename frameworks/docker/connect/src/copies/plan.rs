@@ -192,7 +192,8 @@ mod tests {
     /// Updates a copy of one path, and returns what happens.
     fn update(record: &mut Record, now: Option<LocalState>, copied: Option<FileState>) -> String {
         let name = || "f".to_owned();
-        let (listing, states) = (now.map(|now| (name(), now)), copied.map(|copied| (name(), copied)));
+        let listing = now.map(|now| (name(), now));
+        let states = copied.map(|copied| (name(), copied));
         let listing: Listing = listing.into_iter().collect();
         let deleted: Vec<String> = now.is_none().then(name).into_iter().collect();
         let plan = Plan::new(record, &listing, &deleted, &states.into_iter().collect());

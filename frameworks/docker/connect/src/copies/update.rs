@@ -108,7 +108,9 @@ impl Update {
 
     /// It changes nothing. `notes` gets what the user should know.
     pub(super) async fn plan(self, front: &mut Front, notes: &mut Vec<String>) -> Result<PlannedUpdate> {
-        let (root, is_file, before) = (self.root.clone(), self.is_file, self.before.clone().unwrap_or_default());
+        let root = self.root.clone();
+        let is_file = self.is_file;
+        let before = self.before.clone().unwrap_or_default();
         let listed = spawn_blocking(move || {
             let (now, note) = files::list(&root, is_file)?;
             let deleted = files::deleted(&root, &before.files, &now);
@@ -165,7 +167,8 @@ impl Update {
             );
         }
         if !plan.kept.is_empty() {
-            let (paths, volume) = (some_paths(&self.root, &Vec::from_iter(plan.kept.iter().cloned())), &self.volume);
+            let paths = some_paths(&self.root, &Vec::from_iter(plan.kept.iter().cloned()));
+            let volume = &self.volume;
             notes.push(self.keeps_deleted(&format!(
                 "a container has changed some of {paths}. Delete them inside a container. To start afresh, remove the containers, and run `docker volume rm {volume}`"
             )));
@@ -240,7 +243,8 @@ impl Update {
     /// A front of 0.4 only has Docker's own route, which describes one path of the container at a time.
     async fn describe_through_container(&self, front: &mut Front, paths: Vec<&String>) -> Result<States> {
         let container = &self.container;
-        let (details, mut states) = (front.get(&format!("{container}/json")).await?, States::new());
+        let details = front.get(&format!("{container}/json")).await?;
+        let mut states = States::new();
         let mut mounts = details["Mounts"].as_array().into_iter().flatten();
         let mount = mounts.find(|mount| mount["Source"].as_str().is_some_and(|source| source.contains(&self.volume)));
         let target = mount.and_then(|mount| mount["Destination"].as_str());
@@ -260,7 +264,8 @@ impl Update {
 
     /// None: the front cannot answer such a request.
     async fn describe(&self, front: &mut Front, paths: Vec<&String>, options: &str) -> Result<Option<States>> {
-        let (url, mut states) = (format!("{}{options}", self.url), States::new());
+        let url = format!("{}{options}", self.url);
+        let mut states = States::new();
         for paths in paths.chunks(PATHS_PER_REQUEST) {
             let answer = match front.ask(Method::POST, &url, serde_json::to_vec(paths)?.into()).await {
                 Err(error) if matches!(error.downcast_ref(), Some(Refusal(StatusCode::NOT_IMPLEMENTED, _))) => {
@@ -376,7 +381,8 @@ mod tests {
                 .collect()
         };
         let kept = FileState { is_directory: false, size: 1, seconds: 0, nanoseconds: 1 };
-        let (now, states) = (listing(&["deleted", "kept", "new"]), [("kept".to_owned(), kept)].into());
+        let now = listing(&["deleted", "kept", "new"]);
+        let states = [("kept".to_owned(), kept)].into();
         let note = |before| missing_note(Path::new("/shop"), &listing(before), &now, &states);
         assert!(note(&["deleted", "kept"]).unwrap().contains("the copy of /shop/deleted;"));
         assert_eq!(note(&["kept"]), None);

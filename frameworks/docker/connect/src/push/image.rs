@@ -71,7 +71,8 @@ impl Blob {
     }
 
     fn of(path: PathBuf, kind: &'static str) -> Result<Self> {
-        let (mut file, mut hash) = (BufReader::new(File::open(&path)?), Sha256::new());
+        let mut file = BufReader::new(File::open(&path)?);
+        let mut hash = Sha256::new();
         while let piece @ [_, ..] = file.fill_buf()? {
             let length = piece.len();
             hash.update(piece);

@@ -68,7 +68,8 @@ async fn push(front: &mut Front, name: &Name, login: Value, messages: &mpsc::Sen
                 .await?;
         }
         let manifest = image.manifest().to_string();
-        let (digest, size) = (format!("sha256:{}", proffer_client::secrets::hash(&manifest)), manifest.len());
+        let digest = format!("sha256:{}", proffer_client::secrets::hash(&manifest));
+        let size = manifest.len();
         registry.set_tag(&tag, image::MANIFEST, manifest).await?;
         messages.send(json!({"status": format!("{tag}: digest: {digest} size: {size}")})).await?;
         messages.send(json!({"progressDetail": {}, "aux": {"Tag": tag, "Digest": digest, "Size": size}})).await?;

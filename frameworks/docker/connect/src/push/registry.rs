@@ -104,7 +104,8 @@ impl Registry {
         let is_bearer =
             self.challenge.to_ascii_lowercase().starts_with("bearer") && self.field("registrytoken").is_none();
         let Some(realm) = parameter(&self.challenge, "realm").filter(|_| is_bearer) else { return Ok(()) };
-        let (mut url, scope) = (Url::parse(realm)?, format!("repository:{}:pull,push", self.repository));
+        let mut url = Url::parse(realm)?;
+        let scope = format!("repository:{}:pull,push", self.repository);
         url.query_pairs_mut()
             .append_pair("scope", &scope)
             .extend_pairs(parameter(&self.challenge, "service").map(|one| ("service", one)));

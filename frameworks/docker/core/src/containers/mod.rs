@@ -118,7 +118,8 @@ impl Pool {
     pub(crate) fn insert(&mut self, mut container: Container, progress: Progress) -> Arc<Container> {
         // Records of earlier releases can have less.
         container.amounts = container.amounts.with_min_mem();
-        let (key, container) = (container.key.clone(), Arc::new(container));
+        let key = container.key.clone();
+        let container = Arc::new(container);
         self.add_node(&container.agent).containers += 1;
         self.containers.by_agent.entry(container.agent.clone()).or_default().insert(key.clone());
         self.containers.progress.insert(key.clone(), progress);
@@ -214,7 +215,8 @@ impl Pool {
     }
 
     fn index_description(&mut self, container: &Container, is_added: bool) {
-        let (view, key) = (&mut self.view, &container.key);
+        let view = &mut self.view;
+        let key = &container.key;
         let update = |index: &mut imbl::OrdSet<(String, Key)>, name: &String| {
             let entry = (name.clone(), key.clone());
             drop(if is_added { index.insert(entry) } else { index.remove(&entry) });

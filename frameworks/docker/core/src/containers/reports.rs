@@ -89,12 +89,15 @@ impl Pool {
         if known.agent != *agent || !(known.id.is_empty() || known.id == reported.id) {
             return None;
         }
-        let (now, progress) = (self.now.monotonic, self.containers.progress.get_mut(&key)?);
-        (progress.is_reported, progress.missing_at) = (true, None);
+        let now = self.now.monotonic;
+        let progress = self.containers.progress.get_mut(&key)?;
+        progress.is_reported = true;
+        progress.missing_at = None;
         progress.is_interrupted = reported.is_interrupted;
         if reported.state.runs() {
             if !known.state.runs() || known.state == ContainerState::Restarting {
-                (progress.starting_until, progress.hold_until) = (now, now);
+                progress.starting_until = now;
+                progress.hold_until = now;
             }
         } else if reported.state != ContainerState::Created {
             // The report can be older than a start that was just allowed.

@@ -104,8 +104,10 @@ impl Pool {
             && has_networks
             && self.taken_port(container).is_none()
         {
-            let (until, progress) = (self.now.monotonic + START_WITHIN, self.progress(key));
-            (progress.starting_until, progress.hold_until) = (until, until);
+            let until = self.now.monotonic + START_WITHIN;
+            let progress = self.progress(key);
+            progress.starting_until = until;
+            progress.hold_until = until;
             self.change(key, |container| container.is_starting = true);
             self.outbox.push(Action::StartContainer(container.agent.clone(), container.id.clone()));
         }
@@ -155,7 +157,8 @@ impl Pool {
                 self.reply(request, Ok(Answer::Done));
             }
         } else if deadlines.has_passed(deadline) {
-            let (agent, why) = (Some(container.agent.clone()), self.why_unclaimed(container));
+            let agent = Some(container.agent.clone());
+            let why = self.why_unclaimed(container);
             let refusal = self.refuse_for_room((&container.name, &container.owner), agent, why);
             self.refuse_starts(key, &refusal);
         }
@@ -186,13 +189,15 @@ impl Pool {
         self.view.unclaimed.entry(key.clone()).or_insert(self.now.wall);
         // Only time with a master counts, because there are no offers without one.
         let counted_from = if self.view.subscribed { since.max(self.subscribed_at) } else { deadlines.now };
-        let (has_gpus, limit) = (container.amounts.gpus > 0, self.config.adopt_within.max(SETTLE * 2));
+        let has_gpus = container.amounts.gpus > 0;
+        let limit = self.config.adopt_within.max(SETTLE * 2);
         let limit = if has_gpus { limit.min(gpus_unclaimed_max(container)) } else { limit };
         if container.claim.is_some() || !deadlines.has_passed(counted_from + limit) {
             return deadlines.has_passed(since + SETTLE);
         }
         if self.progress(key).stop_at.is_none() {
-            let (name, why) = (&container.name, self.why_unclaimed(container));
+            let name = &container.name;
+            let why = self.why_unclaimed(container);
             let summary = format!("container {name} is stopped after {} without a claim: {why}", span(limit));
             self.record("container_stopped", container, summary);
             if container.has_restart_policy {

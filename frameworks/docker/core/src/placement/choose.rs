@@ -54,7 +54,8 @@ impl Pool {
     }
 
     pub(super) fn matching_agents(&self, placement: &Placement, pins: &Pins) -> Vec<Allowed<'_>> {
-        let (conditions, needs_swarm) = (&placement.conditions, pins.overlay().is_some());
+        let conditions = &placement.conditions;
+        let needs_swarm = pins.overlay().is_some();
         let matching = |affinity| (affinity, self.agents_matching(&placement.owner, affinity));
         let affinities: Vec<(&Condition, BTreeSet<AgentId>)> = conditions.affinities.iter().map(matching).collect();
         let unmet = |node: &Node, wishes: bool| {
@@ -85,7 +86,8 @@ impl Pool {
 
     /// The best agent by the held offers, or by the last offer for agents that have none.
     fn best_agent(&self, order: Order, new: &NewContainer, pins: &Pins) -> Option<(AgentId, Vec<Port>)> {
-        let (placement, is_spread) = (&new.placement, self.config.strategy == Strategy::Spread);
+        let placement = &new.placement;
+        let is_spread = self.config.strategy == Strategy::Spread;
         let near = placement.near.as_ref().or(pins.preferred.as_ref());
         let mut allowed = self.allowed_agents(placement, pins);
         let is_near = |one: &Allowed<'_>| near == Some(&one.node.id);

@@ -57,7 +57,8 @@ fn demand(name: &str, owner: &str, amounts: Amounts, agents: BTreeSet<AgentId>) 
     let mut demand = Demand::new(id, &amounts.resources(), 1);
     demand.owner = Some(proto_types::principal::Kind::User.name_in(owner).unwrap_or(owner).to_owned());
     // Without the parts, a refusal could not say how much is free.
-    (demand.agents, demand.offer_parts) = (agents, true);
+    demand.agents = agents;
+    demand.offer_parts = true;
     demand
 }
 
@@ -67,7 +68,8 @@ impl Pool {
         let waiting = self.demands.by_waiter.values().flatten().cloned();
         let unclaimed = self.containers.keeping_place.iter().filter_map(|key| self.view.containers.get(key));
         let all = waiting.chain(self.demand_for_first_executor()).chain(unclaimed.map(|one| self.demand_of(one)));
-        let (mut list, mut ids) = (all.take(DEMANDS_MAX).collect::<Vec<_>>(), BTreeSet::new());
+        let mut list = all.take(DEMANDS_MAX).collect::<Vec<_>>();
+        let mut ids = BTreeSet::new();
         list.retain(|demand| ids.insert(demand.id.clone()));
         if self.demands.sent.as_ref() != Some(&list) {
             self.outbox.push(Action::SetDemands(list.clone()));

@@ -24,7 +24,8 @@ impl Pool {
 
     /// The only possible agent and the reason why there is no room, or another refusal if room is not the problem.
     pub(super) fn why_unplaced(&self, new: &NewContainer) -> Result<(Option<AgentId>, String), Refusal> {
-        let (placement, pins) = (&new.placement, self.pins(&new.placement)?);
+        let placement = &new.placement;
+        let pins = self.pins(&new.placement)?;
         self.view.engines().next().ok_or_else(|| self.view.no_engine())?;
         if !self.view.subscribed {
             return Err(Refusal::Unavailable(NO_MASTER.to_owned()));

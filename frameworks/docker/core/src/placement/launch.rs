@@ -87,7 +87,8 @@ impl Pool {
         (agent, ports): (&AgentId, Vec<Port>),
         replaces: Option<TaskId>,
     ) -> Placed {
-        let (placement, now) = (&new.placement, self.now.monotonic);
+        let placement = &new.placement;
+        let now = self.now.monotonic;
         let picked = placement.ports.iter().zip(&ports).rfind(|(request, _)| request.host_ports.is_none());
         if let Some((_, port)) = picked {
             self.containers.ports.last_picked = port.host_port;

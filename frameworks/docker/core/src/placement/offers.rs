@@ -67,11 +67,13 @@ impl Offers {
     }
 
     pub(crate) const fn ask_again(&mut self) {
-        (self.needs_round, self.needs_revive) = (true, true);
+        self.needs_round = true;
+        self.needs_revive = true;
     }
 
     pub(crate) fn on_subscribed(&mut self, resumed: bool) {
-        (self.is_asking, self.needs_round) = (None, true);
+        self.is_asking = None;
+        self.needs_round = true;
         if !resumed {
             self.held.clear();
         }
@@ -184,10 +186,12 @@ impl Pool {
         if !self.view.subscribed {
             return;
         }
-        let (wants, offers) = (self.wants_offers(), &mut self.offers);
+        let wants = self.wants_offers();
+        let offers = &mut self.offers;
         let needs_revive = std::mem::take(&mut offers.needs_revive) && offers.has_filters;
         if wants && (offers.is_asking != Some(true) || needs_revive) {
-            (offers.has_filters, offers.revived_at) = (false, self.now.monotonic);
+            offers.has_filters = false;
+            offers.revived_at = self.now.monotonic;
             self.outbox.push(Action::Revive);
         } else if !wants && offers.is_asking != Some(false) {
             self.outbox.push(Action::Suppress);

@@ -23,7 +23,8 @@ impl Pins {
 
 impl Pool {
     pub(super) fn pins(&self, placement: &Placement) -> Result<Pins, Refusal> {
-        let (owner, mut pins) = (&placement.owner, Pins::default());
+        let owner = &placement.owner;
+        let mut pins = Pins::default();
         let invalid = |refusal: Refusal| Refusal::Invalid(refusal.to_string());
         let networks = placement.networks.iter();
         for reference in networks.filter(|name| !name.is_empty() && !BUILT_IN_NETWORKS.contains(&name.as_str())) {
@@ -70,7 +71,8 @@ impl Pool {
     fn pin(&self, pins: &mut Pins, agent: Option<&AgentId>, what: String) -> Result<(), Refusal> {
         match (&pins.agent, agent) {
             (Some((first, other)), Some(agent)) if first != agent => {
-                let (there, here) = (self.view.hostname(first), self.view.hostname(agent));
+                let there = self.view.hostname(first);
+                let here = self.view.hostname(agent);
                 let remedy = what.strip_prefix("container ").filter(|_| other.starts_with("container "));
                 let remedy = remedy.map(|name| format!("; create {name} with -e constraint:node=={there}"));
                 let is_copy = |pinned: &str| pinned.strip_prefix("volume ").and_then(crate::copies::kind_of).is_some();

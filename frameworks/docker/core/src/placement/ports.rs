@@ -38,8 +38,8 @@ fn scope(publish: Publish, agent: &AgentId) -> Option<AgentId> {
 impl Ports {
     pub(crate) fn index(&mut self, container: &Container, publish: Publish, is_added: bool) {
         for port in &container.ports {
-            let (assigned, busy) =
-                ((port.host_port, scope(publish, &container.agent)), (port.host_port, container.key.clone()));
+            let assigned = (port.host_port, scope(publish, &container.agent));
+            let busy = (port.host_port, container.key.clone());
             let count = self.assigned.entry(assigned.clone()).or_default();
             *count = if is_added { *count + 1 } else { count.saturating_sub(1) };
             if *count == 0 {
@@ -91,7 +91,8 @@ impl Pool {
     ) -> Result<Vec<Port>, PortShortage> {
         let fixed = requests.iter().filter_map(fixed_number);
         let mut chosen: BTreeSet<u16> = fixed.collect();
-        let (mut ports, mut below) = (Vec::new(), self.containers.ports.last_picked);
+        let mut ports = Vec::new();
+        let mut below = self.containers.ports.last_picked;
         for request in requests {
             let number = match (fixed_number(request), &request.host_ports) {
                 (Some(number), _) => number,
@@ -118,8 +119,8 @@ impl Pool {
         numbers: impl Fn() -> I,
         chosen: &BTreeSet<u16>,
     ) -> Option<u16> {
-        let (own, numbers) =
-            (scope(self.config.publish, agent), || numbers().filter(|number| !chosen.contains(number)));
+        let own = scope(self.config.publish, agent);
+        let numbers = || numbers().filter(|number| !chosen.contains(number));
         let is_idle = |number: &u16| self.port_users(*number).all(|user| own.is_some() && user.agent != *agent);
         let is_unassigned = |number: &u16| !self.containers.ports.assigned.contains_key(&(*number, own.clone()));
         numbers().find(is_unassigned).or_else(|| numbers().find(is_idle))
@@ -132,7 +133,8 @@ impl Pool {
         ports: &[Port],
         left: &mut Packing,
     ) -> Result<(Resources, bool), PortShortage> {
-        let (mut taken, mut lacks_ports) = (Resources::default(), false);
+        let mut taken = Resources::default();
+        let mut lacks_ports = false;
         for number in ports.iter().map(|port| port.host_port).collect::<BTreeSet<_>>() {
             let range = Ranges::single(number.into());
             if !info.resources.ports().contains(&range) {

@@ -10,7 +10,8 @@ pub(super) const PROJECT_LABEL: &str = "com.docker.compose.project";
 impl Pool {
     /// The agent of the project's containers, or else of its volumes or networks. An overlay network frees a project.
     pub(super) fn project_agent(&self, placement: &Placement) -> Option<AgentId> {
-        let (project, owner) = (placement.labels.get(PROJECT_LABEL)?, placement.owner.as_str());
+        let project = placement.labels.get(PROJECT_LABEL)?;
+        let owner = placement.owner.as_str();
         let is_of_project = |body: &Value| body["Labels"][PROJECT_LABEL] == project.as_str();
         let is_copy_for_project = |body: &Value| body["Labels"][crate::labels::COPY_FOR] == project.as_str();
         let networks: Vec<_> = self.view.networks_of(owner).filter(|network| is_of_project(&network.body)).collect();

@@ -163,7 +163,9 @@ impl Pool {
             return Err(Refusal::Unavailable(format!("{WAITING_MAX} containers wait for room already")));
         }
         let group = (pins.agent.map(|(agent, _)| agent), placement.amounts);
-        let (since, deadline, seed) = (self.now.monotonic, self.wait_deadline(), self.ids.number());
+        let since = self.now.monotonic;
+        let deadline = self.wait_deadline();
+        let seed = self.ids.number();
         let replaces = self.find_replaced(&name, &placement);
         if let Some(old) = &replaces {
             self.keep_place_until(old, deadline);

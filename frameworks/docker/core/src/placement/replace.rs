@@ -94,8 +94,10 @@ impl Pool {
     /// Compose removes the old container next, so the new one must be able to start. An offer since the request shows
     /// that the agent takes tasks. For a larger container, that offer must have the difference.
     fn place_replacement(&mut self, order: Order, new: &NewContainer) -> Option<Placed> {
-        let (old, placement) = (self.replaced_by(new)?, &new.placement);
-        let (agent, task) = (old.agent.clone(), old.claim.as_ref()?.task.clone());
+        let old = self.replaced_by(new)?;
+        let placement = &new.placement;
+        let agent = old.agent.clone();
+        let task = old.claim.as_ref()?.task.clone();
         if (self.inherit_gpus(new).len() as u64) < placement.amounts.gpus {
             return None;
         }

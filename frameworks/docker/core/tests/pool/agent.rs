@@ -153,7 +153,8 @@ impl Agent {
             return self.updates.push_back(TaskStatus { message, ..self.status(&info.id, TaskState::Dropped) });
         }
         self.free.subtract(&info.resources).expect("a launch fits into its offer");
-        let (key, has_container) = (key_of(&info.id).to_owned(), !info.data.is_empty());
+        let key = key_of(&info.id).to_owned();
+        let has_container = !info.data.is_empty();
         assert!(!has_container || info.data == key.as_bytes());
         assert!(self.tasks.insert(key.clone(), Task { info, state: TaskState::Staging }).is_none(), "a second claim");
         self.update(&key, if has_container { TaskState::Starting } else { TaskState::Finished });

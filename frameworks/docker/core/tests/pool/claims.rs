@@ -8,7 +8,8 @@ use std::time::Duration;
 #[test]
 fn a_run_waits_for_one_write_and_for_no_time() {
     let mut world = World::new();
-    let (begun, commits) = (world.now, world.commits);
+    let begun = world.now;
+    let commits = world.commits;
     let once = world.run(container("once", 500));
     let task = &world.agents[0].tasks[&once.key.0].info;
     assert_eq!((task.name.as_str(), task.owner()), ("once", Some("ann")));

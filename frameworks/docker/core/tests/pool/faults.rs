@@ -63,7 +63,8 @@ impl Run {
             return self.clients.push(Client::AwaitPlace(self.world.send(Command::Place(Box::new(placement)))));
         }
         let key = keys[self.below(keys.len())].clone();
-        let (is_reachable, agent) = (self.is_reachable(index), &mut self.world.agents[index]);
+        let is_reachable = self.is_reachable(index);
+        let agent = &mut self.world.agents[index];
         match choice {
             3 => self.clients.push(Client::AwaitStart(self.world.send(Command::Start(Key(key.clone()))), index, key)),
             4 | 5 if agent.containers[&key].state.runs() => agent.set_state(&key, ContainerState::Exited),
@@ -95,7 +96,8 @@ impl Run {
                 _ => return,
             },
             Client::Create(placed) => {
-                let (key, index) = (placed.container.key.clone(), usize::from(placed.container.agent.as_str() == "A2"));
+                let key = placed.container.key.clone();
+                let index = usize::from(placed.container.agent.as_str() == "A2");
                 if !self.is_reachable(index) {
                     self.world.send(Command::Abandon(key));
                     return;
@@ -132,7 +134,8 @@ impl Run {
     }
 
     fn fault(&mut self, index: usize) {
-        let (choice, agent) = (self.below(12), &mut self.world.agents[index]);
+        let choice = self.below(12);
+        let agent = &mut self.world.agents[index];
         match choice {
             0 => {
                 // An engine finishes the requests that it has received.

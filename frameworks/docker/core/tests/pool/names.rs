@@ -47,7 +47,9 @@ fn references_find_only_what_the_caller_owns() {
     for (owner, wanted) in
         [("ann", "409 network with name shop"), ("bob", "400 the network name shop is already in use by")]
     {
-        let (owner, name, body) = (owner.to_owned(), "shop".to_owned(), serde_json::Value::Null);
+        let owner = owner.to_owned();
+        let name = "shop".to_owned();
+        let body = serde_json::Value::Null;
         let refused =
             refusal(world.ask(docker_front_core::Command::CreateNetwork { owner, name, is_overlay: false, body }));
         assert!(refused.starts_with(wanted), "{refused}");
@@ -69,7 +71,8 @@ fn a_name_is_taken_from_the_request_until_the_removal() {
     let first = world.send(Command::Place(Box::new(container("web", 8000))));
     assert!(refusal(world.create(container("web", 100))).contains("by a container that is being created."));
     assert!(world.answer(first).is_err());
-    let (web, other) = (world.run(container("web", 100)), world.run(container("other", 100)));
+    let web = world.run(container("web", 100));
+    let other = world.run(container("other", 100));
     let rename = |name: &str| Command::Rename { key: other.key.clone(), name: name.to_owned() };
     let wanted = format!(r#"409 Conflict. The container name "/web" is already in use by container "{}"."#, web.id);
     assert!(refusal(world.ask(rename("/web"))).starts_with(&wanted));

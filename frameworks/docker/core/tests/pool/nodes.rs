@@ -153,7 +153,8 @@ fn containers_of_an_agent_that_is_away_stay_until_it_is_declared_gone() {
     let mut world = World::new();
     let db = world.run(Placement { volumes: vec!["data".to_owned()], ..container("db", 100) });
     let task = world.agents[0].tasks[&db.key.0].info.id.clone();
-    (world.agents[0].is_connected, world.agents[0].executor) = (false, None);
+    world.agents[0].is_connected = false;
+    world.agents[0].executor = None;
     world.agents[0].break_tunnel();
     world.pass(700);
     assert!(world.view().container("ann", "db").unwrap().state.runs());
@@ -171,7 +172,8 @@ fn containers_of_an_agent_that_is_away_stay_until_it_is_declared_gone() {
 fn a_lost_volume_is_not_replaced_by_one_of_its_name_on_another_machine() {
     let mut world = World::new();
     let db = world.run(Placement { volumes: vec!["data".to_owned()], ..container("db", 100) });
-    (world.agents[0].is_connected, world.agents[0].executor) = (false, None);
+    world.agents[0].is_connected = false;
+    world.agents[0].executor = None;
     world.agents[0].break_tunnel();
     world.settle();
     world.input(Input::AgentGone(db.agent.clone()));

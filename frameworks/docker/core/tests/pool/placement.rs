@@ -127,7 +127,8 @@ fn affinities_see_the_containers_of_their_owner_and_images() {
 
 #[test]
 fn a_read_only_copy_follows_its_containers() {
-    let (mut world, name) = (World::new(), "proffer-file-1".to_owned());
+    let mut world = World::new();
+    let name = "proffer-file-1".to_owned();
     let body = json!({"Labels": {docker_front_core::labels::COPY_READ_ONLY: "true"}});
     world.ask(Command::CreateVolume { owner: "ann".to_owned(), name: name.clone(), is_shared: false, body }).unwrap();
     let reader = |own: &str, mem| {
@@ -182,7 +183,8 @@ fn a_project_stays_together_where_its_volume_is_and_projects_spread() {
     };
     let order = [("shop", "db"), ("shop", "queue"), ("blog", "db"), ("blog", "web"), ("blog", "cache")];
     assert_eq!(order.map(|(project, name)| service(&mut world, project, name)), ["A1", "A1", "A2", "A2", "A2"]);
-    let (owner, body) = ("ann".to_owned(), json!({"Labels": {label: "wiki"}}));
+    let owner = "ann".to_owned();
+    let body = json!({"Labels": {label: "wiki"}});
     world.ask(Command::CreateVolume { owner, name: "node2/wiki_data".to_owned(), is_shared: false, body }).unwrap();
     assert_eq!(service(&mut world, "wiki", "web"), "A2");
 }

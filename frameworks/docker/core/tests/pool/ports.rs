@@ -62,7 +62,8 @@ fn a_taken_port_fails_the_start_as_with_one_engine() {
 #[test]
 fn each_agent_has_its_own_ports_if_agents_publish() {
     let mut world = World::with(|config| {
-        (config.publish, config.strategy) = (Publish::Agents, framework_core::placement::Strategy::Binpack);
+        config.publish = Publish::Agents;
+        config.strategy = framework_core::placement::Strategy::Binpack;
     });
     assert_ne!(world.run(publishing("first", &[80])).agent, world.run(publishing("second", &[80])).agent);
     let third = world.create(publishing("third", &[80])).unwrap();

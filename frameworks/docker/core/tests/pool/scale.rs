@@ -50,7 +50,8 @@ fn cost(count: usize) -> [usize; 3] {
     assert_eq!(world.view().waiting, count / 2);
     for request in requests {
         let Ok(Answer::Placed(placed)) = world.answer(request) else { panic!("not placed") };
-        let (container, key) = (&placed.container, placed.container.key.clone());
+        let container = &placed.container;
+        let key = placed.container.key.clone();
         let id = world.agent_of(container).create(&placed);
         world.ask(Command::Created { key, id }).unwrap();
         world.start(container).unwrap();
@@ -65,6 +66,7 @@ fn cost(count: usize) -> [usize; 3] {
 
 #[test]
 fn the_cost_is_linear_up_to_ten_thousand_containers() {
-    let (few, many) = (cost(400), cost(10_000));
+    let few = cost(400);
+    let many = cost(10_000);
     assert!(few.iter().zip(many).all(|(few, many)| many < few * 25 * 13 / 10), "{few:?} and {many:?}");
 }

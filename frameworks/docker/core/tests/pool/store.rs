@@ -35,7 +35,8 @@ proptest! {
         world.run(Placement { labels, command, auto_remove, has_restart_policy, ..using_everything("web") });
         world.create(container("idle", 100)).unwrap();
         world.pass(1);
-        let (old, new) = (world.view(), Pool::recover(world.config.clone(), &world.store, world.now).unwrap().view());
+        let old = world.view();
+        let new = Pool::recover(world.config.clone(), &world.store, world.now).unwrap().view();
         prop_assert_eq!((old.pool(), &old.framework), (new.pool(), &new.framework));
         prop_assert_eq!((&old.containers, &old.networks, &old.volumes), (&new.containers, &new.networks, &new.volumes));
         prop_assert_eq!(new.published.len(), 1);
@@ -44,7 +45,8 @@ proptest! {
 
     #[test]
     fn damaged_objects_are_named(kind in "containers|networks|volumes|nodes", bytes in any::<Vec<u8>>()) {
-        let (world, key) = (World::new(), format!("{kind}/x"));
+        let world = World::new();
+        let key = format!("{kind}/x");
         let error = Pool::recover(world.config, [(&key, bytes)], world.now).unwrap_err();
         prop_assert!(error.to_string().contains(&key));
     }
@@ -75,7 +77,8 @@ fn the_stored_form_stays_readable() {
 #[test]
 fn after_a_restore_the_engines_are_right_and_no_container_stops() {
     let mut world = World::new();
-    let (removed, kept) = (world.run(container("removed", 100)), world.run(container("kept", 100)));
+    let removed = world.run(container("removed", 100));
+    let kept = world.run(container("kept", 100));
     world.pass(1);
     let backup = world.store.clone();
     world.agent_of(&removed).remove(&removed.key.0);

@@ -7,7 +7,8 @@ use proto_types::AgentId;
 /// `A` is build 1 under its id in the other image store, `B` is build 2, and so on. The engine of build 9 names a registry.
 fn image(id: char) -> Option<TaggedImage> {
     let build = id.to_digit(10).or_else(|| Some(id.to_digit(19)? - 9))?;
-    let (content, time) = (build.to_string(), build.into());
+    let content = build.to_string();
+    let time = build.into();
     Some(TaggedImage { id: id.to_string(), content, created_ms: time, tagged_ms: time, is_in_registry: build == 9 })
 }
 

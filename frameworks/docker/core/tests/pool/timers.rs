@@ -36,7 +36,8 @@ fn containers_are_lost_after_a_week_without_their_agent_and_return_with_it() {
     skip_hours(&mut world, 24);
     assert_eq!(world.recorded(), ["container_lost"]);
 
-    (world.agents[0].is_connected, world.agents[0].executor) = (true, executor);
+    world.agents[0].is_connected = true;
+    world.agents[0].executor = executor;
     world.pass(400);
     assert!(world.view().container("ann", "db").unwrap().state.runs());
     assert!(world.claim(&db).is_some());

@@ -136,7 +136,8 @@ impl World {
             self.actions += 1;
             match effect {
                 Effect::Commit(_, writes) => {
-                    (self.commits, self.writes) = (self.commits + 1, self.writes + writes.len());
+                    self.commits = self.commits + 1;
+                    self.writes = self.writes + writes.len();
                     for write in writes {
                         match write.value {
                             Some(value) => self.store.insert(write.key, value),
@@ -167,7 +168,10 @@ impl World {
             }
             Action::SetDemands(demands) => self.demands = Some(demands),
             Action::Suppress => self.is_suppressed = true,
-            Action::Revive => (self.is_suppressed, self.filters) = (false, BTreeMap::new()),
+            Action::Revive => {
+                self.is_suppressed = false;
+                self.filters = BTreeMap::new();
+            }
             Action::Reconcile(queries) => self.reconcile(&queries),
             Action::StartContainer(ref agent, ref id)
             | Action::StopContainer(ref agent, ref id)
@@ -227,7 +231,8 @@ impl World {
         let id = OfferId::new(self.numbers.to_string()).unwrap();
         self.offers.insert(index, (id.clone(), agent.free.clone()));
         let mut details = OfferDetails::new(id.clone());
-        (details.kept, details.executors) = (self.kept.clone(), self.executors.clone());
+        details.kept = self.kept.clone();
+        details.executors = self.executors.clone();
         details.conditions.clone_from(&self.conditions);
         self.events.extend((!details.is_empty()).then(|| SchedulerEvent::OfferDetails(vec![details])));
         self.events.push_back(SchedulerEvent::Offers(vec![Offer {
@@ -331,7 +336,8 @@ impl World {
     /// `docker create`.
     pub(crate) fn create(&mut self, placement: Placement) -> Result<Arc<Container>, Refusal> {
         let placed = self.place(placement)?;
-        let (key, id) = (placed.container.key.clone(), self.agent_of(&placed.container).create(&placed));
+        let key = placed.container.key.clone();
+        let id = self.agent_of(&placed.container).create(&placed);
         self.ask(Command::Created { key: key.clone(), id })?;
         Ok(Arc::clone(&self.view().containers[&key]))
     }

@@ -25,7 +25,8 @@ const DIRECTORY_MODE: u64 = 1 << 31;
 /// parameter `quick` declines with 501.
 pub(crate) async fn describe_copied(call: Call, request: Request) -> Result<Response, Failure> {
     let (container, kind, name) = named_copy(&call).await?;
-    let (agent, mut paths) = (&container.agent, paths_in(request).await?);
+    let agent = &container.agent;
+    let mut paths = paths_in(request).await?;
     if paths.len() > PATHS_MAX {
         return Err(Failure::invalid(format!("a request has at most {PATHS_MAX} paths")));
     }
@@ -39,7 +40,8 @@ pub(crate) async fn describe_copied(call: Call, request: Request) -> Result<Resp
     if call.flag("quick") {
         return Err(Failure::new(StatusCode::NOT_IMPLEMENTED, "the node executor cannot read the volume"));
     }
-    let (through, mut states) = (open_copy(&call, &container, name).await?, Vec::new());
+    let through = open_copy(&call, &container, name).await?;
+    let mut states = Vec::new();
     for path in &paths {
         states.push(ask_engine(&call, agent, &through.id, path).await?);
     }

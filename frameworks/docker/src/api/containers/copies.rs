@@ -91,7 +91,8 @@ pub(super) async fn resolve(call: &Call, agent: &AgentId, host_config: &mut Valu
     let Some(Value::Array(mounts)) = host_config.get_mut("Mounts") else { return Ok(()) };
     let mut binds = Vec::new();
     for mount in std::mem::take(mounts) {
-        let (target, is_read_only) = (text(&mount["Target"]), mount["ReadOnly"] == true);
+        let target = text(&mount["Target"]);
+        let is_read_only = mount["ReadOnly"] == true;
         match copy_of(&mount)? {
             None => mounts.push(mount),
             // Unlike `Mounts`, `Binds` may name a file that only arrives before the start.
@@ -122,7 +123,8 @@ pub(super) async fn own_volume(call: &Call, agent: &AgentId, name: &str) -> Resu
 
 /// Lists a container's copies. With the parameter `changes`, it also says whether containers have changed them.
 pub(crate) async fn list_copies(call: Call, _: Request) -> Result<Response, Failure> {
-    let (container, mut listed) = (find(&call, &call.name)?, Vec::new());
+    let container = find(&call, &call.name)?;
+    let mut listed = Vec::new();
     for name in container.volumes.iter().filter(|name| copies::kind_of(name).is_some()) {
         let found = &own_volume(&call, &container.agent, name).await?["Labels"];
         let mut copy = json!({
@@ -138,7 +140,8 @@ pub(crate) async fn list_copies(call: Call, _: Request) -> Result<Response, Fail
 
 /// The container, and the kind and name of its copy in the parameter `volume`.
 pub(super) async fn named_copy(call: &Call) -> Result<(Arc<Container>, &'static str, &str), Failure> {
-    let (container, name) = (find(call, &call.name)?, call.param("volume").unwrap_or_default());
+    let container = find(call, &call.name)?;
+    let name = call.param("volume").unwrap_or_default();
     privileged::check_use(call, &container).await?;
     let kind = copies::kind_of(name).filter(|_| container.volumes.contains(name));
     let kind = kind.ok_or_else(|| Failure::invalid(format!("container {} has no copy {name}", container.name)))?;
@@ -161,7 +164,8 @@ pub(super) async fn paths_in(request: Request) -> Result<Vec<String>, Failure> {
 /// Unpacks an archive into the copy that the parameter `volume` names.
 pub(crate) async fn fill_copy(call: Call, request: Request) -> Result<Response, Failure> {
     let (container, kind, name) = named_copy(&call).await?;
-    let (agent, through) = (&container.agent, open_copy(&call, &container, name).await?);
+    let agent = &container.agent;
+    let through = open_copy(&call, &container, name).await?;
     let body =
         if kind == FILE { archive::rewrite(request.into_body(), only_first_file)?.0 } else { request.into_body() };
     // Otherwise a file would replace a directory with all that containers have written into it.

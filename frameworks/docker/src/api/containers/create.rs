@@ -60,9 +60,11 @@ async fn assign_gpus(call: &Call, body: &mut Value, mut placed: Placed) -> Resul
         && let Answer::Assigned { container, labels } =
             call.term.ask(Command::AwaitGpus(placed.container.key.clone())).await?
     {
-        (placed.container, placed.labels) = (container, labels);
+        placed.container = container;
+        placed.labels = labels;
     }
-    let (view, container) = (call.term.view(), &placed.container);
+    let view = call.term.view();
+    let container = &placed.container;
     if let Some(node) = view.nodes.get(&container.agent)
         && (container.amounts.gpus > 0 || node.info.resources.gpus() != Ok(0))
     {
@@ -86,7 +88,8 @@ async fn place(
     conditions: Conditions,
     amounts: Amounts,
 ) -> Result<Placed, Failure> {
-    let (host_config, defaults) = (&body["HostConfig"], &image.details["Config"]);
+    let host_config = &body["HostConfig"];
+    let defaults = &image.details["Config"];
     let labels = body["Labels"].as_object().into_iter().flatten();
     let mut placement = Placement {
         owner: call.owner().to_string(),
@@ -155,7 +158,8 @@ async fn create_at_engine(
     image: &images::Image,
     placed: &Placed,
 ) -> Result<Value, Failure> {
-    let (container, engines) = (&placed.container, &call.term.engines);
+    let container = &placed.container;
+    let engines = &call.term.engines;
     let agent = &container.agent;
     let wants_socket = mounts::wants_engine_socket(&body["HostConfig"]);
     let socket = async {
@@ -202,7 +206,8 @@ async fn create_at_engine(
     }
     let has_floor = reserve_memory(host_config, container.amounts);
 
-    let (url, mut notes) = (call.url(&["containers", "create"]), Vec::new());
+    let url = call.url(&["containers", "create"]);
+    let mut notes = Vec::new();
     notes.extend(container.lacks_gpus().then(|| Value::from(UNKNOWN_GPUS)));
     notes.extend(ports::loopback_warning(&container.ports, call.caller.address()).map(Value::from));
     let created = loop {

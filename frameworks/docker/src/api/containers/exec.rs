@@ -97,8 +97,14 @@ impl Execs {
 impl Exec {
     fn output(&mut self) -> Output {
         match self.complete.as_mut().map(oneshot::Receiver::try_recv) {
-            Some(Ok(())) => (self.output, self.complete) = (Output::Complete, None),
-            Some(Err(TryRecvError::Closed)) => (self.output, self.complete) = (Output::Lost, None),
+            Some(Ok(())) => {
+                self.output = Output::Complete;
+                self.complete = None;
+            }
+            Some(Err(TryRecvError::Closed)) => {
+                self.output = Output::Lost;
+                self.complete = None;
+            }
             Some(Err(TryRecvError::Empty)) | None => {}
         }
         self.output
@@ -168,7 +174,8 @@ fn is_false_success(details: &Value, output: Output, is_cli: bool) -> bool {
 
 /// Takes the first engine that knows the command, so that one that hangs delays nothing.
 async fn search(call: &Call) -> Option<String> {
-    let (view, path) = (call.term.view(), call.path(&["exec", &call.name, "json"]));
+    let view = call.term.view();
+    let path = call.path(&["exec", &call.name, "json"]);
     let mut replies: FuturesUnordered<_> =
         view.engines().map(|node| timeout(MERGE_TIMEOUT, call.term.engines.get(&node.id, &path))).collect();
     while let Some(reply) = replies.next().await {
@@ -187,7 +194,8 @@ mod tests {
 
     #[test]
     fn the_oldest_command_without_a_stream_is_forgotten() {
-        let (execs, (sender, complete)) = (Execs::default(), oneshot::channel());
+        let execs = Execs::default();
+        let (sender, complete) = oneshot::channel();
         execs.remember("long", "web", Output::Unattached);
         execs.started("long", Some(complete));
         (0..=REMEMBERED_MAX).for_each(|number| execs.remember(&number.to_string(), "web", Output::Unattached));

@@ -82,7 +82,8 @@ pub(crate) async fn update(call: Call, request: Request) -> Result<Response, Fai
     }
     let reply = post(&call, &container, Some(&body)).await?;
     if reply.status.is_success() && !text(&body["RestartPolicy"]["Name"]).is_empty() {
-        let (key, has_restart_policy) = (container.key.clone(), has_restart_policy(&body));
+        let key = container.key.clone();
+        let has_restart_policy = has_restart_policy(&body);
         call.term.ask(Command::SetRestartPolicy { key, has_restart_policy }).await?;
     }
     Ok(respond(reply))
@@ -115,7 +116,8 @@ async fn remove_link(call: &Call) -> Result<Response, Failure> {
 
 /// Agents that are away keep their containers.
 pub(crate) async fn prune(call: Call, _: Request) -> Result<Response, Failure> {
-    let (mut deleted, mut bytes) = (Vec::new(), 0_u64);
+    let mut deleted = Vec::new();
+    let mut bytes = 0_u64;
     for reply in ask_agents(&call, Method::POST, "prune").await?.into_iter().filter_map(|(_, reply)| reply) {
         let pruned = success(reply)?;
         deleted.extend(items(&pruned["ContainersDeleted"]).map(|id| text(id).to_owned()));

@@ -21,7 +21,8 @@ pub(crate) async fn list(call: Call, _: Request) -> Result<Response, Failure> {
 
 /// The caller's containers that match the query, the newest first.
 pub(crate) async fn listed(call: &Call) -> Result<Vec<Value>, Failure> {
-    let (mut call, view) = (call.clone(), call.term.view());
+    let view = call.term.view();
+    let mut call = call.clone();
     let owner = call.owner().to_string();
     let limit = match call.param("limit").map(str::parse::<i64>) {
         Some(Err(_)) => return Err(Failure::invalid("limit must be a whole number")),
@@ -33,7 +34,8 @@ pub(crate) async fn listed(call: &Call) -> Result<Vec<Value>, Failure> {
         let reference = filters.remove(name).and_then(|mut references| references.pop());
         Ok(reference.map(|one| view.container(&owner, &one).map(|found| found.created_ms)).transpose()?)
     };
-    let (since, before) = (bound("since")?, bound("before")?);
+    let since = bound("since")?;
+    let before = bound("before")?;
     if limit.is_some() {
         call.set_param("all", Some("1".to_owned()));
         call.set_param("limit", limit.filter(|_| before.is_none()).map(|limit| limit.to_string()));
@@ -57,7 +59,8 @@ pub(crate) async fn listed(call: &Call) -> Result<Vec<Value>, Failure> {
 
 /// The entries of all agents, with their times of creation.
 async fn merged(call: &Call, view: &View) -> Result<Vec<(u64, Value)>, Failure> {
-    let (owner, mut found) = (call.owner().as_str(), Vec::new());
+    let owner = call.owner().as_str();
+    let mut found = Vec::new();
     for (agent, reply) in ask_agents(call, Method::GET, "json").await? {
         let entries = match reply.map(success).transpose()? {
             Some(Value::Array(entries)) => entries,

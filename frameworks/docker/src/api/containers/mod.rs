@@ -99,18 +99,24 @@ async fn describe(call: &Call, container: &Container) -> Result<Value, Failure> 
 /// Sends a request with filters to each agent that has containers of the caller. The filters are narrowed to those
 /// containers. An agent that does not answer has no reply.
 async fn ask_agents(call: &Call, method: Method, action: &str) -> Result<Vec<(AgentId, Option<Reply>)>, Failure> {
-    let (view, filters, owner) = (call.term.view(), call.filters()?, call.owner().as_str());
+    let view = call.term.view();
+    let filters = call.filters()?;
+    let owner = call.owner().as_str();
     let mut agents: BTreeSet<&AgentId> = view.containers_of(owner).map(|container| &container.agent).collect();
     if agents.is_empty() {
         // An engine must still check the filters.
         agents.extend(view.engines().next().map(|node| &node.id));
     }
     let ask = |agent: &AgentId| {
-        let (mut call, mut filters, agent, method) = (call.clone(), filters.clone(), agent.clone(), method.clone());
+        let mut call = call.clone();
+        let mut filters = filters.clone();
+        let agent = agent.clone();
+        let method = method.clone();
         let own = [(labels::POOL, view.pool()), (labels::AGENT_ID, agent.as_str()), (labels::OWNER, owner)];
         filters.entry("label".to_owned()).or_default().extend(own.map(|(key, value)| format!("{key}={value}")));
         call.set_filters(&filters);
-        let (url, is_ready) = (call.url(&["containers", action]), view.ready(&agent).is_ok());
+        let url = call.url(&["containers", action]);
+        let is_ready = view.ready(&agent).is_ok();
         async move {
             let limit = if method == Method::GET { MERGE_TIMEOUT } else { Duration::MAX };
             let ask = || timeout(limit, call.term.engines.call(&agent, method, &url, None));

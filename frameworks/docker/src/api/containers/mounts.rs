@@ -58,7 +58,8 @@ pub(super) fn volumes(host_config: &Value) -> Vec<(String, Option<Value>)> {
     let binds = items(&host_config["Binds"]).filter_map(Bind::of).filter(Bind::is_volume);
     let binds = binds.map(|bind| volume(bind.source, &host_config["VolumeDriver"], &Value::Null, &Value::Null));
     let mounts = items(&host_config["Mounts"]).filter(|mount| is_named_volume(mount)).map(|mount| {
-        let (options, driver) = (&mount["VolumeOptions"], &mount["VolumeOptions"]["DriverConfig"]);
+        let options = &mount["VolumeOptions"];
+        let driver = &mount["VolumeOptions"]["DriverConfig"];
         volume(text(&mount["Source"]), &driver["Name"], &driver["Options"], &options["Labels"])
     });
     binds.chain(mounts).collect()

@@ -33,8 +33,8 @@ pub(super) fn requested(body: &Value, image: &Value) -> Result<Vec<PortRequest>,
             listed.push(&Value::Null);
         }
         for binding in listed {
-            let (host_ip, host_ports) =
-                (field(binding, "HostIp")?.to_owned(), host_ports(field(binding, "HostPort")?)?);
+            let host_ip = field(binding, "HostIp")?.to_owned();
+            let host_ports = host_ports(field(binding, "HostPort")?)?;
             requests.push(PortRequest { container_port, protocol, host_ip, host_ports });
         }
     }
@@ -116,7 +116,8 @@ mod tests {
         let bindings = json!({"80/tcp": [{"HostPort": "8080"}, {"hostport": "9000-9001"}]});
         let requests = with(&json!({"PortBindings": bindings, "PublishAllPorts": true})).unwrap();
         let read: Vec<_> = requests.into_iter().map(|one| (one.container_port, one.protocol, one.host_ports)).collect();
-        let (tcp, udp) = (Protocol::Tcp, Protocol::Udp);
+        let tcp = Protocol::Tcp;
+        let udp = Protocol::Udp;
         assert_eq!(
             read,
             [(53, udp, None), (80, tcp, Some(8080..=8080)), (80, tcp, Some(9000..=9001)), (81, tcp, None)]

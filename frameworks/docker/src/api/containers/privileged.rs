@@ -28,7 +28,8 @@ pub(super) async fn is_inherited(call: &Call, placed: &Placed) -> Result<bool, F
 /// Searches these containers, and those whose namespaces or volumes they have. Each is inspected once.
 async fn find_cause(call: &Call, start: impl IntoIterator<Item = &Container>) -> Result<Option<Cause>, Failure> {
     let view = call.term.view();
-    let (mut waiting, mut seen): (Vec<&Container>, _) = (start.into_iter().collect(), BTreeSet::new());
+    let mut waiting: Vec<&Container> = start.into_iter().collect();
+    let mut seen = BTreeSet::new();
     while let Some(one) = waiting.pop() {
         if !seen.insert(&one.id) {
             continue;

@@ -92,7 +92,8 @@ mod tests {
     use serde_json::json;
 
     fn resolved(mut body: Value) -> Option<Value> {
-        let (networks, containers) = (networks(&body), containers(&body["HostConfig"]));
+        let networks = networks(&body);
+        let containers = containers(&body["HostConfig"]);
         let known = |names: &[String], name: &str| names.iter().any(|one| one == name).then(|| name.to_uppercase());
         replace(&mut body, |name| known(&networks, name), |name| known(&containers, name)).map(|()| body)
     }

@@ -51,7 +51,9 @@ impl Temporary {
 impl Drop for Temporary {
     fn drop(&mut self) {
         if !self.id.is_empty() {
-            let (engines, agent, path) = (self.engines.clone(), self.agent.clone(), removal(&self.id));
+            let engines = self.engines.clone();
+            let agent = self.agent.clone();
+            let path = removal(&self.id);
             tokio::spawn(async move { engines.call(&agent, Method::DELETE, &path, None).await });
         }
     }

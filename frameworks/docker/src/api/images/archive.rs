@@ -114,7 +114,8 @@ pub(super) fn change_file(
     if unseen == Unseen::IsRefused {
         check_not_compressed(&start)?;
     }
-    let (mut changed, mut awaits_entry) = (None, false);
+    let mut changed = None;
+    let mut awaits_entry = false;
     for entry in Archive::new(input).entries()?.raw(true) {
         let mut entry = entry?;
         let mut header = entry.header().clone();
@@ -175,7 +176,8 @@ fn missing(file: &Path) -> io::Error {
 
 /// Appends an entry only if an engine finds the next header where the front does.
 fn append_unambiguous(output: &mut dyn Write, header: Header, data: &mut dyn Read) -> io::Result<()> {
-    let (kind, size) = (header.entry_type(), header.entry_size()?);
+    let kind = header.entry_type();
+    let size = header.entry_size()?;
     let ambiguous = || io::Error::other("sparse files and files above 8 GiB need the permission privileged");
     if kind.is_pax_local_extensions() || kind.is_pax_global_extensions() {
         let mut records = Vec::new();
@@ -212,7 +214,8 @@ pub(super) fn rename_images(
     let mut manifest = None;
     for entry in Archive::new(input).entries()?.raw(true) {
         let mut entry = entry?;
-        let (kind, path) = (entry.header().entry_type(), plain(&entry.header().path()?));
+        let kind = entry.header().entry_type();
+        let path = plain(&entry.header().path()?);
         check_not_compressed(path.as_os_str().as_encoded_bytes())?;
         if kind.is_file() && path == Path::new(MANIFEST) {
             manifest = Some(serde_json::from_reader::<_, Vec<Value>>(entry.take(MAX_FILE))?);
@@ -330,7 +333,8 @@ mod tests {
 
     #[test]
     fn a_context_in_another_format_passes() {
-        let (context, mut output) = (b"BZh9".repeat(300), Vec::new());
+        let context = b"BZh9".repeat(300);
+        let mut output = Vec::new();
         let unchanged = |text: &str| Ok(text.to_owned());
         change_file(&mut context.as_slice(), &mut output, Path::new("Dockerfile"), Unseen::Passes, unchanged).unwrap();
         assert_eq!(output, context);
@@ -338,7 +342,8 @@ mod tests {
     }
 
     fn checked(mut context: &[u8]) -> io::Result<Vec<u8>> {
-        let (mut output, file) = (Vec::new(), Path::new("Dockerfile"));
+        let mut output = Vec::new();
+        let file = Path::new("Dockerfile");
         change_file(&mut context, &mut output, file, Unseen::IsRefused, |text| Ok(text.repeat(2))).map(|()| output)
     }
 

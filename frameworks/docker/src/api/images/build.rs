@@ -75,7 +75,9 @@ pub(crate) async fn build(mut call: Call, request: Request) -> Result<Response, 
         (Platform::Checked(platform), Unseen::IsRefused)
     };
     let arguments = arguments.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
-    let (lookup, target, runtime) = (call.clone(), agent.clone(), Handle::current());
+    let lookup = call.clone();
+    let target = agent.clone();
+    let runtime = Handle::current();
     let change = move |text: &str| {
         let failed = Cell::new(None);
         let text = dockerfile::with_private_names(text, &arguments, &platform, |name| {

@@ -83,7 +83,8 @@ impl BuildClaim {
 
 impl Drop for BuildClaim {
     fn drop(&mut self) {
-        let (term, key) = (Arc::clone(&self.term), self.placed.container.key.clone());
+        let term = Arc::clone(&self.term);
+        let key = self.placed.container.key.clone();
         tokio::spawn(async move { term.ask(Command::Abandon(key)).await.map(drop) });
     }
 }

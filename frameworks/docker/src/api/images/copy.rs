@@ -58,7 +58,8 @@ pub(super) fn id_at(call: &Call, image: &Image, agent: &AgentId) -> String {
 /// Like [`copy`]. If that takes longer than a client waits for `create`, it goes on.
 pub(crate) async fn ensure(call: &Call, image: &Image, agent: &AgentId) -> Result<String, Failure> {
     timeout_at(image.asked_at + CREATE_TIMEOUT, copy(call, image, agent)).await.unwrap_or_else(|_| {
-        let (name, view) = (shown_name(call, &image.name), call.term.view());
+        let name = shown_name(call, &image.name);
+        let view = call.term.view();
         Err(Failure::unavailable(format!("image {name} is on its way to agent {}; ask again", view.hostname(agent))))
     })
 }
@@ -70,7 +71,8 @@ pub(super) async fn copy(call: &Call, image: &Image, agent: &AgentId) -> Result<
     }
     let key = format!("image {} {} {agent}", image.stored(), image.id);
     call.term.in_flight.run(key, copy_now(call.clone(), image.clone(), agent.clone())).await.map_err(|failure| {
-        let (name, view) = (shown_name(call, &image.name), call.term.view());
+        let name = shown_name(call, &image.name);
+        let view = call.term.view();
         let message = format!("image {name} cannot be copied to agent {}: {failure}", view.hostname(agent));
         records::never_not_found(Failure::new(failure.status, message))
     })?;

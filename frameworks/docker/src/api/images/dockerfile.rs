@@ -35,7 +35,8 @@ pub(super) fn with_private_names(
 ) -> Result<String, UnclearBase> {
     let mut arguments = BTreeMap::new();
     let mut stages = BTreeSet::new();
-    let (mut is_in_stage, mut written_platforms) = (false, 0);
+    let mut is_in_stage = false;
+    let mut written_platforms = 0;
     let mut result = String::new();
     for instruction in instructions(dockerfile.trim_start_matches('\u{feff}')) {
         let lines = instruction.lines().filter(|line| !is_comment(line));
@@ -123,7 +124,10 @@ fn is_comment(line: &str) -> bool {
 
 /// Splits the text after each line that is not continued.
 fn instructions(text: &str) -> Vec<&str> {
-    let (mut found, mut start, mut end, mut is_continued) = (Vec::new(), 0, 0, false);
+    let mut found = Vec::new();
+    let mut start = 0;
+    let mut end = 0;
+    let mut is_continued = false;
     for line in text.split_inclusive('\n') {
         end += line.len();
         if !is_comment(line) && !line.trim().is_empty() {

@@ -85,7 +85,8 @@ pub(super) async fn locate(call: &Call, stored: &str) -> Result<Option<Image>, F
 
 /// Like [`locate`], and records what this request has done with the tag.
 pub(super) async fn locate_after(call: &Call, stored: &str, change: &TagChange) -> Result<Option<Image>, Failure> {
-    let (asked_at, name) = (Instant::now(), Name::parse(stored).ok().filter(|name| name.digest.is_none()));
+    let asked_at = Instant::now();
+    let name = Name::parse(stored).ok().filter(|name| name.digest.is_none());
     for _ in 0..ATTEMPTS_MAX {
         let before = tags::record(call, stored);
         let answers = ask(call, stored, before.as_deref(), change).await?;
@@ -111,14 +112,18 @@ pub(super) async fn locate_after(call: &Call, stored: &str, change: &TagChange) 
 }
 
 async fn ask(call: &Call, stored: &str, record: Option<&Tag>, change: &TagChange) -> Result<Answers, Failure> {
-    let (agents, path) = (agents(call), call.path(&["images", stored, "json"]));
+    let agents = agents(call);
+    let path = call.path(&["images", stored, "json"]);
     let mut asked = FuturesUnordered::new();
     for (rank, agent) in agents.iter().enumerate() {
         let answer = records::inspect(call, agent, &path);
         asked.push(async move { (rank, answer.await) });
     }
-    let (mut answers, mut failure, mut is_found) = (Vec::new(), None, false);
-    let (mut deadline, mut first_has_answered) = (Instant::now() + ANSWER_TIMEOUT, false);
+    let mut answers = Vec::new();
+    let mut failure = None;
+    let mut is_found = false;
+    let mut deadline = Instant::now() + ANSWER_TIMEOUT;
+    let mut first_has_answered = false;
     while let Ok(Some((rank, answer))) = timeout_at(deadline, asked.next()).await {
         is_found |= match (change.agent(), &answer) {
             (Some(agent), Ok(_)) => agents[rank] == *agent,

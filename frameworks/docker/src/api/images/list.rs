@@ -45,7 +45,8 @@ pub(crate) async fn usage(call: &Call) -> Result<Vec<Value>, Failure> {
     let mut images = shown(&call, merged(&call).await?);
     // Engines only count these in their own `df`, which reads every volume and container.
     for image in &mut images {
-        (image["SharedSize"], image["Containers"]) = ((-1).into(), (-1).into());
+        image["SharedSize"] = (-1).into();
+        image["Containers"] = (-1).into();
     }
     Ok(images)
 }
@@ -69,7 +70,9 @@ pub(super) async fn merged(call: &Call) -> Result<Vec<Value>, Failure> {
 
 async fn merged_and_unanswered(call: &Call) -> Result<(Vec<Value>, BTreeSet<String>), Failure> {
     let replies = call.term.engines.all(Method::GET, &call.url(&["images", "json"])).await;
-    let (mut lists, mut failure, unanswered) = (Vec::new(), None, call.term.unanswered(&replies));
+    let mut lists = Vec::new();
+    let mut failure = None;
+    let unanswered = call.term.unanswered(&replies);
     for (_, reply) in replies {
         match reply.map_err(Failure::from).and_then(success) {
             Ok(Value::Array(list)) => lists.push(list),
@@ -79,7 +82,8 @@ async fn merged_and_unanswered(call: &Call) -> Result<(Vec<Value>, BTreeSet<Stri
     if let Some(failure) = failure.filter(|_| lists.is_empty()) {
         return Err(failure);
     }
-    let (mut images, mut versions) = (BTreeMap::new(), BTreeMap::<String, BTreeSet<String>>::new());
+    let mut images = BTreeMap::new();
+    let mut versions = BTreeMap::<String, BTreeSet<String>>::new();
     for image in lists.into_iter().flatten() {
         let id = text(&image, "Id").unwrap_or_default().to_owned();
         for tag in tags(&image) {

@@ -117,7 +117,8 @@ pub(crate) async fn history(call: Call, _: Request) -> Result<Response, Failure>
 pub(crate) async fn tag(mut call: Call, _: Request) -> Result<Response, Failure> {
     call.param("repo").ok_or_else(|| Failure::invalid("repo: the new name is missing"))?;
     set_target(&mut call)?;
-    let (image, agent) = (find(&call, &call.name).await?, build_agent(&call)?);
+    let image = find(&call, &call.name).await?;
+    let agent = build_agent(&call)?;
     copy::copy(&call, &image, &agent).await?;
     let id = copy::id_at(&call, &image, &agent);
     // If the copy has another id, the tag is set at the original too, so that both tags show the same id.

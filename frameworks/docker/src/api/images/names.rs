@@ -59,7 +59,8 @@ mod tests {
 
     #[test]
     fn users_get_their_own_names_back_and_not_those_of_others() {
-        let (alice, other) = (Namespace::of("alice"), Namespace::of("Alice"));
+        let alice = Namespace::of("alice");
+        let other = Namespace::of("Alice");
         for text in ["app", "app:1", "team/app:V1", "registry.example:5000/team/app:1", "a__b/c"] {
             let stored = alice.stored(&Name::parse(text).unwrap()).to_string();
             assert_eq!(Name::parse(&stored).unwrap().to_string(), stored);

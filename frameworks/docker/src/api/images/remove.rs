@@ -67,7 +67,9 @@ async fn delete(call: &Call, stored: &str) -> Result<Vec<Value>, Failure> {
 /// Agents with the current image come last, so that the tag still works if an engine refuses. If `stored` is the id of an
 /// image, its copies with other ids go too.
 async fn delete_with_copies(call: &Call, stored: &str, by_id: Option<&Image>) -> Result<Vec<Value>, Failure> {
-    let (mut removed, mut gone, mut is_found) = (Vec::new(), BTreeSet::new(), tags::exists(call, stored).await);
+    let mut removed = Vec::new();
+    let mut gone = BTreeSet::new();
+    let mut is_found = tags::exists(call, stored).await;
     if is_found {
         let tag = Name::parse(stored)?.tagged();
         removed.push(json!({"Untagged": tag}));
@@ -140,7 +142,8 @@ async fn prune_engines(call: &Call, kind: &str, field: &str, mut removed: Vec<Va
     let path = call.url(&[kind, "prune"]);
     let agents = find::agents(call);
     let replies = agents.iter().map(|agent| call.term.engines.call(agent, Method::POST, &path, None));
-    let (mut bytes, mut failure) = (None, None);
+    let mut bytes = None;
+    let mut failure = None;
     for reply in futures::future::join_all(replies).await {
         match reply.map_err(Failure::from).and_then(success) {
             Ok(report) => {

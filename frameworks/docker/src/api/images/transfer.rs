@@ -174,7 +174,8 @@ async fn saved_names(call: &Call) -> Result<Vec<String>, Failure> {
     let in_query = call.query.iter().filter(|(key, _)| key == "names").map(|(_, name)| name);
     let mut names = Vec::new();
     for reference in in_query.chain([&call.name]).filter(|name| !name.is_empty()) {
-        let (before, start) = (names.len(), format!("{}:", Name::parse(reference)?));
+        let before = names.len();
+        let start = format!("{}:", Name::parse(reference)?);
         names.extend(images.iter().flat_map(list::tags).filter(|tag| tag.starts_with(&start)).map(str::to_owned));
         if names.len() == before {
             names.push(reference.clone());

@@ -23,7 +23,8 @@ const BUILTIN: [&str; 3] = ["bridge", "host", "none"];
 
 pub(crate) async fn create(call: Call, request: Request) -> Result<Response, Failure> {
     let body = access::network(&call.caller, &super::body(request).await?)?;
-    let (owner, name) = (call.owner().as_str().to_owned(), text(&body, "Name").unwrap_or_default().to_owned());
+    let owner = call.owner().as_str().to_owned();
+    let name = text(&body, "Name").unwrap_or_default().to_owned();
     let is_overlay = body["Driver"] == "overlay";
     // Engines list these drivers, but refuse further networks with them.
     let is_reserved = body["Driver"] == "host" || body["Driver"] == "null";
@@ -105,7 +106,8 @@ pub(crate) async fn connect(call: Call, request: Request) -> Result<Response, Fa
     };
     // The record of such a network would lock the caller out of the container.
     engine::check_permission(&call, &network)?;
-    let (id, key) = (network.id.clone(), container.key.clone());
+    let id = network.id.clone();
+    let key = container.key.clone();
     call.term.ask(Command::ConnectNetwork { id: id.clone(), key: key.clone() }).await?;
     let connected = match ensure(&call, &network, &container.agent).await {
         Ok(()) => send(&call, &network.name, &container, &body).await,
@@ -214,7 +216,8 @@ fn listed(call: &Call) -> Vec<Listed> {
 }
 
 fn describe(call: &Call, network: &Network) -> Value {
-    let (body, addresses) = (&network.body, &network.body["IPAM"]);
+    let body = &network.body;
+    let addresses = &network.body["IPAM"];
     json!({
         "Name": network.name,
         "Id": network.id,

@@ -74,7 +74,9 @@ async fn subscribe(call: &Call, agent: &AgentId) -> Option<Response> {
 
 /// Follows each agent until the client has gone, or until the time in `until`. Returns whether no event is missing.
 async fn follow_all(call: Call, opened: Vec<(AgentId, Option<Response>)>, sender: Sender) -> bool {
-    let (mut followed, mut followers, mut views) = (BTreeSet::new(), JoinSet::new(), call.term.views());
+    let mut followed = BTreeSet::new();
+    let mut followers = JoinSet::new();
+    let mut views = call.term.views();
     for (agent, answer) in opened {
         followed.insert(agent.clone());
         followers.spawn(follow(call.clone(), agent, answer, sender.clone()));

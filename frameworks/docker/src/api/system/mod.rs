@@ -52,8 +52,8 @@ pub(super) async fn info(call: Call, _: Request) -> Result<Response, Failure> {
     let mut info = object(&oldest_engine(&view)?.engine.info);
     let states: Vec<ContainerState> = view.containers_of(call.owner().as_str()).map(|one| one.state).collect();
     let count = |wanted: &[ContainerState]| states.iter().filter(|state| wanted.contains(state)).count();
-    let (running, paused) =
-        (count(&[ContainerState::Running, ContainerState::Restarting]), count(&[ContainerState::Paused]));
+    let running = count(&[ContainerState::Running, ContainerState::Restarting]);
+    let paused = count(&[ContainerState::Paused]);
     // Agents may share an engine. Its id alone is not enough, because cloned machines have the same.
     let identity = |info: &Value| ["ID", "Name", "DockerRootDir"].map(|key| info[key].to_string());
     let engines: BTreeMap<_, _> = view.engines().map(|node| (identity(&node.engine.info), &node.engine.info)).collect();

@@ -17,7 +17,9 @@ const CLOCK_SKEW: u64 = 2;
 
 /// Rewrites the filters that name objects in a way that only the front knows.
 pub(super) fn translate_filters(call: &mut Call) -> Result<(), Failure> {
-    let (mut filters, view, owner) = (call.filters()?, call.term.view(), call.owner().as_str());
+    let mut filters = call.filters()?;
+    let view = call.term.view();
+    let owner = call.owner().as_str();
     for (key, values) in &mut filters {
         let translate = |value: &String| match key.as_str() {
             "container" => view.container(owner, value).map(|found| found.id.clone()).into_iter().collect(),
@@ -95,7 +97,9 @@ impl Visible {
     }
 
     fn show_record(&mut self, view: &View, event: &mut Value) -> Option<()> {
-        let (owner, actor, kind) = (self.call.owner().as_str(), &event["Actor"], event["Type"].as_str()?);
+        let owner = self.call.owner().as_str();
+        let actor = &event["Actor"];
+        let kind = event["Type"].as_str()?;
         let name = if kind == "network" { &actor["Attributes"]["name"] } else { &actor["ID"] }.as_str()?;
         // The record of this name, whoever owns it: its owner, its id and its creation.
         let record = |view: &View| match kind {

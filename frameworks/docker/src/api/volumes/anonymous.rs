@@ -25,7 +25,8 @@ fn is_anonymous(call: &Call, name: &str) -> bool {
 
 /// The caller's in these lists, each once although agents may share an engine.
 fn own(call: &Call, lists: Vec<(AgentId, Result<Reply, Error>)>) -> Vec<(AgentId, Value)> {
-    let (mut found, mut names) = (Vec::new(), BTreeSet::new());
+    let mut found = Vec::new();
+    let mut names = BTreeSet::new();
     for (agent, reply) in lists {
         let Ok(reply) = reply else { continue };
         for volume in reply.body["Volumes"].as_array().into_iter().flatten().filter(|one| records::is_own(call, one)) {
@@ -43,7 +44,8 @@ pub(super) async fn all(call: &Call) -> (Vec<Listed>, BTreeSet<String>) {
     let (all, unused) = tokio::join!(ask("/volumes"), ask(UNUSED));
     let errors = [&all, &unused].into_iter().flat_map(|replies| call.term.unanswered(replies));
     let warnings = errors.map(|error| format!("anonymous volumes may be missing: {error}")).collect();
-    let (all, unused) = (own(call, all), own(call, unused));
+    let all = own(call, all);
+    let unused = own(call, unused);
     let unused: BTreeSet<_> = unused.iter().map(|(_, volume)| text(volume, "Name")).collect();
     let listed =
         |details: Value| Listed { is_used: !unused.contains(&text(&details, "Name")), is_builtin: false, details };

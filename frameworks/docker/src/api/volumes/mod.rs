@@ -54,7 +54,8 @@ pub(crate) fn is_shared(body: &Value) -> bool {
 
 /// Records a volume with the checked body of its creation, unless the caller has one of that name.
 pub(crate) async fn find_or_create(call: &Call, name: &str, body: Value) -> Result<Arc<Volume>, Failure> {
-    let (owner, name) = (call.owner().to_string(), name.to_owned());
+    let owner = call.owner().to_string();
+    let name = name.to_owned();
     match call.term.ask(Command::CreateVolume { owner, name, is_shared: is_shared(&body), body }).await? {
         Answer::Volume(volume) => Ok(volume),
         _ => Err(Failure::internal("the volume was not recorded")),
@@ -82,7 +83,8 @@ pub(crate) async fn create(call: Call, request: Request) -> Result<Response, Fai
 
 /// Engines only list some plugins after their first use, so one is asked for a volume, which is removed at once.
 async fn check_driver(call: &Call, body: &Value) -> Result<(), Failure> {
-    let (engines, agent) = (&call.term.engines, call.term.view().build_agent(&Conditions::default())?.id.clone());
+    let engines = &call.term.engines;
+    let agent = call.term.view().build_agent(&Conditions::default())?.id.clone();
     let trial = records::labelled(call, "", body);
     let created = success(engines.call(&agent, Method::POST, "/volumes/create", Some(&trial)).await?)?;
     let path = call.path(&["volumes", text(&created, "Name").unwrap_or_default()]);

@@ -69,7 +69,8 @@ pub(in crate::api) async fn delete(term: &Term, volume: &Volume, even_if_unowned
         Some(_) => volume.earlier_agents.contains(agent.as_str()) && view.ready(agent).is_ok(),
         None => volume.is_shared && view.ready(agent).is_ok(),
     };
-    let (agents, path) = (view.nodes.keys().filter(is_there).collect::<Vec<_>>(), format!("/volumes/{}", volume.name));
+    let agents = view.nodes.keys().filter(is_there).collect::<Vec<_>>();
+    let path = format!("/volumes/{}", volume.name);
     for agent in agents {
         view.ready(agent)?;
         if copies::kind_of(&volume.name).is_some() {

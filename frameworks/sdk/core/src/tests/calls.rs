@@ -356,7 +356,8 @@ fn the_offers_of_a_refused_gang_are_given_back() {
     let acceptances = vec![acceptance("o1", &["a"]), acceptance("o2", &["b"])];
     world.user(UserCall::Accept { acceptances, all_or_nothing: true });
     let (call, _) = world.call();
-    let (aborted, conflict) = (Some(RejectionKind::GangAborted), Some(RejectionKind::Conflict));
+    let aborted = Some(RejectionKind::GangAborted);
+    let conflict = Some(RejectionKind::Conflict);
     world.reply(call, verdicts(&[("a", aborted), ("b", conflict)]));
     let (_, decline) = world.call();
     let filters = Filters { refuse: Duration::ZERO };

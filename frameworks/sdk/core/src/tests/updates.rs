@@ -257,7 +257,8 @@ fn a_long_wait_for_a_state_is_reported_every_ten_minutes() {
     for (agent, reason) in [(None, "name the task's agent"), (Some(agent()), "has not reached the leader")] {
         let mut world = World::subscribed();
         world.user(UserCall::Reconcile(vec![Query { task: id("old"), agent }]));
-        let (retry_after, mut times) = (Duration::from_secs(5), Vec::new());
+        let retry_after = Duration::from_secs(5);
+        let mut times = Vec::new();
         for seconds in (0..700).step_by(5) {
             let (call, _) = world.call();
             let answers = vec![Answer::Recovering { task: id("old"), retry_after }];

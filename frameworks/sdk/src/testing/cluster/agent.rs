@@ -109,7 +109,8 @@ impl Agent {
     fn carry_out(&mut self, body: Body, environment: &mut Environment) {
         match body {
             Body::ToMaster(link, message) => {
-                let (link, principal) = (LinkId(link.0), Principal::anonymous());
+                let link = LinkId(link.0);
+                let principal = Principal::anonymous();
                 environment.to_master.push_back(master_core::Input::Agent { link, principal, message });
             }
             Body::CloseLink(link, _) => {

@@ -77,7 +77,8 @@ impl Competitor {
     pub(super) fn answer(&mut self, event: &Event) -> Vec<Input> {
         let calls = match event {
             Event::Subscribed { framework, session, .. } => {
-                (self.id, self.session) = (Some(framework.clone()), Some(session.clone()));
+                self.id = Some(framework.clone());
+                self.session = Some(session.clone());
                 let demands = vec![Demand::new("queue", &self.template.resources, WAITING_TASKS)];
                 vec![Call::SetDemands(SetDemands { demands, ..SetDemands::default() })]
             }
@@ -103,7 +104,8 @@ impl Competitor {
     fn fill(&mut self, offer: &Offer) -> Call {
         let mut packing = Packing::new(offer);
         let tasks: Vec<_> = std::iter::from_fn(|| self.next_task(&mut packing)).take(ACCEPT_TASKS_MAX).collect();
-        let (offers, filters) = (vec![offer.id.clone()], Filters::default());
+        let offers = vec![offer.id.clone()];
+        let filters = Filters::default();
         if tasks.is_empty() {
             return Call::Decline { offers, filters };
         }

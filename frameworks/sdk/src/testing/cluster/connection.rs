@@ -136,7 +136,8 @@ impl Cluster {
             _ if self.connection.is_down => self.connection.end(connection, broken()),
             Err(invalid) => self.connection.end(connection, invalid.into()),
             Ok(request) => {
-                let (principal, request) = (Principal::anonymous(), Box::new(request));
+                let principal = Principal::anonymous();
+                let request = Box::new(request);
                 self.give(Input::Subscribe { connection, principal, request });
             }
         }

@@ -165,7 +165,8 @@ impl Cluster {
 
     /// Writes to the registry take no time, so all effects leave at once.
     fn give(&mut self, input: Input) -> Option<Answer> {
-        let (mut effects, mut answer) = (Vec::new(), None);
+        let mut effects = Vec::new();
+        let mut answer = None;
         self.master.handle(self.environment.now, input, &mut effects);
         for effect in effects {
             match effect.body {
@@ -202,7 +203,8 @@ impl Cluster {
             ToAgent::Launch(_) => self.idle_rounds = 0,
             _ => {}
         }
-        let (link, epoch) = (agent_core::LinkId(link.0), self.master.epoch());
+        let link = agent_core::LinkId(link.0);
+        let epoch = self.master.epoch();
         agent.handle(agent_core::Input::FromMaster { link, epoch, message }, &mut self.environment);
     }
 

@@ -92,7 +92,8 @@ impl Cluster {
     }
 
     pub fn drain_agent(&mut self, hostname: &str, deadline: Option<Duration>) -> Result<(), InvalidStep> {
-        let (agent, max_grace) = (self.agent_id(hostname)?, None);
+        let agent = self.agent_id(hostname)?;
+        let max_grace = None;
         self.operate(OperatorCall::DrainAgent { agent, max_grace, deadline, mark_gone: false, let_jobs_finish: true })
     }
 

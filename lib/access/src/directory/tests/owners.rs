@@ -19,7 +19,8 @@ impl World {
     }
 
     fn set_task_users(&mut self, is_separate: bool, uids: &str) {
-        let (ann, wanted) = (self.user("ann"), TaskUsers { is_separate, uids: uids.parse().unwrap() });
+        let ann = self.user("ann");
+        let wanted = TaskUsers { is_separate, uids: uids.parse().unwrap() };
         self.run(|directory| directory.set_task_users(&ann, wanted)).unwrap();
     }
 }
@@ -65,7 +66,8 @@ fn no_number_is_given_twice() {
 fn a_group_gets_an_account_only_from_somebody_who_may_run_as_it() {
     let mut world = World::new();
     world.add("ann", "olga", "operator").unwrap();
-    let (ann, olga) = (world.user("ann"), world.user("olga"));
+    let ann = world.user("ann");
+    let olga = world.user("olga");
     assert!(world.run(|all| all.set_group_user(&olga, "/shop", Some("shop"))).unwrap_err().contains("run-as:shop"));
     assert!(world.run(|all| all.set_group_user(&ann, "/shop", Some("root"))).is_err());
     world.run(|all| all.set_group_user(&ann, "/shop", Some("shop"))).unwrap();

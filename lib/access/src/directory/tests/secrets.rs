@@ -61,7 +61,8 @@ fn a_published_state_only_counts_once_its_values_have_arrived() {
     world.set("first").unwrap();
     let mut secret = Secret { taken_by: Some("marathon".into()), ..world.0.secrets.get(key()).unwrap().clone() };
     secret.versions.extend([2, 3].map(|number| (number, Version::default())));
-    (secret.current, secret.last) = (3, 3);
+    secret.current = 3;
+    secret.last = 3;
     let mut sent = None;
     loop {
         match world.0.secrets.publish(key(), secret.clone(), sent.take()).unwrap() {

@@ -156,7 +156,8 @@ mod tests {
 
     #[test]
     fn what_an_agent_cannot_do_is_named_with_its_field() {
-        let (process, image) = (json!({"type": "MESOS"}), json!({"docker": {"image": "i"}}));
+        let process = json!({"type": "MESOS"});
+        let image = json!({"docker": {"image": "i"}});
         let private = json!({"ipcInfo": {"mode": "PRIVATE", "shmSize": 64}});
         assert_eq!(refused(image.clone(), private.clone()), None);
         assert_eq!(refused(image.clone(), json!({"seccomp": {"profileName": "default.json"}})), None);

@@ -62,7 +62,8 @@ impl Parameter {
     #[must_use]
     pub fn volume(&self) -> Option<HostVolume> {
         let mut parts = self.value.split(':');
-        let (host_path, container_path) = (parts.next()?, parts.next()?);
+        let host_path = parts.next()?;
+        let container_path = parts.next()?;
         let mode = match parts.next() {
             None | Some("rw") => ReadMode::ReadWrite,
             Some("ro") => ReadMode::ReadOnly,

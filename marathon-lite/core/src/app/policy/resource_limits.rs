@@ -23,7 +23,8 @@ impl AppDefinition {
 }
 
 fn of_label(app: &AppDefinition, at: &str, report: &Report) -> Option<ResourceLimits> {
-    let (text, path) = (app.labels.get(LABEL)?, format!("{at}/labels/{LABEL}"));
+    let text = app.labels.get(LABEL)?;
+    let path = format!("{at}/labels/{LABEL}");
     let Some(value) = serde_json::from_str::<Value>(text).ok().filter(Value::is_object) else {
         report
             .refuse(&path, format!(r#"must be an object such as {{"cpus": 2, "mem": "unlimited"}}, but is '{text}'"#));

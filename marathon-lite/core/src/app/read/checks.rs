@@ -19,7 +19,8 @@ fn health_check(item: &Item<'_>) -> Option<HealthCheck> {
     let names = HealthProtocol::ALL.map(|protocol| (protocol.name(), protocol));
     let protocol = fields.read("protocol", |item| item.choice(&names)).unwrap_or(HealthProtocol::Http);
     let defaults = HealthCheck::new(protocol, None);
-    let (number, index) = (fields.read("port", Item::port), fields.read("portIndex", Item::port));
+    let number = fields.read("port", Item::port);
+    let index = fields.read("portIndex", Item::port);
     if number.is_some() && index.is_some() {
         item.refuse("must specify either a 'port' or a 'portIndex', not both");
     }
@@ -30,8 +31,8 @@ fn health_check(item: &Item<'_>) -> Option<HealthCheck> {
     }
     let seconds = |key, default: Duration| fields.read(key, Item::seconds).unwrap_or(default);
     // As in Marathon, fields of other protocols mean nothing: clients send all of them with every check.
-    let (path, ignore_http_1xx) =
-        (fields.read("path", |item| item.text().map(str::to_owned)), fields.read("ignoreHttp1xx", Item::flag));
+    let path = fields.read("path", |item| item.text().map(str::to_owned));
+    let ignore_http_1xx = fields.read("ignoreHttp1xx", Item::flag);
     let command = fields.read("command", |item| item.object()?.required("value")?.non_empty_text());
     let asks_command = protocol == HealthProtocol::Command;
     Some(HealthCheck {

@@ -87,7 +87,9 @@ pub(crate) fn artifact(item: &Item<'_>) -> Option<Artifact> {
         Some(path)
     });
     let flag = |key, default| fields.read(key, Item::flag).unwrap_or(default);
-    let (extract, executable, cache) = (flag("extract", true), flag("executable", false), flag("cache", false));
+    let extract = flag("extract", true);
+    let executable = flag("executable", false);
+    let cache = flag("cache", false);
     Some(Artifact { uri: address(&fields.required("uri")?)?, extract, executable, cache, dest_path })
 }
 

@@ -222,7 +222,8 @@ fn port_definition(item: &Item<'_>) -> Option<PortDefinition> {
 /// The container's ports, by their name of today or that of before 1.5. Both may be there if they say the same.
 fn port_mappings(container: Option<&Fields<'_>>, docker: Option<&Fields<'_>>) -> Option<Vec<PortMapping>> {
     let read = |fields: Option<&Fields<'_>>| fields?.read("portMappings", |item| item.each(port_mapping));
-    let (current, legacy) = (read(container), read(docker));
+    let current = read(container);
+    let legacy = read(docker);
     match (current, legacy) {
         (Some(current), Some(legacy)) if !current.is_empty() && !legacy.is_empty() && current != legacy => {
             if let Some(item) = docker.and_then(|docker| docker.get("portMappings")) {

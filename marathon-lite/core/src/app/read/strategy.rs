@@ -19,7 +19,8 @@ pub(super) fn read(fields: &Fields<'_>, update: &mut AppUpdate) {
     update.unreachable_strategy = fields.read("unreachableStrategy", unreachable_strategy);
     let strategy = fields.read("upgradeStrategy", upgrade_strategy);
     let (strategy, extensions) = strategy.unzip();
-    (update.upgrade_strategy, update.extensions) = (strategy, extensions.unwrap_or_default());
+    update.upgrade_strategy = strategy;
+    update.extensions = extensions.unwrap_or_default();
     update.residency = fields.read("residency", residency);
 }
 

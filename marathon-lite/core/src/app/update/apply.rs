@@ -42,14 +42,20 @@ fn set<T>(value: &mut T, sent: Option<T>) {
 /// `cmd` and `args` exclude each other, so whichever is sent alone drives the other out.
 fn apply_command(mut update: AppUpdate, app: &mut AppDefinition) -> AppUpdate {
     match (update.cmd.take(), update.args.take()) {
-        (Some(cmd), None) => (app.cmd, app.args) = (Some(cmd), Vec::new()),
+        (Some(cmd), None) => {
+            app.cmd = Some(cmd);
+            app.args = Vec::new();
+        }
         (None, Some(args)) => {
             if !args.is_empty() {
                 app.cmd = None;
             }
             app.args = args;
         }
-        (Some(cmd), Some(args)) => (app.cmd, app.args) = (Some(cmd), args),
+        (Some(cmd), Some(args)) => {
+            app.cmd = Some(cmd);
+            app.args = args;
+        }
         (None, None) => {}
     }
     set(&mut app.executor, update.executor.take());

@@ -42,7 +42,8 @@ impl Canary {
     #[must_use]
     pub fn describe(self, steps: &[CanaryStep], instances: u32) -> Option<String> {
         let step = steps.get(self.step)?;
-        let (number, of) = (self.step + 1, steps.len());
+        let number = self.step + 1;
+        let of = steps.len();
         let size = count(step.size.of(instances).into(), "new instance");
         Some(match self.good_since {
             Some(_) if step.manual => format!("canary step {number} of {of}: waiting for promotion with {size}"),

@@ -10,11 +10,14 @@ impl RunSpec {
         }
         match (self, before) {
             (Self::App(after), Self::App(before)) => {
-                let (version, version_info) = (before.version, before.version_info);
+                let version = before.version;
+                let version_info = before.version_info;
                 AppDefinition { version, version_info, ..after.scaled_like(before) } != **before
             }
             (Self::Pod(after), Self::Pod(before)) => {
-                let (instances, version, version_info) = (before.instances, before.version, before.version_info);
+                let instances = before.instances;
+                let version = before.version;
+                let version_info = before.version_info;
                 PodDefinition { instances, version, version_info, ..PodDefinition::clone(after) } != **before
             }
             _ => true,

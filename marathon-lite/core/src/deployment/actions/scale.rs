@@ -22,10 +22,12 @@ pub struct Scale<'a> {
 pub fn scale(input: &Scale<'_>) -> Decision {
     let wanted = input.instances.saturating_sub(input.ended);
     let count = |of: fn(&InstanceView) -> bool| input.views.iter().filter(|view| of(view)).count() as u32;
-    let (active, staying) = (count(|view| view.active), count(InstanceView::stays));
+    let active = count(|view| view.active);
+    let staying = count(InstanceView::stays);
     let good = count(|view| view.stays() && (!view.is_latest || view.took_over()));
     let placed = if input.replaces_drained { staying } else { active };
-    let (kill, launch) = (staying.saturating_sub(wanted), wanted.saturating_sub(placed));
+    let kill = staying.saturating_sub(wanted);
+    let launch = wanted.saturating_sub(placed);
     let remaining = active.saturating_sub(staying) + kill + wanted.saturating_sub(good);
     let outcome = if remaining == 0 {
         Outcome::Finished

@@ -43,7 +43,8 @@ fn fields(spec: &RunSpec) -> Map<String, Value> {
 fn compare(prefix: &str, before: &Map<String, Value>, after: &Map<String, Value>, names: &mut Vec<String>) {
     let empty = Value::Object(Map::new());
     for name in before.keys().chain(after.keys()).collect::<BTreeSet<_>>() {
-        let (old, new) = (before.get(name), after.get(name));
+        let old = before.get(name);
+        let new = after.get(name);
         if old == new {
             continue;
         }

@@ -61,7 +61,8 @@ impl Deployment {
     #[must_use]
     pub fn describe(&self, action: &Action) -> String {
         let id = &action.id;
-        let (before, after) = (RunSpec::find(&self.original, id), RunSpec::find(&self.target, id));
+        let before = RunSpec::find(&self.original, id);
+        let after = RunSpec::find(&self.target, id);
         match (action.kind, before, after) {
             (ActionKind::StartApplication, ..) => format!("create {id}"),
             (ActionKind::StopApplication, ..) | (_, _, None) => format!("remove {id}"),

@@ -18,7 +18,8 @@ fn decide(deployment: &mut Deployment, id: &str, instances: &[Arc<Instance>], no
 
 #[test]
 fn actions_finish_in_any_order_and_steps_follow() {
-    let (original, target) = (tree(&["/a", "/b", "/gone"]), tree(&["/a*2@2/1", "/b*2@2/1", "/c: /a"]));
+    let original = tree(&["/a", "/b", "/gone"]);
+    let target = tree(&["/a*2@2/1", "/b*2@2/1", "/c: /a"]);
     let mut deployment = deployment("d", &original, &target);
     assert!(!deployment.is_done() && !deployment.advance(at(1001)));
 
@@ -32,7 +33,8 @@ fn actions_finish_in_any_order_and_steps_follow() {
     assert!(decide(&mut deployment, "/c", &[], 1003).1.is_finished(), "a start has nothing to do");
     assert!(deployment.advance(at(1003)) && deployment.current_step == 2);
 
-    let (ready, half) = (instances("/b", "RR", 2, 1), instances("/a", "Rs", 2, 1));
+    let ready = instances("/b", "RR", 2, 1);
+    let half = instances("/a", "Rs", 2, 1);
     assert!(decide(&mut deployment, "/b", &ready, 1004).1.is_finished());
     // It is finished, whatever happens to its instances while others are waited for.
     assert!(deployment.decide(&path("/b"), &[], 0, ReleaseState::default(), at(1005)).is_none());
@@ -54,7 +56,8 @@ fn careful(what: &str, strategy: UpgradeStrategy) -> Root {
 }
 
 fn restart(strategy: UpgradeStrategy) -> Deployment {
-    let (original, target) = (careful("/a*4@1", strategy.clone()), careful("/a*4@1000", strategy));
+    let original = careful("/a*4@1", strategy.clone());
+    let target = careful("/a*4@1000", strategy);
     deployment("d", &original, &target)
 }
 

@@ -23,7 +23,8 @@ const AFTER: [&str; 7] = ["/a*2@5", "/same", "/new@5", "pod /p*2@5/1", "/g/: /sa
 
 #[test]
 fn a_deployment_is_found_again_as_it_was() {
-    let (original, target) = (tree(&BEFORE), tree(&AFTER));
+    let original = tree(&BEFORE);
+    let target = tree(&AFTER);
     let mut deployment = Deployment { is_rollback: true, ..deployment("d", &original, &target) };
     let waiting = Decision {
         kill: Kill::Any(0),
@@ -40,7 +41,8 @@ fn a_deployment_is_found_again_as_it_was() {
     }
     assert!(deployment.advance(at(1400)) && deployment.record(&path("/a"), &waiting, at(1500)));
     deployment.limit_old(&path("/a"), 2);
-    let (plan, progress) = (deployment.stored_plan(), deployment.stored_progress());
+    let plan = deployment.stored_plan();
+    let progress = deployment.stored_progress();
     let kept = Kept(vec![original, target.clone()]);
     let found = recover(deployment.id.clone(), &plan, &progress, &target, &kept).unwrap();
     assert_eq!(contents(&found.original), contents(&deployment.original));
@@ -53,7 +55,8 @@ fn a_deployment_is_found_again_as_it_was() {
 
 #[test]
 fn what_others_changed_since_is_no_part_of_it() {
-    let (original, target) = (tree(&BEFORE), tree(&AFTER));
+    let original = tree(&BEFORE);
+    let target = tree(&AFTER);
     let deployment = deployment("d", &original, &target);
     let mut current = target.clone();
     put(&mut current, "/h/later@9");
@@ -75,7 +78,8 @@ fn what_others_changed_since_is_no_part_of_it() {
 
 #[test]
 fn the_plan_has_no_apps_in_it() {
-    let (original, target) = (tree(&["/a*2@1", "/b"]), tree(&["/a*3@2/1", "/b"]));
+    let original = tree(&["/a*2@1", "/b"]);
+    let target = tree(&["/a*3@2/1", "/b"]);
     let deployment = deployment("d", &original, &target);
     assert_eq!(
         String::from_utf8(deployment.stored_plan()).unwrap(),
@@ -89,9 +93,11 @@ fn the_plan_has_no_apps_in_it() {
 
 #[test]
 fn what_is_missing_or_wrong_is_named() {
-    let (original, target) = (tree(&["/a*2@1"]), tree(&["/a*3@2/1"]));
+    let original = tree(&["/a*2@1"]);
+    let target = tree(&["/a*3@2/1"]);
     let deployment = deployment("d", &original, &target);
-    let (plan, progress) = (deployment.stored_plan(), deployment.stored_progress());
+    let plan = deployment.stored_plan();
+    let progress = deployment.stored_progress();
     let read = |plan: &[u8], progress: &[u8]| match recover(
         DeploymentId("d".into()),
         plan,

@@ -37,7 +37,8 @@ pub(super) fn read(spec: &RunSpec) -> (Vec<Request>, Vec<Fault>) {
         .enumerate()
         .flat_map(|(index, port)| numbered(port.labels).map(move |(_, label)| (port.path.as_str(), index, label)));
     let own = numbered(spec.labels()).map(|(index, label)| ("", index, label));
-    let (mut requests, mut faults) = (Vec::<Request>::new(), Vec::new());
+    let mut requests = Vec::<Request>::new();
+    let mut faults = Vec::new();
     for (path, index, (key, value)) in of_ports.chain(own) {
         let field = format!("{path}/labels/{key}");
         let why = match (parse(value), ports.get(index)) {

@@ -169,7 +169,8 @@ fn candidates(name: &str, range: Ipv4Net) -> impl Iterator<Item = Ipv4Addr> {
 }
 
 fn changes(before: &Root, after: &Root) -> Vec<(Option<RunSpec>, Option<RunSpec>)> {
-    let (apps, pods) = (after.changed_apps(before).into_iter(), after.changed_pods(before).into_iter());
+    let apps = after.changed_apps(before).into_iter();
+    let pods = after.changed_pods(before).into_iter();
     let apps = apps.map(|change| (change.before.map(RunSpec::App), change.after.map(RunSpec::App)));
     apps.chain(pods.map(|change| (change.before.map(RunSpec::Pod), change.after.map(RunSpec::Pod)))).collect()
 }

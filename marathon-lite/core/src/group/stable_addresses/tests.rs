@@ -13,7 +13,8 @@ fn empty() -> Root {
 
 /// The tree with these apps and pods, before it is finalized.
 fn with(before: &Root, bodies: &[Value], version: Timestamp) -> Root {
-    let (mut after, capabilities) = (before.clone(), Capabilities::default());
+    let mut after = before.clone();
+    let capabilities = Capabilities::default();
     for body in bodies {
         if body.get("containers").is_some() {
             after.put_pod(Arc::new(pods::define(body, None, &capabilities).unwrap()), version);
@@ -82,7 +83,8 @@ fn a_name_has_one_owner() {
 fn a_name_keeps_its_address_until_the_range_is_full() {
     let submit = |root: &Root, bodies: &[Value]| submit_in("10.9.0.0/30", root, bodies);
     let root = submit(&empty(), &[app("/a", "/a:1"), app("/c", "/c:1")]).unwrap();
-    let (a, c) = (label(&root, "/a"), label(&root, "/c"));
+    let a = label(&root, "/a");
+    let c = label(&root, "/c");
     assert_ne!(a[1..], c[1..]);
     assert!(submit(&root, &[app("/b", "/b:1")]).unwrap_err().contains("no address in 10.9.0.0/30 is free for b.vip"));
     let swapped = submit(&root, &[app("/a", "/c:1"), app("/c", "/a:1")]).unwrap();

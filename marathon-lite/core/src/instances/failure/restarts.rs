@@ -48,10 +48,12 @@ mod tests {
 
     /// The restarts after an instance of a configuration ran from one second to another.
     fn after(before: Option<&Restarts>, config: u64, (start, end): (u64, u64), state: TaskState) -> Restarts {
-        let (task, agent) = (TaskId::new("web.1").unwrap(), AgentId::new("a1").unwrap());
+        let task = TaskId::new("web.1").unwrap();
+        let agent = AgentId::new("a1").unwrap();
         let instance = Instance::new(task.clone(), PathId::parse("/web").unwrap(), agent, "h1".into(), at(start));
         let instance = Instance { config_version: at(config), started_at: Some(at(start)), ..instance };
-        let (message, host) = ("exit code 1".into(), "h1".into());
+        let message = "exit code 1".into();
+        let host = "h1".into();
         let last = TaskFailure { task, state, message, host, agent: None, timestamp: at(end), version: at(config) };
         Restarts::with(before, &instance, last, Duration::from_secs(300))
     }

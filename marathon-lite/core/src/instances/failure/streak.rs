@@ -77,7 +77,8 @@ impl Streak {
         if hosts.len() < HOSTS_MAX {
             hosts.insert(instance.host.clone());
         }
-        let (shortest, longest) = (self.shortest.min(ran), self.longest.max(ran));
+        let shortest = self.shortest.min(ran);
+        let longest = self.longest.max(ran);
         let repeats = self.repeats || instance.staged_at >= self.since;
         Self { count: self.count.saturating_add(1), repeats, since: self.since, until: now, shortest, longest, hosts }
     }

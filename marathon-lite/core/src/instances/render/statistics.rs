@@ -59,7 +59,8 @@ mod tests {
     }
 
     fn one(number: u64, config: u64, started: Option<u64>) -> Arc<Instance> {
-        let (id, agent) = (TaskId::new(format!("web.{number}")).unwrap(), AgentId::new("a1").unwrap());
+        let id = TaskId::new(format!("web.{number}")).unwrap();
+        let agent = AgentId::new("a1").unwrap();
         let mut one = Instance::new(id, PathId::parse("/web").unwrap(), agent, "h1".into(), at(number));
         one.config_version = at(config);
         one.started_at = started.map(at);

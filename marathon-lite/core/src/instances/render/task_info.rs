@@ -142,7 +142,8 @@ mod tests {
     }
 
     fn instance() -> Instance {
-        let (id, agent) = (TaskId::new("web.1").unwrap(), AgentId::new("a1").unwrap());
+        let id = TaskId::new("web.1").unwrap();
+        let agent = AgentId::new("a1").unwrap();
         let mut one = Instance::new(id, PathId::parse("/web").unwrap(), agent, "h1".into(), Timestamp::from_millis(5));
         one.host_ports = vec![31_000];
         one
@@ -166,7 +167,8 @@ mod tests {
         one.condition = Condition::Task(TaskState::Running);
         one.started_at = Some(Timestamp::from_millis(7));
         one.ip_addresses = vec!["172.17.0.2".into(), "fd00::2".into()];
-        (one.region, one.zone) = (Some("eu".into()), Some("a".into()));
+        one.region = Some("eu".into());
+        one.zone = Some("a".into());
         let spoken = CheckHealth {
             alive: Some(false),
             consecutive_failures: 2,

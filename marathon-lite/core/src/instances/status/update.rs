@@ -66,7 +66,8 @@ impl Instances {
         let after = Instance::clone(&before);
         let mut transition = self.end(before, after, state, &status, rules, now);
         if state == TaskState::Dropped {
-            (transition.failure, transition.restart) = (None, None);
+            transition.failure = None;
+            transition.restart = None;
             transition.delays_launch = false;
         }
         transition

@@ -43,7 +43,9 @@ proptest! {
             .map(|protocol| HealthCheck { grace_period: Duration::ZERO, max_consecutive_failures: 1, ..HealthCheck::new(protocol, None) })
             .into();
         let rules = Rules { health_checks: &checks, ..unreachable_rules(30, 90) };
-        let (mut table, mut now, mut stored) = (Instances::default(), 10, std::collections::BTreeMap::new());
+        let mut table = Instances::default();
+        let mut now = 10;
+        let mut stored = std::collections::BTreeMap::new();
         let mut launched = [false; 4];
         for step in steps {
             now += 1;
@@ -127,7 +129,8 @@ proptest! {
         if ends {
             updates.push(TaskStatus { sequence: updates.len() as u64 + 1, ..status(1, TaskState::Failed) });
         }
-        let (mut plain, mut busy) = (running(&rules), running(&rules));
+        let mut plain = running(&rules);
+        let mut busy = running(&rules);
         for (index, update) in updates.iter().enumerate() {
             let expected = plain.update(update, &rules, at(1000));
             prop_assert_eq!(&expected, &busy.update(update, &rules, at(1000)));

@@ -26,7 +26,8 @@ fn report(table: &mut Instances, name: &str, state: TaskState, rules: &Rules<'_>
 
 #[test]
 fn a_pod_runs_when_all_its_containers_do_and_ends_when_all_ended() {
-    let (mut table, rules) = (Instances::default(), Rules::default());
+    let mut table = Instances::default();
+    let rules = Rules::default();
     let _ = table.launched(pod(), &rules, at(1));
     assert!(!report(&mut table, "front", TaskState::Running, &rules).started_running());
     assert!(report(&mut table, "back", TaskState::Running, &rules).started_running());
@@ -51,7 +52,8 @@ fn a_pod_runs_when_all_its_containers_do_and_ends_when_all_ended() {
 
 #[test]
 fn a_container_that_is_done_does_not_end_the_others() {
-    let (mut table, rules) = (Instances::default(), Rules::default());
+    let mut table = Instances::default();
+    let rules = Rules::default();
     let _ = table.launched(pod(), &rules, at(1));
     let _ = report(&mut table, "front", TaskState::Running, &rules);
     let _ = report(&mut table, "back", TaskState::Running, &rules);

@@ -40,7 +40,8 @@ fn whoever_cannot_be_killed_is_forgotten_and_killed_on_return() {
 
 #[test]
 fn a_stop_before_the_launch_is_answered_holds_when_it_is() {
-    let (mut table, rules) = (Instances::default(), Rules::default());
+    let mut table = Instances::default();
+    let rules = Rules::default();
     let _ = table.launched(instance(1), &rules, at(1));
     assert_eq!(table.stop(&id(1), &rules, at(2)).kills.len(), 1);
     // The kill may have come before the task did: it goes out again as soon as the task shows.

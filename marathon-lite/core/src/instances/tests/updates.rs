@@ -5,7 +5,8 @@ use proto_types::{Rejection, RejectionKind, status::ContainerStatus};
 
 #[test]
 fn a_life() {
-    let (mut table, rules) = (Instances::default(), Rules::default());
+    let mut table = Instances::default();
+    let rules = Rules::default();
     let launched = table.launched(instance(1), &rules, at(1));
     assert_eq!((launched.write, kinds(&launched)), (Write::Put, vec!["instance_changed_event"]));
     assert!(launched.object().unwrap().value.is_some());
@@ -43,7 +44,8 @@ fn a_life() {
 #[test]
 fn clocks_of_agents_may_be_wrong() {
     for (reported, started) in [(3000, 3000), (999, 4000), (9000, 4000), (0, 4000)] {
-        let (mut table, rules) = (Instances::default(), Rules::default());
+        let mut table = Instances::default();
+        let rules = Rules::default();
         let _ = table.launched(instance(1), &rules, at(1));
         let run =
             table.update(&TaskStatus { timestamp: Wall(reported), ..status(1, TaskState::Running) }, &rules, at(4));
@@ -103,7 +105,8 @@ fn a_refused_launch_is_taken_back() {
         (RejectionKind::AgentGone, false),
         (RejectionKind::GangAborted, false),
     ] {
-        let (mut table, rules) = (Instances::default(), Rules::default());
+        let mut table = Instances::default();
+        let rules = Rules::default();
         let _ = table.launched(instance(1), &rules, at(1));
         let rejection = Rejection { kind, field: String::new(), message: "no".into(), free: None };
         let transition = table.rejected(&id(1), &rejection, &rules, at(2));
@@ -116,7 +119,8 @@ fn a_refused_launch_is_taken_back() {
 
 #[test]
 fn an_unknown_outcome_is_waited_for() {
-    let (mut table, rules) = (Instances::default(), Rules::default());
+    let mut table = Instances::default();
+    let rules = Rules::default();
     let _ = table.launched(instance(1), &rules, at(1));
     let rejection =
         Rejection { kind: RejectionKind::OutcomeUnknown, field: String::new(), message: String::new(), free: None };
@@ -126,7 +130,8 @@ fn an_unknown_outcome_is_waited_for() {
 
 #[test]
 fn unknown_tasks_are_killed_if_they_run_and_told_when_they_end() {
-    let (mut table, rules) = (Instances::default(), Rules::default());
+    let mut table = Instances::default();
+    let rules = Rules::default();
     for state in [TaskState::Unreachable, TaskState::Killing, TaskState::Unknown] {
         let transition = table.update(&status(1, state), &rules, at(1));
         assert_eq!((transition.kind, transition.kills.len(), transition.events.len()), (TransitionKind::Unknown, 0, 0));
@@ -151,7 +156,8 @@ fn unknown_tasks_are_killed_if_they_run_and_told_when_they_end() {
 
 #[test]
 fn the_events_of_an_update_have_marathons_fields() {
-    let (mut table, rules) = (Instances::default(), Rules::default());
+    let mut table = Instances::default();
+    let rules = Rules::default();
     let mut one = instance(1);
     one.host_ports = vec![31_000];
     let _ = table.launched(one, &rules, at(1));

@@ -70,7 +70,9 @@ impl LaunchQueue {
 
     /// The demands in these roles, as many as the master accepts. Those of the queue follow the given ones.
     pub(crate) fn demands(&mut self, first: Vec<Demand>, roles: &[Role], input: &MatchInput<'_>) -> Vec<Demand> {
-        let (mut demands, mut steps, mut bytes) = (Vec::new(), 0, 0);
+        let mut demands = Vec::new();
+        let mut steps = 0;
+        let mut bytes = 0;
         let most_urgent: Vec<PathId> = self.by_urgency.iter().take(DEMANDS_MAX).map(|(_, id)| id.clone()).collect();
         let queued = most_urgent.iter().filter_map(|id| {
             if steps < STEPS_MAX {
@@ -118,7 +120,9 @@ impl LaunchQueue {
         let mut demand = Demand::new(spec.id().as_str(), &Resources::default(), tasks.len().div_ceil(spec.tasks()));
         demand.role = Some(self.settings.role_of(spec));
         demand.resources = amounts_of(spec).into_iter().collect();
-        (demand.replaces, demand.service, demand.delayed) = (tasks, true, true);
+        demand.replaces = tasks;
+        demand.service = true;
+        demand.delayed = true;
         demand
     }
 
@@ -135,7 +139,9 @@ impl LaunchQueue {
         demand.role = Some(self.settings.role_of(&item.spec));
         demand.resources = state.needs.size();
         demand.constraints.extend(Some(scope.conditions).filter(|group| !group.is_empty()));
-        (demand.agents, demand.excluded_agents, demand.per_agent) = (scope.agents, scope.excluded, scope.per_agent);
+        demand.agents = scope.agents;
+        demand.excluded_agents = scope.excluded;
+        demand.per_agent = scope.per_agent;
         demand.replaces = state.demand.replaced.iter().map(|(task, _)| task.clone()).collect();
         demand.service = item.spec.run_once().is_none();
         demand.delayed = scope.wants_only_places
@@ -151,7 +157,8 @@ impl LaunchQueue {
 /// Narrows a demand to one instance on the agent that has its disk.
 fn beside_volumes(mut demand: Demand, spec: &RunSpec, agent: &AgentId) -> Demand {
     demand.resources = amounts_of(spec).into_iter().filter(|(name, _)| *name != ResourceName::Disk).collect();
-    (demand.count, demand.agents) = (1, [agent.clone()].into());
+    demand.count = 1;
+    demand.agents = [agent.clone()].into();
     demand.constraints.clear();
     demand.excluded_agents.clear();
     demand

@@ -110,7 +110,8 @@ impl QueuedApp<'_> {
 
     /// Whether the next instance could run on an agent once it has room.
     fn admits(&self, id: &AgentId, agent: &AgentInfo) -> bool {
-        let (needs, tally) = (&self.state.needs, self.tally);
+        let needs = &self.state.needs;
+        let tally = self.tally;
         let is_taken = is_alone(needs) && tally.own_on(id) > 0;
         let is_restricted = needs.avoids_gpus && needs.wastes_gpus_of(agent);
         !is_taken

@@ -195,7 +195,8 @@ impl LaunchQueue {
             }
             let has_good_place = kept.is_some() && rank.attempts == 0;
             if !has_good_place && may_await_offer && held.may_beat(rank, batch, &state.needs, &placing.tally) {
-                (placing.waits, state.awaits_offer) = (true, true);
+                placing.waits = true;
+                state.awaits_offer = true;
                 break;
             }
             let index = kept.unwrap_or(rank.candidate);

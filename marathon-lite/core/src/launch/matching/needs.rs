@@ -119,7 +119,8 @@ pub(crate) fn unmet_need(
             format!("it needs {needed} {name}, and the agent has {}", total.scalar(&name)),
         ));
     }
-    let (offered, field) = (total.ports(), if new.is_pod() { "/containers" } else { "/portDefinitions" });
+    let offered = total.ports();
+    let field = if new.is_pod() { "/containers" } else { "/portDefinitions" };
     let [before, after] = [old, new].map(|spec| ports::fixed(&ports::requests(spec)));
     let why = after.difference(&before).find_map(|&port| match ports::is_free(&offered, port) {
         false => Some(format!("it needs port {port}, and the agent offers the ports {offered}")),

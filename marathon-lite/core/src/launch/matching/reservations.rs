@@ -50,7 +50,8 @@ impl LaunchQueue {
         let mut placing = Placing::new(InstanceCounts::updated(None, &item.spec, input));
         let context = LaunchContext { now: input.now, settings: &self.settings, secrets: input.secrets };
         let resident = Resident { spec: &item.spec, role: &role, framework: &self.settings.framework_name, state };
-        let (mut missing, mut others) = (item.count, Vec::new());
+        let mut missing = item.count;
+        let mut others = Vec::new();
         let usable = vacant(input, id, instances).into_iter().filter(|volume| (input.may_use)(&item.spec, volume));
         for reservation in usable {
             let index = batch

@@ -53,7 +53,8 @@ pub(crate) struct Filtered {
 impl Batch {
     /// A batch for apps that need no fixed ports but these.
     pub(crate) fn new(candidates: Vec<OfferedResources>, fixed_ports: BTreeSet<u16>) -> Self {
-        let (mut reservations, mut roles) = (BTreeMap::new(), BTreeMap::new());
+        let mut reservations = BTreeMap::new();
+        let mut roles = BTreeMap::new();
         for (index, candidate) in candidates.iter().enumerate() {
             reservations.extend(candidate.reservations().map(|reservation| (reservation.clone(), index)));
             let role = roles.entry(candidate.offer().role.as_str().to_owned());

@@ -58,7 +58,8 @@ mod tests {
     fn agents_are_known_for_ten_minutes() {
         let mut known = KnownAgents::default();
         let at = |seconds: u64| Timestamp::from_millis(seconds * 1000);
-        let (a, b) = (AgentId::new("a").unwrap(), AgentId::new("b").unwrap());
+        let a = AgentId::new("a").unwrap();
+        let b = AgentId::new("b").unwrap();
         known.offered(&a, &Arc::default(), at(0));
         known.offered(&b, &Arc::default(), at(1));
         known.offered(&a, &Arc::default(), at(5));

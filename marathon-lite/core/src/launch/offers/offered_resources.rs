@@ -247,7 +247,8 @@ impl OfferedResources {
     }
 
     fn sum_up(&mut self) {
-        (self.shared, self.reserved) = (Amounts::default(), Amounts::default());
+        self.shared = Amounts::default();
+        self.reserved = Amounts::default();
         for resource in self.left.iter().filter(|resource| is_usable(resource)) {
             let side = if resource.kind.reservation.is_some() { &mut self.reserved } else { &mut self.shared };
             match (&resource.kind.name, &resource.value) {

@@ -162,7 +162,8 @@ mod tests {
         assert_eq!(backoffs.take_changed(), [], "there was none");
         backoffs.failed(&path(), at(1), &BACKOFF, Duration::ZERO, at(10));
         backoffs.failed(&path(), at(1), &BACKOFF, Duration::ZERO, at(10));
-        let (length, max) = (Duration::from_secs(4), BACKOFF.max);
+        let length = Duration::from_secs(4);
+        let max = BACKOFF.max;
         let delay = Delay { config_version: at(1), length, until: at(14), max };
         assert_eq!(backoffs.take_changed(), [(path(), Some(delay))]);
         backoffs.until(&path(), at(20));

@@ -63,7 +63,9 @@ impl MatchState {
 
     /// The search for a place begins anew.
     pub(crate) fn searches(&mut self, now: Timestamp) {
-        (self.searching_since, self.asked_again, self.query) = (now, None, QueryState::NotAsked);
+        self.searching_since = now;
+        self.asked_again = None;
+        self.query = QueryState::NotAsked;
         self.demand.invalidate();
     }
 

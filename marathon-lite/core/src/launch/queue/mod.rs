@@ -137,7 +137,8 @@ impl LaunchQueue {
         if same_config {
             let item = Arc::make_mut(item);
             self.news |= item.count < count;
-            (item.spec, item.count) = (spec.clone(), count);
+            item.spec = spec.clone();
+            item.count = count;
             let mut state = MatchState::new(spec, &self.settings, now);
             state.demand = self.states.remove(id).map(|before| before.demand).unwrap_or_default();
             state.demand.invalidate();
@@ -262,7 +263,9 @@ impl LaunchQueue {
 
     /// A new subscription: the master knows nothing of what it was told.
     pub fn subscribed(&mut self) {
-        (self.sent, self.refused, self.has_demands) = (None, false, true);
+        self.sent = None;
+        self.refused = false;
+        self.has_demands = true;
     }
 
     /// Offers can come again, and those of all agents from this time on.
@@ -284,7 +287,8 @@ impl LaunchQueue {
         self.sent = Some(interest);
         self.news = false;
         if interest == Interest::Wanted {
-            (self.refused, self.revived_at) = (false, now);
+            self.refused = false;
+            self.revived_at = now;
         }
         Some(interest)
     }

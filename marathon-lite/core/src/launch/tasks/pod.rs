@@ -40,7 +40,8 @@ pub(super) fn tasks(
     let by_name: BTreeMap<String, u16> =
         ports.iter().flatten().filter_map(|port| Some((port.name.to_owned(), port.on_host?))).collect();
     let published: Vec<PortMapping> = ports.iter().flat_map(|ports| port::published(ports)).collect();
-    let (mut shared, ports_of_all) = (Shared::default(), ports.as_slice());
+    let mut shared = Shared::default();
+    let ports_of_all = ports.as_slice();
     let mut tasks = Vec::with_capacity(pod.containers.len());
     for (container, ports) in pod.containers.iter().zip(&ports) {
         let id = container_task_id(&instance.id, &container.name)

@@ -56,8 +56,8 @@ impl Shared {
     }
 
     fn options(&mut self, pod: &PodDefinition, container: &PodContainer, task: &TaskId) -> Vec<EngineOption> {
-        let (own, of_pod) =
-            (container.linux_info.clone().unwrap_or_default(), pod.linux_info.clone().unwrap_or_default());
+        let own = container.linux_info.clone().unwrap_or_default();
+        let of_pod = pod.linux_info.clone().unwrap_or_default();
         let is_private = |linux: &LinuxInfo| linux.ipc.as_ref().is_some_and(|ipc| ipc.mode == IpcMode::Private);
         let seccomp = own.seccomp.clone().or_else(|| of_pod.seccomp.clone());
         if is_private(&own) || !is_private(&of_pod) {

@@ -30,7 +30,8 @@ fn place_and_compare(world: &World, batch: &mut Batch, spec: &RunSpec, count: u3
         secrets: &|_| Err(crate::launch::Unavailable::NotFound),
     };
     let state = MatchState::new(spec, context.settings, world.now);
-    let (needs, mut placing) = (&state.needs, Placing::new(InstanceCounts::new(spec)));
+    let needs = &state.needs;
+    let mut placing = Placing::new(InstanceCounts::new(spec));
     let mut ranking = Ranking::new(batch, needs, &placing.tally, || count.into());
     for number in 0..count {
         let found = ranking.best(batch, needs, &placing.tally);
@@ -74,7 +75,10 @@ proptest! {
             body["id"] = json!("/a");
             match count % 4 {
                 0 => body["labels"] = json!({crate::launch::Settings::GPU_LABEL: "unrestricted"}),
-                1 => (body["requirePorts"], body["portDefinitions"]) = (json!(true), json!([{"port": 31005}])),
+                1 => {
+                    body["requirePorts"] = json!(true);
+                    body["portDefinitions"] = json!([{"port": 31005}]);
+                }
                 2 => body["constraints"].as_array_mut().unwrap().push(json!(["rack", "IS", "r1"])),
                 _ => body["labels"] = json!({crate::launch::Settings::GPU_LABEL: "restricted"}),
             }

@@ -86,7 +86,8 @@ fn counts(world: &World, app: usize, field: &str) -> BTreeMap<Option<String>, u3
 }
 
 fn holds(constraint: &Value, world: &World, app: usize) -> Result<(), TestCaseError> {
-    let (field, operator) = (constraint[0].as_str().unwrap(), constraint[1].as_str().unwrap());
+    let field = constraint[0].as_str().unwrap();
+    let operator = constraint[1].as_str().unwrap();
     if field.starts_with("prefer:") {
         return Ok(());
     }
@@ -149,7 +150,8 @@ proptest! {
         world.use_offers(offers);
         prop_assert!(world.queue.items().is_empty());
         let counts = counts(&world, 0, "rack");
-        let (least, most) = (counts.values().min().unwrap(), counts.values().max().unwrap());
+        let least = counts.values().min().unwrap();
+        let most = counts.values().max().unwrap();
         prop_assert!(most - least <= 1 && (counts.len() == racks || *most == 1), "{:?}", counts);
     }
 

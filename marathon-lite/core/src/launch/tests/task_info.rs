@@ -43,10 +43,12 @@ fn a_process_gets_all_that_its_app_says() {
         ],
     }));
     let launched = launch(&spec);
-    let (instance, task) = (&launched.instance, &launched.tasks[0]);
+    let instance = &launched.instance;
+    let task = &launched.tasks[0];
     assert_eq!((instance.id.as_str(), &instance.app, instance.host.as_str()), ("shop_web.1", &path("/shop/web"), "h1"));
     assert_eq!((instance.health.len(), instance.host_ports.len(), launched.group), (2, 2, false));
-    let (first, second) = (instance.host_ports[0], instance.host_ports[1]);
+    let first = instance.host_ports[0];
+    let second = instance.host_ports[1];
     assert_eq!(second, first + 1);
     assert_eq!((task.id.as_str(), task.name.as_str()), ("shop_web.1", "web.shop"));
     assert_eq!(task.resources.to_string(), format!("cpus:0.5;mem:64;ports:[{first}-{second}]"));
@@ -177,7 +179,8 @@ fn a_pod_is_a_group_of_tasks() {
         {"name": "log", "image": {"kind": "DOCKER", "id": "i"}, "exec": {"command": {"argv": ["ship"]}},
          "resources": {"cpus": 0.5, "mem": 32}, "user": "v", "volumeMounts": [{"name": "d", "mountPath": "/d", "readOnly": true}]},
     ], "volumes": [{"name": "d", "host": "/data"}]})));
-    let (instance, tasks) = (&launched.instance, &launched.tasks);
+    let instance = &launched.instance;
+    let tasks = &launched.tasks;
     assert!(launched.group);
     let ids: Vec<&str> = tasks.iter().map(|task| task.id.as_str()).collect();
     assert_eq!((instance.id.as_str(), ids), ("p.1", vec!["p.1.web", "p.1.log"]));

@@ -203,7 +203,8 @@ impl Marathon {
             let checks = |app: &Option<Arc<crate::app::AppDefinition>>| {
                 app.as_ref().map(|app| app.health_checks.clone()).unwrap_or_default()
             };
-            let (before, after) = (checks(&change.before), checks(&change.after));
+            let before = checks(&change.before);
+            let after = checks(&change.after);
             if before == after {
                 continue;
             }

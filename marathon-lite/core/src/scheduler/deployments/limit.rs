@@ -20,7 +20,8 @@ impl Marathon {
         retried: &BTreeSet<PathId>,
         force: bool,
     ) -> Result<(), Refused> {
-        let (view, max) = (&self.view, self.config.deployments_max);
+        let view = &self.view;
+        let max = self.config.deployments_max;
         if view.deployments.len() < max {
             return Ok(());
         }

@@ -107,7 +107,9 @@ impl RunOnceDependencies {
     }
 
     fn search(&self, root: &Root, id: &PathId) -> BTreeSet<PathId> {
-        let (mut open, mut seen, mut found) = (vec![Milestone::Done(id.clone())], BTreeSet::new(), BTreeSet::new());
+        let mut open = vec![Milestone::Done(id.clone())];
+        let mut seen = BTreeSet::new();
+        let mut found = BTreeSet::new();
         while let Some(moment) = open.pop() {
             for earlier in moment.waits_for(root).into_iter().filter(|earlier| seen.insert(earlier.clone())) {
                 if let Milestone::Done(other) = &earlier {

@@ -122,7 +122,8 @@ impl<T> Kind<T> {
         kept: usize,
         outbox: &mut Outbox<Body>,
     ) {
-        let (id, key) = (&change.id, (self.key)(change.id.clone()));
+        let id = &change.id;
+        let key = (self.key)(change.id.clone());
         let Some(after) = &change.after else {
             outbox.remove(&key);
             // The deployment that ends it still has to know what it was.

@@ -50,7 +50,8 @@ impl Marathon {
     ) -> Result<Self, Unreadable> {
         let mut found = Found::new(&config);
         for (key, bytes) in objects {
-            let (key, bytes) = (key.as_ref(), bytes.as_ref());
+            let key = key.as_ref();
+            let bytes = bytes.as_ref();
             // A key of another form was written by a later version, for something that this one does not have.
             let Some(name) = Key::parse(key) else { continue };
             found.take(name, bytes, &config).map_err(|why| Unreadable::new(&key, &why))?;

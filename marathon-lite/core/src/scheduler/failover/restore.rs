@@ -102,7 +102,8 @@ impl Marathon {
     /// Whether the load balancers have to wait for an app or pod. Kills a spared task if nothing can start beside them.
     fn holds_balancers_for(&mut self, id: &PathId, spared: &mut BTreeSet<TaskId>) -> bool {
         let Some(spec) = RunSpec::find(&self.view.root, id) else { return false };
-        let (counts, is_informed) = (self.instances.counts(id), !self.unconfirmed.has(id));
+        let counts = self.instances.counts(id);
+        let is_informed = !self.unconfirmed.has(id);
         if is_informed && counts.serving >= spec.instances() {
             return false;
         }

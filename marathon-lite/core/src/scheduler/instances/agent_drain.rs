@@ -97,7 +97,8 @@ impl Marathon {
 
     /// Stops the instances on draining agents that are replaced or cannot wait any longer.
     pub(crate) fn stop_leaving(&mut self, spec: &RunSpec) {
-        let (id, now) = (spec.id(), self.wall());
+        let id = spec.id();
+        let now = self.wall();
         if self.instances.counts(id).leaving == 0 {
             return;
         }
@@ -116,7 +117,8 @@ impl Marathon {
 
     /// How many of the serving instances on draining agents can stop now.
     fn stoppable_count(&mut self, spec: &RunSpec) -> u32 {
-        let (wanted, counts) = (self.needed(spec), self.instances.counts(spec.id()));
+        let wanted = self.needed(spec);
+        let counts = self.instances.counts(spec.id());
         let (minimum, maximum) = spec.drain_bounds(wanted);
         let starting = self.instances.of_app(spec.id()).filter(|instance| instance.has_yet_to_serve()).count() as u32;
         let replaced = if maximum > wanted { (counts.wanted() - starting).saturating_sub(wanted) } else { u32::MAX };

@@ -107,7 +107,8 @@ impl Marathon {
             // If the failed release had a new image, its fix must not return to the old one. The tag may be repaired.
             self.view.working_release(&before).filter(|good| !self.view.have_different_images(&before, good))?
         };
-        let (old, new) = (source.images(), after.images());
+        let old = source.images();
+        let new = after.images();
         let is_kept = |container: &str| {
             let both = old.get(container).zip(new.get(container));
             both.is_some_and(|((old, _), (new, pulls))| old == new && (cause == Cause::Secret || !pulls))
@@ -127,7 +128,8 @@ impl Marathon {
 
     /// Lets the next instance of this version decide again. Its present instances stop, because they have the old images.
     pub(crate) fn unpin_images(&mut self, spec: &RunSpec) {
-        let (id, config_version) = (spec.id(), spec.config_version());
+        let id = spec.id();
+        let config_version = spec.config_version();
         if self.view.images_of(id, config_version).next().is_none() {
             return;
         }

@@ -78,7 +78,8 @@ impl Marathon {
 
     /// An instance ended in this way although nobody had asked for that.
     pub(crate) fn restarted(&mut self, instance: &Instance, end: TaskFailure) {
-        let (id, config) = (&instance.app, instance.config_version);
+        let id = &instance.app;
+        let config = instance.config_version;
         // Those of other configurations are about to be replaced anyway.
         if let Some(spec) = RunSpec::find(&self.view.root, id).filter(|spec| spec.config_version() == config) {
             let restarts = Restarts::with(self.view.restarts.get(id), instance, end, spec.backoff().max);

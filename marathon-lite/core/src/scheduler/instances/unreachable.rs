@@ -5,7 +5,8 @@ use crate::{app::PathId, instances::Instance, run_spec::RunSpec, scheduler::Mara
 
 impl Marathon {
     pub(crate) fn give_up_unreachable(&mut self) {
-        let (now, view) = (self.wall(), &self.view);
+        let now = self.wall();
+        let view = &self.view;
         let may_serve = |one: &Instance| {
             let has_served = one.started_at.is_some() && one.readiness.ready && one.is_healthy(one.health.len());
             has_served && view.spec_of(one).is_some_and(|spec| spec.run_once().is_none())

@@ -53,7 +53,8 @@ impl Marathon {
         if is_idle || !self.queue.has_demands {
             return;
         }
-        let (roles, now) = (self.roles(), self.wall());
+        let roles = self.roles();
+        let now = self.wall();
         let secrets = |source: &str| self.config.secrets.resolve(&self.view.secrets, source);
         let input = MatchInput {
             now,

@@ -67,7 +67,8 @@ impl Marathon {
             let may_differ = !spec.is_every_agent() || !self.view.may_start(&spec);
             self.view.fallback(&spec).filter(|good| may_differ || has_same_agents(good))
         });
-        let (before, config_version) = (self.fallbacks.of(id), good.as_ref().map(RunSpec::config_version));
+        let before = self.fallbacks.of(id);
+        let config_version = good.as_ref().map(RunSpec::config_version);
         if before.map(RunSpec::config_version) == config_version {
             return;
         }
@@ -104,7 +105,8 @@ impl Marathon {
 
     /// The working release, if it is its turn in the launch queue.
     pub(crate) fn fallback_in_turn(&mut self, spec: &RunSpec, decision: &Decision) -> Option<RunSpec> {
-        let (id, now) = (spec.id(), self.wall());
+        let id = spec.id();
+        let now = self.wall();
         let turn = self.fallbacks.active.get_mut(id)?;
         let before = (turn.missing, turn.is_unplaced);
         if self.queue.holds(&turn.good) && self.queue.is_unplaced_for(id, OLD_TURN, now) {

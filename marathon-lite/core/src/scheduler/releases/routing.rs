@@ -49,7 +49,8 @@ impl View {
     fn other_releases(&self, current: &RunSpec) -> impl Iterator<Item = OtherRelease> {
         let mut releases = BTreeMap::new();
         if let Some(good) = self.fallback(current) {
-            let (versions, has_routes) = ([good.version()].into(), self.keeps_routes(&good, current));
+            let versions = [good.version()].into();
+            let has_routes = self.keeps_routes(&good, current);
             releases.insert(good.config_version(), OtherRelease { spec: good, versions, has_routes });
         }
         for one in self.instances_of(current.id()).filter(|one| one.config_version != current.config_version()) {

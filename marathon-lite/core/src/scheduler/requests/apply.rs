@@ -39,7 +39,8 @@ impl Editor<'_> {
             let list = |key| documents.read(key, Item::list).unwrap_or_default();
             let group = |item: &Item<'_>| group::read(item, &PathId::root(), None, self.capabilities);
             let groups: Vec<GroupUpdate> = list("groups").iter().filter_map(group).collect();
-            let (apps, pods) = (list("apps"), list("pods"));
+            let apps = list("apps");
+            let pods = list("pods");
             refuse_duplicates(&groups, &apps, &pods, &report);
             for group in groups {
                 group.apply(&mut root, self.version, self.capabilities, &report);

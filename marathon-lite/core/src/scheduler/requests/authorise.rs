@@ -134,7 +134,8 @@ fn is_balancer(caller: &Identity) -> bool {
 }
 
 fn may_change_group(caller: &Identity, change: &Changed<Group>) -> Result<(), Forbidden> {
-    let (before, after) = (change.before.as_deref(), change.after.as_deref());
+    let before = change.before.as_deref();
+    let after = change.after.as_deref();
     let enforces = |group: Option<&Group>| group.is_some_and(|group| group.enforces_role);
     let dependencies = |group: Option<&Group>| group.map(|group| group.dependencies.clone()).unwrap_or_default();
     if enforces(before) && !enforces(after) {

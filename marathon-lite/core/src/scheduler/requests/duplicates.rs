@@ -10,7 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Refuses what is described twice, and what lies in a group that is described by itself: a group says all that is in it.
 /// Only pods stand beside their groups, which do not make any.
 pub(crate) fn refuse_duplicates(groups: &[GroupUpdate], apps: &[Item<'_>], pods: &[Item<'_>], report: &Report) {
-    let (apps, pods) = (named(apps), named(pods));
+    let apps = named(apps);
+    let pods = named(pods);
     let mut described = Vec::new();
     groups.iter().for_each(|group| collect(group, &mut described));
     let in_groups = described.iter().flat_map(|group| {

@@ -100,7 +100,8 @@ impl Marathon {
             let why = format!("{user} uses {} as a variable, so it must be UTF-8 without zero bytes", name.in_words());
             return Err(Refused::Argument(why));
         }
-        let (number, replaced) = (entry.last + 1, current.map(|_| self.working_version(name, &entry)));
+        let number = entry.last + 1;
+        let replaced = current.map(|_| self.working_version(name, &entry));
         let principal = caller.map(|caller| caller.principal.to_string());
         entry.last = number;
         entry.versions.insert(number, Version { created: self.wall(), principal, replaced });

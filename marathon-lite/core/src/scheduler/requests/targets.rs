@@ -15,7 +15,8 @@ impl Edit {
     /// What it names in its address and in its body.
     #[must_use]
     pub fn named(&self) -> Named {
-        let (mut named, root) = (Named::default(), PathId::root());
+        let mut named = Named::default();
+        let root = PathId::root();
         match self {
             Self::UpdateApp { id, .. }
             | Self::DeleteApp(id)

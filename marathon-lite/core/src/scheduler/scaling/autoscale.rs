@@ -94,7 +94,8 @@ struct Total {
 
 impl Marathon {
     pub(crate) fn on_cpu_usage(&mut self, milli: BTreeMap<TaskId, u64>) {
-        (self.scaling.cpu.milli, self.scaling.cpu.received) = (milli, self.now.monotonic);
+        self.scaling.cpu.milli = milli;
+        self.scaling.cpu.received = self.now.monotonic;
         self.autoscale();
     }
 
@@ -107,7 +108,8 @@ impl Marathon {
     }
 
     pub(super) fn autoscale(&mut self) {
-        let (now, mut by_cpu) = (self.now.monotonic, Vec::new());
+        let now = self.now.monotonic;
+        let mut by_cpu = Vec::new();
         if now.since(self.scaling.cpu.received) >= VALID_FOR {
             self.scaling.cpu.milli.clear();
         }
@@ -134,14 +136,17 @@ impl Marathon {
 
     /// Scales one app if that is due. Returns the lines for `why`.
     fn scale_by_load(&mut self, app: &AppDefinition, autoscale: &Autoscale, load: &mut Load) -> Vec<String> {
-        let (current, now) = (app.instances, self.now.monotonic);
-        let (mut needed, mut lines) = (0_u32, Vec::new());
+        let current = app.instances;
+        let now = self.now.monotonic;
+        let mut needed = 0_u32;
+        let mut lines = Vec::new();
         for (metric, target) in &autoscale.targets {
             let total = self.total(app, *metric, load);
             needed = needed.max(needed_for(total.as_ref(), target.as_f64(), current));
             lines.push(describe(*metric, total.as_ref(), target.as_f64()));
         }
-        let (wanted, low) = (autoscale.bound(needed), load.low.take());
+        let wanted = autoscale.bound(needed);
+        let low = load.low.take();
         self.note_shortage(&app.id, (needed > wanted && current == wanted).then_some(needed));
         let mut next = current;
         let state = if current == 0 {
@@ -219,7 +224,10 @@ impl Marathon {
     /// An instance that fails its health check counts, because overload may be the reason. One whose agent does not
     /// report counts with the average of the others.
     fn cpu_total(&self, app: &AppDefinition) -> Option<Total> {
-        let (mut milli, mut warm, mut measured, mut is_complete) = (0.0, 0_u32, 0_u32, true);
+        let mut milli = 0.0;
+        let mut warm = 0_u32;
+        let mut measured = 0_u32;
+        let mut is_complete = true;
         for one in self.instances.of_app(&app.id).filter(|one| one.is_wanted()) {
             let is_failing = one.runs() && one.health.iter().any(|check| check.consecutive_failures > 0);
             let is_warm =
@@ -254,7 +262,8 @@ fn describe(metric: Metric, total: Option<&Total>, target: f64) -> String {
         Metric::Connections => ("connections", "", "no load balancer reports this app"),
     };
     let Some(Total { value, is_complete }) = total else { return format!("{name}: unknown, because {missing}") };
-    let (shown, needed) = ((value * 10.0).round() / 10.0, count(instances_for(*value, target).into(), "instance"));
+    let shown = (value * 10.0).round() / 10.0;
+    let needed = count(instances_for(*value, target).into(), "instance");
     let rest = match metric {
         _ if *is_complete => "",
         Metric::CpuPercent => "; some instances are unhealthy or not measured yet",

@@ -28,7 +28,8 @@ pub(crate) struct Matching {
 
 impl Matching {
     pub(crate) fn new(app: &AppDefinition, scenario: &Scenario) -> Self {
-        let (config_version, rules) = (app.version_info.last_config_change_at, Rules::new(&app.constraints));
+        let config_version = app.version_info.last_config_change_at;
+        let rules = Rules::new(&app.constraints);
         let placed = Placed::new(&rules);
         let spec = RunSpec::App(Arc::new(app.clone()));
         let is_fit = |id: &AgentId| {

@@ -109,7 +109,8 @@ impl Marathon {
 
     /// Changes an app's number of instances within its current version, also for the deployment that leads to it.
     fn set_instances(&mut self, app: &AppDefinition, instances: u32) {
-        let (id, version) = (&app.id, app.version);
+        let id = &app.id;
+        let version = app.version;
         let app = self.put_scaled_version(app, instances);
         self.outbox.put(&Key::App(id.clone()), stored::app(&app));
         let leads_to_it = |one: &&Arc<Deployment>| one.target.app(id).is_some_and(|target| target.version == version);

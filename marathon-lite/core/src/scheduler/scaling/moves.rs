@@ -76,7 +76,8 @@ impl DryRun<'_> {
         limit: usize,
         is_chosen: impl Fn(&RunSpec) -> bool,
     ) -> Moves {
-        let (root, mut plan) = (&self.view.root, Moves::default());
+        let root = &self.view.root;
+        let mut plan = Moves::default();
         let apps = root.apps_below(path).cloned().map(RunSpec::App);
         let all = apps.chain(root.pods_below(path).cloned().map(RunSpec::Pod)).chain(RunSpec::find(root, path));
         let mut specs: Vec<RunSpec> = all.filter(|spec| spec.instances() > 0 && is_chosen(spec)).collect();
@@ -129,9 +130,12 @@ impl Planner<'_> {
 
     /// The instance in the worst place, and the agents that are better for it, the best first.
     fn candidates(&self, spec: &RunSpec, evens_agents: bool, dry_run: &DryRun<'_>) -> Option<(Instance, Vec<AgentId>)> {
-        let (rules, agents) = (Rules::new(spec.constraints()), &self.simulation.scenario.agents);
-        let (mut placed, mut own) = (Placed::new(&rules), BTreeMap::<&AgentId, u32>::new());
-        let (real, mut movable) = (dry_run.view.instances.get(spec.id())?, BTreeMap::<&AgentId, &Instance>::new());
+        let rules = Rules::new(spec.constraints());
+        let agents = &self.simulation.scenario.agents;
+        let mut placed = Placed::new(&rules);
+        let mut own = BTreeMap::<&AgentId, u32>::new();
+        let real = dry_run.view.instances.get(spec.id())?;
+        let mut movable = BTreeMap::<&AgentId, &Instance>::new();
         for one in self.simulation.instances.get(spec.id())?.values().filter(|one| one.is_wanted()) {
             placed.add(&rules, &AgentView::from(&**one), true);
             *own.entry(&one.agent).or_default() += 1;

@@ -51,7 +51,8 @@ impl Rebalancing {
     }
 
     pub(super) fn describe(&self, path: &PathId, now: Timestamp) -> String {
-        let (moved, limit) = (count(self.moved.into(), "instance"), self.max_per_hour);
+        let moved = count(self.moved.into(), "instance");
+        let limit = self.max_per_hour;
         let next = match self.wait(now) {
             Duration::ZERO => "the next one moves when all instances of its app serve".to_owned(),
             wait => format!("the next one moves in {} at the earliest", span(wait)),
@@ -91,7 +92,8 @@ impl Marathon {
     }
 
     fn put_rebalancing(&mut self, path: &PathId, request: Rebalancing) {
-        let (limit, last_move) = (request.max_per_hour.get(), request.last_move.map(Timestamp::millis));
+        let limit = request.max_per_hour.get();
+        let last_move = request.last_move.map(Timestamp::millis);
         let value = json!({"maxPerHour": limit, "moved": request.moved, "lastMove": last_move});
         self.outbox.put(&Key::Rebalancing(path.clone()), bytes(&value));
         self.view.rebalancing.insert(path.clone(), request);
@@ -145,7 +147,8 @@ impl Marathon {
 
     /// Whether an app or pod has exactly its instances, all of them serve, and nothing else changes it.
     fn is_settled(&self, spec: &RunSpec) -> bool {
-        let (id, counts) = (spec.id(), self.instances.counts(spec.id()));
+        let id = spec.id();
+        let counts = self.instances.counts(spec.id());
         (counts.active, counts.serving, counts.leaving) == (spec.instances(), spec.instances(), 0)
             && !self.view.locks.contains_key(id)
             && !self.must_delay_stops(id)
@@ -157,7 +160,8 @@ impl Marathon {
         let Some(mut moving) = self.scaling.moving.remove(id) else { return };
         let Some(mut request) = self.view.rebalancing.get(&moving.request).cloned() else { return };
         let Move { instance: old, to: (agent, host), .. } = &moving.planned;
-        let (counts, waited) = (self.instances.counts(id), self.wall().since(moving.since));
+        let counts = self.instances.counts(id);
+        let waited = self.wall().since(moving.since);
         let new = self.instances.on_agent(agent).filter(|one| one.app == *id && one.staged_at >= moving.since);
         let serves = new.filter(|one| one.is_wanted()).map(|one| one.serves()).max();
         let is_undisturbed = RunSpec::find(&self.view.root, id).is_some_and(|spec| spec.is(&moving.spec))

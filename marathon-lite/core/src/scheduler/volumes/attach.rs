@@ -53,7 +53,8 @@ impl Marathon {
     }
 
     fn check_attachable(&self, one: &Reservation, index: usize, app: &PathId) -> Result<(), Refused> {
-        let (name, owner) = (one.name(), one.app());
+        let name = one.name();
+        let owner = one.app();
         let is_needed = one.status == Status::Attached && self.volumes_wanted(owner).is_some_and(|wanted| wanted > 0);
         let is_unmounted = |spec: RunSpec| one.mounts(&spec).get(index).is_none_or(String::is_empty);
         let spec = RunSpec::find(&self.view.root, app);

@@ -97,7 +97,8 @@ impl Marathon {
         if !self.subscribed {
             return Err(Refused::Conflict("marathon-lite is not connected to the master; try again later".to_owned()));
         }
-        let (id, now) = (names::marked(&self.ids.instance(app), &self.config.launch.framework_name), self.wall());
+        let id = names::marked(&self.ids.instance(app), &self.config.launch.framework_name);
+        let now = self.wall();
         // The next list brings the hostname.
         let host = agent.to_string();
         let new = id.and_then(|id| Reservation::new(Instance::new(id, app.clone(), agent, host, now)));

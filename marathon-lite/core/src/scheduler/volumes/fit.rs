@@ -69,7 +69,8 @@ impl Growth {
             };
             let on_agent = add(self.on_agents.entry((agent.clone(), name.clone())).or_default());
             let in_role = add(self.in_roles.entry((role.clone(), name.clone())).or_default());
-            let (free, headroom) = (free.scalar(name), room.headrooms.get(role).and_then(|all| all.get(name)));
+            let free = free.scalar(name);
+            let headroom = room.headrooms.get(role).and_then(|all| all.get(name));
             let why = if on_agent > free {
                 format!("the change needs {on_agent} {name} more, and the agent has {free} free; stop other work there first")
             } else {
@@ -107,7 +108,9 @@ impl Marathon {
         let mut unfit = attached.filter_map(|one| self.volume_agents.scenario.unfit.get(&one.placeholder.agent));
         let found = unfit.find_map(|agent| Some((&agent.hostname, spec.condition_against(&agent.conditions)?)));
         let Some((host, condition)) = found.filter(|_| self.is_description_recent()) else { return Ok(()) };
-        let (id, title, why) = (spec.id(), condition.kind.title(), &condition.message);
+        let id = spec.id();
+        let title = condition.kind.title();
+        let why = &condition.message;
         Err(Refusal::invalid(
             "/",
             format!("{id} could not start on {host}, where its volume is: the agent {title}. {why}"),
@@ -115,14 +118,18 @@ impl Marathon {
     }
 
     fn check_change(&self, old: &RunSpec, new: &RunSpec, target: &Root, total: &mut Growth) -> Result<(), Refusal> {
-        let (id, role, room) = (new.id(), self.view.settings.role_of(new), &self.volume_agents.scenario);
+        let id = new.id();
+        let role = self.view.settings.role_of(new);
+        let room = &self.volume_agents.scenario;
         let is_recent = self.is_description_recent();
         let mut counts: BTreeMap<&AgentId, u64> = BTreeMap::new();
         for reservation in self.view.reservations.having(id, Status::Attached) {
             *counts.entry(&reservation.placeholder.agent).or_default() += 1;
         }
-        let (old_rules, new_rules) = (Rules::new(old.constraints()), Rules::new(new.constraints()));
-        let (mut old_placed, mut new_placed) = (Placed::new(&old_rules), Placed::new(&new_rules));
+        let old_rules = Rules::new(old.constraints());
+        let new_rules = Rules::new(new.constraints());
+        let mut old_placed = Placed::new(&old_rules);
+        let mut new_placed = Placed::new(&new_rules);
         for (agent, count) in counts {
             let Some(described) = room.agents.get(agent) else { continue };
             let place = AgentView::from(&*described.info);

@@ -13,8 +13,10 @@ use std::time::Duration;
 impl Marathon {
     /// Prepares the stored reservations for a new leader.
     pub(crate) fn resume_volumes(&mut self) {
-        let (restored, retention) = (self.view.restore.restored, self.config.launch.volume_retention);
-        (self.volumes.began_restored, self.volumes.began_empty) = (restored.is_some(), self.view.framework.is_none());
+        let restored = self.view.restore.restored;
+        let retention = self.config.launch.volume_retention;
+        self.volumes.began_restored = restored.is_some();
+        self.volumes.began_empty = self.view.framework.is_none();
         self.volumes.aged_at = self.now.monotonic;
         self.reservations.are_unchecked = self.config.capabilities.persistent_volumes;
         self.reservations.awaits_agents =
@@ -62,7 +64,9 @@ impl Marathon {
         if self.reservations.of_app(id).next().is_none() {
             return;
         }
-        let (wanted, now, all) = (self.volumes_wanted(id), self.wall(), self.reservations.clone());
+        let wanted = self.volumes_wanted(id);
+        let now = self.wall();
+        let all = self.reservations.clone();
         let (unused, other) =
             if wanted.is_some() { (Status::Spare, Status::Kept) } else { (Status::Kept, Status::Spare) };
         for one in all.having(id, other) {

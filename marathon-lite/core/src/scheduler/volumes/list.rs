@@ -137,8 +137,10 @@ impl Marathon {
 
     /// The reservation for volumes that the stored state lacks. None: they are not this framework's.
     fn found_reservation(&self, id: &ReservationId, listed: &[&ListedVolume]) -> Option<Reservation> {
-        let (task, now) = (TaskId::new(id.as_str()).ok()?, self.wall());
-        let (first, named) = (listed.iter().min_by_key(|volume| volume.presence)?, app_of(&task)?);
+        let task = TaskId::new(id.as_str()).ok()?;
+        let now = self.wall();
+        let first = listed.iter().min_by_key(|volume| volume.presence)?;
+        let named = app_of(&task)?;
         let framework = &self.config.launch.framework_name;
         // Names of earlier releases don't tell their framework, so there must be a sign of lost state.
         let has_lost_state = self.volumes.began_restored

@@ -76,7 +76,8 @@ impl Marathon {
         // Only an offer tells where the agent of a found volume is, and constraints need that.
         let mut used = reservation.made(self.wall()).with_placeholder(|one| {
             one.attributes = Arc::clone(&instance.attributes);
-            (one.region, one.zone) = (instance.region.clone(), instance.zone.clone());
+            one.region = instance.region.clone();
+            one.zone = instance.zone.clone();
         });
         for (slot, path) in used.slots.iter_mut().zip(&instance.volumes).filter(|(_, path)| !path.is_empty()) {
             slot.path.clone_from(path);
@@ -117,7 +118,8 @@ impl Marathon {
         let (Some(one), Ok(role)) = (self.reservations.get(id).cloned(), Role::new(&self.config.launch.role)) else {
             return;
         };
-        let (agent, is_reserved) = (one.agent().clone(), one.presence == Presence::Reserved);
+        let agent = one.agent().clone();
+        let is_reserved = one.presence == Presence::Reserved;
         if one.status == Status::Removing && one.presence == Presence::Gone {
             return self.outbox.push(Body::Unreserve(agent, id.clone()));
         }

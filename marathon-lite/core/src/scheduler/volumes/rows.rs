@@ -23,9 +23,11 @@ impl View {
     /// The volumes of an app or pod, whether that exists or not.
     #[must_use]
     pub fn volumes_of(&self, app: &PathId) -> Vec<VolumeRow<'_>> {
-        let (users, mut rows) = (self.volume_users(app), Vec::new());
+        let users = self.volume_users(app);
+        let mut rows = Vec::new();
         for reservation in self.reservations.of_app(app) {
-            let (user, expires_in) = (users.get(&reservation.id).copied(), self.expires_in(reservation));
+            let user = users.get(&reservation.id).copied();
+            let expires_in = self.expires_in(reservation);
             for (name, slot) in reservation.volumes() {
                 rows.push(VolumeRow { name, reservation, slot, state: state(reservation, slot, user), expires_in });
             }

@@ -40,7 +40,8 @@ impl Clients {
     }
 
     pub(super) fn send_objections(&self, world: &mut World) {
-        let (apps, mut options) = (self.known.apps(), balancer_options());
+        let apps = self.known.apps();
+        let mut options = balancer_options();
         let served = build(apps, &options).model;
         options.owners.clone_from(&served.owners);
         let all = objections(apps, &served, &options, &|(port, _)| port == TAKEN_PORT).into_iter();

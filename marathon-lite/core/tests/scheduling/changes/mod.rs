@@ -77,7 +77,8 @@ fn a_correct_change_of_any_field_fails_no_request() {
         let mut site = Site::serving(&before);
         site.world.deploy(Edit::Apply(json!({"apps": [changed(&before, &row.correct)]})));
         assert_eq!(site.pass(40), BTreeSet::new(), "{}", row.correct);
-        let (current, instances) = (site.current(), site.world.instances());
+        let current = site.current();
+        let instances = site.world.instances();
         assert_eq!((site.world.deployments(), instances.len()), (0, current.instances() as usize), "{}", row.correct);
         assert!(instances.iter().all(|one| one.config_version == current.config_version()), "{}", row.correct);
     }

@@ -34,7 +34,8 @@ pub(super) fn rows() -> Vec<Row> {
         single_fields().into_iter().map(|(name, correct, wrong)| (json!({name: correct}), json!({name: wrong})));
     let all = single.chain(related_fields()).chain(routes());
     let mut rows: Vec<Row> = all.map(|(correct, wrong)| Row { before: json!({}), correct, wrong }).collect();
-    let (unchecked, tcp) = (json!({"healthChecks": []}), json!({"protocol": "TCP"}));
+    let unchecked = json!({"healthChecks": []});
+    let tcp = json!({"protocol": "TCP"});
     let checks = |list: Value| json!({"healthChecks": list});
     let ready = json!({"readinessChecks": [{"path": "/health", "portName": "http"}]});
     let crash = json!({"cmd": "crash"});

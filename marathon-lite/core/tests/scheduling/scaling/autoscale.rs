@@ -275,7 +275,8 @@ fn it_goes_on_while_its_deployment_is_stuck_at_another_app() {
     for (other, dependencies, running) in
         [(&too_large, json!([]), "two"), (&too_large, json!(["/other"]), "one"), (&migration, json!(["/other"]), "one")]
     {
-        let (mut world, mut next) = (world(&app()), app());
+        let mut world = world(&app());
+        let mut next = app();
         next["cmd"] = json!("two");
         next["dependencies"] = dependencies;
         world.deploy(Edit::Apply(json!({"apps": [other, next]})));

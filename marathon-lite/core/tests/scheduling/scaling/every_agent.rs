@@ -97,7 +97,8 @@ fn an_update_leaves_no_agent_without_an_instance() {
         world.pass(5);
         assert_eq!(hosts(&world), "a a b b c c");
         let new = world.instances().into_iter().find(|one| one.agent.as_str() == first && !one.serves()).unwrap();
-        let (instance, result) = (new.id.clone(), ProbeResult::Passed);
+        let instance = new.id.clone();
+        let result = ProbeResult::Passed;
         world.input(marathon_lite_core::scheduler::Input::Health { instance, check: 0, result });
         world.settle();
         assert_eq!(world.running(), ["one", "one", "two", "two", "two"]);

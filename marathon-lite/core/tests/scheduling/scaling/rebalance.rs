@@ -74,7 +74,9 @@ fn a_leader_may_die_at_any_point() {
     for effects in 0..60 {
         let mut world = four();
         rebalance(&mut world, "/web", 3600).unwrap();
-        (world.watch, world.left_by_kills, world.crash_after) = (None, 4, Some(effects));
+        world.watch = None;
+        world.left_by_kills = 4;
+        world.crash_after = Some(effects);
         serve(&mut world, 40);
         assert_eq!(hosts(&world), "a a b b", "after {effects} effects");
         assert!(world.view().rebalancing.is_empty());

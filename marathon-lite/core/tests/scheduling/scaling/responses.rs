@@ -20,7 +20,8 @@ fn world() -> World {
 fn report(world: &mut World, balancers: &[(u64, u64)], period: u64, times: u64) {
     for _ in 0..times {
         for (index, &(responses, errors)) in balancers.iter().enumerate() {
-            let (requests_per_second, period) = (responses as f64 / period as f64, Duration::from_secs(period));
+            let requests_per_second = responses as f64 / period as f64;
+            let period = Duration::from_secs(period);
             let response_ms = 100.0 * index as f64;
             let traffic = Traffic { requests_per_second, connections: 0.0, period, responses, errors, response_ms };
             let apps = [(path("/web"), traffic)].into();

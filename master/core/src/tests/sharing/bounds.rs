@@ -39,7 +39,8 @@ fn beside_a_greedy_gang(mut misbehave: impl FnMut(&mut Workload, usize)) -> f64 
     let mut cluster = Cluster::new(2);
     cluster.add("old", 100_000, "cpus:1", 4).is_old = true;
     let greedy = cluster.add("greedy", 2, "cpus:4", 4);
-    (greedy.demand.all_at_once, greedy.declines_all) = (true, true);
+    greedy.demand.all_at_once = true;
+    greedy.declines_all = true;
     // Short tasks need longer, to outlast the pauses.
     let seconds = if SCALE.get() == 1 { 120 } else { 32 };
     let samples = (0..seconds).map(|second| {
@@ -79,7 +80,8 @@ fn a_slow_scheduler_still_launches() {
     let mut cluster = Cluster::new(2);
     cluster.add("fast", 100_000, "cpus:1", 4);
     let slow = cluster.add("slow", 1, "cpus:1", FOREVER);
-    (slow.is_old, slow.is_frozen) = (true, true);
+    slow.is_old = true;
+    slow.is_frozen = true;
     let scheduler = slow.scheduler.clone();
     let survives_five_seconds = |_: &u32| {
         let before = cluster.world.offers(&scheduler);
@@ -119,7 +121,8 @@ fn a_waiting_gang_lets_a_service_in() {
 fn an_overtaken_call_and_a_foreign_role_change_nothing() {
     let mut cluster = Cluster::new(1);
     let Workload { scheduler, demand, .. } = cluster.add("jobs", 1, "cpus:9", 4);
-    let (scheduler, mut demand) = (scheduler.clone(), demand.clone());
+    let scheduler = scheduler.clone();
+    let mut demand = demand.clone();
     let mut set = |version, demands| {
         cluster.world.call(&scheduler, Call::SetDemands(SetDemands { version, demands, releases_tasks: false }))
     };
@@ -162,8 +165,11 @@ fn parts_of_kept_room_take_nobody_far_beyond_their_share() {
     cluster.run_scaled(1);
     cluster.add("other", 100_000, "cpus:1", 4).is_old = true;
     let jobs = cluster.add("jobs", 100_000, "cpus:1", 4);
-    let (scheduler, mut wide) = (jobs.scheduler.clone(), Demand::new("wide", &"cpus:4".parse().unwrap(), 2));
-    (jobs.is_old, wide.all_at_once, wide.offer_parts) = (true, true, true);
+    let scheduler = jobs.scheduler.clone();
+    let mut wide = Demand::new("wide", &"cpus:4".parse().unwrap(), 2);
+    jobs.is_old = true;
+    wide.all_at_once = true;
+    wide.offer_parts = true;
     cluster
         .world
         .call(&scheduler, Call::SetDemands(SetDemands { demands: vec![wide], ..SetDemands::default() }))

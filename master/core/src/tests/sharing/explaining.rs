@@ -67,8 +67,9 @@ fn only_viewers_learn_who_holds_keeps_or_reserves_room() {
     let mut cluster = Cluster::new(2);
     let agent = cluster.agents[0].id.clone();
     let course = cluster.add("secret-course", 1, "cpus:1", FOREVER);
-    (course.demand.period, course.demand.agents, course.declines_all) =
-        (Some(Unavailability { start: Wall(0), end: None }), [agent].into(), true);
+    course.demand.period = Some(Unavailability { start: Wall(0), end: None });
+    course.demand.agents = [agent].into();
+    course.declines_all = true;
     for (name, size) in [("secret-long", "cpus:1"), ("secret-large", "cpus:4"), ("own", "cpus:2")] {
         cluster.run(2);
         cluster.add(name, 1, size, FOREVER);
@@ -135,7 +136,8 @@ fn a_demand_is_told_the_condition_of_the_agent_that_it_needs() {
 fn a_task_size_that_never_fits_beside_an_app_on_every_agent_is_told_so() {
     let mut cluster = Cluster::new(1);
     let collector = cluster.add("collector", 1, "cpus:0.5", FOREVER);
-    (collector.is_service, collector.on_every_agent) = (true, true);
+    collector.is_service = true;
+    collector.on_every_agent = true;
     cluster.add("own", 0, "cpus:4", FOREVER);
     cluster.run(2);
     let shape = Subject::Shape { resources: "cpus:4".parse().unwrap(), role: None };

@@ -47,7 +47,9 @@ fn an_uneven_gang_collects_its_own_size_on_each_agent() {
     let sizes = ["cpus:3", "cpus:1"].map(|size| size.parse::<Resources>().unwrap().quantities());
     let sizes = cluster.agents.iter().map(|agent| agent.id.clone()).zip(sizes).collect();
     let gang = cluster.add("gang", 2, "cpus:2", FOREVER);
-    (gang.demand.all_at_once, gang.demand.per_agent, gang.demand.resources_by_agent) = (true, Some(1), sizes);
+    gang.demand.all_at_once = true;
+    gang.demand.per_agent = Some(1);
+    gang.demand.resources_by_agent = sizes;
     gang.declines_all = true;
     assert!((0..12).any(|_| {
         cluster.scaled_tick();
@@ -127,7 +129,9 @@ fn a_place_waits_for_a_frozen_scheduler_and_for_a_delayed_demand() {
     cluster.end(0);
     cluster.run(20);
     let web = cluster.get("web");
-    (web.is_frozen, web.demand.count, web.demand.delayed) = (false, 1, true);
+    web.is_frozen = false;
+    web.demand.count = 1;
+    web.demand.delayed = true;
     cluster.world.acknowledge(&cluster.workloads["web"].scheduler, "t1", 1);
     cluster.run(20);
     assert_eq!((cluster.running("jobs"), cluster.kept().as_str()), (1, "cpus:1"));
@@ -206,7 +210,8 @@ fn only_tasks_that_end_in_time_use_kept_room() {
 fn a_task_without_a_time_limit_is_refused_in_lent_room() {
     let mut cluster = waiting_for_a_time_limit();
     let short = cluster.add("short", 1, "cpus:1", 3);
-    (short.demand.time_limit, short.is_frozen) = (Some(scaled(3)), true);
+    short.demand.time_limit = Some(scaled(3));
+    short.is_frozen = true;
     cluster.declare("short");
     cluster.run(1);
     let scheduler = &cluster.workloads["short"].scheduler;
@@ -246,10 +251,12 @@ fn a_guarantee_makes_way_for_a_task_that_needs_its_agent() {
 #[test]
 fn a_period_keeps_others_off_its_agents_also_after_a_failover() {
     let mut cluster = Cluster::new(2);
-    let (agent, end) = (cluster.agents[0].id.clone(), Wall(cluster.world.now.wall.0 + 30_000));
+    let agent = cluster.agents[0].id.clone();
+    let end = Wall(cluster.world.now.wall.0 + 30_000);
     let course = cluster.add("course", 1, "cpus:1", FOREVER);
-    (course.demand.period, course.demand.agents, course.declines_all) =
-        (Some(Unavailability { start: Wall(0), end: Some(end) }), [agent].into(), true);
+    course.demand.period = Some(Unavailability { start: Wall(0), end: Some(end) });
+    course.demand.agents = [agent].into();
+    course.declines_all = true;
     cluster.run(1);
     cluster.add("other", 100, "cpus:1", FOREVER);
     cluster.fail_over(Vec::new());
@@ -310,7 +317,8 @@ fn only_tasks_that_end_in_time_run_shortly_before_a_period() {
     let mut cluster = Cluster::new(1);
     let period = Unavailability { start: Wall(cluster.world.now.wall.0 + 30_000), end: None };
     let course = cluster.add("course", 1, "cpus:1", FOREVER);
-    (course.demand.period, course.declines_all) = (Some(period), true);
+    course.demand.period = Some(period);
+    course.declines_all = true;
     cluster.run(1);
     cluster.add("short", 100, "cpus:1", 5).demand.time_limit = Some(secs(5));
     cluster.add("long", 100, "cpus:1", 40).demand.time_limit = Some(secs(40));
@@ -333,7 +341,8 @@ fn a_framework_that_raises_a_limit_before_a_period_gets_no_more_room_there() {
     let mut cluster = Cluster::new(1);
     let period = Unavailability { start: Wall(cluster.world.now.wall.0 + 30_000), end: None };
     let course = cluster.add("course", 1, "cpus:1", FOREVER);
-    (course.demand.period, course.declines_all) = (Some(period), true);
+    course.demand.period = Some(period);
+    course.declines_all = true;
     cluster.run(1);
     cluster.add("short", 100, "cpus:1", 5).demand.time_limit = Some(secs(5));
     cluster.until_running("short", 4);
@@ -363,7 +372,8 @@ fn a_paused_framework_gets_the_room_of_its_victims_beside_the_place_of_a_service
     let jobs = cluster.add("jobs", 2, "cpus:1", FOREVER).scheduler.id.clone();
     cluster.run(1);
     cluster.add("other", 100, "cpus:1", FOREVER);
-    (cluster.get("web").demand.count, cluster.get("web").demand.delayed) = (1, true);
+    cluster.get("web").demand.count = 1;
+    cluster.get("web").demand.delayed = true;
     cluster.end(0);
     cluster.run(2);
     cluster.world.master.planner.pause_framework(&jobs, cluster.world.now.monotonic + secs(10));

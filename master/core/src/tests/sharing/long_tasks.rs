@@ -22,7 +22,8 @@ at_three_scales![
 ];
 
 fn promised_start(cluster: &mut Cluster, name: &str) -> Option<Wall> {
-    let (id, query) = (cluster.workloads[name].scheduler.id.clone(), DemandQuery::Waiting("work".to_owned()));
+    let id = cluster.workloads[name].scheduler.id.clone();
+    let query = DemandQuery::Waiting("work".to_owned());
     match cluster.world.operate(OperatorCall::ExplainDemand(id, query, Audience::Viewer)) {
         Ok(OperatorReply::Demand(explanation)) => explanation.latest_start,
         other => panic!("no explanation: {other:?}"),
@@ -89,7 +90,8 @@ fn agents_with_new_tasks_do_not_attract_a_demand_for_ever() {
         cluster.get("waves").demand.count = 1;
         cluster.run_scaled(4);
     }
-    (cluster.get("waves").demand.count, cluster.get("waves").is_old) = (100_000, true);
+    cluster.get("waves").demand.count = 100_000;
+    cluster.get("waves").is_old = true;
     cluster.add("gang", 3, "cpus:4", FOREVER).demand.all_at_once = true;
     assert!(cluster.until_running("gang", 3) <= scaled(96));
 }
@@ -203,7 +205,8 @@ fn a_named_demand_loses_only_its_own_earmark() {
         cluster.run(1);
         cluster.end(0);
         cluster.world.allocate();
-        let (scheduler, mut task) = (cluster.get("own").scheduler.clone(), cluster.get("own").next_task());
+        let scheduler = cluster.get("own").scheduler.clone();
+        let mut task = cluster.get("own").next_task();
         Arc::make_mut(&mut task).options.demand_id = names_demand.then(|| "second".to_owned());
         cluster.world.accept(&scheduler, &cluster.world.offers(&scheduler), vec![launch(&[task])]);
         let left: Vec<_> =
@@ -215,11 +218,13 @@ fn a_named_demand_loses_only_its_own_earmark() {
 fn a_whole_agent_is_what_apps_on_every_agent_leave() {
     let mut cluster = Cluster::new(1);
     let collector = cluster.add("collector", 1, "cpus:0.5;mem:192", FOREVER);
-    (collector.is_service, collector.on_every_agent) = (true, true);
+    collector.is_service = true;
+    collector.on_every_agent = true;
     cluster.add("long", 1, "cpus:1", FOREVER);
     cluster.run_scaled(1);
     let whole = cluster.add("whole", 1, "cpus:1", FOREVER);
-    (whole.demand.whole_agents, whole.declines_all) = (true, true);
+    whole.demand.whole_agents = true;
+    whole.declines_all = true;
     cluster.run(2);
     assert_eq!(cluster.kept(), "cpus:2.5;mem:8000");
 }
@@ -232,7 +237,8 @@ fn a_wrong_name_does_not_keep_an_earmark() {
     cluster.run(1);
     cluster.end(0);
     cluster.world.allocate();
-    let (scheduler, mut task) = (cluster.get("own").scheduler.clone(), cluster.get("own").next_task());
+    let scheduler = cluster.get("own").scheduler.clone();
+    let mut task = cluster.get("own").next_task();
     Arc::make_mut(&mut task).options.demand_id = Some("unknown".to_owned());
     cluster.world.accept(&scheduler, &cluster.world.offers(&scheduler), vec![launch(&[task])]);
     assert!(cluster.world.master.planner.earmarks().is_empty());
@@ -249,7 +255,8 @@ fn room_does_not_move_back_to_an_agent_that_was_declined() {
 }
 
 fn gangs_that_wait_for_each_other_do_not_reach_the_limit() {
-    let (mut cluster, names) = (busy(&[AGENT; 2]), ["a", "b", "c", "d", "e"]);
+    let mut cluster = busy(&[AGENT; 2]);
+    let names = ["a", "b", "c", "d", "e"];
     cluster.world.master.config.keep_room_for = scaled(8);
     for name in names {
         let gang = cluster.add(name, 0, "cpus:1", 4);

@@ -150,7 +150,8 @@ impl Cluster {
     }
 
     fn problem(&self, kind: ProblemKind) -> Option<Problem> {
-        let (mut detector, now) = (ProblemDetector::default(), self.world.now);
+        let mut detector = ProblemDetector::default();
+        let now = self.world.now;
         for (id, one) in self.world.master.frameworks.iter() {
             detector.note_framework(id, None, Some(&Arc::new(one.view(crate::Config::default().store_budget))), now);
         }
@@ -327,7 +328,8 @@ impl Cluster {
             let held = |task: &Running| {
                 let one = &self.workloads[task.name];
                 let mut held = self.world.held(&task.key, &one.demand.resources.to_string(), TaskState::Staging, &[]);
-                (held.role, held.latest.sequence) = (role(task.name), 0);
+                held.role = role(task.name);
+                held.latest.sequence = 0;
                 held
             };
             let tasks = self.tasks.iter().filter(|task| task.agent == index).map(held).collect();
@@ -338,16 +340,17 @@ impl Cluster {
 
 impl Workload {
     fn next_task(&mut self) -> Arc<TaskInfo> {
-        (self.started, self.demand.count) = (self.started + 1, self.demand.count - 1);
+        self.started = self.started + 1;
+        self.demand.count = self.demand.count - 1;
         let mut info = TaskInfo::clone(&task(&format!("t{}", self.started), "cpus:1"));
         info.resources =
             self.demand.resources.iter().map(|(name, amount)| Resource::scalar(name.clone(), *amount)).collect();
-        (info.max_completion_time, info.options.keep_place) =
-            (self.demand.time_limit, self.is_service.then_some(secs(60)));
+        info.max_completion_time = self.demand.time_limit;
+        info.options.keep_place = self.is_service.then_some(secs(60));
         let turn = self.further.get(self.started % (self.further.len() + 1)).unwrap_or(&self.demand);
         info.options.owner.clone_from(&turn.owner);
-        (info.options.app_id, info.options.on_every_agent) =
-            (self.on_every_agent.then(|| "/app".into()), self.on_every_agent);
+        info.options.app_id = self.on_every_agent.then(|| "/app".into());
+        info.options.on_every_agent = self.on_every_agent;
         Arc::new(info)
     }
 }

@@ -54,11 +54,13 @@ impl Workload {
     fn work_for(&mut self, owners: &[&str]) {
         let of = |owner: &&str| {
             let mut demand = self.demand.clone();
-            (demand.id, demand.owner) = ((*owner).to_owned(), Some((*owner).to_owned()));
+            demand.id = (*owner).to_owned();
+            demand.owner = Some((*owner).to_owned());
             demand
         };
         let mut demands: Vec<Demand> = owners.iter().map(of).collect();
-        (self.demand, self.further) = (demands.remove(0), demands);
+        self.demand = demands.remove(0);
+        self.further = demands;
     }
 }
 
@@ -95,7 +97,8 @@ fn two_pools_of_one_user_share_equally() {
     let mut cluster = Cluster::new(4);
     for (name, user) in [("a", "user:ann"), ("ben", "user:ben"), ("b", "user:ann")] {
         let pool = cluster.start(name, user);
-        (pool.length, pool.releases) = (scaled(FOREVER), true);
+        pool.length = scaled(FOREVER);
+        pool.releases = true;
         cluster.run_scaled(4);
     }
     assert_eq!(["a", "b", "ben"].map(|name| cluster.running(name)), [4, 4, 8]);
@@ -176,7 +179,8 @@ fn a_gpu_job_leaves_its_role_user_and_framework_their_cpus() {
         starters.into_iter().flatten().zip(["jobs", "map"]).for_each(|(by, name)| _ = cluster.take_over(name, by));
         cluster.until_running("jobs", 1);
         for one in cluster.workloads.values_mut() {
-            (one.demand, one.length) = (Demand::new("work", &"cpus:1".parse().unwrap(), MANY), scaled(4));
+            one.demand = Demand::new("work", &"cpus:1".parse().unwrap(), MANY);
+            one.length = scaled(4);
         }
         assert_near(cluster.means(["jobs", "map"]), [4, 4]);
     }
@@ -207,7 +211,9 @@ fn use_in_a_role_that_the_framework_has_left_counts_for_its_user_after_a_failove
     let mut cluster = Cluster::new(1);
     let id = cluster.start("map", "user:ann").scheduler.id.clone();
     cluster.fail_over(Vec::new());
-    let (master, agent, left) = (&mut cluster.world.master, &cluster.agents[0].id, role("map"));
+    let master = &mut cluster.world.master;
+    let agent = &cluster.agents[0].id;
+    let left = role("map");
     master.charge(agent, &id, &left, &"cpus:1".parse().unwrap());
     let owners: Vec<_> = master.roles.owners(&left).map(|(name, has)| format!("{name} {has}")).collect();
     assert_eq!(owners, ["ann cpus:1"]);

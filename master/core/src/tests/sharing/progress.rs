@@ -19,7 +19,8 @@ fn a_demand_stalls_unless_the_master_reclaims_its_room() {
     for is_reclaimable in [false, true] {
         let mut cluster = Cluster::new(1);
         let jobs = cluster.add("jobs", 1000, "cpus:1", FOREVER);
-        (jobs.releases, jobs.ignores_requests) = (true, true);
+        jobs.releases = true;
+        jobs.ignores_requests = true;
         cluster.run_scaled(2);
         if is_reclaimable {
             cluster.guarantee("web", "cpus:1");

@@ -90,7 +90,8 @@ fn several_instances_share_the_room_of_one_large_victim() {
 
 fn a_warned_task_is_killed_at_its_deadline_unless_the_demand_is_gone() {
     let mut cluster = jobs_hold_the_guarantee("cpus:1");
-    (cluster.get("jobs").releases, cluster.get("jobs").ignores_requests) = (true, true);
+    cluster.get("jobs").releases = true;
+    cluster.get("jobs").ignores_requests = true;
     cluster.add("web", 2, "cpus:1", FOREVER);
     cluster.run(10);
     cluster.get("web").demand.count = 1;
@@ -159,7 +160,8 @@ fn a_scheduler_that_leaves_the_room_unused_gets_no_victims_for_ten_minutes() {
 
 #[test]
 fn more_pools_than_cpus_take_turns_of_ten_seconds() {
-    let (mut cluster, names) = (Cluster::of(&["cpus:2"]), ["a", "b", "c"]);
+    let mut cluster = Cluster::of(&["cpus:2"]);
+    let names = ["a", "b", "c"];
     for name in names {
         cluster.add(name, 1000, "cpus:1", FOREVER).releases = true;
     }
@@ -221,7 +223,8 @@ fn the_room_of_a_victim_outlasts_a_short_launch_delay() {
     cluster.run(2);
     cluster.get("web").demand.delayed = true;
     cluster.run(2);
-    (cluster.get("web").demand.delayed, cluster.get("web").declines_all) = (false, false);
+    cluster.get("web").demand.delayed = false;
+    cluster.get("web").declines_all = false;
     cluster.until_running("web", 1);
     assert_eq!(cluster.get("jobs").killed, 1);
 }
@@ -280,13 +283,14 @@ fn a_guarantee_takes_the_resources_of_an_executor_after_its_tasks() {
     let mut cluster = Cluster::new(1);
     cluster.guarantee("web", "cpus:1");
     cluster.reclaimable("model", 5);
-    let (scheduler, id) =
-        (cluster.add("model", 0, "cpus:0.1", FOREVER).scheduler.clone(), ExecutorId::new("e").unwrap());
-    let (command, resources) =
-        (Command { value: "serve".to_owned(), ..Command::default() }, "cpus:3.5".parse().unwrap());
+    let scheduler = cluster.add("model", 0, "cpus:0.1", FOREVER).scheduler.clone();
+    let id = ExecutorId::new("e").unwrap();
+    let command = Command { value: "serve".to_owned(), ..Command::default() };
+    let resources = "cpus:3.5".parse().unwrap();
     let executor = Some(ExecutorInfo { id: id.clone(), name: "e".to_owned(), command, resources, data: Vec::new() });
     cluster.world.allocate();
-    let (offers, launch) = (cluster.world.offers(&scheduler), Launch { executor, ..launch(&[task("t", "cpus:0.1")]) });
+    let offers = cluster.world.offers(&scheduler);
+    let launch = Launch { executor, ..launch(&[task("t", "cpus:0.1")]) };
     assert_eq!(cluster.world.accept(&scheduler, &offers, vec![launch])[0].result, Ok(()));
     let key = TaskKey { framework: scheduler.id.clone(), task: proto_types::TaskId::new("t").unwrap() };
     cluster.tasks.push(Running { name: "model", key, agent: 0, end: cluster.world.now.monotonic + secs(FOREVER) });

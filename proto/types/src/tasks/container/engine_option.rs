@@ -335,7 +335,8 @@ fn temporary_files(value: &str) -> Option<Setting> {
 fn limit(value: &str) -> Option<Setting> {
     let (name, limits) = value.split_once('=').filter(|(name, _)| !name.is_empty())?;
     let (soft, hard) = limits.split_once(':').unwrap_or((limits, limits));
-    let (soft, hard) = (whole(soft, -1, i64::MAX)?, whole(hard, -1, i64::MAX)?);
+    let soft = whole(soft, -1, i64::MAX)?;
+    let hard = whole(hard, -1, i64::MAX)?;
     let is_possible = hard == -1 || (soft != -1 && soft <= hard);
     is_possible.then(|| Setting::ResourceLimit(name.to_owned(), soft, hard))
 }
@@ -364,7 +365,8 @@ mod tests {
         assert_eq!(setting("security-opt", "systempaths=unconfined"), Ok(Setting::SystemPaths));
         assert_eq!(setting("security-opt", "seccomp={}"), Ok(Setting::Security("seccomp={}".to_owned())));
         let device = |in_container: &str, permissions: &str| {
-            let (on_host, in_container) = ("/dev/fuse".to_owned(), in_container.to_owned());
+            let on_host = "/dev/fuse".to_owned();
+            let in_container = in_container.to_owned();
             Ok(Setting::Device(Device { on_host, in_container, permissions: permissions.to_owned() }))
         };
         assert_eq!(setting("device", "/dev/fuse"), device("/dev/fuse", "rwm"));

@@ -9,7 +9,8 @@ use std::time::Duration;
 
 /// A scheduler without a master kills tasks with different grace periods, so that the calls cannot be merged.
 pub(super) fn queue_kills(count: usize) -> Result<Cost> {
-    let (mut session, tasks) = (Session::new(config()), tasks(count)?);
+    let mut session = Session::new(config());
+    let tasks = tasks(count)?;
     let moment = Moment { now: NOW.monotonic, jitter_permille: 0 };
     session.handle(moment, Input::Start);
     Ok(Cost::time(|| {

@@ -42,7 +42,8 @@ impl Cluster {
             resources,
             unavailability: None,
         };
-        let (batch, held) = (Batch::new(Config::default(), NOW), Resources::default());
+        let batch = Batch::new(Config::default(), NOW);
+        let held = Resources::default();
         let mut cluster =
             Self { batch, offer, held, is_suppressed: false, is_refused: false, running: VecDeque::new() };
         cluster.input(Input::Scheduler(SchedulerEvent::Subscribed { framework, resumed: false }))?;
@@ -110,7 +111,10 @@ impl Cluster {
                 }
                 Body::Decline(_, refuse) => self.take_back(refuse),
                 Body::Suppress => self.is_suppressed = true,
-                Body::Revive => (self.is_suppressed, self.is_refused) = (false, false),
+                Body::Revive => {
+                    self.is_suppressed = false;
+                    self.is_refused = false;
+                }
                 Body::Reply(_, Err(refused)) => return Err(refused.into()),
                 _ => {}
             }

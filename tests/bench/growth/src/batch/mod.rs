@@ -101,7 +101,8 @@ fn queue_with_limits(size: usize) -> Result<(Cluster, usize)> {
         policy.accounts.entry(format!("lab{}", user / 10)).or_insert(lab).users.push(format!("user{user}"));
     }
     let jobs = (0..size).map(|number| {
-        let (user, turn) = (number % users, number / users);
+        let user = number % users;
+        let turn = number / users;
         let spec = Spec { cpus: (3 + turn % 3) as f64, time_limit_seconds: Some(600 + 60 * turn as u64), ..job() };
         (format!("user{user}"), spec)
     });

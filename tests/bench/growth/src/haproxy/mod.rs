@@ -55,7 +55,8 @@ fn dns_events(tasks: usize) -> Result<Cost> {
 /// One more agent joins while a reader holds the zone.
 fn agent_joins(count: usize) -> Result<Cost> {
     let agent = |number: usize| {
-        let (id, host_name) = (format!("A1-{number:06}"), format!("agent{number}"));
+        let id = format!("A1-{number:06}");
+        let host_name = format!("agent{number}");
         Ok(Agent { id, host: host_name, address: host(number).parse()?, port: 5051 })
     };
     let agents: Vec<Agent> = (0..count).map(agent).collect::<Result<_>>()?;
@@ -78,7 +79,8 @@ fn model(services: usize) -> Result<Cost> {
         })
     };
     let known = known(&(0..services).map(app).collect::<Vec<_>>())?;
-    let (options, mut built) = (Options::default(), Built::default());
+    let options = Options::default();
+    let mut built = Built::default();
     let cost = Cost::time(|| built = build(known.apps(), &options));
     let servers: usize = built.model.services.values().map(|service| service.servers.len()).sum();
     ensure!(servers == services && built.model.routes.domains.len() == services, "not all services are served");

@@ -34,8 +34,9 @@ fn with(mut app: Value, field: &str, value: Value) -> Value {
 /// Deploys apps that each depend on the one before, from the request to the last task. Returns the time and the events' size.
 fn chain(apps: usize, others: &[Value]) -> Result<(Cost, Cost)> {
     let link = |number| with(app(number), "dependencies", json!([format!("/app{}", number - 1)]));
-    let (mut world, request, offers) =
-        (World::new()?, request((1..=apps).map(link).chain(others.iter().cloned())), offers(apps)?);
+    let mut world = World::new()?;
+    let request = request((1..=apps).map(link).chain(others.iter().cloned()));
+    let offers = offers(apps)?;
     let mut waiting = 0;
     let time = Cost::time(|| {
         world.handle(request);
@@ -53,7 +54,8 @@ fn chain(apps: usize, others: &[Value]) -> Result<(Cost, Cost)> {
 
 /// Launches all instances of waiting apps on as many offers, which arrive together.
 fn launch(apps: impl IntoIterator<Item = Value>, instances: usize) -> Result<Cost> {
-    let (mut world, offers) = (World::with(apps)?, offers(instances)?);
+    let mut world = World::with(apps)?;
+    let offers = offers(instances)?;
     let cost = Cost::time(|| world.handle(Input::Scheduler(SchedulerEvent::Offers(offers))));
     ensure!(world.launched.len() == instances, "only {} instances were launched", world.launched.len());
     Ok(cost)
@@ -77,7 +79,8 @@ fn decline(size: usize) -> Result<Cost> {
         0 => with(app(number), "cpus", json!(2)),
         _ => with(app(number), "constraints", json!([["hostname", "IS", format!("other{number}")]])),
     };
-    let (mut world, offers) = (World::with((0..size).map(unfit))?, offers(size)?);
+    let mut world = World::with((0..size).map(unfit))?;
+    let offers = offers(size)?;
     let cost = Cost::time(|| world.handle(Input::Scheduler(SchedulerEvent::Offers(offers))));
     let unused: u64 = world.view().queue.values().map(|item| item.unused).sum();
     ensure!(unused == (size * size) as u64, "not every app counted every offer");

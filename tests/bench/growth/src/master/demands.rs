@@ -15,7 +15,9 @@ const PASSES: usize = 59;
 
 /// As many demands as agents. Each agent has a task of three cpus and one free cpu, and each demand needs two.
 fn waiting(agents: usize) -> Result<Cluster> {
-    let (mut cluster, role, size) = (Cluster::new()?, Role::any(), "cpus:2;mem:64".parse()?);
+    let mut cluster = Cluster::new()?;
+    let role = Role::any();
+    let size = "cpus:2;mem:64".parse()?;
     cluster.add_frameworks(1 + FRAMEWORKS, &role);
     for index in 0..agents {
         let running = cluster.running(0, &role, task(index, "cpus:3;mem:64")?);

@@ -82,7 +82,8 @@ pub(super) fn end_task_at_limit(agents: usize) -> Result<Cost> {
 /// The end of one task and the next round, averaged over ten. The role's 100 frameworks have declined everything else.
 fn end_task(agents: usize, cpus_max: usize) -> Result<Cost> {
     const FRAMEWORKS: usize = 100;
-    let (mut cluster, role) = (Cluster::new()?, role(0)?);
+    let mut cluster = Cluster::new()?;
+    let role = role(0)?;
     cluster.update_role(role.clone(), limit(&format!("cpus:{cpus_max}"))?);
     cluster.add_frameworks(FRAMEWORKS, &role);
     let mut keys = Vec::new();

@@ -70,7 +70,8 @@ impl HyperQueue {
         };
         command.current_dir(&directory).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(File::create(&log)?);
         let mut child = command.spawn().context("start unshare")?;
-        let (mut stopwatch, mut timing) = (None, None);
+        let mut stopwatch = None;
+        let mut timing = None;
         for line in BufReader::new(child.stdout.take().context("read from HyperQueue")?).lines() {
             match line?.as_str() {
                 "started" => stopwatch = Some(Stopwatch::start()?),

@@ -66,7 +66,8 @@ pub(super) async fn detach(mut strace: Process) -> Result<()> {
 impl Counts {
     pub(super) fn of(log: &str) -> Self {
         let mut counts = Self::default();
-        let (mut processes, mut tasks) = (BTreeSet::new(), BTreeSet::new());
+        let mut processes = BTreeSet::new();
+        let mut tasks = BTreeSet::new();
         let traced: BTreeSet<&str> = log.lines().filter_map(call).map(|(pid, ..)| pid).collect();
         for (pid, name, arguments) in log.lines().filter_map(call) {
             if matches!(name, "execve" | "execveat" | "exit_group") {

@@ -28,7 +28,8 @@ const AWAIT: &str = r#"await() { until [[ $("${@:2}" 2>&1) == "$1" ]]; do ((SECO
 
 /// Two agents with a prolog and an epilog, and a framework with a mail program.
 fn site() -> Site {
-    let (ports, directory) = (Ports::claim().unwrap(), harness::directory("files").unwrap());
+    let ports = Ports::claim().unwrap();
+    let directory = harness::directory("files").unwrap();
     assert!(Command::new("sh").args(["-ec", SETUP]).current_dir(&directory).status().unwrap().success());
     let place = directory.path().display();
     let mut plan =

@@ -37,7 +37,8 @@ fails 'no room' sh -c "$resume"' echo $$ >pid; exec SHARED/mpiexec.hydra -bootst
 #[harness::test]
 async fn mpirun_starts_ranks_or_fails_with_the_reason() -> Result<()> {
     harness::require!(Program("mpirun.mpich"), Program("mpirun.openmpi"));
-    let (network, files) = (Network::enter()?, harness::directory("files")?);
+    let network = Network::enter()?;
+    let files = harness::directory("files")?;
     let mut plan = Plan { security: Security::Insecure, host: TEST_HOST, ..Plan::agents(2, "cpus:2;mem:2048") };
     fs::write(files.path().join("hosts"), "127.0.0.1 localhost\n10.0.0.11 n1\n10.0.0.12 n2\n")?;
     fs::write(files.path().join("job"), SCRIPT.replace("SHARED", &files.path().to_string_lossy()))?;

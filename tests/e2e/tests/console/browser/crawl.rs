@@ -47,8 +47,10 @@ async fn no_page_has_errors_or_faint_text_or_is_too_wide() -> Result<()> {
     nix::unistd::sethostname(harness::hosts::name(1))?;
     let roles = AllRoles::start(2).await?;
     plant(&roles).await?;
-    let (servers, cluster) = (roles.servers().await?, &roles.services.cluster);
-    let (master, marathon) = (&cluster.address, &roles.services.marathon.api.address);
+    let servers = roles.servers().await?;
+    let cluster = &roles.services.cluster;
+    let master = &cluster.address;
+    let marathon = &roles.services.marathon.api.address;
     let mut crawl = Crawl::new(&servers).await?;
     crawl.check("login", &format!("https://{master}/"), 401).await?;
     crawl.notices_planted_faults().await?;
@@ -77,7 +79,8 @@ async fn no_page_has_errors_or_faint_text_or_is_too_wide() -> Result<()> {
 
 /// Apps and jobs in good and bad states, so that the pages have something of everything to show.
 async fn plant(roles: &AllRoles) -> Result<()> {
-    let (marathon, batch) = (&roles.services.marathon.api, &roles.batch.api);
+    let marathon = &roles.services.marathon.api;
+    let batch = &roles.batch.api;
     let mut web = balancer::web("shop/web", AWKWARD, 3);
     web["labels"] =
         json!({"HAPROXY_0_VHOST": "shop.example.org", "HAPROXY_0_BIND_ADDR": "127.0.0.1", "owner": AWKWARD});

@@ -23,9 +23,12 @@ const REQUEST: &str = "GET /basket 200";
 async fn the_pages_for_the_manual_have_content() -> Result<()> {
     super::isolate()?;
     let services = Services::start(3, name_agents).await?;
-    let (cluster, batch) = (&services.cluster, Batch::start(&services.cluster).await?);
+    let cluster = &services.cluster;
+    let batch = Batch::start(&services.cluster).await?;
     start_work(&services, &batch).await?;
-    let (master, marathon, batch) = (&cluster.address, &services.marathon.api.address, &batch.api.address);
+    let master = &cluster.address;
+    let marathon = &services.marathon.api.address;
+    let batch = &batch.api.address;
     let browser = Browser::start().await?;
     log_in(&browser, &[master.as_str(), marathon.as_str(), batch.as_str()], &administrator(cluster)?).await?;
 

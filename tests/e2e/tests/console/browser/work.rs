@@ -174,7 +174,8 @@ impl Desk<'_> {
     }
 
     async fn follows_a_log(&self) -> Result<()> {
-        let (browser, home) = (&self.browser, self.services.cluster.home());
+        let browser = &self.browser;
+        let home = self.services.cluster.home();
         let wait = |name: &str| format!("until [ -e {} ]; do sleep 0.1; done", home.join(name).display());
         let steps = [
             "echo started".to_owned(),
@@ -206,7 +207,8 @@ impl Desk<'_> {
     }
 
     async fn drains_an_agent(&self) -> Result<()> {
-        let (browser, api) = (&self.browser, &self.services.marathon.api);
+        let browser = &self.browser;
+        let api = &self.services.marathon.api;
         let tasks = api.tasks(WEB).await?;
         let host = tasks[0]["host"].as_str().context("a task has a host")?;
         self.open_on_master("/ui/agents").await?;

@@ -45,7 +45,9 @@ async fn check_table(
         }
         anyhow::Ok(rounds)
     };
-    let (of_ann, of_bob, mut wrong) = (begin("ann").await?, begin("bob").await?, Vec::new());
+    let of_ann = begin("ann").await?;
+    let of_bob = begin("bob").await?;
+    let mut wrong = Vec::new();
     change_credentials().await?;
     sleep(STREAM_AGE).await;
     for round in of_bob {
@@ -70,7 +72,8 @@ pub(super) fn command(site: &ManualCluster, arguments: &[&str]) -> Result<Proces
 #[harness::test]
 async fn streams_of_the_cluster_end_only_with_their_own_credential() -> Result<()> {
     e2e::require!(Root, Program("curl"), Program("python3"));
-    let (site, marathon) = (ManualCluster::new()?, address()?);
+    let site = ManualCluster::new()?;
+    let marathon = address()?;
     let _master = site.found(MASTER_FLAGS).await?;
     let flags = "--listen 127.0.0.1:0 --resources cpus:64;mem:65536;disk:200 --stop-tasks";
     let _agent = join(&site, "agent", "agent", flags).await?;
@@ -89,8 +92,9 @@ async fn streams_of_the_cluster_end_only_with_their_own_credential() -> Result<(
     let ann = site.run(&format!("user add ann --unix-user daemon {account}")).await?;
     let bob = site.run(&format!("user add bob --unix-user bin {account}")).await?;
     let start = |user: &str, name: &str, script: &Path| {
-        let (mut bash, home, token) =
-            (Command::new("bash"), site.home().display(), if user == "ann" { &ann } else { &bob });
+        let mut bash = Command::new("bash");
+        let home = site.home().display();
+        let token = if user == "ann" { &ann } else { &bob };
         bash.arg(script).envs(site.environment()).env("PROFFER_TOKEN", token);
         bash.env("PATH", format!("{home}/bin:{}", env::var("PATH")?)).env("MARATHON", format!("https://{marathon}"));
         bash.env("MASTER", format!("https://{}", site.masters));
@@ -111,7 +115,8 @@ async fn streams_of_docker_end_only_with_their_own_credential() -> Result<()> {
     e2e::require_pool!();
     let plan = PoolPlan { agents: 1, security: Security::Secured, master: MASTER_FLAGS, ..PoolPlan::default() };
     let mut pool = PoolPlan { resources: "cpus:32;mem:65536", ..plan }.start().await?;
-    let (ann, bob) = (pool.user("ann", "administrator").await?, pool.user("bob", "administrator").await?);
+    let ann = pool.user("ann", "administrator").await?;
+    let bob = pool.user("bob", "administrator").await?;
     ann.eventually("docker images --format '{{.Repository}}'", "proffer-test/busybox").await?;
     let start = |user: &str, name: &str, script: &Path| {
         (if user == "ann" { &ann } else { &bob }).start(name, &format!("bash {}", script.display()))
@@ -122,7 +127,8 @@ async fn streams_of_docker_end_only_with_their_own_credential() -> Result<()> {
     };
     check_table(&pool.docker.directory, lasting_rows::DOCKER, start, change_credentials).await?;
     // Each of Bob's two rounds has a broken answer in all rows but the upload.
-    let (connect, cuts) = (pool.connections.last().context("Bob's socket")?, 2 * (lasting_rows::DOCKER.len() - 1));
+    let connect = pool.connections.last().context("Bob's socket")?;
+    let cuts = 2 * (lasting_rows::DOCKER.len() - 1);
     let is_reported = async || (connect.printed().matches("the token was withdrawn").count() >= cuts).then_some(());
     e2e::wait::until("`docker connect` names each cause", is_reported).await.with_context(|| connect.printed())
 }

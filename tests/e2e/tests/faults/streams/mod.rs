@@ -30,7 +30,8 @@ async fn cluster() -> Result<Cluster> {
 #[harness::test]
 async fn no_cut_command_of_proffer_or_slurm_reports_success() -> Result<()> {
     let mut cluster = cluster().await?;
-    let (home, master) = (cluster.home().to_owned(), cluster.address.clone());
+    let home = cluster.home().to_owned();
+    let master = cluster.address.clone();
     let mut marathon = Marathon::start("marathon", &home, cluster.binary(), &master, &[]).await?;
     let mut batch = Batch::start(&cluster).await?;
     symlink(cluster.binary(), batch.links.join("proffer"))?;

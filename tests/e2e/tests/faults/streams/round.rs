@@ -43,7 +43,8 @@ impl Round {
     /// Waits until these rows are in the middle of their work. `start` gets a name and the path of a bash script.
     pub(super) async fn begin(&mut self, rows: &[Row], start: impl Fn(&str, &Path) -> Result<Process>) -> Result<()> {
         for (row, command, check) in rows {
-            let (name, script) = (format!("{}-{row}-row", self.name), self.directory.join(format!("{row}.sh")));
+            let name = format!("{}-{row}-row", self.name);
+            let script = self.directory.join(format!("{row}.sh"));
             let text = format!(
                 "NAME={name} ROUND={}\n{PRELUDE}\nmkdir -m 777 $ROUND/{row}; cd $ROUND/{row}\n\
                  (set -eo pipefail; {command}) >out 2>&1 </dev/null\n\

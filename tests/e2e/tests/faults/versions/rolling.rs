@@ -30,7 +30,8 @@ async fn a_loaded_cluster_is_upgraded_and_rolled_back_masters_last() -> Result<(
 
 /// Both directions take the same order, so each pair of roles meets in both mixtures of versions.
 async fn upgrades_and_rolls_back(order: [Role; 5]) -> Result<()> {
-    let (past, today) = (past_release::proffer(RELEASE)?, binary::proffer(Profile::Dev)?);
+    let past = past_release::proffer(RELEASE)?;
+    let today = binary::proffer(Profile::Dev)?;
     let mut cluster = Installation::start(&past).await?;
     let mut jobs = Jobs::new(&cluster);
     deploy(&cluster, "1").await?;
@@ -60,7 +61,8 @@ async fn upgrades_and_rolls_back(order: [Role; 5]) -> Result<()> {
 
 /// Restarts one role after the other from this binary while jobs run. Returns how many seconds that took.
 async fn change(cluster: &mut Installation, to: &Path, order: [Role; 5], jobs: &mut Jobs, load: &Load) -> Result<f64> {
-    let (began, before) = (Instant::now(), instances(cluster).await?);
+    let began = Instant::now();
+    let before = instances(cluster).await?;
     cluster.install(to)?;
     for role in order {
         jobs.submit().await?;

@@ -53,7 +53,8 @@ impl Addresses {
         line.commands.iter().try_for_each(|words| Self::check(words))?;
         let elsewhere = Regex::new(r"--(master|marathon|batch)\b|PROFFER_(MASTER|MARATHON|BATCH)=")?;
         ensure!(!elsewhere.is_match(&line.code), "the test chooses the cluster's addresses");
-        let (mut code, mut done) = (String::new(), 0);
+        let mut code = String::new();
+        let mut done = 0;
         for found in self.address.captures_iter(&line.code) {
             let port = found.get(2).context("an address has a port")?;
             let index = DEFAULTS.iter().position(|(_, default)| *default == port.as_str());

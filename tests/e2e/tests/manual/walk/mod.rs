@@ -47,7 +47,8 @@ enum Step {
 }
 
 fn steps(page: &Page) -> Result<Vec<Step>> {
-    let (mut steps, mut parts) = (Vec::new(), page.parts.iter());
+    let mut steps = Vec::new();
+    let mut parts = page.parts.iter();
     while let Some(part) = parts.next() {
         let Part::Line(line) = part else { continue };
         let Some(order) = line.trim().strip_prefix("<!-- ").and_then(|rest| rest.strip_suffix(" -->")) else {

@@ -63,7 +63,8 @@ impl<'a> Session<'a> {
             .split("exits with ")
             .nth(1)
             .and_then(|rest| rest.split(|character: char| !character.is_ascii_digit()).next()?.parse().ok());
-        let (expected, (actual, printed)) = (stated.unwrap_or(0), ended(self.spawn(&code)?).await?);
+        let expected = stated.unwrap_or(0);
+        let (actual, printed) = ended(self.spawn(&code)?).await?;
         ensure!(actual == expected, "exited with {actual} instead of {expected}:\n{printed}");
         self.last_output = printed;
         if code.starts_with("export ") {

@@ -38,14 +38,17 @@ impl Up {
             Program("python3"),
             File("/usr/share/java/zookeeper.jar")
         );
-        let (home, addresses, service_ports) = (harness::directory("files")?, Addresses::choose()?, Ports::claim()?);
+        let home = harness::directory("files")?;
+        let addresses = Addresses::choose()?;
+        let service_ports = Ports::claim()?;
         for directory in ["bin", "work"] {
             fs::create_dir(home.path().join(directory))?;
         }
         std::os::unix::fs::symlink(proffer(Profile::Dev)?, home.path().join("bin/proffer"))?;
         // Otherwise curl exits with 0 after an HTTP error.
         fs::write(home.path().join(".curlrc"), "fail\n")?;
-        let (place, path) = (home.path().display().to_string(), std::env::var("PATH")?);
+        let place = home.path().display().to_string();
+        let path = std::env::var("PATH")?;
         let mut environment = addresses.variables();
         environment.extend([
             format!("HOME={place}"),
@@ -55,7 +58,8 @@ impl Up {
             format!("PROFFER_MARATHON_LOCAL_PORT_MAX={}", service_ports.all().end - 1),
             "PROFFER_DNS_FORWARD=none".to_owned(),
         ]);
-        let (flags, task_ports) = (format!("{masters} {}", addresses.flags().join(" ")), Ports::claim()?);
+        let flags = format!("{masters} {}", addresses.flags().join(" "));
+        let task_ports = Ports::claim()?;
         let up = format!("exec proffer up --agents 2 --dir ../cluster --task-ports {} {flags}", task_ports.range());
         let cluster = shell(home.path(), &environment, &up)?;
         let is_up = until("the cluster is up", async || cluster.printed().contains("Ctrl-C").then_some(()));

@@ -22,7 +22,8 @@ struct Cluster {
 impl Cluster {
     async fn start() -> Result<Self> {
         require!(Program("haproxy"));
-        let (network, home) = (Network::enter()?, harness::directory("machines")?);
+        let network = Network::enter()?;
+        let home = harness::directory("machines")?;
         let master = Host::boot(network, 5, "", home.path()).await?;
         let server = master.start("master", "proffer master --listen 10.0.0.5:5050 --dir master")?;
         master.prints("proffer login 10.0.0.5:5050 <master/security/administrator.token", |_| true).await?;

@@ -10,7 +10,8 @@ async fn setup_notices_an_old_zookeeper_a_firewall_and_a_name_that_others_do_not
     let old = cache("zookeeper")?.join(TOO_OLD).join("zookeeper.jar");
     require!(Download(&old));
     let site = Site::start().await?;
-    let (control, agent) = (site.add("control1", "10.0.0.5").await?, site.add("node1", "10.0.0.11").await?);
+    let control = site.add("control1", "10.0.0.5").await?;
+    let agent = site.add("node1", "10.0.0.11").await?;
     fs::copy(old, agent.home().join("old.jar"))?;
     let refused = agent.attempt("mount --bind old.jar /usr/share/java/zookeeper.jar && proffer setup control").await?;
     assert!(refused.code == Some(2) && refused.errors.contains("ZooKeeper 3.4.13"), "{}", refused.errors);

@@ -30,7 +30,8 @@ impl Host {
     /// Boots `node5` at 10.0.0.5, and so on. Its `/etc/hosts` is the file `hosts`.
     async fn boot(network: Network, number: u8, setup: &str, directory: &Path) -> Result<Self> {
         let name = &format!("node{number}");
-        let (home, bin) = (directory.join(name), directory.join(name).join("bin"));
+        let home = directory.join(name);
+        let bin = directory.join(name).join("bin");
         fs::create_dir_all(&bin)?;
         symlink(program(), bin.join("proffer"))?;
         let setup = &format!(

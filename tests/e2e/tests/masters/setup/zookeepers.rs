@@ -42,7 +42,8 @@ async fn the_newest_zookeeper_forms_an_ensemble() -> Result<()> {
 }
 
 async fn forms_an_ensemble([package, release]: [String; 2]) -> Result<()> {
-    let (network, home) = (Network::enter()?, harness::directory("machines")?);
+    let network = Network::enter()?;
+    let home = harness::directory("machines")?;
     let first = Host::boot(network, 5, &package, home.path()).await?;
     let second = Host::boot(network, 6, &package, home.path()).await?;
     let third = Host::boot(network, 7, &release, home.path()).await?;
@@ -64,7 +65,8 @@ async fn forms_an_ensemble([package, release]: [String; 2]) -> Result<()> {
 
 #[harness::test]
 async fn an_unsupported_zookeeper_is_refused_with_its_version() -> Result<()> {
-    let (network, home) = (Network::enter()?, harness::directory("machines")?);
+    let network = Network::enter()?;
+    let home = harness::directory("machines")?;
     let host = Host::boot(network, 5, &as_package(TOO_OLD)?, home.path()).await?;
     let server = "java -cp /usr/share/java/zookeeper.jar:/usr/share/java/slf4j-api.jar \
                   org.apache.zookeeper.server.ZooKeeperServerMain 2182 data";

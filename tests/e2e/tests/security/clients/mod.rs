@@ -45,7 +45,8 @@ async fn marathons_clients_log_in() -> Result<()> {
 async fn prometheus_scrapes_with_a_token() -> Result<()> {
     harness::require!(Program("prometheus"));
     let roles = [Role::Master, Role::Agent, Role::Marathon, Role::Batch];
-    let (cluster, listen) = (start(&roles[1..]).await?, address()?);
+    let cluster = start(&roles[1..]).await?;
+    let listen = address()?;
     let home = cluster.site.home();
     fs::write(home.join("token"), cluster.add_user("prometheus", "--may view").await?)?;
     let job = |name: &str| {
@@ -80,7 +81,8 @@ async fn a_browser_needs_a_token_and_no_certificate() -> Result<()> {
     let cluster = start(&[Role::Marathon]).await?;
     let app = json!({"id": "/shop/web", "cmd": "true", "instances": 0});
     cluster.administrator.ask("POST", &cluster.at(Role::Marathon, "/v2/apps"), &app).await?;
-    let (token, key) = (cluster.add_user("joe", "--may view").await?, authoritys_key(&cluster.site).await?);
+    let token = cluster.add_user("joe", "--may view").await?;
+    let key = authoritys_key(&cluster.site).await?;
     for (role, path, content) in
         [(Role::Master, "/api/v1/cluster", "cluster_id"), (Role::Marathon, "/v2/apps", "/shop/web")]
     {

@@ -128,7 +128,8 @@ async fn start_roles(masters: &Machine<'_>, agent: &Machine<'_>) -> Result<Vec<P
         (Role::HaproxyGen, "9092 --stop-haproxy"),
         (Role::Dns, "53 --forward none"),
     ] {
-        let (name, token) = (role.name(), masters.run(&format!("proffer {}", role.token_command())).await?);
+        let name = role.name();
+        let token = masters.run(&format!("proffer {}", role.token_command())).await?;
         roles.push(
             masters.start(name, &format!("proffer {name} --join {token} --dir {name} --listen {MASTERS}:{flags}"))?,
         );
@@ -183,8 +184,8 @@ fn write_plan(site: &ManualCluster, name: &str, machine: &Machine<'_>, listeners
 
 /// What a job of another user gets without its token, and with it.
 async fn probe_as_job(site: &ManualCluster, masters: &Machine<'_>) -> Result<(Report, Report)> {
-    let (token, mailbox) =
-        (masters.run("proffer user add nosy --may jobs --unix-user bin --quiet").await?, mailbox(site)?);
+    let token = masters.run("proffer user add nosy --may jobs --unix-user bin --quiet").await?;
+    let mailbox = mailbox(site)?;
     let script = format!(
         "cd {}; {PROBE} agent.json > mailbox/without 2>&1 & \
          {PROBE} agent.json PROFFER_TASK_TOKEN > mailbox/with 2>&1; wait",

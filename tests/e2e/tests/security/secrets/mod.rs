@@ -77,7 +77,8 @@ async fn start(ensemble: &Ensemble, postgres: &Postgres) -> Result<Cluster> {
     fs::create_dir_all(site.home().join("secrets/landmark"))?;
     fs::write(site.home().join("secrets/landmark/password"), SECRET_FILE)?;
     let zookeeper = |path| format!("zk://proffer:{ZOOKEEPER_PASSWORD}@{}/{LANDMARK}-{path}", ensemble.hosts()[0]);
-    let (right, wrong) = (postgres.url(DATABASE_PASSWORD), postgres.url(WRONG_PASSWORD));
+    let right = postgres.url(DATABASE_PASSWORD);
+    let wrong = postgres.url(WRONG_PASSWORD);
     let flags = |role| match role {
         Role::Master => format!("--zk {} --history {right}", zookeeper("master")),
         Role::Agent => format!("--master {} --attributes rack:{LANDMARK}", zookeeper("master")),
@@ -91,7 +92,8 @@ async fn start(ensemble: &Ensemble, postgres: &Postgres) -> Result<Cluster> {
 /// A web server, and the address of its file with a password in it.
 async fn serve_file(site: &ManualCluster) -> Result<(Process, String)> {
     harness::require!(Program("busybox"));
-    let (directory, listen) = (mailbox(site)?, address()?);
+    let directory = mailbox(site)?;
+    let listen = address()?;
     fs::write(directory.join("file"), "content")?;
     let server =
         Process::start("httpd", &directory, Path::new("busybox"), &words(&format!("httpd -f -p {listen}")))?.watched();
@@ -101,7 +103,8 @@ async fn serve_file(site: &ManualCluster) -> Result<(Process, String)> {
 
 /// Starts an app with secrets, and one whose download fails. Returns the token of the first one's task.
 async fn deploy(cluster: &Cluster, owner: &str, uri: &str) -> Result<String> {
-    let (owner, report) = (Client::of_token(owner)?, mailbox(&cluster.site)?.join("app"));
+    let owner = Client::of_token(owner)?;
+    let report = mailbox(&cluster.site)?.join("app");
     let app = json!({
         "id": "/landmark/web", "cpus": 0.1, "mem": 32, "portDefinitions": [], "fetch": [{"uri": uri}],
         "cmd": format!("echo $PLAIN $FILED $PROFFER_TASK_TOKEN > {}; exec sleep 1000", report.display()),
@@ -122,7 +125,8 @@ async fn deploy(cluster: &Cluster, owner: &str, uri: &str) -> Result<String> {
 /// Starts a job that has a secret in the environment of `sbatch` and passes it on to a step. Returns its token
 /// and its key.
 async fn submit(cluster: &Cluster, owner: &str) -> Result<(String, String)> {
-    let (site, directory) = (&cluster.site, mailbox(&cluster.site)?);
+    let site = &cluster.site;
+    let directory = mailbox(&cluster.site)?;
     site.run("slurm link bin").await?;
     let script = "echo $PROFFER_STEP_KEY > key; srun sh -c 'echo $EXPORTED $PROFFER_TASK_TOKEN > job; exec sleep 1000'";
     let mut sbatch = tokio::process::Command::new(site.home().join("bin/sbatch"));

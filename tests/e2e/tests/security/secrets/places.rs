@@ -31,7 +31,8 @@ pub(super) async fn all(
     postgres: &Postgres,
     viewer: &str,
 ) -> Result<Vec<(&'static str, Vec<Piece>)>> {
-    let (home, client) = (cluster.site.home(), Client::of_token(viewer)?);
+    let home = cluster.site.home();
+    let client = Client::of_token(viewer)?;
     // marathon-lite and the batch framework hand their entries over a little later.
     let is_complete = |log: &str| log.contains("change apps") && log.contains("submit job");
     let audit = cluster.site.eventually("audit --since yesterday --json", is_complete).await?;

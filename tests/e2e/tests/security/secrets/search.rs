@@ -18,7 +18,8 @@ pub(super) type Secret = (String, String);
 
 /// What is wrong with a place: each secret that is in it, or that the landmark is not.
 pub(super) fn faults(place: &str, pieces: &[Piece], secrets: &[Secret]) -> Result<Vec<String>> {
-    let (landmark, mut faults) = (Regex::new(LANDMARK)?, Vec::new());
+    let landmark = Regex::new(LANDMARK)?;
+    let mut faults = Vec::new();
     if !pieces.iter().any(|(_, bytes)| landmark.is_match(bytes)) {
         faults.push(format!("{place}: the landmark is missing"));
     }

@@ -87,7 +87,8 @@ fn of_owners(method: &str) -> Vec<u8> {
 }
 
 fn of_monitoring(method: &str, task: &Task) -> Vec<u8> {
-    let (framework_id, task_id) = (task.framework.clone(), task.id.clone());
+    let framework_id = task.framework.clone();
+    let task_id = task.id.clone();
     let subject = v1::Subject {
         kind: "task".into(),
         id: task_id.clone(),

@@ -11,7 +11,8 @@ pub(super) fn request(objects: &Objects, case: &Case) -> Option<(String, String)
     if ["/", "/ui", "/login"].contains(&case.route.path) {
         return Some((case.route.path.to_owned(), String::new()));
     }
-    let (path, group) = (case.route.path.strip_prefix("/ui/")?, &objects.group);
+    let path = case.route.path.strip_prefix("/ui/")?;
+    let group = &objects.group;
     let Task { framework, id: task, agent } = match case.role {
         Role::Marathon => &group.running,
         Role::Batch => &objects.job_task,
@@ -52,9 +53,11 @@ pub(super) fn request(objects: &Objects, case: &Case) -> Option<(String, String)
 
 /// The same for the master's routes to a task's files and terminal, and to the pages of marathon-lite.
 fn of_task_or_relayed(objects: &Objects, case: &Case) -> Option<(String, String)> {
-    let (path, group) = (case.route.path, &objects.group);
+    let path = case.route.path;
+    let group = &objects.group;
     let named = |task: &Task| format!("framework={}&task={}", task.framework, task.id);
-    let (task, via) = (named(&objects.task), format!("/ui/via/marathon-{}/ui", group.running.framework));
+    let task = named(&objects.task);
+    let via = format!("/ui/via/marathon-{}/ui", group.running.framework);
     let (address, form) = match path {
         "/ui/files" | "/ui/download" | "/ui/terminal" => (format!("{path}?{task}&path=stdout"), String::new()),
         "/ui/actions/terminal" => (path.to_owned(), format!("{task}&command=true&rows=24&columns=80")),

@@ -76,7 +76,8 @@ async fn each_route_admits_those_whom_the_table_names() -> Result<()> {
         _ => String::new(),
     };
     let cluster = Cluster::start(ManualCluster::new()?, &roles()[1..], flags).await?;
-    let (callers, cases) = (callers(&cluster).await?, cases());
+    let callers = callers(&cluster).await?;
+    let cases = cases();
     let mut objects = Objects::create(&cluster).await?;
     // Failed logins are slowed down, so the stranger makes all calls at once.
     let first = try_join_all(cases.iter().map(|case| ask(&cluster, &objects, &callers[0], case))).await?;
@@ -140,7 +141,8 @@ async fn ask(cluster: &Cluster, objects: &Objects, caller: &Caller, case: &Case)
         if case.route.method == GRPC {
             return ask_master(objects, caller, case).await;
         }
-        let (method, (path, body)) = (case.route.method, pages::request(objects, case));
+        let method = case.route.method;
+        let (path, body) = pages::request(objects, case);
         let send = async || match console::request(objects, case) {
             Some((path, form)) => caller.client.browse(method, &cluster.at(case.role, &path), form).await,
             None => caller.client.send(method, &cluster.at(case.role, &path), &body).await,

@@ -149,7 +149,8 @@ impl Objects {
 
     async fn start_task(&mut self, cluster: &Cluster) -> Result<()> {
         let name = format!("{OWNER}-{}", self.made);
-        let (site, arguments) = (&cluster.site, words(&format!("run --name {name} -- sleep 1000")));
+        let site = &cluster.site;
+        let arguments = words(&format!("run --name {name} -- sleep 1000"));
         let environment = [site.environment(), vec![("PROFFER_TOKEN".to_owned(), self.token.clone())]].concat();
         self.runner = Some(Process::start_with("run", site.home(), site.binary(), &arguments, &environment)?);
         self.task = Task::find(cluster, &name).await?;
@@ -157,7 +158,8 @@ impl Objects {
     }
 
     async fn deploy(&mut self, cluster: &Cluster) -> Result<()> {
-        let (path, at) = (format!("{OWNER}-{}", self.made), |path: &str| cluster.at(Role::Marathon, path));
+        let path = format!("{OWNER}-{}", self.made);
+        let at = |path: &str| cluster.at(Role::Marathon, path);
         let app = self.owner.ask("POST", &at("/v2/apps"), &app(&format!("/{path}/app"))).await?;
         let pod = self.owner.ask("POST", &at("/v2/pods"), &pod(&format!("/{path}/pod"))).await?;
         let too_large = json!({"id": format!("/{path}/waiting"), "cmd": "true", "cpus": 1000, "portDefinitions": []});

@@ -52,7 +52,8 @@ fn cpus(amounts: &Quantities) -> u64 {
 impl SharingHistory {
     pub(super) fn subscribed(&mut self, now: Time, framework: &FrameworkId) {
         let account = self.accounts.entry(framework.clone()).or_default();
-        (account.subscribed, account.declared.version) = (now, 0);
+        account.subscribed = now;
+        account.declared.version = 0;
         // The recovery is not watched, so room that is kept after it may be other room.
         account.kept_unwanted = Duration::ZERO;
     }
@@ -62,7 +63,8 @@ impl SharingHistory {
         if self.closed.insert(agent) {
             self.drop_claims_on(agent);
             for account in self.accounts.values_mut() {
-                (account.waits, account.kept_unused) = (BTreeMap::new(), Duration::ZERO);
+                account.waits = BTreeMap::new();
+                account.kept_unused = Duration::ZERO;
             }
         }
     }

@@ -33,7 +33,8 @@ impl World {
         for index in 0..self.frameworks.len() {
             let framework = &self.frameworks[index];
             let Some(id) = framework.id.clone().filter(|id| self.has_recovered(framework, id)) else { continue };
-            let (size, (kept, offered)) = (self.size_owed(framework, &id), self.kept_and_offered(framework, &id));
+            let size = self.size_owed(framework, &id);
+            let (kept, offered) = self.kept_and_offered(framework, &id);
             let Some(account) = self.checker.sharing.accounts.get_mut(&id) else { continue };
             if self.kernel.now - self.checker.sharing.reopened < RECOVERY {
                 account.kept_unwanted = Duration::ZERO;
@@ -83,7 +84,8 @@ impl World {
             return (!self.faults_over && FILLER_MILLI_CPUS <= left).then_some(FILLER_MILLI_CPUS);
         }
         let is_owed = |demand: &&Demand| {
-            let (size, tasks) = (cpus(&demand.resources), u64::from(if demand.all_at_once { demand.count } else { 1 }));
+            let size = cpus(&demand.resources);
+            let tasks = u64::from(if demand.all_at_once { demand.count } else { 1 });
             framework.behaviour.is_durable() && size * tasks <= left && self.slots_beside_services(size) >= tasks
         };
         // Later demands may wait for the first one, by the framework's own choice.

@@ -129,8 +129,8 @@ impl Template {
         }
         if self.has_volume {
             let volume = json!({"containerPath": "data", "mode": "RW", "persistent": {"size": 10}});
-            (app["container"], app["unreachableStrategy"]) =
-                (json!({"type": "MESOS", "volumes": [volume]}), json!("disabled"));
+            app["container"] = json!({"type": "MESOS", "volumes": [volume]});
+            app["unreachableStrategy"] = json!("disabled");
         }
         app
     }
@@ -194,9 +194,11 @@ impl World {
         let present = Definition::find(view, &id);
         let has_failed = RunSpec::find(&view.root, &id).is_some_and(|spec| view.failed_release(&spec).is_some());
         let instance = view.instances.get(&id).and_then(|instances| instances.keys().next().cloned());
-        let (request, exists) = (self.next_request(), present.is_some());
+        let request = self.next_request();
+        let exists = present.is_some();
         let rng = &mut self.kernel.rngs.users;
-        let (count, force) = (1 + rng.below(INSTANCES_MAX) as u32, self.faults_over || rng.once_in(2));
+        let count = 1 + rng.below(INSTANCES_MAX) as u32;
+        let force = self.faults_over || rng.once_in(2);
         let release = |word: &str, instances| Some(Definition { command: format!("{word} {request}"), instances });
         let wanted = match (present, rng.below(16)) {
             // After the faults, the user only replaces versions that never become healthy, or that the faults made fail.

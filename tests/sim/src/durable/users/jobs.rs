@@ -15,7 +15,8 @@ impl World {
     pub(crate) fn on_job_user_acts(&mut self) {
         self.plan_request(Event::JobUserActs);
         let Some((_, view)) = self.batch() else { return };
-        let (unended, is_held): (Vec<JobId>, _) = (view.unended().map(|job| job.id).collect(), view.restore.is_held());
+        let unended: Vec<JobId> = view.unended().map(|job| job.id).collect();
+        let is_held = view.restore.is_held();
         let lacks_policy = self.settings.job_policy && view.policy.is_empty();
         // A second wide job would take a place of the small ones, which must keep coming.
         let may_be_wide = view.unended().all(|job| job.spec.cpus < WIDE_CPUS);

@@ -298,7 +298,8 @@ impl Decision<'_> {
 
     fn launch_chains(&mut self, tasks: usize) {
         for offer in self.offers() {
-            let (mut left, has_room) = (offer.resources.clone(), self.framework.active < tasks);
+            let mut left = offer.resources.clone();
+            let has_room = self.framework.active < tasks;
             let Some(first) = has_room.then(|| self.task(BRIEF, &mut left, &offer.agent)).flatten() else {
                 self.decline(vec![offer.id], Duration::from_secs(1), Duration::from_secs(10));
                 continue;

@@ -32,7 +32,8 @@ impl Decision<'_> {
     pub(super) fn demand_everything(&mut self) {
         if self.rng.once_in(4) {
             let cpus = Resource::scalar(ResourceName::Cpus, Scalar::from_units(1 + self.rng.below(2)));
-            let (id, resources) = (format!("all-{}", self.now), Resources::from_iter([cpus]));
+            let id = format!("all-{}", self.now);
+            let resources = Resources::from_iter([cpus]);
             let demand = if self.rng.once_in(3) {
                 Demand::new(id, &resources, 3).all_at_once()
             } else {

@@ -81,7 +81,8 @@ mod tests {
     #[test]
     fn version_2_enables_cpusets_on_every_level() {
         let top = tempfile::tempdir().unwrap();
-        let (root, name) = (top.path().join("proffer"), Path::new("launcher/1"));
+        let root = top.path().join("proffer");
+        let name = Path::new("launcher/1");
         fs::create_dir_all(root.join(name)).unwrap();
         let cpuset = make_cpuset(&Hierarchy::V2 { root, controllers: vec!["cpu"] }, name, &[2, 3]).unwrap();
         assert_eq!(fs::read_to_string(cpuset.join("cpuset.cpus")).unwrap(), "2,3");
@@ -93,8 +94,8 @@ mod tests {
     #[test]
     fn nothing_is_created_for_missing_controllers() {
         let top = tempfile::tempdir().unwrap();
-        let (hierarchy, name) =
-            (Hierarchy::V1 { mounts: top.path().into(), controllers: vec!["cpu"] }, Path::new("launcher/1"));
+        let hierarchy = Hierarchy::V1 { mounts: top.path().into(), controllers: vec!["cpu"] };
+        let name = Path::new("launcher/1");
         assert!(make_cpuset(&hierarchy, name, &[0]).is_err() && make_cpuacct(&hierarchy, name).is_err());
         assert_eq!(fs::read_dir(top.path()).unwrap().count(), 0);
     }

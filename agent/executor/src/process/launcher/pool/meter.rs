@@ -62,7 +62,8 @@ impl Meter {
     /// kernel cannot reset the peak (version 2 before Linux 6.12).
     pub(crate) fn reset(&mut self) -> bool {
         self.before = self.measured.take().or_else(|| self.cpu_time()).unwrap_or_default();
-        (self.used_bytes_max, self.mapped_bytes_max) = (0, 0);
+        self.used_bytes_max = 0;
+        self.mapped_bytes_max = 0;
         if let Some(peak) = &self.peak {
             let _ = peak.write_at(b"0", 0);
         }
@@ -107,7 +108,8 @@ impl Meter {
     fn cpu_time(&mut self) -> Option<CpuTime> {
         match self.account.as_mut()? {
             Account::V1 { usage, stat } => {
-                let (nanos, stat) = (usage.value()?, stat.read());
+                let nanos = usage.value()?;
+                let stat = stat.read();
                 let [user, system] = ["user ", "system "].map(|name| number(&stat, name));
                 Some(CpuTime { total_micros: nanos / 1000, user, system })
             }

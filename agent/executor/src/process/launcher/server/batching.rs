@@ -91,7 +91,8 @@ mod tests {
     #[test]
     fn a_start_waits_only_shortly_after_an_end() {
         let start = [LauncherRecord { record: Some(Record::Started(ProcessStarted::default())) }];
-        let (mut batching, now) = (Batching::new(), Instant::now());
+        let mut batching = Batching::new();
+        let now = Instant::now();
         assert!(batching.is_due(&start, empty(), now) && batching.is_due(&end(), empty(), now));
         assert!(!batching.is_due(&start, empty(), now) && batching.is_holding());
         assert!(batching.is_due(&[], empty(), now + DELAY) && !batching.is_holding());
@@ -99,7 +100,8 @@ mod tests {
 
     #[test]
     fn ends_wait_until_half_of_the_tasks_have_ended_or_the_delay_is_over() {
-        let (mut batching, now) = (with_load(9), Instant::now());
+        let mut batching = with_load(9);
+        let now = Instant::now();
         let due = [7, 6, 5, 4].map(|left| batching.is_due(&end(), repeat_n(now, left), now));
         assert_eq!(due, [false, false, false, true]);
         assert!(!batching.is_due(&end(), repeat_n(now, 8), now) && !batching.is_due(&[], repeat_n(now, 8), now));

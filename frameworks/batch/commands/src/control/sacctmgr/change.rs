@@ -250,7 +250,8 @@ fn join_accounts(policy: &mut Policy, request: &Request, name: &str) -> Result<(
     let default = request.settings.iter().find(|setting| key(setting, &USER) == Ok("DefaultAccount"));
     let accounts: Vec<&String> = request.accounts.iter().chain(default.map(|setting| &setting.value)).collect();
     let Some(first) = accounts.first() else { return Err(Failure::Other(format!("user {name} needs Account=NAME"))) };
-    let (default, mut is_new) = (policy.default_account(name).unwrap_or(first).to_owned(), false);
+    let default = policy.default_account(name).unwrap_or(first).to_owned();
+    let mut is_new = false;
     for account in &accounts {
         if *account == ROOT {
             root::create(policy);

@@ -31,7 +31,8 @@ impl Line {
     /// `each` has the limits for each user, and `group` those for all jobs together. A load refuses limits that
     /// are higher than those `above`, which apply anyway.
     fn with_limits(self, group: Limits, each: Limits, above: Limits) -> Self {
-        let (per_job, each) = (group.lowest(each).capped_by(above), each.capped_by(above));
+        let per_job = group.lowest(each).capped_by(above);
+        let each = each.capped_by(above);
         self.with("GrpJobs", group.running_jobs)
             .with("GrpSubmitJobs", group.waiting_jobs)
             .with("GrpTRES", Some(resources(&group)))

@@ -34,7 +34,9 @@ pub(super) struct File {
 
 impl File {
     pub(super) fn read(text: &str, is_secured: bool) -> Result<Self, Failure> {
-        let (mut entries, mut warnings, mut parent) = (Vec::new(), BTreeMap::new(), (ROOT.to_owned(), 0));
+        let mut entries = Vec::new();
+        let mut warnings = BTreeMap::new();
+        let mut parent = (ROOT.to_owned(), 0);
         for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim)) {
             if line.is_empty() || line.starts_with('#') {
                 continue;
@@ -86,7 +88,8 @@ impl Entry {
 
     fn apply(&self, policy: &mut Policy) -> Result<(), Failure> {
         let verb = |exists| if exists { Verb::Modify } else { Verb::Add };
-        let (entity, mut settings) = (self.request.entity, self.request.settings.clone());
+        let entity = self.request.entity;
+        let mut settings = self.request.settings.clone();
         match entity {
             Entity::Qos => {
                 let verb = verb(policy.qos.contains_key(&self.name));
@@ -154,7 +157,9 @@ fn read_line(line: &str) -> Result<(Option<Entity>, String, Vec<Setting>), Strin
 
 /// The parts between colons, without their quotes. There is at least one.
 fn fields(text: &str) -> Result<Vec<String>, String> {
-    let (mut fields, mut field, mut quote) = (Vec::new(), String::new(), None);
+    let mut fields = Vec::new();
+    let mut field = String::new();
+    let mut quote = None;
     for one in text.chars() {
         match (quote, one) {
             (Some(open), _) if open == one => quote = None,

@@ -125,7 +125,8 @@ async fn load(client: &BatchClient, options: &Options) -> Result<(), Failure> {
 
 /// The value of `File=`, and the words that are no setting.
 fn file_and_words(words: &[String]) -> Result<(Option<String>, Vec<String>), Failure> {
-    let (mut file, mut others) = (None, Vec::new());
+    let mut file = None;
+    let mut others = Vec::new();
     for word in words {
         match word.parse::<Setting>() {
             Ok(setting) if setting.key(&["File", "Cluster"])? == "File" => file = Some(setting.value),

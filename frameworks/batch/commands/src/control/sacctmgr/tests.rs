@@ -49,7 +49,8 @@ fn memory_and_the_size_of_one_job_can_be_limited() {
     let mut policy = lab();
     run(&mut policy, "modify qos high set GrpTRES=mem=2G MaxTRES=cpu=4,node=2 MaxTRESPU=mem=500").unwrap();
     run(&mut policy, "modify user ann set GrpMem=2000 MaxNodes=1 MaxTRESPerJob=mem=1G").unwrap();
-    let (high, ann) = (&policy.qos["high"], &policy.users["ann"].limits);
+    let high = &policy.qos["high"];
+    let ann = &policy.users["ann"].limits;
     assert_eq!(high.limits, Limits { mem: Some(2048), max_cpus: Some(4), max_nodes: Some(2), ..Limits::default() });
     assert_eq!(high.per_user, Limits { mem: Some(500), ..Limits::default() });
     assert_eq!([limits::resources(ann), limits::resources_per_job(ann)], ["mem=2000M", "mem=1G,node=1"]);

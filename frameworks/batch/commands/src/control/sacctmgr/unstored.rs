@@ -11,7 +11,8 @@ const PARENT_SHARES: &str = "2147483647";
 
 /// Takes these settings out of a request, and returns a warning for each.
 pub(super) fn remove(request: &mut Request, is_secured: bool) -> Vec<String> {
-    let (entity, mut warnings) = (request.entity, Vec::new());
+    let entity = request.entity;
+    let mut warnings = Vec::new();
     request.settings.retain(|setting| {
         let why = reason(entity, setting, is_secured);
         warnings.extend(why.map(|why| format!("{setting} is not stored{why}")));

@@ -36,7 +36,10 @@ fn limit_minutes(job: &Entry) -> Option<u64> {
 
 /// A job for `squeue` and `scontrol`.
 pub(crate) fn job(job: &Entry) -> Value {
-    let (row, request, details, owner) = (&job.row, &job.request, job.details(), job.owner());
+    let row = &job.row;
+    let request = &job.request;
+    let details = job.details();
+    let owner = job.owner();
     let share = |(position, (name, amounts)): (usize, &(String, Amounts))| {
         (position.to_string(), json!({"nodename": name, "cpus": amounts.cpus, "memory": amounts.mem}))
     };
@@ -106,7 +109,8 @@ pub(crate) fn job(job: &Entry) -> Value {
 
 /// An agent for `sinfo` and `scontrol`.
 pub(crate) fn node(node: &Node) -> Value {
-    let (states, features) = (nodes::states(node), nodes::features(node));
+    let states = nodes::states(node);
+    let features = nodes::features(node);
     let flags: Vec<String> = states[1..].iter().map(|flag| flag.to_ascii_uppercase()).collect();
     json!({
         "name": node.name, "hostname": node.name, "address": node.name, "partitions": node.partitions,
@@ -125,7 +129,8 @@ pub(crate) fn node(node: &Node) -> Value {
 
 /// A job for `sacct`, with its step.
 pub(crate) fn record(record: &Record, steps: &[Record]) -> Value {
-    let (job, details) = (&record.job, record.job.details());
+    let job = &record.job;
+    let details = record.job.details();
     let rest = job.indices().filter(|_| job.index().is_none());
     let allocated = if job.hosts().is_empty() { json!([]) } else { tres(job.amounts(), job.nodes()) };
     json!({

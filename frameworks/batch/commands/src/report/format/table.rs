@@ -147,8 +147,8 @@ impl<T> Table<'_, T> {
     fn write(&self, output: &mut String, marks_cuts: bool, text: impl Fn(&Field<T>) -> String) {
         let separator = if self.is_parsable() { self.style.delimiter.as_deref().unwrap_or("|") } else { " " };
         for (position, field @ (_, width, _)) in self.fields.iter().enumerate() {
-            let (text, characters) =
-                (text(field), if self.is_parsable() { 0 } else { usize::from(width.unsigned_abs()) });
+            let text = text(field);
+            let characters = if self.is_parsable() { 0 } else { usize::from(width.unsigned_abs()) };
             Width { characters, is_right: *width > 0 }.write(output, &text);
             if marks_cuts && characters > 0 && text.chars().count() > characters {
                 output.pop();

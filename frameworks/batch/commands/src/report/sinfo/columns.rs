@@ -121,13 +121,16 @@ fn reason_user(node: &Node) -> String {
 /// The numbers of allocated, idle, other and all agents.
 fn node_counts(group: &Group) -> [String; 4] {
     let count = |states: &[NodeState]| group.nodes.iter().filter(|node| states.contains(&node.state)).count();
-    let (idle, other) = (count(&[NodeState::Idle]), count(&[NodeState::Down, NodeState::Drained]));
+    let idle = count(&[NodeState::Idle]);
+    let other = count(&[NodeState::Down, NodeState::Drained]);
     [group.nodes.len() - idle - other, idle, other, group.nodes.len()].map(|count| count.to_string())
 }
 
 /// The numbers of allocated, idle, other and all cpus.
 fn cpu_counts(group: &Group) -> String {
     let sum = |value: fn(&Node) -> u64| group.nodes.iter().map(value).sum::<u64>();
-    let (used, idle, total) = (sum(|node| node.used.cpus), sum(free_cpus), sum(|node| node.total.cpus));
+    let used = sum(|node| node.used.cpus);
+    let idle = sum(free_cpus);
+    let total = sum(|node| node.total.cpus);
     format!("{used}/{idle}/{}/{total}", total.saturating_sub(used + idle))
 }

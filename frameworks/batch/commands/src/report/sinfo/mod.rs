@@ -164,7 +164,8 @@ impl Options {
 
     /// The selected partitions with the selected agents. The list of reasons also has the agents without a partition.
     async fn fetch(&self, client: &BatchClient) -> Result<(Vec<Node>, Vec<Group>), Failure> {
-        let (mut nodes, wanted) = (nodes::fetch(client).await?, arguments::items(&self.partitions));
+        let mut nodes = nodes::fetch(client).await?;
+        let wanted = arguments::items(&self.partitions);
         let mut groups = partitions::of(client.policy().await?.policy, &nodes);
         if !wanted.is_empty() {
             groups.retain(|group| wanted.contains(&group.name));
@@ -198,7 +199,8 @@ pub(crate) async fn sinfo(arguments: &[String]) -> Result<i32, Failure> {
         if !options.noheader && options.clusters.is_some() {
             print(&format!("CLUSTER: {CLUSTER}\n"))?;
         }
-        let (groups, order) = (options.group(&partitions, &layout), options.sort.as_deref().unwrap_or_default());
+        let groups = options.group(&partitions, &layout);
+        let order = options.sort.as_deref().unwrap_or_default();
         print(&layout.render(layout::sorted(&groups, order, COLUMNS, |_, _| None), !options.noheader))?;
         let Some(seconds) = options.iterate else { return Ok(0) };
         print("\n")?;

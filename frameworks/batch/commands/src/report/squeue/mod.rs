@@ -157,7 +157,8 @@ pub(crate) async fn squeue(arguments: &[String]) -> Result<i32, Failure> {
         let listed = steps::running(options.selection(false)?, &ids, formats, !options.noheader).await;
         return print(&listed.map_err(|failure| failure.during(Call::LoadSteps))?).map(|()| 0);
     }
-    let (client, layout) = (BatchClient::from_environment()?, options.layout());
+    let client = BatchClient::from_environment()?;
+    let layout = options.layout();
     layout.invalid.iter().for_each(|name| eprintln!("squeue: error: Invalid job format specification: {name}"));
     let selection = options.selection(options.json || layout.columns().any(|(_, name, ..)| DETAILED.contains(name)))?;
     if !selection.hosts.is_empty() {

@@ -159,8 +159,8 @@ pub(crate) async fn sreport(arguments: &[String]) -> Result<i32, Failure> {
     let sums = groups::of(&request, &client.policy().await?.policy, &usage(&client, &request).await?, resources[0].1);
     let needs_agents = options.time.3 || request.report == Report::Utilization;
     let agents = if needs_agents { client.nodes().await? } else { Vec::new() };
-    let (capacity, seconds): (Amounts, _) =
-        (agents.iter().map(|agent| agent.total).sum(), (request.period.end - request.period.start) / 1000);
+    let capacity: Amounts = agents.iter().map(|agent| agent.total).sum();
+    let seconds = (request.period.end - request.period.start) / 1000;
     let lines = sums.iter().flat_map(|sum| {
         resources.iter().map(|(resource, used, amount)| {
             let whole = (amount(capacity) as f64 * seconds as f64).max(used(sum));
@@ -168,7 +168,8 @@ pub(crate) async fn sreport(arguments: &[String]) -> Result<i32, Failure> {
         })
     });
     let [start, end] = [request.period.start, request.period.end - 1000].map(|at| moment(Some(at), "Unknown"));
-    let (rule, unit) = ("-".repeat(80), if options.tres.is_some() { "TRES" } else { "CPU" });
+    let rule = "-".repeat(80);
+    let unit = if options.tres.is_some() { "TRES" } else { "CPU" };
     let banner = format!(
         "{rule}\n{title} {start} - {end} ({seconds} secs)\nUsage reported in {unit} {}\n{rule}\n",
         options.time.1

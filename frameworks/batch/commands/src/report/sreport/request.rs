@@ -68,7 +68,8 @@ impl Request {
         };
         for word in &words[2..] {
             let (key, value) = word.split_once('=').map_or((word.as_str(), None), |(key, value)| (key, Some(value)));
-            let (is, list) = (|name| abbreviates(key, name), |value: &str| items(&[value.to_owned()]));
+            let is = |name| abbreviates(key, name);
+            let list = |value: &str| items(&[value.to_owned()]);
             match value {
                 Some(value) if is("Start") => request.period.start = time(value)?,
                 Some(value) if is("End") => request.period.end = time(value)?,

@@ -78,14 +78,16 @@ impl Cluster {
         let least = job.spec.least_resources().quantities();
         let most = |name| admitted.iter().map(|agent| agent.resources.scalar(name)).max().unwrap_or_default();
         if let Some((name, needed)) = least.iter().find(|(name, needed)| *needed > most(name)) {
-            let (needed, most) = (amount(name, *needed), amount(name, most(name)));
+            let needed = amount(name, *needed);
+            let most = amount(name, most(name));
             return Some(format!("It needs {needed} on one agent, but the largest agent{like} has {most}."));
         }
         let fit =
             |info: &&AgentInfo| needs.fits(&NodeResources { info, free: &info.resources.quantities(), is_whole: true });
         let fits: Vec<u64> = admitted.iter().map(fit).filter(|fit| *fit > 0).map(u64::from).collect();
         if let Some(nodes) = job.spec.nodes.filter(|nodes| *nodes as usize > fits.len()) {
-            let (needed, suitable) = (count(nodes.into(), "agent"), fits.len());
+            let needed = count(nodes.into(), "agent");
+            let suitable = fits.len();
             return Some(format!(
                 "It needs {needed}{like}. {whole} has {all}, and {suitable} can run one of its tasks."
             ));
@@ -120,7 +122,8 @@ impl Cause {
             Self::Unsatisfiable(reason) => reason.clone(),
             Self::Policy(why) => format!("The policy holds it: {why}."),
             Self::Limit { role, limits, name, needed } => {
-                let (needed, limit) = (amount(name, *needed), amount(name, limits.get(name).unwrap_or_default()));
+                let needed = amount(name, *needed);
+                let limit = amount(name, limits.get(name).unwrap_or_default());
                 format!("It needs {needed} at once, but the role {role} is limited to {limit}.")
             }
             Self::Unmet(job) => format!("It waits for job {job}, which has ended with another outcome."),

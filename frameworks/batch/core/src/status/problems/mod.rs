@@ -167,7 +167,8 @@ fn count_dependents(groups: &mut [Group<'_>], waiting: &[&Job]) {
 
 impl Group<'_> {
     fn problem(&self, view: &View) -> Problem {
-        let (first, named) = (self.jobs[0], &self.jobs[..self.jobs.len().min(NAMED_MAX)]);
+        let first = self.jobs[0];
+        let named = &self.jobs[..self.jobs.len().min(NAMED_MAX)];
         let title = match self.jobs.len() as u64 - 1 {
             0 => format!("{} can never start", first.display_name()),
             more => format!("{} and {} can never start", first.display_name(), count(more, "similar job")),

@@ -249,7 +249,8 @@ impl Batch {
 
     /// A missing task proves a restore, unless the last known one explains it.
     fn note_missing(&mut self, id: RankId) {
-        let (job, record) = (id.element.job, &self.view.restore.record);
+        let job = id.element.job;
+        let record = &self.view.restore.record;
         if job.0 > record.last_skipped || (self.job(job).is_some() && id.attempt > record.attempts_skipped) {
             self.skip_past(job, id.attempt);
         }
@@ -259,9 +260,11 @@ impl Batch {
     fn skip_past(&mut self, job: JobId, attempt: u32) {
         let is_new = !self.view.restore.is_held();
         if is_new {
-            let (since_ms, last) = (self.now.wall.0, self.last.0);
+            let since_ms = self.now.wall.0;
+            let last = self.last.0;
             let record = self.record_mut();
-            (record.hold, record.last_kept) = (Some(Hold { since_ms, ..Hold::default() }), last);
+            record.hold = Some(Hold { since_ms, ..Hold::default() });
+            record.last_kept = last;
             self.mark_all_jobs();
         }
         if is_new || job > self.last {
@@ -294,7 +297,8 @@ impl Batch {
         self.check.was_released = true;
         let now_ms = self.now.wall.0;
         let record = self.record_mut();
-        (record.hold, record.registry_restored_ms) = (None, record.registry_restored_ms.max(now_ms));
+        record.hold = None;
+        record.registry_restored_ms = record.registry_restored_ms.max(now_ms);
         self.mark_all_jobs();
         Answer::Done(1)
     }

@@ -399,7 +399,8 @@ mod tests {
 
     #[test]
     fn outside_of_compose_only_the_same_machine_gets_the_projects_copy() {
-        let (path, existing) = ("/home/ann/shop/data", [of_version_04("laptop", "/home/ann/shop/data")]);
+        let path = "/home/ann/shop/data";
+        let existing = [of_version_04("laptop", "/home/ann/shop/data")];
         let volume = |machine| names(machine, None, "ann", &existing).volume(DIRECTORY, Path::new(path)).unwrap();
         assert_eq!(volume("laptop"), existing[0].name);
         let other = volume("runner");

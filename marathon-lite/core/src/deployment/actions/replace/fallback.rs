@@ -14,7 +14,8 @@ pub(super) fn replace(input: &Replace<'_>, working: Timestamp) -> Decision {
     let moving: Vec<_> = old().filter(|view| is_good(view) && !view.leaving && !view.serves()).take(leaving).collect();
     let views: Vec<_> = input.views.iter().filter(|view| !moving.contains(view)).cloned().collect();
     let counted = Replace { views: &views, ..*input };
-    let (mut decision, counts) = (replace_old(&counted), Counts::of(&counted));
+    let mut decision = replace_old(&counted);
+    let counts = Counts::of(&counted);
     let bounds = Bounds::of(input, &counts, decision.canary.limit(&input.strategy.canary_steps, input.instances));
 
     let (useful, useless): (Vec<_>, Vec<_>) =

@@ -89,11 +89,13 @@ impl Changes {
     fn between(original: &Root, target: &Root, forced_restarts: &BTreeSet<PathId>) -> Self {
         let mut all = Self::default();
         for change in target.changed_apps(original) {
-            let (before, after) = (change.before.map(RunSpec::App), change.after.map(RunSpec::App));
+            let before = change.before.map(RunSpec::App);
+            let after = change.after.map(RunSpec::App);
             all.add(&change.id, before, after, forced_restarts);
         }
         for change in target.changed_pods(original) {
-            let (before, after) = (change.before.map(RunSpec::Pod), change.after.map(RunSpec::Pod));
+            let before = change.before.map(RunSpec::Pod);
+            let after = change.after.map(RunSpec::Pod);
             all.add(&change.id, before, after, forced_restarts);
         }
         for id in forced_restarts {

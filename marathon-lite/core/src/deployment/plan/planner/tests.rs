@@ -85,7 +85,8 @@ fn forced_restarts_are_done_once() {
 
 #[test]
 fn only_what_truly_changes_is_affected() {
-    let (original, target) = (tree(&["/g/a", "/g/b", "/g/c: /g/a"]), tree(&["/g/a*2@2/1", "/g/b", "/g/c: /g/a"]));
+    let original = tree(&["/g/a", "/g/b", "/g/c: /g/a"]);
+    let target = tree(&["/g/a*2@2/1", "/g/b", "/g/c: /g/a"]);
     let deployment = deployment("d", &original, &target);
     assert_eq!(deployment.affected().into_iter().map(PathId::as_str).collect::<Vec<_>>(), ["/g/a"]);
 }

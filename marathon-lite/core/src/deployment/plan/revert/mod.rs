@@ -16,7 +16,8 @@ use std::{collections::BTreeSet, sync::Arc};
 /// live on; only if they are given versions of their own are all instances replaced.
 #[must_use]
 pub fn revert(current: &Root, deployment: &Deployment, version: Timestamp) -> Root {
-    let (original, target) = (&deployment.original, &deployment.target);
+    let original = &deployment.original;
+    let target = &deployment.target;
     let mut root = current.clone();
     for change in target.changed_apps(original) {
         match change.before {

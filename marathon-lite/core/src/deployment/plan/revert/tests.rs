@@ -4,7 +4,8 @@ use proptest::prelude::*;
 
 /// What is there after a deployment from `original` to `target`, later changes, and its revert.
 fn reverted(original: &[&str], target: &[&str], later: impl Fn(&mut Root)) -> String {
-    let (original, target) = (tree(original), tree(target));
+    let original = tree(original);
+    let target = tree(target);
     let mut current = target.clone();
     later(&mut current);
     contents(&revert(&current, &deployment("d", &original, &target), at(50)))
@@ -72,7 +73,8 @@ proptest! {
     #[test]
     fn a_revert_is_complete_and_twice_is_the_same(original in lines(), target in lines(), later in lines()) {
         let root = |lines: &[String]| tree(&lines.iter().map(String::as_str).collect::<Vec<_>>());
-        let (original, target) = (root(&original), root(&target));
+        let original = root(&original);
+        let target = root(&target);
         let deployment = deployment("d", &original, &target);
         prop_assert_eq!(contents(&revert(&target, &deployment, at(50))), contents(&original));
         let mut current = target.clone();
@@ -82,7 +84,8 @@ proptest! {
         prop_assert_eq!(contents(&twice), contents(&once));
         // What the deployment did not touch is as it was.
         for app in current.apps() {
-            let (before, after) = (original.app(&app.id), target.app(&app.id));
+            let before = original.app(&app.id);
+            let after = target.app(&app.id);
             let wanted = if before == after { Some(app) } else { before };
             prop_assert_eq!(once.app(&app.id), wanted);
         }

@@ -61,7 +61,8 @@ struct Server {
 
 impl Server {
     fn start(home: &Path, name: &str, words: &[&str]) -> Result<Self> {
-        let (address, directory) = (format!("127.0.0.1:{}", own_port()?), home.join(name).display().to_string());
+        let address = format!("127.0.0.1:{}", own_port()?);
+        let directory = home.join(name).display().to_string();
         let own = ["--listen", &address, "--dir", &directory];
         let arguments: Vec<String> = words.iter().chain(&own).map(|&word| word.to_owned()).collect();
         let process = Process::start(name, home, &installed(home), &arguments)?.watched();
@@ -111,9 +112,12 @@ impl Installation {
     /// Starts all roles from this binary. marathon-lite keeps its state in ZooKeeper, the batch framework in a directory.
     pub(super) async fn start(binary: &Path) -> Result<Self> {
         let directory = harness::directory("cluster").context("make a directory")?;
-        let (home, ensemble) = (directory.path(), Ensemble::start(1).await?);
-        let (cleanup, ports) = (KillOnDrop(home.to_owned()), Ports::claim()?);
-        let (zk, store) = (ensemble.address("/proffer"), ensemble.address("/marathon"));
+        let home = directory.path();
+        let ensemble = Ensemble::start(1).await?;
+        let cleanup = KillOnDrop(home.to_owned());
+        let ports = Ports::claim()?;
+        let zk = ensemble.address("/proffer");
+        let store = ensemble.address("/marathon");
         symlink(binary.canonicalize()?, installed(home)).context("install the binary")?;
         let masters =
             (0..MASTERS).map(|index| Server::start(home, &format!("master{index}"), &["master", "--zk", &zk]));
@@ -134,10 +138,11 @@ impl Installation {
     /// Starts another agent and returns its host name.
     pub(super) async fn add_agent(&mut self) -> Result<String> {
         let index = self.agents.len();
-        let (ports, host) = (self.ports.of_agent(index, AGENTS + 1), host_of_agent(index));
+        let ports = self.ports.of_agent(index, AGENTS + 1);
+        let host = host_of_agent(index);
         let resources = format!("cpus:4;mem:1024;ports:[{}-{}]", ports.start, ports.end - 1);
-        let (zk, no_engine) =
-            (self.ensemble.address("/proffer"), self.home().join("docker.sock").display().to_string());
+        let zk = self.ensemble.address("/proffer");
+        let no_engine = self.home().join("docker.sock").display().to_string();
         let words =
             ["agent", "--master", &zk, "--hostname", &host, "--resources", &resources, "--docker-socket", &no_engine];
         let agent = Server::start(self.home(), &format!("agent{index}"), &words)?;
@@ -186,7 +191,8 @@ impl Installation {
     }
 
     async fn restart_agents(&mut self) -> Result<()> {
-        let (home, version) = (self.home().to_owned(), self.installed_version()?);
+        let home = self.home().to_owned();
+        let version = self.installed_version()?;
         for index in 0..self.agents.len() {
             let agent = &mut self.agents[index];
             stop(&mut agent.process).await?;

@@ -24,13 +24,17 @@ pub(super) struct Jobs {
 
 impl Jobs {
     pub(super) fn new(cluster: &Installation) -> Self {
-        let (api, starts, release) = (cluster.batch_api(), cluster.home().join("starts"), cluster.home().join("end"));
+        let api = cluster.batch_api();
+        let starts = cluster.home().join("starts");
+        let release = cluster.home().join("end");
         Self { api, starts, release, expected: Vec::new(), arrays: Vec::new(), long: Vec::new() }
     }
 
     /// Submits a job that runs until [`Self::finish`] and an array of short tasks. Waits until both have started.
     pub(super) async fn submit(&mut self) -> Result<()> {
-        let (starts, release, round) = (self.starts.display(), self.release.display(), self.arrays.len());
+        let starts = self.starts.display();
+        let release = self.release.display();
+        let round = self.arrays.len();
         let long = format!("echo long{round} >> {starts}; until [ -e {release} ]; do sleep 1; done");
         let short = format!("echo array{round}.$PROFFER_ARRAY_TASK_ID >> {starts}; sleep 1");
         let long = json!({"command": ["sh", "-c", long], "cpus": 0.05, "mem": 16});

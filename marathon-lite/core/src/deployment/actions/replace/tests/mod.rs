@@ -65,7 +65,8 @@ fn step(minimum: f64, over: f64, instances: u32, letters: &str) -> String {
 }
 
 fn resident(minimum: f64, instances: u32, letters: &str) -> String {
-    let (strategy, views) = (UpgradeStrategy::new(minimum, 0.0), views(letters));
+    let strategy = UpgradeStrategy::new(minimum, 0.0);
+    let views = views(letters);
     reported(&replace(&Replace { resident: true, ..input(&strategy, instances, &views) }))
 }
 
@@ -193,14 +194,16 @@ fn nothing_is_waited_for_where_no_instance_is_wanted() {
 
 #[test]
 fn runs_that_ended_are_not_replaced() {
-    let (strategy, views) = (UpgradeStrategy::new(1.0, 1.0), views("N"));
+    let strategy = UpgradeStrategy::new(1.0, 1.0);
+    let views = views("N");
     assert_eq!(reported(&replace(&Replace { ended: 2, ..input(&strategy, 3, &views) })), "kill [] launch 0 finished");
     assert_eq!(reported(&replace(&Replace { ended: 1, ..input(&strategy, 3, &views) })), "kill [] launch 1");
 }
 
 #[test]
 fn the_order_of_killing_follows_the_kill_selection() {
-    let (strategy, views) = (UpgradeStrategy::new(0.5, 0.0), views("HHHH"));
+    let strategy = UpgradeStrategy::new(0.5, 0.0);
+    let views = views("HHHH");
     let oldest = Replace { kill_selection: KillSelection::OldestFirst, ..input(&strategy, 4, &views) };
     assert_eq!(reported(&replace(&oldest)), "kill [H0 H1] launch 0");
 }
@@ -244,7 +247,8 @@ fn careful_steps_hold_back_what_is_added_too() {
 
 #[test]
 fn what_is_waited_for_is_said_with_numbers() {
-    let (strategy, views) = (UpgradeStrategy::new(1.0, 0.5), views("HHHkNn"));
+    let strategy = UpgradeStrategy::new(1.0, 0.5);
+    let views = views("HHHkNn");
     let decision = replace(&input(&strategy, 4, &views));
     assert_eq!(
         decision.outcome,
@@ -260,7 +264,8 @@ fn what_is_waited_for_is_said_with_numbers() {
 #[test]
 fn room_may_be_made_when_nothing_moves_and_only_once_for_each_new_one() {
     let room = |letters: &str, room_made: Option<u32>| {
-        let (strategy, views) = (UpgradeStrategy::new(1.0, 1.0), views(letters));
+        let strategy = UpgradeStrategy::new(1.0, 1.0);
+        let views = views(letters);
         replace(&Replace { room_made, ..input(&strategy, 3, &views) }).room
     };
     assert_eq!(room("HHH", None), Room::MayBeMade(0));
@@ -276,7 +281,8 @@ fn room_may_be_made_when_nothing_moves_and_only_once_for_each_new_one() {
 
 #[test]
 fn those_that_end_for_room_end_beside_the_others() {
-    let (strategy, views) = (UpgradeStrategy::new(1.0, 1.0), views("HHi"));
+    let strategy = UpgradeStrategy::new(1.0, 1.0);
+    let views = views("HHi");
     let decision = replace(&input(&strategy, 2, &views));
     let made = decision.clone().making_room(vec![views[0].id.clone()]);
     assert_eq!((reported(&made).as_str(), made.room), ("kill [H0] launch 2", Room::Made(0)));

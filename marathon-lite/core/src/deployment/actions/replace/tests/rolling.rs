@@ -54,7 +54,8 @@ impl World {
             ..input(&self.strategy, self.instances, &self.views)
         });
         let Kill::These(kill) = &decision.kill else { unreachable!() };
-        let (before, active_before) = (self.healthy(), self.views.len() as u32);
+        let before = self.healthy();
+        let active_before = self.views.len() as u32;
         for view in self.views.iter_mut().filter(|view| kill.contains(&view.id)) {
             assert!(!view.goal_stopped, "{} is killed twice", view.id);
             view.goal_stopped = true;
