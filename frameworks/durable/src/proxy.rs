@@ -233,6 +233,7 @@ fn response_of(answered: reqwest::Response, own: &str, upgrade: Option<OnUpgrade
     let mut response = Response::new(body);
     *response.status_mut() = status;
     *response.headers_mut() = headers;
+    response.extensions_mut().insert(proffer_server::refusal::Relayed);
     response
 }
 

@@ -8,6 +8,7 @@ use crate::{
 };
 use access::Kind;
 use futures_util::future::BoxFuture;
+use proto_types::refusal_code::{CODE_HEADER, RefusalCode};
 use reqwest::{
     Client, ClientBuilder, Method, RequestBuilder, Response, StatusCode, Url,
     header::{self, HeaderMap},
@@ -58,14 +59,29 @@ impl Answer {
         serde_json::from_slice(&self.body).unwrap_or(Value::Null)
     }
 
+    /// The code that the server has sent with a refusal. Servers before 0.6 and a real Marathon send none.
+    pub fn sent_code(&self) -> Option<RefusalCode> {
+        let name = self.headers.get(CODE_HEADER)?;
+        Some(name.to_str().map_or(RefusalCode::Unknown, RefusalCode::from_name))
+    }
+
+    /// Why the request was refused, if it was. Without a code from the server, the status decides.
+    pub fn refusal_code(&self) -> Option<RefusalCode> {
+        if self.status.is_success() {
+            return None;
+        }
+        let has_retry_after = self.headers.contains_key(header::RETRY_AFTER);
+        Some(self.sent_code().unwrap_or(RefusalCode::from_status(self.status.as_u16(), has_retry_after)))
+    }
+
     /// Whether no leader has answered.
     fn is_outage(&self) -> bool {
-        (502..=504).contains(&self.status.as_u16())
+        matches!(self.refusal_code(), Some(RefusalCode::Unavailable | RefusalCode::OutcomeUnknown))
     }
 
     /// Whether the server says that it has not carried out the request, and asks for another attempt.
     fn is_retryable(&self) -> bool {
-        self.is_outage() && self.headers.contains_key(header::RETRY_AFTER)
+        self.refusal_code() == Some(RefusalCode::Unavailable)
     }
 }
 

@@ -14,6 +14,7 @@ mod open_calls;
 pub mod openapi;
 pub mod origin_check;
 pub mod readiness;
+pub mod refusal;
 pub mod serve;
 pub mod shutdown;
 pub mod telemetry;

@@ -7,6 +7,7 @@ use crate::{
     listen::{Connection, Listener},
     open_calls::{HTTP2_STREAMS_MAX, Limited},
     origin_check::{self, ArrivedAt, OriginCheck},
+    refusal,
     shutdown::CancellationToken,
     unix_authority::AuthorityRewriter,
 };
@@ -24,7 +25,7 @@ use tokio::{
     time::timeout,
 };
 use tokio_util::task::TaskTracker;
-use tower::util::{MapRequest, MapRequestLayer};
+use tower::util::{MapRequest, MapRequestLayer, MapResponseLayer};
 
 /// The largest message accepted. Ours stay below 1 MiB; this is what gRPC libraries accept by default.
 pub const MESSAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -70,7 +71,8 @@ pub fn guarded(origin_check: OriginCheck, router: Router) -> Router {
         Some(gate) => router.layer(middleware::from_fn_with_state(gate.clone(), gate::check)),
         None => router.layer(Extension(Caller::unchecked())),
     };
-    router.layer(middleware::from_fn_with_state(origin_check, origin_check::check))
+    let router = router.layer(middleware::from_fn_with_state(origin_check, origin_check::check));
+    router.layer(MapResponseLayer::new(refusal::with_default_code))
 }
 
 /// Serves the router until the token is cancelled, then lets connections finish for a short while. The origin check refuses

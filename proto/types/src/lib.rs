@@ -24,7 +24,9 @@ pub mod wording;
 pub use agents::{agent, attributes, condition, drain, host_list, partition};
 pub use cluster::{problem, registry, release, server, subject};
 pub use offers::{constraints, demand, offer, verdict};
-pub use protocol::{capabilities, executor_messages, files, link, reconcile, scheduling, stored_state, weight};
+pub use protocol::{
+    capabilities, executor_messages, files, link, reconcile, refusal_code, scheduling, stored_state, weight,
+};
 pub use tasks::{
     container, control, health, ipc, limits, metering, output, reported_output, status, successors, task, termination,
     unix_id,

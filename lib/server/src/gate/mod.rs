@@ -23,7 +23,7 @@ pub use hold::Hold;
 pub use identify::{NO_CREDENTIAL, OnBehalfOf, Proof, Verified, Verifier};
 pub use routes::{GRPC, Need, Route, Table};
 
-use crate::handshake::Acceptor;
+use crate::{handshake::Acceptor, refusal};
 use audit::Pending;
 use axum::{
     body::Body,
@@ -34,6 +34,7 @@ use axum::{
 };
 use failures::Failures;
 use proffer_client::tls::Keyring;
+use proto_types::refusal_code::RefusalCode;
 use rate_limiter::{RateLimiter, Usage};
 use routes::Index;
 use std::{fmt, sync::Arc, time::Duration};
@@ -171,7 +172,8 @@ async fn after(wait: Duration, response: Response) -> Response {
 async fn unlisted(caller: &Caller, request: Request, next: Next) -> Response {
     let what = format!("{} {}", request.method(), request.uri().path());
     if !caller.permissions.are_all() {
-        return denial::problem(StatusCode::NOT_FOUND, &format!("there is no {what}"));
+        let response = denial::problem(StatusCode::NOT_FOUND, &format!("there is no {what}"));
+        return refusal::with_code(RefusalCode::UnknownRoute, response);
     }
     let response = next.run(request).await;
     if response.status().is_success() && !response.headers().contains_key("grpc-status") {
@@ -179,6 +181,9 @@ async fn unlisted(caller: &Caller, request: Request, next: Next) -> Response {
             StatusCode::INTERNAL_SERVER_ERROR,
             &format!("{what} is missing in the table of routes"),
         );
+    }
+    if response.status() == StatusCode::NOT_FOUND {
+        return refusal::with_code(RefusalCode::UnknownRoute, response);
     }
     response
 }

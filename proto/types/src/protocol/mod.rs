@@ -6,6 +6,7 @@ mod explanation;
 pub mod files;
 pub mod link;
 pub mod reconcile;
+pub mod refusal_code;
 pub(crate) mod scheduler_event;
 pub mod scheduling;
 pub mod stored_state;

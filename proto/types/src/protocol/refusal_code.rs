@@ -1,0 +1,148 @@
+//! The stable codes with which Proffer's HTTP servers say why they have refused a request.
+//!
+//! The codes travel in headers, because the clients of Marathon and Docker reject unknown fields in a body.
+
+use std::fmt;
+
+/// The header that has the [name](RefusalCode::name) of the code.
+pub const CODE_HEADER: &str = "proffer-error-code";
+
+/// The header that says `true` if [a retry can help](RefusalCode::is_retryable), and `false` otherwise.
+pub const RETRYABLE_HEADER: &str = "proffer-retryable";
+
+/// Why a request was refused. Programs branch on this code, because the wording of messages may change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum RefusalCode {
+    /// The request is malformed, or a value is not allowed.
+    Invalid,
+    /// The request has a field or a value that this server does not know.
+    UnknownField,
+    /// The request exceeds a limit on its size.
+    TooLarge,
+    /// The credential is missing or not accepted.
+    Unauthenticated,
+    /// The caller lacks a permission.
+    Forbidden,
+    /// The named object does not exist.
+    NotFound,
+    /// The server has no such route.
+    UnknownRoute,
+    /// The object's state does not allow the request.
+    Conflict,
+    /// A deployment is changing the object.
+    Locked,
+    /// The object's state does not allow the request now, but will change by itself.
+    Busy,
+    /// The caller is over one of its limits.
+    RateLimited,
+    /// No leader has received the request.
+    Unavailable,
+    /// The leader's answer was lost, so the request may have taken effect.
+    OutcomeUnknown,
+    /// The server has failed for another reason.
+    Failed,
+    /// A later release has sent a code that this one does not know. No server sends this value.
+    Unknown,
+}
+
+impl RefusalCode {
+    /// Every code that a server may send.
+    pub const ALL: &[Self] = &[
+        Self::Invalid,
+        Self::UnknownField,
+        Self::TooLarge,
+        Self::Unauthenticated,
+        Self::Forbidden,
+        Self::NotFound,
+        Self::UnknownRoute,
+        Self::Conflict,
+        Self::Locked,
+        Self::Busy,
+        Self::RateLimited,
+        Self::Unavailable,
+        Self::OutcomeUnknown,
+        Self::Failed,
+    ];
+
+    /// The code as it is sent. A name never changes.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Invalid => "invalid",
+            Self::UnknownField => "unknown_field",
+            Self::TooLarge => "too_large",
+            Self::Unauthenticated => "unauthenticated",
+            Self::Forbidden => "forbidden",
+            Self::NotFound => "not_found",
+            Self::UnknownRoute => "unknown_route",
+            Self::Conflict => "conflict",
+            Self::Locked => "locked",
+            Self::Busy => "busy",
+            Self::RateLimited => "rate_limited",
+            Self::Unavailable => "unavailable",
+            Self::OutcomeUnknown => "outcome_unknown",
+            Self::Failed => "failed",
+            Self::Unknown => "unknown",
+        }
+    }
+
+    /// The code of this name, or [`Self::Unknown`].
+    #[must_use]
+    pub fn from_name(name: &str) -> Self {
+        Self::ALL.iter().copied().find(|code| code.name() == name).unwrap_or(Self::Unknown)
+    }
+
+    /// The general code of an HTTP status. It stands in for the code of a server before 0.6, which sends none.
+    ///
+    /// `has_retry_after` says whether the answer has that header. Servers only send it if nothing was carried out.
+    #[must_use]
+    pub const fn from_status(status: u16, has_retry_after: bool) -> Self {
+        match status {
+            400 | 406 | 411 | 415 | 422 => Self::Invalid,
+            401 => Self::Unauthenticated,
+            403 => Self::Forbidden,
+            404 | 410 => Self::NotFound,
+            405 | 501 => Self::UnknownRoute,
+            409 => Self::Conflict,
+            413 | 414 | 431 => Self::TooLarge,
+            429 => Self::RateLimited,
+            502..=504 if has_retry_after => Self::Unavailable,
+            502..=504 => Self::OutcomeUnknown,
+            _ => Self::Failed,
+        }
+    }
+
+    /// Whether the same request may succeed later, although nobody has changed anything.
+    ///
+    /// After [`Self::OutcomeUnknown`], only repeat a request that does no harm if it is carried out twice.
+    #[must_use]
+    pub const fn is_retryable(self) -> bool {
+        matches!(self, Self::Busy | Self::RateLimited | Self::Unavailable | Self::OutcomeUnknown)
+    }
+}
+
+impl fmt::Display for RefusalCode {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_code_is_read_back() {
+        for code in RefusalCode::ALL {
+            assert_eq!(RefusalCode::from_name(code.name()), *code);
+        }
+    }
+
+    #[test]
+    fn a_code_of_a_later_release_is_not_retried() {
+        let code = RefusalCode::from_name("moon_is_full");
+        assert_eq!(code, RefusalCode::Unknown);
+        assert!(!code.is_retryable());
+    }
+}
