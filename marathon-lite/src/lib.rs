@@ -20,7 +20,6 @@ mod balancers;
 mod cipher;
 mod clock;
 mod console;
-pub mod documents;
 mod events;
 mod leader;
 mod master;

@@ -2,7 +2,7 @@
 
 use super::additions;
 use crate::usage;
-use marathon_lite::documents::json_field;
+use marathon_lite_api::documents::json_field;
 use serde_json::{Map, Value};
 use std::str::FromStr;
 

@@ -151,8 +151,8 @@ fn values(path: &Path) -> Result<Vec<Document>> {
         io::ErrorKind::InvalidData => wrong(&name, "it is not saved as UTF-8; save it again with this encoding"),
         _ => wrong(&name, error),
     })?;
-    let values = marathon_lite::documents::read(&text, &ending(path)).map_err(|error| wrong(&name, error))?;
-    if let Some(path) = values.iter().find_map(marathon_lite::documents::without_value) {
+    let values = marathon_lite_api::documents::read(&text, &ending(path)).map_err(|error| wrong(&name, error))?;
+    if let Some(path) = values.iter().find_map(marathon_lite_api::documents::without_value) {
         eprintln!("warning: {name}: {} is null, so it is left out", proffer_client::printable::lines(&path));
     }
     let is_single = values.len() == 1;

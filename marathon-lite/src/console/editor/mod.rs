@@ -151,7 +151,7 @@ impl Draft {
 
     /// The app's id, and the text as a JSON object.
     fn parse(&self) -> Result<(PathId, Value), Failure> {
-        let documents = crate::documents::read(&self.text, "")
+        let documents = marathon_lite_api::documents::read(&self.text, "")
             .map_err(|why| invalid(format!("cannot read the definition: {why}")))?;
         let Ok([definition]) = <[Value; 1]>::try_from(documents) else {
             return Err(invalid("the editor takes one app. For several, use `proffer apply -f FILE`"));
