@@ -1,6 +1,6 @@
 //! Decides when a control machine makes a backup, and which old ones it removes.
 
-use control_core::Report;
+use control_machines::Report;
 use nix::sys::statvfs::statvfs;
 use proffer_client::datetime;
 use proto_types::wording::bytes;

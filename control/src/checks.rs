@@ -1,7 +1,7 @@
 //! Checks the other control machines all the time: whether they serve, their ports, and that they are of this cluster.
 
 use crate::{Error, State, ensemble};
-use control_core::{HEALTH_SOCKET, Health, Machine, Machines, PORTS, Report};
+use control_machines::{HEALTH_SOCKET, Health, Machine, Machines, PORTS, Report};
 use futures::future::join_all;
 use proffer_client::exit::chain;
 use std::{

@@ -4,7 +4,8 @@ use crate::{
     Error, State,
     zookeeper::{SUPER_USER, client_address, server_line},
 };
-use control_core::{Health, Lineage, Machine, Machines, PORTS, Report, grown};
+use control_core::{Lineage, grown};
+use control_machines::{Health, Machine, Machines, PORTS, Report};
 use coordination::zookeeper::{Session, Voters, server_modes};
 use futures::future::join_all;
 use proffer_client::exit::chain;

@@ -9,7 +9,7 @@ use crate::{
     zookeeper,
 };
 use access::{Kind, token::Token};
-use control_core::{Machines, PORTS};
+use control_machines::{Machines, PORTS};
 use coordination::{Address, IdFile, Masters};
 use proffer_client::own_address::is_here;
 use proffer_server::membership_record::MembershipRecord;
@@ -143,7 +143,7 @@ async fn join(options: &Options, token: &Token, masters: &Masters, earlier: Opti
     match earlier {
         Some(interrupted) if interrupted.id.is_none() => state.key = interrupted.key,
         Some(earlier) if machines.members.iter().any(|member| member.key == earlier.key) => {
-            return Err(control_core::Refused::Listed(earlier.address).into());
+            return Err(control_machines::Refused::Listed(earlier.address).into());
         }
         _ => {}
     }

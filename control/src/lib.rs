@@ -22,7 +22,7 @@ pub mod zookeeper;
 
 pub use address::own_address;
 pub use cluster::{BALANCER_PERMISSIONS, Cluster};
-pub use control_core::Health;
+pub use control_machines::Health;
 pub use ensemble::{Listed, health, set_paused};
 pub use installation::{Installation, Unusable};
 pub use join::{Prepared, check_has_data, prepare};
@@ -71,8 +71,8 @@ pub enum Error {
     ZooKeeper(#[from] coordination::zookeeper::SessionError),
 }
 
-impl From<control_core::Refused> for Error {
-    fn from(refused: control_core::Refused) -> Self {
+impl From<control_machines::Refused> for Error {
+    fn from(refused: control_machines::Refused) -> Self {
         Self::Usage(refused.to_string())
     }
 }

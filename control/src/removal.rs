@@ -1,7 +1,7 @@
 //! Removes a control machine that will not return. Its entry goes last, so an interrupted removal can be repeated.
 
 use crate::{Cluster, Error, State, ensemble, state::is_at};
-use control_core::{Machine, Machines};
+use control_machines::{Machine, Machines};
 use proffer_framework::operator::v1::{self, status_service_client::StatusServiceClient};
 use std::{collections::BTreeSet, net::IpAddr};
 

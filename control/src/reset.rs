@@ -4,7 +4,7 @@
 //! repeated.
 
 use crate::{Cluster, Error, State, ensemble, own_address, removal, zookeeper};
-use control_core::Machines;
+use control_machines::Machines;
 use coordination::zookeeper::NO_MAJORITY;
 use proffer_client::{own_address::is_here, secrets};
 use std::{

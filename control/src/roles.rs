@@ -1,7 +1,7 @@
 //! The processes of a control machine, and the commands that start them.
 
 use crate::{Error, Options, State, address::any_address, state::VOTERS, zookeeper};
-use control_core::PORTS;
+use control_machines::PORTS;
 use coordination::IdFile;
 use std::{
     fmt, fs, io,

@@ -1,7 +1,8 @@
 //! What a control machine remembers, so that it can start while all others are down.
 
 use crate::{Error, zookeeper};
-use control_core::{Lineage, Machines};
+use control_core::Lineage;
+use control_machines::Machines;
 use coordination::Address;
 use proffer_client::secrets;
 use serde::{Deserialize, Serialize};

@@ -12,7 +12,7 @@ use crate::{
     roles::{self, Role, backup_command},
     zookeeper,
 };
-use control_core::Report;
+use control_machines::Report;
 use futures::{FutureExt, StreamExt, future::LocalBoxFuture, stream::FuturesUnordered};
 use nix::sys::signal::Signal;
 use proffer_client::exit::{self, chain};

@@ -2,7 +2,7 @@
 
 use crate::{Error, Installation, State};
 use base64::{Engine, engine::general_purpose::STANDARD};
-use control_core::{Machine, PORTS};
+use control_machines::{Machine, PORTS};
 use proffer_client::secrets;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use std::{
@@ -187,7 +187,7 @@ fn servers(state: &State, home: &Path) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use control_core::Machines;
+    use control_machines::Machines;
 
     #[test]
     fn only_empty_logs_at_the_end_are_removed() {

@@ -1,6 +1,7 @@
 //! Seeded sequences of joins, failures, firewalls, removals and resets.
 
-use crate::{Health, Lineage, Report, grown};
+use crate::{Lineage, grown};
+use control_machines::{Health, Report};
 use proptest::{prelude::*, test_runner::RngSeed};
 use proto_types::time::Wall;
 use std::collections::BTreeSet;

@@ -8,7 +8,7 @@ const VOTERS_MAX: usize = 5;
 /// How far the membership of an ensemble has come.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lineage {
-    /// As in [`crate::Machines`].
+    /// How often the cluster has continued from a single machine.
     pub resets: u32,
     pub voters: BTreeSet<u32>,
     /// ZooKeeper's version of the voters.

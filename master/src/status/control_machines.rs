@@ -2,7 +2,7 @@
 
 use super::StatusMonitor;
 use crate::read_model::ReadModel;
-use control_core::Health;
+use control_machines::Health;
 use proffer_proto::v1;
 use std::{path::Path, time::Duration};
 use tokio::{

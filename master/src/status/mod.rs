@@ -22,6 +22,7 @@ use crate::{
     security::{AccessStore, Security, Visibility},
     usage::Usages,
 };
+use ::control_machines::HEALTH_SOCKET;
 use arc_swap::ArcSwapOption;
 use host_names::HostNames;
 use master_core::problems::{Observations, ZooKeeperServer};
@@ -76,7 +77,7 @@ impl StatusMonitor {
             host_names: HostNames::default(),
             has_zookeeper: options.zk.is_some(),
             directory: std::path::absolute(&options.dir).unwrap_or_else(|_| options.dir.clone()),
-            health_socket: options.zk_file.as_ref().map(|file| file.with_file_name(control_core::HEALTH_SOCKET)),
+            health_socket: options.zk_file.as_ref().map(|file| file.with_file_name(HEALTH_SOCKET)),
             term: Mutex::default(),
             shown: ArcSwapOption::empty(),
             addresses: watch::Sender::default(),

@@ -80,7 +80,7 @@ impl ProblemDetector {
     }
 }
 
-fn control_machine_down(address: &str, parts: &[Part<'_>], health: &control_core::Health) -> Option<Problem> {
+fn control_machine_down(address: &str, parts: &[Part<'_>], health: &control_machines::Health) -> Option<Problem> {
     let own: Vec<_> = parts.iter().filter(|part| part.down.is_some() || part.role != super::VIP_PROXY).collect();
     let general = machine_down(address, &own)?;
     let outdated =
@@ -95,7 +95,7 @@ fn control_machine_down(address: &str, parts: &[Part<'_>], health: &control_core
         ),
     };
     // The masters only watch the ZooKeeper servers that vote.
-    let zookeeper = SocketAddr::new(address.parse().ok()?, control_core::PORTS[0]).to_string();
+    let zookeeper = SocketAddr::new(address.parse().ok()?, control_machines::PORTS[0]).to_string();
     let zookeeper = Some(Subject::new(SubjectKind::Server, zookeeper))
         .filter(|one| health.machines.has_ensemble && !general.subjects.contains(one));
     let subjects = general.subjects.iter().cloned().chain(zookeeper).collect();

@@ -53,7 +53,7 @@ pub struct Observations {
     /// Empty: the cluster has no ZooKeeper.
     pub zookeeper: Vec<ZooKeeperServer>,
     /// None: the leader is not on a control machine.
-    pub control: Option<control_core::Health>,
+    pub control: Option<control_machines::Health>,
     pub machines: Option<Machines>,
     pub history_error: Option<String>,
     /// Problems with certificates and credentials.

@@ -5,7 +5,7 @@ use super::{
     schedulers::{Scheduler, Schedulers},
     servers::{BALANCER, Server, Servers, subject},
 };
-use control_core::Health;
+use control_machines::Health;
 use proto_types::{
     FrameworkId, Now,
     problem::{Problem, ProblemKind, Severity},
