@@ -1,6 +1,7 @@
 //! The records of masters, name servers and schedulers.
 
 use super::{DnsOptions, Name, NameError, Record};
+use dns_names::plain;
 use std::{collections::BTreeMap, net::IpAddr};
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -65,15 +66,4 @@ pub(crate) fn schedulers<'a>(schedulers: impl Iterator<Item = &'a Scheduler>, op
 pub(crate) fn server(addresses: &[IpAddr], options: &DnsOptions) -> Records {
     let addresses = addresses.iter().copied().map(Record::address).collect();
     Records::from([(options.server().clone(), addresses)])
-}
-
-/// What Mesos-DNS makes of a framework's name: letters, digits and hyphens in labels.
-#[must_use]
-pub fn plain(name: &str) -> String {
-    let letters = name.to_ascii_lowercase().replace(['_', ' '], "-");
-    let labels = letters.split('.').map(|label| {
-        let kept: String = label.chars().filter(|letter| letter.is_ascii_alphanumeric() || *letter == '-').collect();
-        kept.trim_matches('-').to_owned()
-    });
-    labels.filter(|label| !label.is_empty()).collect::<Vec<_>>().join(".")
 }

@@ -1,17 +1,6 @@
 //! The domain and the other settings that shape the names.
 
-use super::{Name, NameError, plain};
-
-/// The labels below which the cluster's own parts have their names.
-const RESERVED: [&str; 6] = ["marathon", "batch", "docker", "vip", "agent", "slave"];
-
-/// Whether every zone uses this framework label itself, or one above it. The label is a result of [`plain`].
-#[must_use]
-pub fn is_reserved_label(label: &str) -> bool {
-    let last = label.rsplit('.').next().unwrap_or(label);
-    let is_master = last.trim_end_matches(|one: char| one.is_ascii_digit()) == "master";
-    is_master || RESERVED.contains(&last) || ["leader", "ns1"].contains(&last)
-}
+use dns_names::{Name, NameError, RESERVED, is_reserved_label, plain};
 
 fn is_within(name: &str, domain: &str) -> bool {
     name.strip_suffix(domain).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))

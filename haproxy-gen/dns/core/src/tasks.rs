@@ -1,16 +1,14 @@
 //! Computes the records of apps and their tasks.
 
-use super::{
-    DnsOptions, Name, NameError, Record, Unnamed,
-    name::{LABEL_MAX, fit},
-    table::Owner,
-};
+use super::{DnsOptions, Name, NameError, Record, Unnamed, table::Owner};
 use haproxy_gen_core::source::{App, Task, TaskId, TaskState};
 use imbl::OrdSet;
 use sha2::{Digest as _, Sha256};
 use std::{collections::BTreeMap, iter::repeat, net::IpAddr, sync::Arc};
 
 pub(crate) type Hosts = Arc<BTreeMap<String, IpAddr>>;
+
+const LABEL_MAX: usize = 63;
 
 /// The name of an app below that of its framework: groups come reversed, as in `web.shop`.
 fn stem(app: &App) -> String {
@@ -202,4 +200,15 @@ fn agent_part(task: &Task) -> String {
     let last = task.agent.as_deref().and_then(|id| id.rsplit('-').next()).unwrap_or_default();
     let plain: String = last.chars().filter(char::is_ascii_alphanumeric).take(12).collect();
     if plain.is_empty() { String::new() } else { format!("-{}", plain.to_ascii_lowercase()) }
+}
+
+/// The text with each label cut to what fits, as Mesos-DNS does it, and whether nothing was cut.
+fn fit(text: &str) -> (String, bool) {
+    if text.len() < LABEL_MAX {
+        return (text.to_owned(), true);
+    }
+    let cut = |label: &str| label.get(..LABEL_MAX).map_or(label, |short| short.trim_end_matches('-')).to_owned();
+    let fitting = text.split('.').map(cut).collect::<Vec<_>>().join(".");
+    let is_whole = fitting == text;
+    (fitting, is_whole)
 }

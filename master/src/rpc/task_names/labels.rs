@@ -1,7 +1,7 @@
 //! Decides which frameworks have their labels in DNS.
 
 use crate::read_model::Snapshot;
-use haproxy_gen_dns_core::{Name, is_reserved_label, plain};
+use dns_names::{Name, is_reserved_label, plain};
 use master_core::effect::FrameworkView;
 use proto_types::{FrameworkId, Principal};
 use std::collections::BTreeMap;

@@ -5,7 +5,7 @@ mod labels;
 pub(super) use labels::Labels;
 
 use crate::read_model::Snapshot;
-use haproxy_gen_dns_core::{Name, plain};
+use dns_names::{Name, plain};
 use labels::Refusal;
 use master_core::effect::TaskView;
 use proffer_proto::v1;

@@ -1,10 +1,11 @@
 //! Keeps the names of other frameworks' tasks up to date. Each task is named like an app with one instance.
 
 use super::{
-    DnsOptions, Name, Record, Zone, plain,
+    DnsOptions, Name, Record, Zone,
     table::Owner,
     tasks::{Hosts, Layout},
 };
+use dns_names::plain;
 use haproxy_gen_core::source::{App, AppId, AppPort, HealthState, Network, Protocol, Task, TaskId, TaskState};
 use std::{
     collections::{BTreeMap, BTreeSet},

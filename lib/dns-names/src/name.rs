@@ -2,19 +2,6 @@
 
 use std::{fmt, sync::Arc};
 
-pub(crate) const LABEL_MAX: usize = 63;
-
-/// The text with each label cut to what fits, as Mesos-DNS does it, and whether nothing was cut.
-pub(crate) fn fit(text: &str) -> (String, bool) {
-    if text.len() < LABEL_MAX {
-        return (text.to_owned(), true);
-    }
-    let cut = |label: &str| label.get(..LABEL_MAX).map_or(label, |short| short.trim_end_matches('-')).to_owned();
-    let fitting = text.split('.').map(cut).collect::<Vec<_>>().join(".");
-    let is_whole = fitting == text;
-    (fitting, is_whole)
-}
-
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NameError {
     #[error("the name \"{}\" is longer than 253 characters", .0.escape_debug())]
@@ -48,11 +35,13 @@ impl Name {
     }
 
     /// The beginning of the names below this one, in the order of names.
-    pub(crate) fn below(&self) -> Self {
+    #[must_use]
+    pub fn below(&self) -> Self {
         Self(format!("{}.", self.0).into())
     }
 
-    pub(crate) fn begins(&self, other: &Self) -> bool {
+    #[must_use]
+    pub fn begins(&self, other: &Self) -> bool {
         other.0.starts_with(&*self.0)
     }
 }
