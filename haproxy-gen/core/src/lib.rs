@@ -16,9 +16,10 @@
 pub mod apply;
 pub mod availability;
 pub mod certificates;
-pub mod labels;
 pub mod load;
 pub mod model;
 pub mod problems;
 pub mod render;
 pub mod source;
+
+pub use haproxy_labels as labels;

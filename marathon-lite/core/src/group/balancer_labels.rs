@@ -5,7 +5,7 @@ use crate::{
     app::{AppDefinition, CheckedPort, HealthCheck, HealthProtocol},
     json::Report,
 };
-use haproxy_gen_core::labels::{Effect, Fault, OverrideLabels, Policy, parse};
+use haproxy_labels::{Effect, Fault, OverrideLabels, Policy, parse};
 
 /// Mistakes that the app had before are left alone, so that it can still be changed.
 pub(super) fn check(old: &AppDefinition, new: &AppDefinition, report: &Report) {

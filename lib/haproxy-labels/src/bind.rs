@@ -76,7 +76,8 @@ pub enum FileKind {
 }
 
 impl BindOption {
-    pub(crate) fn file(&self) -> Option<(FileKind, &str)> {
+    #[must_use]
+    pub fn file(&self) -> Option<(FileKind, &str)> {
         match self.0.split_once(' ')? {
             ("crt", path) => Some((FileKind::Certificate, path)),
             ("ca-file", path) => Some((FileKind::Authorities, path)),
@@ -85,7 +86,8 @@ impl BindOption {
         }
     }
 
-    pub(crate) fn with_file(&self, path: &str) -> Self {
+    #[must_use]
+    pub fn with_file(&self, path: &str) -> Self {
         Self(format!("{} {path}", self.0.split(' ').next().unwrap_or_default()))
     }
 }

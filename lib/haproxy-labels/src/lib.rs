@@ -1,5 +1,8 @@
-//! The `HAPROXY_*` labels of marathon-lb, read strictly: each value becomes a type that cannot hold anything that would
+//! Parses the `HAPROXY_*` labels of marathon-lb strictly. Each value becomes a type that cannot hold anything that would
 //! end a word or a line of a configuration.
+//!
+//! haproxy-gen builds its configuration from the result. marathon-lite refuses a change with it that would take a site
+//! down.
 
 mod app;
 mod auth;
@@ -25,7 +28,7 @@ pub use parse::{Labels, OverrideLabels, Parsed, Policy, parse};
 pub use path::Paths;
 pub use port::{Mode, PortLabels};
 pub use upstream::{BackendProtocol, ProxyProtocol, Upstream};
-pub use value::{CertificatePath, Host, RedirectTarget, UrlPath, shown};
+pub use value::{CertificatePath, Host, PathError, RedirectTarget, UrlPath, shown};
 
 #[cfg(test)]
 mod tests;

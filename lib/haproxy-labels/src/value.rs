@@ -102,7 +102,8 @@ impl Host {
     }
 
     /// The name of one host, so no wildcard.
-    pub(crate) fn exact(text: &str) -> Option<Self> {
+    #[must_use]
+    pub fn exact(text: &str) -> Option<Self> {
         Self::parse(text).ok().filter(|host| !host.is_wildcard())
     }
 
@@ -135,7 +136,7 @@ impl fmt::Display for Host {
 pub struct UrlPath(String);
 
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum PathError {
+pub enum PathError {
     #[error("\"{}\" is not a path: it must start with \"/\" and contain only letters, digits and \
              - . _ ~ / @ : + , = &", shown(.0))]
     Path(String),
@@ -164,7 +165,7 @@ impl UrlPath {
     }
 
     /// A path and, maybe, a query, as health checks have.
-    pub(crate) fn parse_with_query(text: &str) -> Result<Self, PathError> {
+    pub fn parse_with_query(text: &str) -> Result<Self, PathError> {
         let (path, query) = text.split_once('?').unwrap_or((text, ""));
         let path = Self::parse(path)?;
         if query.is_empty() {
@@ -252,7 +253,8 @@ impl CertificatePath {
     }
 
     /// The path of haproxy-gen's own copy of a file. It does not come from a label.
-    pub(crate) fn of_copy(path: &str) -> Self {
+    #[must_use]
+    pub fn of_copy(path: &str) -> Self {
         Self(path.to_owned())
     }
 
