@@ -100,6 +100,18 @@ mod tests {
         }
     }
 
+    /// Earlier releases have stored values in these formats.
+    #[test]
+    fn a_stored_value_stays_readable() {
+        let cipher = Cipher::with_key(1);
+        let encrypted = [
+            1, 0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 216, 135, 36, 178, 73, 63, 42, 245, 41, 188, 171, 114, 46, 66,
+            170, 77, 33, 60, 24, 99, 245, 32,
+        ];
+        assert_eq!(cipher.open("a", &encrypted).unwrap(), b"s3cr3t");
+        assert_eq!(cipher.open("a", b"\0s3cr3t").unwrap(), b"s3cr3t");
+    }
+
     #[test]
     fn a_value_from_before_the_key_is_encrypted_later() {
         let keyless = Cipher::default();

@@ -79,3 +79,22 @@ fn write(path: &Path, key: &[u8]) -> io::Result<()> {
 pub(super) fn create(path: &Path) -> io::Result<File> {
     OpenOptions::new().write(true).create(true).truncate(true).mode(PRIVATE).open(path)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proffer_proto::storage::v1::EpochSeen;
+
+    /// Journals of earlier releases have records in this format.
+    #[test]
+    fn a_stored_record_stays_readable() {
+        let directory = tempfile::tempdir().unwrap();
+        fs::write(path(directory.path()), [1; KEY_LENGTH]).unwrap();
+        let stored = [
+            0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 161, 164, 157, 33, 46, 121, 9, 23, 134, 55, 8, 81, 181, 131, 205,
+            119, 65, 15, 36, 25,
+        ];
+        let record = Cipher::of(directory.path()).unwrap().decrypt(&stored).unwrap();
+        assert_eq!(record.record, Some(Record::EpochSeen(EpochSeen { epoch: 7 })));
+    }
+}

@@ -115,6 +115,17 @@ mod tests {
         );
     }
 
+    /// Registries of earlier releases have records in this format.
+    #[test]
+    fn a_stored_record_stays_readable() {
+        let stored = [
+            0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 51, 139, 182, 171, 45, 78, 227, 120, 26, 106, 44, 242, 189, 77, 49,
+            90, 59, 47, 211, 30, 194, 11, 22, 174, 137, 23, 225, 40, 151, 226, 207, 208, 11, 185, 93, 230, 98,
+        ];
+        let change = MasterKey::new(vec![1; 32]).open("token/t1", &stored);
+        assert_eq!(change, Some(Change::Token("t1".to_owned(), None)));
+    }
+
     #[test]
     fn the_token_of_one_task_cannot_be_made_that_of_another() {
         let key = MasterKey::new(vec![1; 32]);
