@@ -5,12 +5,12 @@
 
 use membership::Member;
 use proffer_client::secrets;
-use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
+use proffer_server::sealing::SealingKey;
 use std::sync::Arc;
 
 /// The first byte says how the rest is stored.
 const PLAIN: u8 = 0;
-/// A nonce follows, and then the output of AES-256-GCM.
+/// The output of [`SealingKey::seal`] follows.
 const ENCRYPTED: u8 = 1;
 
 /// Cheap to clone. The default has no key.
@@ -45,11 +45,8 @@ impl Cipher {
     /// The result only opens under the same name.
     pub(crate) fn seal(&self, name: &str, content: &[u8]) -> Vec<u8> {
         let Some(key) = self.key() else { return [&[PLAIN][..], content].concat() };
-        let nonce = secrets::random::<NONCE_LEN>();
-        let mut bytes = content.to_vec();
-        let sealed = key.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::from(name), &mut bytes);
-        sealed.expect("the content is far below the cipher's limit");
-        [&[ENCRYPTED][..], &nonce[..], &bytes[..]].concat()
+        let sealed = key.seal(name, content.to_vec());
+        [&[ENCRYPTED][..], &sealed[..]].concat()
     }
 
     pub(crate) fn open(&self, name: &str, sealed: &[u8]) -> Result<Vec<u8>, OpenError> {
@@ -57,23 +54,20 @@ impl Cipher {
             [PLAIN, content @ ..] => Ok(content.to_vec()),
             [ENCRYPTED, rest @ ..] => {
                 let key = self.key().ok_or(OpenError::NoKey)?;
-                let (nonce, rest) = rest.split_first_chunk::<NONCE_LEN>().ok_or(OpenError::OtherKey)?;
-                let mut bytes = rest.to_vec();
-                let opened = key.open_in_place(Nonce::assume_unique_for_key(*nonce), Aad::from(name), &mut bytes);
-                opened.map(|content| content.to_vec()).map_err(|_| OpenError::OtherKey)
+                key.open(name, rest).ok_or(OpenError::OtherKey)
             }
             _ => Err(OpenError::OtherKey),
         }
     }
 
-    /// Encrypts what was stored without a key. None: it is encrypted already, or there is still no key.
+    /// Encrypts a value that was stored without a key. Returns `None` if it is encrypted, or if there is still no key.
     pub(crate) fn reseal(&self, name: &str, sealed: &[u8]) -> Option<Vec<u8>> {
         Some(self.seal(name, sealed.strip_prefix(&[PLAIN])?)).filter(|sealed| is_encrypted(sealed))
     }
 
-    fn key(&self) -> Option<LessSafeKey> {
+    fn key(&self) -> Option<SealingKey> {
         let key = secrets::derive(&self.0()?, "values that marathon-lite stores");
-        Some(LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &key).expect("the key has 32 bytes")))
+        Some(SealingKey::new(&key))
     }
 }
 

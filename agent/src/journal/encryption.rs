@@ -3,8 +3,8 @@
 
 use super::{JournalError, reserved_space::ReservedSpace};
 use proffer_proto::storage::v1::{JournalRecord, journal_record::Record};
+use proffer_server::sealing::{KEY_BYTES, SealingKey};
 use prost::Message;
-use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use std::{
     fs::{self, File, OpenOptions},
     io::{self, Write},
@@ -15,21 +15,22 @@ use std::{
 /// The key's file, in the journal's directory.
 const KEY: &str = "key";
 
-const KEY_LENGTH: usize = 32;
+/// Records in a journal have no names.
+const NO_NAME: &str = "";
 
 /// Only the agent's user may read what is in the journal's directory.
 pub(super) const PRIVATE: u32 = 0o600;
 
 #[derive(Debug)]
-pub(super) struct Cipher(LessSafeKey);
+pub(super) struct Cipher(SealingKey);
 
 impl Cipher {
-    /// With the key of this directory, which is made if there is none.
+    /// Reads the key of this directory, or creates one if there is none.
     pub(super) fn of(directory: &Path) -> Result<Self, JournalError> {
         let path = path(directory);
         let key = match fs::read(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                let key: [u8; KEY_LENGTH] = rand::random();
+                let key: [u8; KEY_BYTES] = rand::random();
                 let mut written = write(&path, &key);
                 if written.as_ref().is_err_and(|error| ReservedSpace::reserve(directory).release_for(error)) {
                     written = write(&path, &key);
@@ -39,26 +40,19 @@ impl Cipher {
             }
             read => read.map_err(|error| JournalError::Read(path.clone(), error))?,
         };
-        let key = UnboundKey::new(&AES_256_GCM, &key).map_err(|_| JournalError::Key(path))?;
-        Ok(Self(LessSafeKey::new(key)))
+        let key: [u8; KEY_BYTES] = key.try_into().map_err(|_| JournalError::Key(path))?;
+        Ok(Self(SealingKey::new(&key)))
     }
 
     pub(super) fn encrypt(&self, record: &JournalRecord) -> JournalRecord {
-        let nonce: [u8; NONCE_LEN] = rand::random();
-        let mut content = record.encode_to_vec();
-        let closed = self.0.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::empty(), &mut content);
-        // Only what is larger than any memory cannot be encrypted.
-        debug_assert!(closed.is_ok());
-        let sealed = [&nonce[..], &content[..]].concat();
+        let sealed = self.0.seal(NO_NAME, record.encode_to_vec());
         JournalRecord { record: Some(Record::Sealed(sealed)) }
     }
 
-    /// The plain record; none if it was encrypted with another key.
+    /// Returns `None` if the record was encrypted with another key.
     pub(super) fn decrypt(&self, sealed: &[u8]) -> Option<JournalRecord> {
-        let (nonce, content) = sealed.split_first_chunk::<NONCE_LEN>()?;
-        let mut content = content.to_vec();
-        let content = self.0.open_in_place(Nonce::assume_unique_for_key(*nonce), Aad::empty(), &mut content).ok()?;
-        JournalRecord::decode(&*content).ok()
+        let content = self.0.open(NO_NAME, sealed)?;
+        JournalRecord::decode(content.as_slice()).ok()
     }
 }
 
@@ -89,7 +83,7 @@ mod tests {
     #[test]
     fn a_stored_record_stays_readable() {
         let directory = tempfile::tempdir().unwrap();
-        fs::write(path(directory.path()), [1; KEY_LENGTH]).unwrap();
+        fs::write(path(directory.path()), [1; KEY_BYTES]).unwrap();
         let stored = [
             0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 161, 164, 157, 33, 46, 121, 9, 23, 134, 55, 8, 81, 181, 131, 205,
             119, 65, 15, 36, 25,

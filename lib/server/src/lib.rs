@@ -15,6 +15,7 @@ pub mod openapi;
 pub mod origin_check;
 pub mod readiness;
 pub mod refusal;
+pub mod sealing;
 pub mod serve;
 pub mod shutdown;
 pub mod telemetry;

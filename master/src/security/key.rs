@@ -6,11 +6,9 @@ use access::{
     token::{SECRET_DIGITS, Token},
 };
 use proffer_client::secrets;
+use proffer_server::sealing::SealingKey;
 use proto_types::TaskKey;
-use ring::{
-    aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey},
-    hmac,
-};
+use ring::hmac;
 use std::{fmt, sync::Arc};
 
 /// A record as the registry has it: its key, and its content unless it is removed.
@@ -19,7 +17,7 @@ pub(super) type Sealed = (String, Option<Arc<[u8]>>);
 /// The key that only masters have.
 pub(super) struct MasterKey {
     bytes: Vec<u8>,
-    records: LessSafeKey,
+    records: SealingKey,
     tasks: hmac::Key,
 }
 
@@ -31,9 +29,9 @@ impl fmt::Debug for MasterKey {
 
 impl MasterKey {
     pub(super) fn new(bytes: Vec<u8>) -> Self {
-        let records = UnboundKey::new(&AES_256_GCM, &secrets::derive(&bytes, "records")).expect("the key has 32 bytes");
+        let records = SealingKey::new(&secrets::derive(&bytes, "records"));
         let tasks = hmac::Key::new(hmac::HMAC_SHA256, &secrets::derive(&bytes, "tasks"));
-        Self { bytes, records: LessSafeKey::new(records), tasks }
+        Self { bytes, records, tasks }
     }
 
     pub(super) fn bytes(&self) -> &[u8] {
@@ -48,13 +46,7 @@ impl MasterKey {
     /// Encrypts the whole record, so that somebody who can write to ZooKeeper cannot forge a user either.
     pub(super) fn seal(&self, change: &Change) -> Sealed {
         let key = self.name_of(change);
-        let sealed = change.encode().map(|mut bytes| {
-            let nonce = secrets::random::<NONCE_LEN>();
-            let sealed =
-                self.records.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::from(&key), &mut bytes);
-            sealed.expect("a record is far below the cipher's limit");
-            [&nonce[..], &bytes].concat().into()
-        });
+        let sealed = change.encode().map(|content| self.records.seal(&key, content).into());
         (key, sealed)
     }
 
@@ -67,14 +59,9 @@ impl MasterKey {
         }
     }
 
-    /// None: it was encrypted with another key, or changed.
+    /// Returns `None` if the record was changed, or encrypted with another key.
     pub(super) fn open(&self, key: &str, sealed: &[u8]) -> Option<Change> {
-        let (nonce, rest) = sealed.split_first_chunk::<NONCE_LEN>()?;
-        let mut bytes = rest.to_vec();
-        Change::decode(
-            self.records.open_in_place(Nonce::assume_unique_for_key(*nonce), Aad::from(key), &mut bytes).ok()?,
-        )
-        .ok()
+        Change::decode(&self.records.open(key, sealed)?).ok()
     }
 
     /// The secret of a task's token: a signature and the task's name. So nothing has to be stored for it.
