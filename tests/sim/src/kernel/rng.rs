@@ -98,14 +98,17 @@ impl Rngs {
 mod tests {
     use super::*;
 
+    /// If a new version of `rand` changes these numbers, the seeds in tests and bug reports give other runs.
     #[test]
     fn a_seed_means_the_same_for_ever() {
-        let mut rng = SeededRng::new(7, "network");
-        let drawn: Vec<u64> = (0..4).map(|_| rng.below(1000)).collect();
-        let mut again = SeededRng::new(7, "network");
-        assert_eq!(drawn, (0..4).map(|_| again.below(1000)).collect::<Vec<_>>());
-        let mut other = SeededRng::new(7, "disk");
-        assert_ne!(drawn, (0..4).map(|_| other.below(1000)).collect::<Vec<_>>());
+        let mut network = SeededRng::new(7, "network");
+        assert_eq!([1000; 4].map(|bound| network.below(bound)), [530, 184, 8, 296]);
+        assert_eq!([2; 4].map(|times| network.once_in(times)), [false, false, true, true]);
+        assert_eq!(network.between(Duration::from_millis(1), Duration::from_millis(2)).as_micros(), 1596);
+        assert_eq!(network.waiting(Duration::from_secs(1)).as_micros(), 1_144_795);
+
+        let mut disk = SeededRng::new(7, "disk");
+        assert_eq!([1000; 4].map(|bound| disk.below(bound)), [624, 90, 275, 537]);
     }
 
     #[test]
