@@ -1,124 +1,102 @@
-//! The addresses of agents that are known by a name.
+//! Decides when a load balancer or a name server looks up the names of agents, and how long it waits for a new one.
 
+use proffer_server::host_cache::{HostCache, Resolution};
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::IpAddr,
     time::Duration,
 };
-use tokio::{
-    task::JoinSet,
-    time::{Instant, sleep, timeout},
-};
+use tokio::time::{Instant, timeout, timeout_at};
 
-/// How long an address is taken for right.
+/// A name is looked up again after this time.
 const TTL: Duration = Duration::from_secs(60);
 
-/// The same for an address that cannot be reached.
+/// A name whose address is unreachable is looked up again after this time.
 const TTL_UNREACHABLE: Duration = Duration::from_secs(4);
 
-/// How long a new name is waited for before servers are left out that need it.
+/// A load balancer waits this long for a new name, and then leaves out the servers that need it.
 const FIRST_LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
 
-const LOOKUP_TIMEOUT: Duration = Duration::from_secs(20);
+/// A name stops being new after this time, even if its first lookup has not ended.
+const NEW_FOR: Duration = Duration::from_secs(20);
 
-#[derive(Debug, Clone, Copy)]
-struct Host {
-    address: Option<IpAddr>,
-    asked: Option<Instant>,
-    /// Whether it is still waited for.
-    is_new: bool,
-}
-
-/// The addresses that names had last. One that cannot be looked up any more stays.
 #[derive(Debug, Default)]
 pub struct Hosts {
-    known: BTreeMap<String, Host>,
-    lookups: JoinSet<(String, Vec<IpAddr>)>,
+    cache: HostCache,
+    /// The names whose first lookup is under way, each with the time at which it stops being new.
+    new: BTreeMap<String, Instant>,
+    /// The last result of [`Self::known`].
+    in_use: BTreeMap<String, IpAddr>,
 }
 
 impl Hosts {
-    pub(crate) fn new(known: BTreeMap<String, IpAddr>) -> Self {
-        let host = |(name, address)| (name, Host { address: Some(address), asked: None, is_new: false });
-        Self { known: known.into_iter().map(host).collect(), lookups: JoinSet::new() }
+    pub(crate) fn new(saved: BTreeMap<String, IpAddr>) -> Self {
+        Self { cache: HostCache::with_saved(saved), ..Self::default() }
     }
 
-    /// The addresses of these names, as far as they have any. Only names that are new are waited for.
+    /// Like [`Self::known`], but first waits a moment for new names.
     pub(crate) async fn addresses(&mut self, names: &BTreeSet<&str>) -> BTreeMap<String, IpAddr> {
-        // This starts the lookups.
-        self.known(names);
-        let enough = sleep(FIRST_LOOKUP_TIMEOUT);
-        tokio::pin!(enough);
-        while self.has_new() {
-            tokio::select! {
-                () = &mut enough => self.known.values_mut().for_each(|host| host.is_new = false),
-                () = self.found() => {}
+        self.start_lookups(names);
+        let first_lookups = async {
+            for name in self.new.keys() {
+                self.cache.wait_for(name).await;
             }
-        }
+        };
+        let _ = timeout(FIRST_LOOKUP_TIMEOUT, first_lookups).await;
+        self.new.clear();
         self.known(names)
     }
 
-    /// The addresses that these names are known to have. Where none is known, or for long, they are looked up meanwhile.
+    /// Returns the last address of each name that has one. New and outdated names are looked up in the background.
     pub fn known(&mut self, names: &BTreeSet<&str>) -> BTreeMap<String, IpAddr> {
-        self.known.retain(|name, _| names.contains(name.as_str()));
-        let now = Instant::now();
+        self.start_lookups(names);
+        // This comes first, so that the result has the address of every name that is no longer new.
+        self.new.retain(|name, until| Instant::now() < *until && self.cache.is_looking_up(name));
+        self.in_use.clear();
         for name in names {
-            let new = Host { address: None, asked: None, is_new: true };
-            let host = self.known.entry((*name).to_owned()).or_insert(new);
-            if host.asked.is_none_or(|asked| now.duration_since(asked) > TTL) {
-                host.asked = Some(now);
-                self.lookups.spawn(look_up((*name).to_owned()));
+            if let Resolution::Found(addresses) = self.cache.get(name)
+                && let Some(address) = addresses.first()
+            {
+                self.in_use.insert((*name).to_owned(), *address);
             }
         }
-        while let Some(Ok((name, found))) = self.lookups.try_join_next() {
-            self.take(&name, &found);
-        }
-        self.known.iter().filter_map(|(name, host)| Some((name.clone(), host.address?))).collect()
+        self.in_use.clone()
     }
 
-    /// Whether the first lookup of a name is still under way.
+    /// Whether the last result of [`Self::known`] may lack a name because its first lookup was under way.
     #[must_use]
     pub fn has_new(&self) -> bool {
-        self.known.values().any(|host| host.is_new)
+        !self.new.is_empty()
     }
 
-    /// Looks up the names of these addresses again soon.
-    pub(crate) fn expire(&mut self, addresses: &BTreeSet<IpAddr>) {
-        for host in
-            self.known.values_mut().filter(|host| host.address.is_some_and(|address| addresses.contains(&address)))
-        {
-            host.asked.take_if(|asked| asked.elapsed() > TTL_UNREACHABLE);
+    /// Looks up the names of these unreachable addresses sooner than others.
+    pub(crate) fn expire(&self, unreachable: &BTreeSet<IpAddr>) {
+        for (name, address) in &self.in_use {
+            if unreachable.contains(address) {
+                self.cache.refresh(name, TTL_UNREACHABLE);
+            }
         }
     }
 
-    /// Waits until another name was looked up.
-    pub async fn found(&mut self) {
-        match self.lookups.join_next().await {
-            Some(Ok((name, found))) => self.take(&name, &found),
-            Some(Err(_)) => {}
-            None => std::future::pending().await,
+    /// Waits until another call of [`Self::known`] may change its result, or that of [`Self::has_new`].
+    pub async fn changed(&self) {
+        match self.new.values().min() {
+            Some(until) => {
+                let _ = timeout_at(*until, self.cache.wait_for_any()).await;
+            }
+            None => self.cache.wait_for_any().await,
         }
     }
 
-    /// Of several addresses the one that was used stays, so that servers do not move to and fro.
-    fn take(&mut self, name: &str, found: &[IpAddr]) {
-        let Some(host) = self.known.get_mut(name) else { return };
-        host.is_new = false;
-        if !host.address.is_some_and(|address| found.contains(&address)) {
-            host.address = found.first().copied().or(host.address);
+    fn start_lookups(&mut self, names: &BTreeSet<&str>) {
+        self.cache.retain(|name| names.contains(name));
+        for name in names {
+            if !self.cache.contains(name) {
+                self.new.insert((*name).to_owned(), Instant::now() + NEW_FOR);
+            }
+            self.cache.refresh(name, TTL);
         }
     }
-}
-
-async fn look_up(name: String) -> (String, Vec<IpAddr>) {
-    let found = match timeout(LOOKUP_TIMEOUT, tokio::net::lookup_host((name.as_str(), 0))).await {
-        Ok(Ok(found)) => found.map(|address| address.ip()).collect(),
-        Ok(Err(error)) => {
-            tracing::warn!(name, %error, "cannot resolve the address of an agent");
-            Vec::new()
-        }
-        Err(_) => Vec::new(),
-    };
-    (name, found)
 }
 
 #[cfg(test)]
@@ -126,15 +104,22 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn names_have_addresses_and_keep_them() {
-        let before: IpAddr = [10, 0, 0, 9].into();
-        let mut hosts = Hosts::new(BTreeMap::from([("gone.invalid".to_owned(), before)]));
-        let names = BTreeSet::from(["localhost", "gone.invalid", "never.invalid"]);
-        let found = hosts.addresses(&names).await;
-        assert!(found["localhost"].is_loopback());
-        assert_eq!((found["gone.invalid"], found.get("never.invalid")), (before, None));
-        hosts.take("localhost", &[before, found["localhost"]]);
-        hosts.take("gone.invalid", &[]);
-        assert_eq!(hosts.addresses(&names).await, found, "what was used last stays");
+    async fn a_new_name_is_waited_for_and_a_saved_one_is_not() {
+        let saved = IpAddr::from([10, 0, 0, 9]);
+        let mut hosts = Hosts::new(BTreeMap::from([("127.0.0.7".to_owned(), saved)]));
+        assert_eq!(hosts.addresses(&BTreeSet::from(["127.0.0.7"])).await["127.0.0.7"], saved);
+        let found = hosts.addresses(&BTreeSet::from(["127.0.0.8"])).await;
+        assert_eq!(found, BTreeMap::from([("127.0.0.8".to_owned(), IpAddr::from([127, 0, 0, 8]))]));
+    }
+
+    #[tokio::test]
+    async fn a_name_is_new_until_its_address_was_returned() {
+        let mut hosts = Hosts::default();
+        let names = BTreeSet::from(["127.0.0.7"]);
+        assert!(hosts.known(&names).is_empty());
+        hosts.changed().await;
+        assert!(hosts.has_new());
+        assert_eq!(hosts.known(&names).len(), 1);
+        assert!(!hosts.has_new());
     }
 }

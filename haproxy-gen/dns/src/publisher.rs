@@ -87,7 +87,7 @@ impl Publisher {
                 changed = self.snapshots.changed() => if changed.is_err() { return },
                 changed = self.clusters.changed() => if changed.is_err() { return },
                 Ok(()) = self.upstreams.changed() => {}
-                () = self.hosts.found() => self.poll_at = Instant::now(),
+                () = self.hosts.changed() => self.poll_at = Instant::now(),
                 () = sleep_until(self.poll_at) => {}
                 // An unreachable source or upstream becomes a problem by lasting.
                 () = sleep(SOURCE_GRACE_PERIOD / 3), if is_failing => {}

@@ -297,7 +297,7 @@ impl Generator {
     }
 
     /// Looks up the names of unreachable agents sooner, because their addresses may have changed.
-    pub(crate) fn expire_addresses(&mut self, unreachable: &Unreachable) {
+    pub(crate) fn expire_addresses(&self, unreachable: &Unreachable) {
         self.hosts.expire(&unreachable.keys().map(SocketAddr::ip).collect());
     }
 

@@ -7,6 +7,7 @@ pub mod body;
 pub mod configuration;
 pub mod gate;
 mod handshake;
+pub mod host_cache;
 pub mod listen;
 pub mod membership_record;
 pub mod metrics;
