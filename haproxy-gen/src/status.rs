@@ -94,7 +94,7 @@ impl Status {
             label: report.label.clone(),
             why: report.why.clone(),
             effect: report.effect.to_string(),
-            remedy: report.remedy.clone(),
+            remedy: report.remedy.to_string(),
             is_left_out: matches!(report.effect, Effect::AppLeftOut | Effect::PortLeftOut),
         };
         let reports: Vec<Report> = built.reports.iter().map(report).collect();

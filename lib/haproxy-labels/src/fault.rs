@@ -39,18 +39,53 @@ pub struct Fault {
     /// The index of the port it is about; none for the whole app.
     pub port: Option<u32>,
     pub why: String,
-    pub remedy: String,
+    pub remedy: Remedy,
     pub effect: Effect,
+}
+
+/// The advice for the author of a label.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Remedy {
+    /// No other value would help, so the advice is to remove the label.
+    RemoveLabel(String),
+    Other(String),
+}
+
+impl Remedy {
+    #[must_use]
+    pub fn as_str(&self) -> &str {
+        match self {
+            Self::RemoveLabel(advice) | Self::Other(advice) => advice,
+        }
+    }
+}
+
+impl From<String> for Remedy {
+    fn from(advice: String) -> Self {
+        Self::Other(advice)
+    }
+}
+
+impl From<&str> for Remedy {
+    fn from(advice: &str) -> Self {
+        Self::Other(advice.to_owned())
+    }
+}
+
+impl fmt::Display for Remedy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.as_str())
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct InvalidValue {
     pub(super) why: String,
-    pub(super) remedy: String,
+    pub(super) remedy: Remedy,
 }
 
 impl InvalidValue {
-    pub(super) fn new(why: impl Into<String>, remedy: impl Into<String>) -> Self {
+    pub(super) fn new(why: impl Into<String>, remedy: impl Into<Remedy>) -> Self {
         Self { why: why.into(), remedy: remedy.into() }
     }
 }

@@ -1,5 +1,5 @@
-//! Parses the `HAPROXY_*` labels of marathon-lb strictly. Each value becomes a type that cannot hold anything that would
-//! end a word or a line of a configuration.
+//! Parses the `HAPROXY_*` labels of marathon-lb strictly. Each value becomes a type that cannot hold anything that
+//! would end a word or a line of a configuration.
 //!
 //! haproxy-gen builds its configuration from the result. marathon-lite refuses a change with it that would take a site
 //! down.
@@ -21,7 +21,7 @@ pub use app::{AppLabels, Deployment};
 pub use auth::Auth;
 pub use balance::Balance;
 pub use bind::{BindAddress, BindOption, FileKind};
-pub use fault::{Effect, Fault};
+pub use fault::{Effect, Fault, Remedy};
 pub use list::LIST;
 pub use network::Prefix;
 pub use parse::{Labels, OverrideLabels, Parsed, Policy, parse};

@@ -1,7 +1,7 @@
 //! All labels of an app.
 
 use super::{
-    AppLabels, Effect, Fault, Mode, PortLabels,
+    AppLabels, Effect, Fault, Mode, PortLabels, Remedy,
     fault::InvalidValue,
     value::{LONGEST, shown},
 };
@@ -78,7 +78,9 @@ pub fn parse(labels: &BTreeMap<String, String>, ports: usize, policy: &Policy) -
         label: format!("HAPROXY_{index}_MODE"),
         port: Some(*index),
         why: "a port with a host name only accepts HTTP".to_owned(),
-        remedy: format!("remove this label, or HAPROXY_{index}_VHOST if the port speaks another protocol"),
+        remedy: Remedy::RemoveLabel(format!(
+            "remove this label, or HAPROXY_{index}_VHOST if the port speaks another protocol"
+        )),
         effect: Effect::Ignored,
     }));
     parsed
@@ -129,10 +131,11 @@ fn parse_indexed(
     match known {
         Ok(true) => {}
         Ok(false) if OVERRIDES.iter().any(|ending| label.ends_with(ending)) => {
+            let advice = "remove the label, or ask the operator to run haproxy-gen with --ignore-template-labels and \
+                          put the configuration in --templates";
             let bad = InvalidValue::new(
                 "labels must not contain HAProxy configuration",
-                "remove the label, or ask the operator to run haproxy-gen with --ignore-template-labels and put the \
-                 configuration in --templates",
+                Remedy::RemoveLabel(advice.to_owned()),
             );
             let effect = match policy.overrides {
                 OverrideLabels::Refuse => Effect::PortLeftOut,

@@ -1,6 +1,8 @@
 //! What labels may say, and what not.
 
-use super::{BindAddress, Effect, LIST, Mode, OverrideLabels, Parsed, Paths, Policy, PortLabels, UrlPath, parse};
+use super::{
+    BindAddress, Effect, LIST, Mode, OverrideLabels, Parsed, Paths, Policy, PortLabels, Remedy, UrlPath, parse,
+};
 use std::collections::BTreeMap;
 
 fn read(labels: &[(&str, &str)]) -> Parsed {
@@ -22,7 +24,7 @@ fn refused(label: &str, value: &str) {
     let fault = parsed.faults.first().unwrap_or_else(|| panic!("{label} {value:?} is taken"));
     assert_eq!((fault.label.as_str(), fault.effect), (key.as_str(), Effect::PortLeftOut), "{label} {value:?}");
     assert!(parsed.leaves_out(0) && !parsed.leaves_out(1) && !parsed.is_left_out());
-    for text in [&fault.why, &fault.remedy] {
+    for text in [fault.why.as_str(), fault.remedy.as_str()] {
         assert!(!text.is_empty() && text.len() < 400 && !text.contains('\n'), "{text}");
     }
 }
@@ -251,4 +253,11 @@ fn the_list_of_labels_names_those_that_there_are() {
         let unknown = read(&[(label, "x")]).faults.into_iter().find(|fault| fault.why == "there is no such label");
         assert_eq!(unknown, None, "{label}");
     }
+}
+
+#[test]
+fn a_label_with_configuration_can_only_be_removed() {
+    let parsed = read(&[("HAPROXY_0_BACKEND_HEAD", "backend web"), ("HAPROXY_0_PORT", "none")]);
+    let remedies: Vec<&Remedy> = parsed.faults.iter().map(|fault| &fault.remedy).collect();
+    assert!(matches!(remedies[..], [Remedy::RemoveLabel(_), Remedy::Other(_)]), "{remedies:?}");
 }

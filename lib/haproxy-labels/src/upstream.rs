@@ -107,7 +107,7 @@ mod tests {
     #[test]
     fn https_as_a_protocol_points_to_the_label_for_tls() {
         assert_eq!(protocol("gRPC"), Ok(BackendProtocol::Grpc));
-        assert!(protocol("https").unwrap_err().remedy.contains("BACKEND_TLS"));
+        assert!(protocol("https").unwrap_err().remedy.as_str().contains("BACKEND_TLS"));
     }
 
     proptest! {

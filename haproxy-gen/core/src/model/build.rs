@@ -195,7 +195,7 @@ impl SelectedPort<'_> {
             port: Some(self.index),
             label: label.to_owned(),
             why,
-            remedy: remedy.to_owned(),
+            remedy: remedy.into(),
             effect: Effect::PortLeftOut,
         }
     }

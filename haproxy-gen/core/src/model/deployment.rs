@@ -51,7 +51,7 @@ pub(super) fn join(apps: Vec<LabelledApp>, reports: &mut Vec<Report>) -> Vec<Can
                 why: format!("the group has {} other apps: {}", names.len(), names.join(", ")),
                 remedy: "finish one deployment before starting the next; until then, the other apps all count \
                     as old versions"
-                    .to_owned(),
+                    .into(),
                 effect: Effect::Ignored,
             });
         }

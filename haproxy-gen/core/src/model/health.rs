@@ -64,7 +64,7 @@ fn labelled_host(app: &App, index: u32, reports: &mut Vec<Report>) -> Option<Hos
             port: Some(index),
             label: HOST_LABEL.to_owned(),
             why: format!("\"{}\" is not a host name", shown(text)),
-            remedy: "write a name such as www.example.com".to_owned(),
+            remedy: "write a name such as www.example.com".into(),
             effect: Effect::Ignored,
         });
     }
@@ -97,7 +97,7 @@ pub(super) fn check_of(
                         port: Some(index),
                         label: format!("healthChecks[{number}].path"),
                         why: why.to_string(),
-                        remedy: "use a plain path; until then HAProxy runs no health check of its own".to_owned(),
+                        remedy: "use a plain path; until then HAProxy runs no health check of its own".into(),
                         effect: Effect::Ignored,
                     });
                     return None;

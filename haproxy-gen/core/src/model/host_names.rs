@@ -89,7 +89,7 @@ fn foreign(service: &Service, host: &Host, owner: &str) -> Report {
         port: Some(service.index),
         label: format!("HAPROXY_{}_VHOST", service.index),
         why: format!("{host} is in use by the group {owner}, which had it first"),
-        remedy: "choose another name, or move the app into that group".to_owned(),
+        remedy: "choose another name, or move the app into that group".into(),
         effect: Effect::RouteLeftOut,
     }
 }

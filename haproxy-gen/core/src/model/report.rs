@@ -1,7 +1,7 @@
 //! What is wrong with an app, as a value.
 
 use crate::{
-    labels::{Effect, Fault},
+    labels::{Effect, Fault, Remedy},
     source::AppId,
 };
 use std::{collections::BTreeMap, fmt};
@@ -14,7 +14,7 @@ pub struct Report {
     /// The label or field, fit to be shown.
     pub label: String,
     pub why: String,
-    pub remedy: String,
+    pub remedy: Remedy,
     pub effect: Effect,
 }
 

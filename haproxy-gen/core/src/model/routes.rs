@@ -210,7 +210,7 @@ fn lost(host: &Host, claim: Claim<'_>, winner: Claim<'_>) -> Report {
             "{host}{} is already routed to {}, which has the route {host}{}",
             claim.path, winner.service.app, winner.path
         ),
-        remedy: format!("choose another name or path, or set HAPROXY_{}_BACKEND_WEIGHT", claim.service.index),
+        remedy: format!("choose another name or path, or set HAPROXY_{}_BACKEND_WEIGHT", claim.service.index).into(),
         effect: Effect::RouteLeftOut,
     }
 }

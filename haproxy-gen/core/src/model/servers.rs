@@ -152,7 +152,7 @@ fn unreachable(app: &App, task: &Task, index: u32, why: String) -> Report {
         port: Some(index),
         label: format!("task {}", shown(&task.id.0)),
         why,
-        remedy: "make the host's name resolve on the load balancer's machine".to_owned(),
+        remedy: "make the host's name resolve on the load balancer's machine".into(),
         effect: Effect::TaskLeftOut,
     }
 }

@@ -81,7 +81,7 @@ pub(super) fn candidates(
                 port: Some(stable.index),
                 label: format!("{}.vip", stable.name),
                 why,
-                remedy: remedy.to_owned(),
+                remedy: remedy.into(),
                 effect: Effect::PortLeftOut,
             });
         }

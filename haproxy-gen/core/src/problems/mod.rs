@@ -11,7 +11,7 @@ use crate::{
     apply::Process,
     availability::{self, Outage},
     certificates::Certificate,
-    labels::Effect,
+    labels::{Effect, Remedy},
     model::Report,
     source::{AppId, SkippedPart},
 };
@@ -269,13 +269,16 @@ fn misrouted(reports: &[&Report]) -> Option<PendingProblem> {
         0 => String::new(),
         others => format!(" haproxy-gen's page lists {} for this app.", count(others as u64, "more report")),
     };
-    // An empty label counts as none.
-    let value = if remedy.starts_with("remove the label") { "" } else { "VALUE" };
+    let value = match remedy {
+        // A label with an empty value counts as removed.
+        Remedy::RemoveLabel(_) => "",
+        Remedy::Other(_) => "VALUE",
+    };
     Some(PendingProblem {
         cause: Cause::App(app.clone()),
         severity: if is_left_out(worst) { Severity::Critical } else { Severity::Warning },
         title,
-        reason: format!("{label}: {why}. {}. {}.{more}", sentence(&effect.to_string()), sentence(remedy)),
+        reason: format!("{label}: {why}. {}. {}.{more}", sentence(&effect.to_string()), sentence(remedy.as_str())),
         remedy: match label.starts_with("HAPROXY_") && *effect != Effect::Ignored {
             true => format!("proffer app update {app} {}", shell_word(&format!("labels.{label}={value}"))),
             false => format!("proffer app show {app}"),
@@ -302,7 +305,7 @@ mod tests {
 
     fn report(app: &str, label: &str, effect: Effect) -> Report {
         let why = "is no port".to_owned();
-        let remedy = "write a number".to_owned();
+        let remedy = Remedy::from("write a number");
         Report { app: AppId::new(app).unwrap(), port: Some(0), label: label.to_owned(), why, remedy, effect }
     }
 
@@ -323,6 +326,14 @@ mod tests {
              haproxy-gen's page lists 1 more report for this app."
         );
         assert_eq!(web.remedy, "proffer app update /web labels.HAPROXY_0_PORT=VALUE");
+    }
+
+    #[test]
+    fn the_command_for_a_label_that_must_go_clears_it() {
+        let remedy = Remedy::RemoveLabel("use a template instead".to_owned());
+        let reports = [Report { remedy, ..report("/web", "HAPROXY_0_BACKEND_HEAD", Effect::PortLeftOut) }];
+        let found = problems().update(Findings { reports: &reports, ..Findings::default() }, Wall(7));
+        assert_eq!(found[0].remedy, "proffer app update /web labels.HAPROXY_0_BACKEND_HEAD=");
     }
 
     #[test]

@@ -5,7 +5,7 @@ use crate::{
     app::{AppDefinition, CheckedPort, HealthCheck, HealthProtocol},
     json::Report,
 };
-use haproxy_labels::{Effect, Fault, OverrideLabels, Policy, parse};
+use haproxy_labels::{Effect, Fault, OverrideLabels, Policy, Remedy, parse};
 
 /// Mistakes that the app had before are left alone, so that it can still be changed.
 pub(super) fn check(old: &AppDefinition, new: &AppDefinition, report: &Report) {
@@ -56,7 +56,7 @@ fn tls_fault(app: &AppDefinition, index: u32) -> Option<Fault> {
         label: format!("HAPROXY_{index}_BACKEND_TLS"),
         port: Some(index),
         why: "this label makes them connect with TLS, but a health check asks the same port in plain HTTP".to_owned(),
-        remedy: "remove the label, or check the port with HTTPS".to_owned(),
+        remedy: Remedy::RemoveLabel("remove the label, or check the port with HTTPS".to_owned()),
         effect: Effect::PortLeftOut,
     })
 }
