@@ -1,4 +1,5 @@
-//! The invariants of a master's state, as named functions. Simulations run them all the time, operators on demand.
+//! The invariants of a master's state, as named functions. The simulator and the unit tests check them. A running
+//! master does not.
 
 use crate::{
     Master,
@@ -13,9 +14,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
-    /// Which: the name of the function that found it.
+    /// The name of the function that found the violation.
     pub invariant: &'static str,
-    /// Of what, with numbers.
+    /// Names the agent, framework or role, and the numbers that disagree.
     pub detail: String,
 }
 
@@ -43,8 +44,8 @@ const CHECKS: [(&str, Check); 18] = [
 ];
 
 impl Master {
-    /// Every invariant that does not hold. Empty in a sound master. Looks at everything: not for every event of a
-    /// large cluster.
+    /// Returns the invariants that do not hold. It reads the whole state, which is too slow to do after every event of
+    /// a large cluster.
     #[must_use]
     pub fn check(&self) -> Vec<Violation> {
         let mut violations = Vec::new();
@@ -62,7 +63,9 @@ fn agents_use_what_their_tasks_and_executors_use(master: &Master, details: &mut 
         let used = used_on(master, agent);
         let mut services = crate::effect::ServiceUse { old: agent.services.old.clone(), ..Default::default() };
         let of_services = master.as_cluster().charged_tasks(agent).filter_map(|(_, task)| task.service_info());
-        of_services.for_each(|task| services.count(&task, Quantities::add));
+        for task in of_services {
+            services.count(&task, Quantities::add);
+        }
         if services != agent.services {
             details.push(format!("agent {id}: the book says {:?}, services use {services:?}", agent.services));
         }
@@ -97,8 +100,12 @@ fn borrowed_volumes_are_counted(master: &Master, details: &mut Vec<String>) {
     for (id, agent) in master.agents.iter() {
         let mut borrowed = Borrowed::default();
         let tasks = agent.tasks.iter().filter_map(|key| master.frameworks.task(key)).filter(|task| task.charged);
-        tasks.for_each(|task| borrowed.add(&borrowed_by(task.info.as_deref())));
-        agent.orphans.values().for_each(|orphan| borrowed.add(&orphan.borrowed));
+        for task in tasks {
+            borrowed.add(&borrowed_by(task.info.as_deref()));
+        }
+        for orphan in agent.orphans.values() {
+            borrowed.add(&orphan.borrowed);
+        }
         if borrowed != agent.borrowed {
             details.push(format!("agent {id}: the book says {:?}, tasks have {borrowed:?}", agent.borrowed));
         }
@@ -115,7 +122,9 @@ fn used_on(master: &Master, agent: &Agent) -> Resources {
     for executor in agent.executors.values() {
         used.add(&executor.info.resources);
     }
-    agent.orphans.values().for_each(|orphan| used.add(&orphan.resources));
+    for orphan in agent.orphans.values() {
+        used.add(&orphan.resources);
+    }
     used
 }
 
@@ -131,7 +140,7 @@ fn agents_offer_what_their_offers_hold(master: &Master, details: &mut Vec<String
 
 fn no_resource_is_promised_twice(master: &Master, details: &mut Vec<String>) {
     for (id, agent) in master.agents.iter() {
-        // An agent that came back smaller may use more than it has; it must then have nothing on offer.
+        // An agent that has returned with fewer resources may use more than it has. It must then have no offers.
         let free_of_tasks = agent.unused();
         if !free_of_tasks.minus(&agent.offered).contains(&agent.kept) {
             details.push(format!("agent {id}: keeps {}, which are used or offered", agent.kept));
@@ -154,9 +163,13 @@ fn frameworks_have_what_their_tasks_and_offers_hold(master: &Master, details: &m
         }
         for (_, agent) in master.agents.iter() {
             let own = agent.executors.iter().filter(|((owner, _), _)| owner == id);
-            own.for_each(|(_, executor)| used.add(&executor.info.resources));
+            for (_, executor) in own {
+                used.add(&executor.info.resources);
+            }
             let orphans = agent.orphans.iter().filter(|(key, _)| key.framework == *id);
-            orphans.for_each(|(_, orphan)| used.add(&orphan.resources));
+            for (_, orphan) in orphans {
+                used.add(&orphan.resources);
+            }
         }
         if used != framework.used {
             details.push(format!("framework {id}: the book says {}, it uses {used}", framework.used));
@@ -164,7 +177,9 @@ fn frameworks_have_what_their_tasks_and_offers_hold(master: &Master, details: &m
         for (role, sum) in &framework.services {
             let tasks = framework.tasks.values().filter(|task| task.charged && task.role == *role);
             let mut services = Quantities::default();
-            tasks.filter_map(|task| task.service_info()).for_each(|task| services.add(&task.resources));
+            for info in tasks.filter_map(|task| task.service_info()) {
+                services.add(&info.resources);
+            }
             if services != *sum {
                 details.push(format!("framework {id}: the book says {sum}, its services in {role} use {services}"));
             }
@@ -184,14 +199,20 @@ fn roles_have_what_their_frameworks_have(master: &Master, details: &mut Vec<Stri
         let mut allocated = Quantities::default();
         for (_, framework) in master.frameworks.iter() {
             let tasks = framework.tasks.values().filter(|task| task.charged && task.role.is_within(role));
-            tasks.for_each(|task| allocated.add(&task.resources()));
+            for task in tasks {
+                allocated.add(&task.resources());
+            }
         }
-        // What is left of a removed framework uses what it has until it ends.
+        // The executors and tasks of a removed framework use their resources until they end.
         for (_, agent) in master.agents.iter() {
             let own = agent.executors.values().filter(|held| held.role.is_within(role));
-            own.for_each(|executor| allocated.add(&executor.info.resources));
+            for executor in own {
+                allocated.add(&executor.info.resources);
+            }
             let orphans = agent.orphans.values().filter(|orphan| orphan.role.is_within(role));
-            orphans.for_each(|orphan| allocated.add(&orphan.resources));
+            for orphan in orphans {
+                allocated.add(&orphan.resources);
+            }
         }
         for offer in master.offers.iter().filter(|offer| offer.role.is_within(role)) {
             allocated.add(&offer.resources);
@@ -232,7 +253,9 @@ fn owners_have_what_their_frameworks_and_tasks_have(master: &Master, details: &m
 fn limits_count_agents_that_are_not_back(master: &Master, details: &mut Vec<String>) {
     let mut missing = Quantities::default();
     let away = master.agents.iter().filter(|(_, agent)| agent.state == AgentState::Recovered);
-    away.for_each(|(_, agent)| missing.add(&agent.total));
+    for (_, agent) in away {
+        missing.add(&agent.total);
+    }
     if missing != *master.roles.missing() {
         details.push(format!("the book says {}, agents that are not back have {missing}", master.roles.missing()));
     }
@@ -328,7 +351,7 @@ fn agents_and_frameworks_have_the_same_filters(master: &Master, details: &mut Ve
     }
 }
 
-/// An agent that is gone has no link and runs nothing; one that is drained and here runs nothing.
+/// A gone agent has no link and runs nothing. A drained agent that is connected runs nothing.
 fn agents_out_of_use_have_nothing_left(master: &Master, details: &mut Vec<String>) {
     for (id, agent) in master.agents.iter() {
         let gone = agent.state == AgentState::Gone;
@@ -373,7 +396,9 @@ fn roles_count_what_is_reserved_for_them(master: &Master, details: &mut Vec<Stri
 
 fn what_is_free_for_everybody_is_counted(master: &Master, details: &mut Vec<String>) {
     let mut free = Quantities::default();
-    master.agents.iter().for_each(|(_, agent)| free.add_unreserved(&agent.free));
+    for (_, agent) in master.agents.iter() {
+        free.add_unreserved(&agent.free);
+    }
     if free != master.agents.free {
         details.push(format!("the book says {}, free are {free}", master.agents.free));
     }
