@@ -24,7 +24,7 @@ const RETURN_TIMEOUT: Duration = Duration::from_secs(30);
 /// Tasks that are killed at a drain's deadline end within this time.
 const KILL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A drain without a deadline is overdue after this time, unless it grants its tasks more.
+/// A drain without a deadline is overdue after this time, or after its maximum grace period if that is longer.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
 /// The agents that have a problem or may get one as time passes.
@@ -86,42 +86,55 @@ impl Agents {
         self.watched.get(id).is_some_and(|agent| agent.away_since.is_some())
     }
 
-    /// The agents that count as unreachable, and since when.
+    /// Lists the agents that count as unreachable, each with the time when its absence began.
     pub(super) fn unreachable(&self, now: Wall) -> impl Iterator<Item = (&AgentId, &AgentView, Wall)> {
         self.watched.iter().filter_map(move |(id, agent)| Some((id, &*agent.view, agent.unreachable_since(now)?)))
     }
 
     pub(super) fn problems(&self, now: Wall) -> Vec<Problem> {
         let mut problems = Vec::new();
-        let mut report = |since: &dyn Fn(&Watched) -> Option<Wall>,
-                          one: fn(&AffectedAgent<'_>, &str) -> Problem,
-                          many: GroupWording| {
-            let watched = self.watched.iter();
-            let cases: Vec<_> = watched
-                .filter_map(|(id, agent)| Some(AffectedAgent { id, view: &agent.view, since: since(agent)? }))
-                .collect();
-            match cases.len() > SINGLE_MAX {
-                true => problems.push(many.problem(&cases)),
-                false => problems.extend(cases.iter().map(|case| one(case, &self.argument(case.id, case.view)))),
-            }
-        };
-        report(&|agent| agent.unreachable_since(now), unreachable, MANY_UNREACHABLE);
-        report(&|agent| agent.overdue_since(now), drain_overdue, MANY_OVERDUE);
-        report(&|agent| unreserved_since(&agent.view), unreserved_volumes, MANY_UNRESERVED);
-        let unfit = self.watched.iter().filter(|(_, agent)| !agent.view.conditions.is_empty());
-        problems.extend(conditions::problems(
-            unfit.map(|(id, agent)| (id, &*agent.view, self.argument(id, &agent.view))),
-            now,
-        ));
+        let away = self.affected(|agent| agent.unreachable_since(now));
+        problems.extend(self.describe(&away, unreachable, &MANY_UNREACHABLE));
+        let overdue = self.affected(|agent| agent.overdue_since(now));
+        problems.extend(self.describe(&overdue, drain_overdue, &MANY_OVERDUE));
+        let unreserved = self.affected(|agent| unreserved_since(&agent.view));
+        problems.extend(self.describe(&unreserved, unreserved_volumes, &MANY_UNRESERVED));
+        let with_conditions = self.watched.iter().filter(|(_, agent)| !agent.view.conditions.is_empty());
+        let named = with_conditions.map(|(id, agent)| (id, &*agent.view, self.name_in_commands(id, &agent.view)));
+        problems.extend(conditions::problems(named, now));
         problems
     }
 
-    /// The word that names this agent, and no other, in a command.
-    fn argument(&self, id: &AgentId, view: &AgentView) -> String {
+    /// Lists the agents for which `since` returns the start of a problem.
+    fn affected(&self, since: impl Fn(&Watched) -> Option<Wall>) -> Vec<AffectedAgent<'_>> {
+        let mut affected = Vec::new();
+        for (id, agent) in &self.watched {
+            if let Some(since) = since(agent) {
+                affected.push(AffectedAgent { id, view: &agent.view, since });
+            }
+        }
+        affected
+    }
+
+    /// Returns one problem for each agent, or one for all if they are many.
+    fn describe(
+        &self,
+        cases: &[AffectedAgent<'_>],
+        of_agent: fn(&AffectedAgent<'_>, &str) -> Problem,
+        of_group: &GroupWording,
+    ) -> Vec<Problem> {
+        if cases.len() > SINGLE_MAX {
+            return vec![of_group.problem(cases)];
+        }
+        cases.iter().map(|case| of_agent(case, &self.name_in_commands(case.id, case.view))).collect()
+    }
+
+    /// Returns the agent's hostname if a command would accept it, and otherwise its id.
+    fn name_in_commands(&self, id: &AgentId, view: &AgentView) -> String {
         let hostname = view.info.hostname.as_str();
-        let is_clear = hostname.starts_with(|first: char| first.is_ascii_alphanumeric())
+        let is_unambiguous = hostname.starts_with(|first: char| first.is_ascii_alphanumeric())
             && self.hostnames.get(&hostname.to_ascii_lowercase()) == Some(&1);
-        shell_word(if is_clear { hostname } else { id.as_str() }).into_owned()
+        shell_word(if is_unambiguous { hostname } else { id.as_str() }).into_owned()
     }
 }
 
@@ -197,7 +210,7 @@ fn unreachable(case: &AffectedAgent<'_>, agent: &str) -> Problem {
     case.problem(ProblemKind::AgentUnreachable, "is unreachable", reason, remedy)
 }
 
-/// Giving up an agent is only the remedy if no data is at stake.
+/// Suggests `proffer agent gone`, unless the agent has persistent volumes. Returns the reason and the remedy.
 fn with_remedy_for_absence(case: &AffectedAgent<'_>, agent: &str, reason: String) -> (String, String) {
     let gone = format!("proffer agent gone {agent}");
     let Some(at_stake) = volumes_at_stake([case.view]) else { return (reason, gone) };

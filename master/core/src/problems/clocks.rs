@@ -15,7 +15,7 @@ pub struct Clock {
     /// The agent or server, with its name.
     pub subject: Subject,
     pub host: String,
-    /// How far it is ahead, in milliseconds. Negative: it is behind.
+    /// How far the clock is ahead, in milliseconds. The number is negative if the clock is behind.
     pub ahead_ms: i64,
     /// When the difference was noticed.
     pub since: Wall,
@@ -25,13 +25,13 @@ const SYNCHRONISE: &str = "sudo timedatectl set-ntp true";
 
 const CONSEQUENCE: &str = "Times in logs and in the history are wrong, and certificates may be refused.";
 
-/// A report may have taken this long if its sender does not measure its clock, in milliseconds.
+/// If a sender does not measure its clock, a report that is up to this many milliseconds late counts as delayed.
 const DELAY_MAX_MS: u64 = 30_000;
 
-/// How far a sender's clock is ahead for certain, in milliseconds. Negative: it is behind.
+/// Returns how far a sender's clock is ahead at least, in milliseconds. The number is negative if the clock is behind.
 ///
-/// A slow report looks like a clock that is behind. So that only counts as far as the sender has found the same in the
-/// master's previous response, whose delay has the opposite effect.
+/// A delayed report looks like a clock that is behind. So the sender also measures `behind_ms` on the master's previous
+/// response, where a delay has the opposite effect, and the smaller of the two numbers counts.
 #[must_use]
 pub fn clock_ahead_ms(sent: Wall, received: Wall, behind_ms: Option<u64>) -> i64 {
     let signed = |ms: u64| i64::try_from(ms).unwrap_or(i64::MAX);
@@ -77,7 +77,7 @@ fn of_many(clocks: &[Clock]) -> Problem {
     }
 }
 
-/// Rounded to seconds, so that the network's delay does not change the text.
+/// Rounds to seconds, so that the network's delay does not change the text.
 fn difference(milliseconds: i64) -> String {
     span(Duration::from_secs((milliseconds.unsigned_abs() + 500) / 1000))
 }

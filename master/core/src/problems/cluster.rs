@@ -10,10 +10,10 @@ use proto_types::{
 };
 use std::{collections::BTreeSet, time::Duration};
 
-/// Elections count for this long.
+/// Only the elections within this time count as recent.
 pub const ELECTION_WINDOW: Duration = Duration::from_secs(10 * 60);
 
-/// More leader changes within the window are a problem.
+/// If the leader changes more often than this within [`ELECTION_WINDOW`], that is a problem.
 const CHANGES_MAX: usize = 2;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -27,7 +27,7 @@ pub struct Election {
 pub struct ZooKeeperServer {
     /// `host:port`.
     pub address: String,
-    /// Why it does not serve. None: it serves.
+    /// The reason, if the server is unavailable.
     pub fault: Option<String>,
 }
 

@@ -1,42 +1,57 @@
-//! The conditions of agents, as problems.
+//! Turns the conditions of agents into problems.
 
-use super::{SINGLE_MAX, SUBJECTS_MAX, names};
+use super::{SUBJECTS_MAX, entries, names};
 use crate::effect::AgentView;
 use proto_types::{AgentCondition, AgentId, ConditionKind, problem::Problem, subject::Subject, time::Wall};
 use std::collections::BTreeMap;
 
-/// An agent with its name in commands, and its first condition of one kind.
-type Case<'a> = (&'a AgentId, &'a AgentView, String, &'a AgentCondition);
+/// An agent that has at least one condition of some kind.
+struct Case<'a> {
+    id: &'a AgentId,
+    view: &'a AgentView,
+    name_in_commands: String,
+    /// The agent's first condition of that kind.
+    condition: &'a AgentCondition,
+}
 
-/// One problem for each agent and kind, or one for all agents with that kind. The detector keeps the earliest start.
+impl Case<'_> {
+    fn subject(&self) -> Subject {
+        Subject::agent(self.id, &self.view.info.hostname)
+    }
+}
+
+/// Returns one problem for each agent and kind of condition. Many agents with the same kind share one. Each problem
+/// starts `now`, and the detector replaces that with its earliest start.
 pub(super) fn problems<'a>(
     agents: impl Iterator<Item = (&'a AgentId, &'a AgentView, String)>,
     now: Wall,
 ) -> Vec<Problem> {
     let mut by_kind: BTreeMap<ConditionKind, Vec<Case<'_>>> = BTreeMap::new();
-    for (id, view, argument) in agents {
-        for same in view.conditions.chunk_by(|one, next| one.kind == next.kind) {
-            by_kind.entry(same[0].kind).or_default().push((id, view, argument.clone(), &same[0]));
+    for (id, view, name_in_commands) in agents {
+        for of_kind in view.conditions.chunk_by(|previous, next| previous.kind == next.kind) {
+            let condition = &of_kind[0];
+            let case = Case { id, view, name_in_commands: name_in_commands.clone(), condition };
+            by_kind.entry(condition.kind).or_default().push(case);
         }
     }
-    let entries = by_kind.values().flat_map(|same| same.chunks(if same.len() > SINGLE_MAX { same.len() } else { 1 }));
-    entries.map(|same| problem(same, now)).collect()
+    by_kind.values().flat_map(|cases| entries(cases)).map(|cases| problem(cases, now)).collect()
 }
 
-fn problem(same: &[Case<'_>], now: Wall) -> Problem {
-    let subject = |(id, view, ..): &Case<'_>| Subject::agent(id, &view.info.hostname);
-    let (_, view, argument, first) = &same[0];
-    let mut problem = first.problem(subject(&same[0]), argument, now, same.iter().any(|(_, view, ..)| view.tasks > 0));
-    let others: Vec<&str> =
-        view.conditions.iter().filter(|one| one.kind == first.kind).skip(1).map(|one| &*one.subject).collect();
+fn problem(cases: &[Case<'_>], now: Wall) -> Problem {
+    let first = &cases[0];
+    let kind = first.condition.kind;
+    let has_tasks = cases.iter().any(|case| case.view.tasks > 0);
+    let mut problem = first.condition.problem(first.subject(), &first.name_in_commands, now, has_tasks);
+    let of_kind = first.view.conditions.iter().filter(|condition| condition.kind == kind);
+    let others: Vec<&str> = of_kind.skip(1).map(|condition| &*condition.subject).collect();
     if !others.is_empty() {
         problem.reason = format!("{} The same holds for {}.", problem.reason, names(others.into_iter()));
     }
-    if same.len() > 1 {
-        let hostnames = names(same.iter().map(|(_, view, ..)| view.info.hostname.as_str()));
-        problem.title = format!("Each of {} agents {}", same.len(), first.kind.title());
-        problem.reason = format!("This affects {hostnames}. On {}: {}", view.info.hostname, problem.reason);
-        problem.subjects = same.iter().take(SUBJECTS_MAX).map(subject).collect();
+    if cases.len() > 1 {
+        let hostnames = names(cases.iter().map(|case| case.view.info.hostname.as_str()));
+        problem.title = format!("Each of {} agents {}", cases.len(), kind.title());
+        problem.reason = format!("This affects {hostnames}. On {}: {}", first.view.info.hostname, problem.reason);
+        problem.subjects = cases.iter().take(SUBJECTS_MAX).map(Case::subject).collect();
     }
     problem
 }

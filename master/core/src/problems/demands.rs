@@ -1,4 +1,4 @@
-//! Services and guarantees that wait for room which other frameworks hold, and other work that waits long.
+//! Reports demands and guarantees that wait for resources which other frameworks hold, and demands that wait too long.
 
 use super::schedulers::Schedulers;
 use crate::effect::{BlockedDemand, LongWait};
@@ -80,7 +80,7 @@ fn remedy(framework: &FrameworkId, demand: &BlockedDemand) -> String {
     let guarantee = demand
         .guarantee_needed
         .iter()
-        .map(|all| format!("proffer role set {role} --guarantee {}", shell_word(&all.to_string())));
+        .map(|needed| format!("proffer role set {role} --guarantee {}", shell_word(&needed.to_string())));
     let reclaim = (!demand.is_reclaimable).then(|| format!("proffer role set {holder} --reclaimable 2m"));
     let commands: Vec<String> = guarantee.chain(reclaim).collect();
     if commands.is_empty() || demand.id.is_none() || demand.holder_role.is_within(&demand.role) {

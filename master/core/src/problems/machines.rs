@@ -1,4 +1,4 @@
-//! Machines on which several parts of the cluster are down, and none is up.
+//! Reports a whole machine as down if several parts of the cluster on it are down, and none is up.
 
 use super::{Observations, ProblemDetector, SUBJECTS_MAX, ServerKey, names};
 use proto_types::{
@@ -13,7 +13,8 @@ use std::{
     net::{IpAddr, SocketAddr},
 };
 
-/// What tells machines apart. Only collected while [`ProblemDetector::hosts_to_locate`] returns any.
+/// Shows which hosts are the same machine. The master only collects this while [`ProblemDetector::hosts_to_locate`]
+/// returns hosts.
 #[derive(Debug, Clone, Default)]
 pub struct Machines {
     /// The IP address of each host name that has one.
@@ -26,12 +27,13 @@ pub struct Machines {
 struct Part<'a> {
     host: &'a str,
     role: &'a str,
-    /// Its subject, and since when it is down. None: it is up.
+    /// If the part is down, its subject and the start of its outage.
     down: Option<(Subject, Wall)>,
 }
 
 impl ProblemDetector {
-    /// The hosts whose addresses show whether a whole machine is down. Empty while every server is up.
+    /// Returns the hosts whose addresses the detector needs to find dead machines. It needs none while every server is
+    /// up.
     #[must_use]
     pub fn hosts_to_locate(&self, observations: &Observations, now: Wall) -> BTreeSet<String> {
         let servers = self.server_parts(observations, now);
@@ -51,7 +53,7 @@ impl ProblemDetector {
         let problem = |(address, parts): (&&str, &Vec<Part<'_>>)| {
             let has_master = parts.iter().any(|part| part.role == "master");
             match observations.control.as_ref().filter(|_| has_master) {
-                // An agent or its proxy may run on beside the stopped roles.
+                // A control machine counts as down even if an agent or a proxy still runs on it.
                 Some(health) => control_machine_down(address, parts, health),
                 None => machine_down(address, &parts.iter().collect::<Vec<_>>()).filter(|_| !live.contains(address)),
             }
@@ -74,7 +76,7 @@ impl ProblemDetector {
         });
         let zookeeper = observations.zookeeper.iter().filter_map(|server| {
             let down = server.fault.is_some().then(|| (Subject::new(SubjectKind::Server, &server.address), now));
-            Some(Part { host: specific(host_of(&server.address))?, role: "ZooKeeper", down })
+            Some(Part { host: identifying(host_of(&server.address))?, role: "ZooKeeper", down })
         });
         servers.chain(zookeeper).collect()
     }
@@ -94,10 +96,11 @@ fn control_machine_down(address: &str, parts: &[Part<'_>], health: &control_mach
             names(own.iter().map(|part| part.role))
         ),
     };
-    // The masters only watch the ZooKeeper servers that vote.
+    // The masters only watch the ZooKeeper servers that vote, so this machine's server may be missing from the
+    // subjects.
     let zookeeper = SocketAddr::new(address.parse().ok()?, control_machines::PORTS[0]).to_string();
     let zookeeper = Some(Subject::new(SubjectKind::Server, zookeeper))
-        .filter(|one| health.machines.has_ensemble && !general.subjects.contains(one));
+        .filter(|subject| health.machines.has_ensemble && !general.subjects.contains(subject));
     let subjects = general.subjects.iter().cloned().chain(zookeeper).collect();
     Some(Problem { reason, subjects, remedy: health.removal(address)?, ..general })
 }
@@ -126,22 +129,22 @@ fn machine_down(address: &str, parts: &[&Part<'_>]) -> Option<Problem> {
 /// The name or address of an agent's machine.
 #[must_use]
 pub fn agent_host(info: &AgentInfo) -> Option<&str> {
-    specific(host_of(&info.address)).or_else(|| specific(&info.hostname))
+    identifying(host_of(&info.address)).or_else(|| identifying(&info.hostname))
 }
 
 fn server_host(key: &ServerKey) -> Option<&str> {
     // Callers without a network connection are described in words.
-    specific(&key.machine)
+    identifying(&key.machine)
         .filter(|machine| machine.parse::<IpAddr>().is_ok())
-        .or_else(|| specific(host_of(&key.address)))
+        .or_else(|| identifying(host_of(&key.address)))
 }
 
 fn host_of(address: &str) -> &str {
     address.rsplit_once(':').map_or(address, |(host, _)| host)
 }
 
-/// The host, unless every machine has that name or address.
-fn specific(host: &str) -> Option<&str> {
+/// Returns the host, unless it is a name or address that every machine has, such as `localhost`.
+fn identifying(host: &str) -> Option<&str> {
     let host = host.trim_matches(['[', ']']);
     let is_common = host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback() || address.is_unspecified());
     (!is_common && !["", "localhost"].contains(&host)).then_some(host)

@@ -38,21 +38,23 @@ use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 
 pub const SUBJECTS_MAX: usize = 20;
 
-/// More machines with the same problem share one entry.
+/// If more machines than this have the same problem, they share one entry.
 const SINGLE_MAX: usize = 3;
 
+/// A sentence lists at most this many names.
 const NAMES_MAX: usize = 5;
 
+/// The facts that the server around the core collects, because they need the network or the disk.
 #[derive(Debug, Clone, Default)]
 pub struct Observations {
     /// Recent elections, including that of the present leader.
     pub elections: Vec<Election>,
     pub clocks: Vec<Clock>,
-    /// What agents report about their machines.
+    /// The problems that agents report about their machines.
     pub setups: Vec<SetupProblem>,
-    /// Empty: the cluster has no ZooKeeper.
+    /// The ZooKeeper servers, if the cluster has any.
     pub zookeeper: Vec<ZooKeeperServer>,
-    /// None: the leader is not on a control machine.
+    /// The health of the control machines, if the leader runs on one.
     pub control: Option<control_machines::Health>,
     pub machines: Option<Machines>,
     pub history_error: Option<String>,
@@ -72,7 +74,7 @@ pub struct ProblemDetector {
 }
 
 impl ProblemDetector {
-    /// The detector of a term that begins now, with the servers in its registry.
+    /// Creates the detector for a new term. `stored` has the servers that the registry lists.
     #[must_use]
     pub fn new(stored: StoredServers, now: Now) -> Self {
         Self { servers: servers::Servers::recover(stored, now), ..Self::default() }
@@ -104,7 +106,7 @@ impl ProblemDetector {
         self.servers.note(key, report, now)
     }
 
-    /// The known servers by role and address, each with the time of its latest announcement and why it is down.
+    /// Lists the known servers. Each comes with the time of its latest announcement, and with the reason if it is down.
     pub fn servers(&self) -> impl Iterator<Item = (&ServerKey, Wall, Option<&'static str>)> {
         self.servers.iter().map(|(key, server)| (key, server.last_seen(), server.down().map(|(why, _)| why)))
     }
@@ -113,7 +115,7 @@ impl ProblemDetector {
         self.servers.remove(key);
     }
 
-    /// The changes of servers that the registry lacks.
+    /// Returns the changes to the list of servers that are not in the registry yet.
     #[must_use]
     pub fn unstored_servers(&self) -> Vec<ServerChange> {
         self.servers.unstored()
@@ -152,19 +154,23 @@ impl ProblemDetector {
     }
 }
 
-/// A few of these names, and the number of the others: `a, b, c, d, e and 2 more`.
+/// Lists the first names and counts the rest, as in `a, b, c, d, e and 2 more`.
 pub fn names<'a>(names: impl ExactSizeIterator<Item = &'a str>) -> String {
     let more = names.len().saturating_sub(NAMES_MAX);
     let named = names.take(NAMES_MAX).collect::<Vec<_>>().join(", ");
     if more == 0 { named } else { format!("{named} and {more} more") }
 }
 
-/// The command that runs `command` on another machine, unless that is the leader's own.
+/// Wraps `command` in `ssh`, unless `host` is a loopback address.
 fn on_machine(host: &str, command: &str) -> String {
-    match host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback()) {
-        true => command.to_owned(),
-        false => format!("ssh -- {} {command}", shell_word(host)),
-    }
+    let is_local = host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback());
+    if is_local { command.to_owned() } else { format!("ssh -- {} {command}", shell_word(host)) }
+}
+
+/// Splits the machines that have the same problem into entries: one for each machine, or one for all if they are many.
+fn entries<T>(affected: &[T]) -> impl Iterator<Item = &[T]> {
+    let per_entry = if affected.len() > SINGLE_MAX { affected.len() } else { 1 };
+    affected.chunks(per_entry)
 }
 
 fn after(moment: Wall, duration: Duration) -> Wall {

@@ -21,7 +21,7 @@ const DNS: &str = "dns";
 
 #[derive(Debug, Default)]
 pub(super) struct Outages {
-    /// The roles that have instances without a leader, and since when.
+    /// The roles whose instances have no leader, each with the time when that began.
     leaderless: BTreeMap<&'static str, Now>,
 }
 
@@ -39,15 +39,18 @@ impl Outages {
         problems.extend(
             FRAMEWORK_ROLES.into_iter().filter_map(|role| self.no_leader(role, servers, schedulers, control, now)),
         );
-        // A framework whose instance is listed gets no entry of its own.
+        // The problems above already cover a framework that has an instance in the list of servers.
         let is_listed = |id: &FrameworkId| {
-            servers.iter().any(|(key, server)| match server.is_up() {
-                true => FRAMEWORK_ROLES.contains(&&*key.role) && server.state.framework.as_ref() == Some(id),
-                false => server.leads(id),
+            servers.iter().any(|(key, server)| {
+                if server.is_up() {
+                    FRAMEWORK_ROLES.contains(&&*key.role) && server.state.framework.as_ref() == Some(id)
+                } else {
+                    server.leads(id)
+                }
             })
         };
-        let missed = schedulers.iter().filter(|(id, scheduler)| is_missed(scheduler, now) && !is_listed(id));
-        problems.extend(missed.map(|(id, scheduler)| scheduler_away(id, scheduler)));
+        let away = schedulers.iter().filter(|(id, scheduler)| is_away_with_tasks(scheduler, now) && !is_listed(id));
+        problems.extend(away.map(|(id, scheduler)| scheduler_away(id, scheduler)));
         problems
     }
 
@@ -55,16 +58,16 @@ impl Outages {
         &mut self,
         role: &'static str,
         servers: &Servers,
-        all: &Schedulers,
+        schedulers: &Schedulers,
         control: Option<&Health>,
         now: Now,
     ) -> Option<Problem> {
         let running = || servers.iter().filter(move |(key, server)| key.role == role && server.is_up());
-        let is_led = |server: &Server| Some(all.get(server.state.framework.as_ref()?)?.view.connected);
+        let has_leader = |server: &Server| Some(schedulers.get(server.state.framework.as_ref()?)?.view.connected);
         // An instance that has never led does not know its framework.
-        let is_any_led = running().any(|(_, server)| is_led(server) == Some(true));
+        let any_has_leader = running().any(|(_, server)| has_leader(server) == Some(true));
         let waiting: Vec<&ServerKey> =
-            running().filter(|(_, server)| !is_led(server).unwrap_or(is_any_led)).map(|(key, _)| key).collect();
+            running().filter(|(_, server)| !has_leader(server).unwrap_or(any_has_leader)).map(|(key, _)| key).collect();
         let since = self.leaderless.remove(role).unwrap_or(now);
         let first = waiting.first()?;
         self.leaderless.insert(role, since);
@@ -95,7 +98,7 @@ fn server_down(
     let (why, since) = server.down()?;
     let led = server.state.framework.as_ref().filter(|id| server.leads(id));
     let led = led.and_then(|id| Some((id, schedulers.get(id)?)));
-    let is_last = || !servers.iter().any(|(other, one)| other.role == key.role && one.down().is_none());
+    let is_last = || !servers.iter().any(|(peer_key, peer)| peer_key.role == key.role && peer.down().is_none());
     let (severity, consequence) = match led {
         Some((_, scheduler)) if scheduler.view.tasks > 0 => (Severity::Critical, without_scheduler(scheduler) + " "),
         Some(_) => (Severity::Critical, "Its framework starts no work. ".to_owned()),
@@ -127,7 +130,8 @@ fn is_control_machine(machine: &str, control: Option<&Health>) -> bool {
     control.into_iter().flat_map(|health| &health.machines.members).any(|member| member.address.to_string() == machine)
 }
 
-/// The advice and the command for a server that is down. The roles of a control machine are not started one by one.
+/// Returns the advice and the command for a server that is down. On a control machine, only the supervisor starts
+/// roles.
 fn how_to_repair(key: &ServerKey, servers: &Servers, control: Option<&Health>) -> (String, String) {
     let ServerKey { role, address, machine, .. } = key;
     if (role == "master" || FRAMEWORK_ROLES.contains(&role.as_str())) && is_control_machine(machine, control) {
@@ -141,7 +145,7 @@ fn how_to_repair(key: &ServerKey, servers: &Servers, control: Option<&Health>) -
     )
 }
 
-/// A load balancer or DNS server may have died while no master led. Until it reports, nothing shows that requests work.
+/// Warns until a load balancer or DNS server has reported to this leader, because it may have died while no master led.
 fn traffic_unknown(key: &ServerKey, server: &Server) -> Option<Problem> {
     let is_awaited = !server.is_up() && server.down().is_none();
     (is_awaited && [BALANCER, DNS].contains(&&*key.role)).then(|| Problem {
@@ -155,7 +159,7 @@ fn traffic_unknown(key: &ServerKey, server: &Server) -> Option<Problem> {
     })
 }
 
-fn is_missed(scheduler: &Scheduler, now: Now) -> bool {
+fn is_away_with_tasks(scheduler: &Scheduler, now: Now) -> bool {
     let is_away = !scheduler.view.connected && now.monotonic.since(scheduler.since.monotonic) >= RETURN_TIMEOUT;
     is_away && scheduler.view.tasks > 0 && scheduler.is_long_running()
 }

@@ -1,4 +1,4 @@
-//! The schedulers of frameworks, and those that are connected but do not answer.
+//! Tracks the schedulers of frameworks. Reports those that do not answer, supersede each other, or fill the store.
 
 use crate::{
     effect::{FrameworkView, TaskView},
@@ -21,13 +21,13 @@ const FAILOVER_TIMEOUT_MIN: Duration = Duration::from_secs(60);
 /// A working scheduler acknowledges an update within this time.
 const ACKNOWLEDGEMENT_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// A scheduler may hold an offer until it expires, but not more often in a row without any answer.
+/// A working scheduler may let this many offers in a row expire without an answer.
 const IGNORED_OFFERS_MAX: u32 = 1;
 
 /// Takeovers that are older than this no longer count as a problem.
 const TAKEOVERS_COUNT_FOR: Duration = Duration::from_secs(180);
 
-/// From this size on, a framework's state is a problem, because its scheduler ends at the limit.
+/// A framework's state of this size is a problem, because a write beyond the limit ends its scheduler.
 const STATE_BYTES_WARNED: u64 = STATE_BYTES_MAX / 5 * 4;
 
 #[derive(Debug, Default)]
@@ -39,7 +39,7 @@ pub(super) struct Schedulers {
 #[derive(Debug)]
 pub(super) struct Scheduler {
     pub(super) view: Arc<FrameworkView>,
-    /// Since when it is connected, or away.
+    /// When the scheduler last connected or disconnected.
     pub(super) since: Now,
 }
 
@@ -48,7 +48,7 @@ pub(super) struct Scheduler {
 struct Backlog {
     updates: u32,
     sequence: u64,
-    /// Since when none was acknowledged.
+    /// When the backlog began, or when the scheduler last acknowledged one of its updates.
     since: Now,
 }
 
@@ -74,9 +74,7 @@ impl Scheduler {
             remedy: format!("proffer why {}", shell_word(id.as_str())),
         }
     }
-}
 
-impl Scheduler {
     fn superseding(&self, id: &FrameworkId, now: Wall) -> Option<Problem> {
         let since = *self.view.takeovers.first().filter(|_| self.view.takeovers.len() == TAKEOVERS_KEPT)?;
         let time = Duration::from_millis(now.0.saturating_sub(since.0));
@@ -145,7 +143,7 @@ impl Schedulers {
         let mut overdue: BTreeMap<&FrameworkId, (u64, Wall)> = BTreeMap::new();
         for (key, backlog) in self.unacknowledged.iter().filter(|(_, backlog)| is_long_ago(backlog.since)) {
             let (tasks, since) = overdue.entry(&key.framework).or_insert((0, backlog.since.wall));
-            *tasks = *tasks + 1;
+            *tasks += 1;
             *since = backlog.since.wall.min(*since);
         }
         let problem = |(id, scheduler): (&FrameworkId, &Scheduler)| {

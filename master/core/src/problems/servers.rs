@@ -14,22 +14,26 @@ pub(super) const BALANCER: &str = "haproxy-gen";
 /// A server that is silent for this long is down.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 
-/// The same for a load balancer that has not reported to this leader. It may have died with the previous leader, and
+/// A load balancer that has not reported to this leader is down sooner. It may have died with the previous leader, and
 /// then its requests have been failing for the whole election.
 const FIRST_SILENCE_OF_BALANCER_MAX: Duration = Duration::from_secs(3);
 
-/// A scheduler subscribes again within this time if the master has only ended its stream, as it does for the first user.
+/// A live scheduler subscribes again within this time after the master has ended its stream. The master does that when
+/// the cluster gets its first user, for example.
 const RESUBSCRIPTION_MAX: Duration = Duration::from_secs(2);
 
 /// The largest difference between clocks that is no problem, in milliseconds.
 const CLOCK_DIFFERENCE_MAX_MS: u64 = 2000;
 
-/// The most servers in all, and the most of one sender.
 const SERVERS_MAX: usize = 1024;
+
+/// A sender is one principal on one machine.
 const SERVERS_OF_SENDER_MAX: usize = 32;
 
-/// Every agent may have a proxy for stable addresses. They leave room for the frameworks, which clients find in this list.
+/// The role of an agent's proxy for stable addresses.
 pub const VIP_PROXY: &str = "vip-proxy";
+
+/// Every agent may have a proxy. Proxies must not fill the list, because clients find the frameworks in it.
 const SERVERS_WITH_PROXIES_MAX: usize = 900;
 
 pub type StoredServers = BTreeMap<ServerKey, ServerState>;
@@ -38,13 +42,13 @@ pub type StoredServers = BTreeMap<ServerKey, ServerState>;
 pub struct ServerReport {
     pub state: ServerState,
     pub clock: Wall,
-    /// How far that clock is behind by its own measurement. None: it does not measure.
+    /// How far the server's clock is behind the master's, if the server measures that.
     pub behind_ms: Option<u64>,
-    /// When its process started, by that clock. None: it does not say.
+    /// When the server's process started by its own clock, if it reports that.
     pub started: Option<Wall>,
 }
 
-/// A server is not noted, because too many are.
+/// The list has no room for another server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the master lists at most {SERVERS_MAX} servers, at most {SERVERS_OF_SENDER_MAX} per sender, and no further proxy \
@@ -61,13 +65,13 @@ pub(super) struct Servers {
 #[derive(Debug)]
 pub(super) struct Server {
     pub(super) state: ServerState,
-    /// When it last reported, or else when the term began.
+    /// When the server last reported, or when the term began if it has not reported since.
     last_seen: Now,
-    /// Its latest report. None: it has not reported to this leader.
+    /// The times in the server's latest report, once it has reported to this leader.
     report: Option<Timing>,
-    /// When its framework lost it, unless it has reported since.
+    /// When the server stopped being its framework's scheduler. Its next report clears this.
     lost: Option<Wall>,
-    /// When its scheduler's connection ended, unless it has reported or a scheduler has subscribed since.
+    /// When the connection of the server's scheduler ended. A report or a new subscription clears this.
     disconnected: Option<Now>,
 }
 
@@ -75,18 +79,19 @@ pub(super) struct Server {
 struct Timing {
     /// How far its clock is ahead, in milliseconds.
     ahead_ms: i64,
-    /// The difference that two reports in a row have shown, and since when. A single report may have been delayed.
+    /// The difference between the clocks, and when it began. It counts once two reports in a row have shown it, because
+    /// a single report may have been delayed.
     wrong_clock: Option<(i64, Wall)>,
     started: Option<Wall>,
 }
 
 impl Server {
-    /// Whether it is, or was until it went down, the leading instance of this framework.
+    /// Whether the server leads this framework, or did so when it went down.
     pub(super) fn leads(&self, framework: &FrameworkId) -> bool {
         !self.state.is_standby && self.state.framework.as_ref() == Some(framework)
     }
 
-    /// Why it is down, and since when.
+    /// If the server is down, returns the reason and the start of the outage.
     pub(super) fn down(&self) -> Option<(&'static str, Wall)> {
         let silent = self.state.silent_since.map(|since| ("It has stopped reporting to the leading master.", since));
         self.lost.map(|since| ("Its scheduler has lost the connection to the leading master.", since)).or(silent)
@@ -100,7 +105,8 @@ impl Server {
         self.state.silent_since.unwrap_or(self.last_seen.wall)
     }
 
-    /// Whether a server with a new key is this one again. A copy of its directory has the same id, but runs beside it.
+    /// Whether the report under `new_key` comes from this server, which has moved or restarted. The id is not enough:
+    /// a second process with a copy of the server's directory has the same id.
     fn is_continued_by(&self, key: &ServerKey, new_key: &ServerKey, new: &ServerReport, now: Now) -> bool {
         // Ids are not secret, so the id alone must not replace somebody else's entry.
         let is_related = key.principal == new_key.principal || key.address == new_key.address;
@@ -174,12 +180,12 @@ impl Servers {
         self.known.remove(&old)
     }
 
-    /// If the list is full, the server that has been silent the longest goes.
+    /// If the list is full, removes the server that has been silent the longest.
     fn make_room(&mut self, key: &ServerKey) -> Result<(), TooManyServers> {
         let is_sibling = |other: &ServerKey| other.principal == key.principal && other.machine == key.machine;
         let has_too_many = self.known.keys().filter(|other| is_sibling(other)).count() >= SERVERS_OF_SENDER_MAX;
-        let most = if key.role == VIP_PROXY { SERVERS_WITH_PROXIES_MAX } else { SERVERS_MAX };
-        if has_too_many || self.known.len() >= most {
+        let limit = if key.role == VIP_PROXY { SERVERS_WITH_PROXIES_MAX } else { SERVERS_MAX };
+        if has_too_many || self.known.len() >= limit {
             let candidates = self.known.iter().filter(|(other, _)| !has_too_many || is_sibling(other));
             let silent = candidates.filter_map(|(other, server)| Some((server.state.silent_since?, other)));
             let oldest = silent.min().ok_or(TooManyServers)?.1.clone();
@@ -188,7 +194,7 @@ impl Servers {
         Ok(())
     }
 
-    /// The framework has lost its scheduler at this time. None: it has one again.
+    /// Records when the framework lost its scheduler. `None` means that a scheduler has subscribed again.
     pub(super) fn note_disconnection(&mut self, framework: &FrameworkId, time: Option<Now>) {
         for server in self.known.values_mut().filter(|server| server.leads(framework)) {
             server.disconnected = time;
@@ -222,9 +228,9 @@ impl Servers {
     pub(super) fn note_stored(&mut self, changes: Vec<ServerChange>) {
         for (key, state) in changes {
             match state {
-                Some(state) => drop(self.stored.insert(key, state)),
-                None => drop(self.stored.remove(&key)),
-            }
+                Some(state) => self.stored.insert(key, state),
+                None => self.stored.remove(&key),
+            };
         }
     }
 
@@ -233,7 +239,7 @@ impl Servers {
         self.known.keys().any(|other| other.address == key.address && other.machine != key.machine)
     }
 
-    /// Names this server and no other.
+    /// Returns the server's subject. Its name includes the machine if the address is ambiguous.
     pub(super) fn unique_subject(&self, key: &ServerKey) -> Subject {
         let mut named = subject(key);
         if self.is_ambiguous(key) {

@@ -1,6 +1,6 @@
 //! Problems that agents report about their own machines.
 
-use super::{SINGLE_MAX, SUBJECTS_MAX, names, on_machine};
+use super::{SUBJECTS_MAX, entries, names, on_machine};
 use proto_types::{
     problem::{Problem, ProblemKind, Severity},
     subject::Subject,
@@ -16,7 +16,7 @@ pub struct SetupProblem {
     /// The end of the title, such as `has no cpu limits`.
     pub state: String,
     pub reason: String,
-    /// A command for the agent's machine. Empty: there is none.
+    /// A command to run on the agent's machine, or an empty string if none helps.
     pub command: String,
     /// The apps on the agent that may fail because of it.
     pub apps: Vec<String>,
@@ -27,26 +27,25 @@ pub(super) fn problems(setups: &[SetupProblem], now: Wall) -> Vec<Problem> {
     for setup in setups {
         by_state.entry(&setup.state).or_default().push(setup);
     }
-    let entries = by_state.values().flat_map(|same| same.chunks(if same.len() > SINGLE_MAX { same.len() } else { 1 }));
-    entries.map(|same| problem(same, now)).collect()
+    by_state.values().flat_map(|affected| entries(affected)).map(|affected| problem(affected, now)).collect()
 }
 
-fn problem(same: &[&SetupProblem], since: Wall) -> Problem {
-    let SetupProblem { agent, state, reason, command, .. } = same[0];
-    let (title, reason) = if same.len() == 1 {
+fn problem(affected: &[&SetupProblem], since: Wall) -> Problem {
+    let SetupProblem { agent, state, reason, command, .. } = affected[0];
+    let (title, reason) = if affected.len() == 1 {
         (format!("Agent {} {state}", agent.name), reason.clone())
     } else {
-        let hostnames = names(same.iter().map(|setup| setup.agent.name.as_str()));
-        (format!("Each of {} agents {state}", same.len()), format!("This affects {hostnames}. {reason}"))
+        let hostnames = names(affected.iter().map(|setup| setup.agent.name.as_str()));
+        (format!("Each of {} agents {state}", affected.len()), format!("This affects {hostnames}. {reason}"))
     };
-    let apps: BTreeSet<&str> = same.iter().flat_map(|setup| &setup.apps).map(String::as_str).collect();
+    let apps: BTreeSet<&str> = affected.iter().flat_map(|setup| &setup.apps).map(String::as_str).collect();
     let reason =
         if apps.is_empty() { reason } else { format!("{reason} The apps there are {}.", names(apps.into_iter())) };
     Problem {
         kind: ProblemKind::AgentSetup,
         severity: Severity::Warning,
         since,
-        subjects: same.iter().take(SUBJECTS_MAX).map(|setup| setup.agent.clone()).collect(),
+        subjects: affected.iter().take(SUBJECTS_MAX).map(|setup| setup.agent.clone()).collect(),
         title,
         reason,
         remedy: if command.is_empty() { "proffer agents".to_owned() } else { on_machine(&agent.name, command) },

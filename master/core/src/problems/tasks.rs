@@ -68,7 +68,7 @@ impl Tasks {
     pub(super) fn note(&mut self, key: &TaskKey, new: Option<&Arc<TaskView>>, now: Now) {
         let old = self.0.remove(key);
         let Some((view, phase)) = new.and_then(|view| Some((view, Phase::of(view)?))) else { return };
-        // A shorter policy counts from the kill that has set it.
+        // A second kill may set a shorter policy, so the time counts from that kill.
         let since = old.filter(|old| old.phase == phase && old.view.kill == view.kill).map_or(now, |old| old.since);
         self.0.insert(key.clone(), Watched { view: Arc::clone(view), phase, since });
     }
@@ -95,8 +95,8 @@ fn problem(framework: &str, tasks: &[(&TaskKey, &Watched)]) -> Option<Problem> {
     let hosts: BTreeSet<&str> = tasks.iter().map(|(_, task)| task.view.hostname.as_str()).collect();
     let (title, others) = match tasks.len() as u64 {
         1 => (format!("Task {} of {framework} does not {verb}", key.task), String::new()),
-        all => (
-            format!("{} of {framework} do not {verb}", count(all, "task")),
+        stuck => (
+            format!("{} of {framework} do not {verb}", count(stuck, "task")),
             format!(" The tasks are on {}.", names(hosts.into_iter())),
         ),
     };

@@ -1,4 +1,4 @@
-//! Persistent volumes that the registry lacks, and those that are out of reach with their agent.
+//! Describes persistent volumes that the registry lacks, and those whose agent is unreachable.
 
 use super::names;
 use crate::effect::{AgentView, VolumeState};
@@ -7,16 +7,19 @@ use proto_types::{
     wording::{count, shell_word},
 };
 
-/// The sentence that names the volumes of agents that are away. None: they have no volumes.
+/// Returns a sentence that names the volumes of these absent agents, if they have any.
 pub fn volumes_at_stake<'a>(agents: impl IntoIterator<Item = &'a AgentView>) -> Option<String> {
-    let all = agents.into_iter().flat_map(AgentView::volumes);
-    let volumes: Vec<_> = all.filter(|volume| volume.state != VolumeState::Removing).collect();
+    let volumes: Vec<_> = agents
+        .into_iter()
+        .flat_map(AgentView::volumes)
+        .filter(|volume| volume.state != VolumeState::Removing)
+        .collect();
     let named = names(volumes.iter().map(|volume| volume.info.id.as_str()));
     (!volumes.is_empty())
         .then(|| format!("The data of {} is only there: {named}.", count(volumes.len() as u64, "persistent volume")))
 }
 
-/// The reason and the remedy for an agent's unreserved volumes. `agent` names it in commands.
+/// Returns the reason and the remedy for an agent's unreserved volumes. `agent` is the agent's name in commands.
 pub(super) fn unreserved(view: &AgentView, agent: &str) -> (String, String) {
     let volumes = &view.volume_details.unreserved;
     let reason = format!(
@@ -28,7 +31,8 @@ pub(super) fn unreserved(view: &AgentView, agent: &str) -> (String, String) {
     (reason, remedy.unwrap_or_else(|| format!("proffer volume list --agent {agent}")))
 }
 
-/// The command that reserves a volume as it was. None: its details are unknown, or its reservation has another role now.
+/// Returns the command that restores a volume's reservation. There is none if the volume's details are unknown, or if
+/// the reservation now belongs to another role.
 fn reserve_command(view: &AgentView, agent: &str, volume: &VolumeInfo) -> Option<String> {
     let id = volume.reservation.as_ref()?;
     let role = volume.role.as_ref()?;
