@@ -16,7 +16,7 @@ enum Event {
     Reset(usize),
 }
 
-/// The machines, and what is really the case.
+/// The health that the machines report, and the real state of their network.
 #[derive(Default)]
 struct World {
     health: Health,
@@ -45,8 +45,7 @@ impl World {
     /// ZooKeeper's own rule: a leader needs links to a majority, itself included.
     fn has_leader(&self, lost: &[u32]) -> bool {
         let up = || self.health.voters.iter().filter(|id| !self.health.faults.contains_key(id) && !lost.contains(id));
-        let is_linked =
-            |one: u32, other: u32| !self.blocked.contains(&(one, other)) && !self.blocked.contains(&(other, one));
+        let is_linked = |from: u32, to: u32| !self.blocked.contains(&(from, to)) && !self.blocked.contains(&(to, from));
         up().any(|leader| {
             2 * up().filter(|id| *id == leader || is_linked(**id, *leader)).count() > self.health.voters.len()
         })
@@ -54,7 +53,7 @@ impl World {
 
     fn set_voters(&mut self, voters: BTreeSet<u32>) {
         self.health.voters = voters;
-        self.version = self.version + 1;
+        self.version += 1;
     }
 
     fn happen(&mut self, event: Event) {
@@ -119,8 +118,10 @@ proptest! {
             let health = &world.health;
             let promised = world.health.survived_losses().unwrap();
             prop_assert!(health.voters.len() <= 5 && promised <= 2);
-            for (one, other) in health.voters.iter().flat_map(|one| health.voters.iter().map(move |other| (*one, *other))) {
-                prop_assert!(promised == 0 || world.has_leader(&[one, other][..promised]));
+            for &first in &health.voters {
+                for &second in &health.voters {
+                    prop_assert!(promised == 0 || world.has_leader(&[first, second][..promised]));
+                }
             }
             let problems = health.problems(Wall(0));
             prop_assert!(promised == (health.voters.len() - 1) / 2 || !problems.is_empty());

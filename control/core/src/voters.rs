@@ -1,17 +1,17 @@
-//! Which ZooKeeper servers should vote, and which of two ensembles of one cluster counts.
+//! Decides which ZooKeeper servers vote, and which of two ensembles of one cluster is outdated.
 
 use std::collections::BTreeSet;
 
 /// More voters would only slow down every write.
 const VOTERS_MAX: usize = 5;
 
-/// How far the membership of an ensemble has come.
+/// The voters of an ensemble, with the numbers that say how recent they are.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lineage {
     /// How often the cluster has continued from a single machine.
     pub resets: u32,
     pub voters: BTreeSet<u32>,
-    /// ZooKeeper's version of the voters.
+    /// The version of ZooKeeper's configuration, which grows when the voters change.
     pub version: i64,
 }
 
@@ -24,13 +24,15 @@ impl Lineage {
     }
 }
 
-/// The voters after adding some of the serving servers. None: they stay as they are, because an even number survives no
-/// more failures than the odd one below it, and needs one more server for a majority.
+/// Adds serving servers to the voters, up to the largest odd number that is possible. Returns `None` if it adds none.
+///
+/// An even number of voters survives no more failures than the odd number below it, but needs a larger majority.
 #[must_use]
 pub fn grown(voters: &BTreeSet<u32>, serving: &BTreeSet<u32>) -> Option<BTreeSet<u32>> {
     let candidates: Vec<u32> = serving.difference(voters).copied().collect();
     let possible = VOTERS_MAX.min(voters.len() + candidates.len());
-    let added = possible.checked_sub(1 - possible % 2)?.checked_sub(voters.len()).filter(|added| *added > 0)?;
+    let odd = if possible % 2 == 1 { possible } else { possible.checked_sub(1)? };
+    let added = odd.checked_sub(voters.len()).filter(|added| *added > 0)?;
     Some(voters.iter().chain(&candidates[..added]).copied().collect())
 }
 

@@ -1,4 +1,4 @@
-//! What is wrong with the control machines, and how many more may fail.
+//! Finds the faults of the control machines, and how many more of them may fail.
 
 use crate::{Machine, Machines};
 use serde::{Deserialize, Serialize};
@@ -12,31 +12,32 @@ use std::{
 pub struct Health {
     pub machines: Machines,
     pub voters: BTreeSet<u32>,
-    /// By a machine's id, why its ZooKeeper server does not serve this cluster.
+    /// The ids of the machines whose ZooKeeper server does not serve this cluster, each with the reason.
     pub faults: BTreeMap<u32, String>,
     /// The address of the machine that has made the checks.
     pub seen_from: Option<IpAddr>,
 }
 
 impl Health {
-    /// How many further machines may be lost, whichever they are. None: they run no ZooKeeper.
+    /// Returns how many more machines may fail in the worst case, or `None` if the machines run no ZooKeeper.
     #[must_use]
     pub fn survived_losses(&self) -> Option<usize> {
         let working: Vec<&Machine> = self.machines.with_ids(&self.voters).filter(|voter| self.works(voter)).collect();
-        // A bit for each working voter. There are at most five.
+        // A group is a set of working voters, with one bit for each. There are at most five voters.
         let groups = 0..1_u32 << working.len().min(8);
         let majority = self.voters.len() / 2 + 1;
         let members =
             |group: u32| (0..).zip(&working).filter(move |(bit, _)| group >> bit & 1 == 1).map(|(_, voter)| *voter);
-        let is_linked = |group: u32| members(group).all(|one| members(group).all(|other| reaches(one, other)));
+        let is_linked = |group: u32| members(group).all(|from| members(group).all(|to| reaches(from, to)));
         let quorums: Vec<u32> =
             groups.clone().filter(|group| members(*group).count() == majority && is_linked(*group)).collect();
+        // The loss of a group is fatal if it takes a voter from every quorum.
         let fatal = groups.filter(|lost| quorums.iter().all(|quorum| quorum & lost != 0));
         let fewest = fatal.map(|lost| members(lost).count()).min().unwrap_or(0);
         self.machines.has_ensemble.then(|| fewest.saturating_sub(1))
     }
 
-    /// Whether all working machines have checked this one's ports, and it theirs.
+    /// Whether this machine and every other working one have checked each other's ports.
     #[must_use]
     pub fn is_checked(&self, machine: &Machine) -> bool {
         let mut others = self.working().filter(|other| other.id != machine.id);
@@ -45,7 +46,7 @@ impl Health {
                 && others.all(|other| has_checked(other, machine) && has_checked(machine, other))
     }
 
-    /// What is wrong with a machine's ZooKeeper server or ports, as the end of a sentence.
+    /// Describes the fault of a machine's ZooKeeper server or ports. The text continues a sentence about the machine.
     #[must_use]
     pub fn fault_of(&self, machine: &Machine) -> Option<String> {
         let outdated = machine.is_outdated.then(|| "ran an outdated copy of the cluster, and was stopped".to_owned());
@@ -76,17 +77,23 @@ impl Health {
     }
 
     fn closed_ports(&self, machine: &Machine) -> Option<String> {
-        let closed = |other: &Machine| other.report.as_ref()?.closed_ports.get(&machine.id).cloned();
-        let found =
-            self.working().filter_map(|other| Some((other.address, closed(other).filter(|all| !all.is_empty())?)));
-        let (addresses, ports): (Vec<_>, Vec<_>) = found.map(|(address, ports)| (address.to_string(), ports)).unzip();
-        let ports: BTreeSet<String> = ports.into_iter().flatten().map(|port| port.to_string()).collect();
+        let mut addresses = Vec::new();
+        let mut ports = BTreeSet::new();
+        for other in self.working() {
+            if let Some(report) = &other.report
+                && let Some(closed) = report.closed_ports.get(&machine.id)
+                && !closed.is_empty()
+            {
+                addresses.push(other.address.to_string());
+                ports.extend(closed.iter().map(u16::to_string));
+            }
+        }
         let ports = Vec::from_iter(ports).join(" and ");
         (!ports.is_empty()).then(|| format!("cannot be reached at port {ports} from {}", addresses.join(" and ")))
     }
 }
 
-/// Release 0.4 checks nothing, and then its links count as open.
+/// A machine of release 0.4 sends no report, so its links count as checked and open.
 fn has_checked(from: &Machine, to: &Machine) -> bool {
     from.report.as_ref().is_none_or(|report| report.closed_ports.contains_key(&to.id))
 }

@@ -18,7 +18,7 @@ pub struct Machines {
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub awaited: BTreeSet<IpAddr>,
     last_id: u32,
-    /// Whether they run ZooKeeper.
+    /// Whether the machines run ZooKeeper.
     pub has_ensemble: bool,
     /// Whether the masters and frameworks are to stay stopped.
     pub is_paused: bool,
@@ -27,7 +27,8 @@ pub struct Machines {
     /// The machines that a reset has left out. They may return with their old data.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub former: BTreeSet<IpAddr>,
-    /// Those of them whose certificates are still to be revoked. Afterwards, other servers may take their addresses.
+    /// The former machines whose certificates are not revoked yet. Once they are, other servers may take these
+    /// addresses.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub unrevoked: BTreeSet<IpAddr>,
 }
@@ -44,16 +45,16 @@ pub enum Refused {
     TooMany,
 }
 
-/// What a machine has found out about itself and the others.
+/// The results of a machine's checks of itself and the others.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Report {
     pub memory_mib: u64,
-    /// By the id of each machine that it has checked, the ports that it cannot reach there.
+    /// The ids of the machines that this one has checked, each with the ports that it cannot reach there.
     pub closed_ports: BTreeMap<u32, BTreeSet<u16>>,
     /// When its newest backup was made, in milliseconds since 1970.
     pub backup_ms: Option<u64>,
-    /// Why it has had no new backup for two of its intervals.
+    /// The reason, if the machine has made no backup for two backup intervals.
     pub backup_failure: Option<String>,
 }
 
@@ -61,10 +62,10 @@ pub struct Report {
 pub struct Machine {
     /// The id of its ZooKeeper server. A server that lost its data must not vote under its old id.
     pub id: u32,
-    /// Random. It tells a machine from an earlier one at the same address.
+    /// A random text that tells this machine from an earlier one at the same address.
     pub key: String,
     pub address: IpAddr,
-    /// None: it has not reported yet, or it runs release 0.4.
+    /// The machine's latest report. A new machine has none yet, and one of release 0.4 never reports.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub report: Option<Report>,
     /// Whether it was stopped, because it ran an outdated copy of the cluster.
@@ -73,7 +74,7 @@ pub struct Machine {
 }
 
 impl Machines {
-    /// Adds a machine unless it is there, and returns its id.
+    /// Adds a machine unless it is already listed, and returns its id.
     pub fn add(&mut self, key: &str, address: IpAddr) -> Result<u32, Refused> {
         if let Some(known) = self.members.iter().find(|member| member.address == address || member.key == key) {
             let is_same = known.key == key && known.address == address;
@@ -90,28 +91,31 @@ impl Machines {
         Ok(id)
     }
 
-    /// Continues with only this machine, at this address.
+    /// Removes all machines but the one with this key, which gets this address.
     pub fn reset(&mut self, key: &str, address: IpAddr) {
         let others = self.members.extract_if(.., |member| member.key != key);
         self.unrevoked.extend(others.map(|member| member.address));
         self.unrevoked.remove(&address);
         self.former.extend(&self.unrevoked);
         self.former.remove(&address);
-        self.members.iter_mut().for_each(|own| {
-            own.address = address;
-            own.is_outdated = false;
-        });
+        for survivor in &mut self.members {
+            survivor.address = address;
+            survivor.is_outdated = false;
+        }
         self.resets += 1;
     }
 
-    /// Whether the list of a server at `address` may be stopped by the machine with this key. Those that a reset has left
-    /// out may have removed that machine meanwhile, and then the operator has chosen them as the cluster.
+    /// Whether the machine with this key may stop the server at `address`, whose list of machines is `theirs`.
+    ///
+    /// It may not if a reset has left that server out, and the server's list no longer has this machine. The operator
+    /// has then abandoned the reset, and continues with the other machines.
     #[must_use]
     pub fn may_stop(&self, key: &str, address: IpAddr, theirs: &Self) -> bool {
         !self.former.contains(&address) || theirs.members.iter().any(|member| member.key == key)
     }
 
-    /// The memory of the smallest machine that has reported, because each one's ZooKeeper holds everything.
+    /// Returns the memory of the smallest machine that has reported. It is the limit, because each ZooKeeper server
+    /// holds all data.
     #[must_use]
     pub fn least_memory_mib(&self) -> Option<u64> {
         self.members.iter().filter_map(|member| Some(member.report.as_ref()?.memory_mib)).min()

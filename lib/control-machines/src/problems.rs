@@ -1,4 +1,4 @@
-//! The entries of `proffer status` about control machines: at most one for each.
+//! Writes the entries of `proffer status` about control machines. Each machine gets at most one.
 
 use crate::{Health, Machine, PORTS};
 use proto_types::{
@@ -12,10 +12,10 @@ impl Health {
     #[must_use]
     pub fn problems(&self, now: Wall) -> Vec<Problem> {
         let own = self.machines.members.iter().filter_map(|machine| self.problem_of(machine, now));
-        own.chain(self.even_voters(now)).collect()
+        own.chain(self.only_two_voters(now)).collect()
     }
 
-    /// The command that removes a machine, for whoever can log in to the others.
+    /// Returns the command that removes the machine at `address`. It runs on another working machine, if there is one.
     #[must_use]
     pub fn removal(&self, address: &str) -> Option<String> {
         let other = self.working().find(|other| address.parse::<IpAddr>() != Ok(other.address))?;
@@ -65,7 +65,7 @@ impl Health {
         })
     }
 
-    fn even_voters(&self, now: Wall) -> Option<Problem> {
+    fn only_two_voters(&self, now: Wall) -> Option<Problem> {
         let voters = self.voters.len();
         (self.machines.has_ensemble && voters == 2).then(|| Problem {
             kind: ProblemKind::Storage,
