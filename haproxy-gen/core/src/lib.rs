@@ -1,18 +1,18 @@
 //! Computes HAProxy's configuration from the answers of Marathon's API, and the commands that update a running HAProxy.
 //!
 //! ```text
-//!   answers, events          labels                 templates         HAProxy's own word
+//!   answers, events          labels                 templates         HAProxy's own state
 //!         |                    |                        |                     |
 //!         v                    v                        v                     v
 //!      source  -- Known -->  model  -- Model -->  render  -- Rendered -->  apply -> Plan: commands, or why to reload
-//!                                                                           drain -> who is free of sessions
+//!                                                                           drain -> the tasks without sessions
 //! ```
 //!
-//! **Architecture invariant:** no clock, no chance, no disk, no socket, no logging. What is wrong with an app is a
-//! [`model::Report`], and takes out that app or port alone.
+//! **Architecture invariant:** this crate uses no clock, random numbers, disk, socket or log. A mistake in an app
+//! becomes a [`model::Report`], and only affects that app or port.
 //!
-//! **Architecture invariant:** what a person wrote into a label reaches a configuration only as a value of a type that
-//! cannot hold a space, a quote or a line end.
+//! **Architecture invariant:** a label's text only reaches a configuration through a type that cannot hold a space, a
+//! quote or a line end.
 pub mod apply;
 pub mod availability;
 pub mod certificates;

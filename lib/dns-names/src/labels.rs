@@ -3,17 +3,17 @@
 /// The labels below which the cluster's own parts have their names.
 pub const RESERVED: [&str; 6] = ["marathon", "batch", "docker", "vip", "agent", "slave"];
 
-/// Whether every zone uses this framework label itself, or one above it. The label is a result of [`plain`].
+/// Whether every zone uses this framework label itself, or one above it. The label is a result of [`sanitize`].
 #[must_use]
 pub fn is_reserved_label(label: &str) -> bool {
     let last = label.rsplit('.').next().unwrap_or(label);
-    let is_master = last.trim_end_matches(|one: char| one.is_ascii_digit()) == "master";
+    let is_master = last.trim_end_matches(|letter: char| letter.is_ascii_digit()) == "master";
     is_master || RESERVED.contains(&last) || ["leader", "ns1"].contains(&last)
 }
 
-/// What Mesos-DNS makes of a framework's name: letters, digits and hyphens in labels.
+/// Turns any name into labels of letters, digits and hyphens, as Mesos-DNS does with the name of a framework.
 #[must_use]
-pub fn plain(name: &str) -> String {
+pub fn sanitize(name: &str) -> String {
     let letters = name.to_ascii_lowercase().replace(['_', ' '], "-");
     let labels = letters.split('.').map(|label| {
         let kept: String = label.chars().filter(|letter| letter.is_ascii_alphanumeric() || *letter == '-').collect();

@@ -4,5 +4,5 @@
 mod labels;
 mod name;
 
-pub use labels::{RESERVED, is_reserved_label, plain};
+pub use labels::{RESERVED, is_reserved_label, sanitize};
 pub use name::{Name, NameError};

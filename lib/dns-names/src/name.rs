@@ -10,12 +10,12 @@ pub enum NameError {
     Label(String),
 }
 
-/// A full name in lower case, kept with its last label first, so that all names below one stand together.
+/// A full name in lower case. It is stored with its last label first, so that the names of a domain sort together.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Name(Arc<str>);
 
 impl Name {
-    /// Takes a name as people write it, with or without the dot at its end, in any case.
+    /// Parses a name in upper or lower case, with or without the final dot.
     pub fn new(text: &str) -> Result<Self, NameError> {
         let text = text.strip_suffix('.').unwrap_or(text);
         if text.len() > 253 {
@@ -34,12 +34,13 @@ impl Name {
         self.0.strip_prefix(&*domain.0).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
     }
 
-    /// The beginning of the names below this one, in the order of names.
+    /// Returns a key that sorts just before all names below this one. It is not a valid name itself.
     #[must_use]
     pub fn below(&self) -> Self {
         Self(format!("{}.", self.0).into())
     }
 
+    /// Whether `other` is one of the names for which this key from [`Self::below`] stands.
     #[must_use]
     pub fn begins(&self, other: &Self) -> bool {
         other.0.starts_with(&*self.0)

@@ -1,15 +1,15 @@
-//! What is wrong with a label.
+//! Describes a mistake in a label, and its effect on traffic.
 
 use std::fmt;
 
-/// What becomes of the app because of it.
+/// The effect of a fault on the app's traffic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Effect {
-    /// The label is passed over; traffic flows as if it were not there.
+    /// Traffic flows as if the label were absent.
     Ignored,
-    /// The name or path leads elsewhere.
+    /// The host name or path does not lead to this app.
     RouteLeftOut,
-    /// Nobody listens at the service port; its names lead there all the same.
+    /// HAProxy does not listen on the service port. The host names still work.
     ListenerLeftOut,
     /// HAProxy listens at the service port only on IPv4.
     Ipv6LeftOut,
@@ -34,9 +34,9 @@ impl fmt::Display for Effect {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fault {
-    /// The label's key, fit to be shown.
+    /// The label's key, escaped for display.
     pub label: String,
-    /// The index of the port it is about; none for the whole app.
+    /// The index of the affected port, unless the fault concerns the whole app.
     pub port: Option<u32>,
     pub why: String,
     pub remedy: Remedy,

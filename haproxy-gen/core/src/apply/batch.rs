@@ -9,14 +9,14 @@ use std::fmt;
 /// The longest line that is sent. HAProxy reads a line into one buffer of 16 KiB and refuses a longer one.
 pub const LONGEST: usize = 8 * 1024;
 
-/// One line to HAProxy, and its answer: one connection, one turn. The commands are done in order.
+/// Commands that go to HAProxy in one line, over one connection. HAProxy runs them in order.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Batch {
     pub commands: Vec<Command>,
 }
 
 impl Batch {
-    /// Puts commands together, as few lines as they fit into. What belongs together stays together.
+    /// Packs the groups of commands into few batches, in order. A group is never split.
     pub(super) fn pack(groups: Vec<Vec<Command>>) -> Vec<Self> {
         let mut batches: Vec<Self> = Vec::new();
         let mut length = LONGEST;

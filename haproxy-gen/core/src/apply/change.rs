@@ -1,4 +1,4 @@
-//! What makes a server that is there the one that is wanted.
+//! Builds the commands that add a server, or update an existing one.
 
 use super::{Command, RunningServer, ServerKey};
 use crate::model::{Server, ServerState, Service};
@@ -17,7 +17,8 @@ pub(super) fn adjust(key: &ServerKey, running: &RunningServer, wanted: &Server) 
     commands
 }
 
-/// A file can only say "maintenance" for a server that drains: it gets nothing new, which is what matters.
+/// A configuration file cannot express draining, so a draining server is in maintenance after a reload. That is good
+/// enough, because it gets no new connections either way.
 fn is_equivalent(state: ServerState, wanted: ServerState) -> bool {
     state == wanted || (wanted == ServerState::Drain && state == ServerState::Maintenance)
 }
@@ -34,7 +35,7 @@ pub(super) fn add_commands(service: &Service, server: &Server, options: &str) ->
     if options.split(' ').any(|word| word == "check") {
         commands.push(Command::EnableHealth(key.clone()));
     }
-    // It waits in maintenance until it is told otherwise.
+    // HAProxy adds every server in maintenance.
     if server.state != ServerState::Maintenance {
         commands.push(Command::SetState(key, server.state));
     }

@@ -18,7 +18,7 @@ impl fmt::Display for ServerKey {
     }
 }
 
-/// One command. Its text is what HAProxy reads.
+/// One command. `Display` writes it in HAProxy's syntax.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Command {
     AddServer {
@@ -26,15 +26,15 @@ pub enum Command {
         server: Box<Server>,
         options: String,
     },
-    /// Gives the servers of a backend (by its name, which is also the key) the cookies by which clients come back. HAProxy
-    /// 2.6 gives a server that comes at run time an empty one, which leads nowhere, until the key is set again.
+    /// Makes HAProxy compute the sticky cookies of this backend's servers, with the backend's name as the key. HAProxy
+    /// 2.6 leaves the cookie of a server that was added at run time empty until the key is set again.
     SetCookieKey(String),
     EnableHealth(ServerKey),
     SetState(ServerKey, ServerState),
     SetWeight(ServerKey, u16),
     SetAddress(ServerKey, IpAddr, u16),
     ShutdownSessions(ServerKey),
-    /// Takes it out of its backend; it must be in maintenance and without connections.
+    /// Removes a server from its backend. The server must be in maintenance, and have no connections.
     DeleteServer(ServerKey),
     AddMap {
         /// The map's path.

@@ -1,4 +1,4 @@
-//! Servers on their way out: no new connections first, then the end of those they have, then they are taken away.
+//! Drains servers. A server first stops getting new connections, and is deleted once its sessions have ended.
 
 use super::{Command, Running, RunningServer, ServerKey};
 use crate::model::ServerState;
@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-/// The servers that are on their way out.
+/// The servers that are being drained.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Drains {
     deadlines: BTreeMap<ServerKey, Monotonic>,
@@ -16,7 +16,8 @@ pub struct Drains {
 }
 
 impl Drains {
-    /// The sessions of these servers are not ended here: somebody else waits for them, and ends their tasks in time.
+    /// Exempts these servers from the drain timeout. Their tasks are stopping, and their own deadline ends the
+    /// sessions.
     pub fn spare(&mut self, servers: BTreeSet<String>) {
         self.spared = servers;
     }
@@ -25,8 +26,9 @@ impl Drains {
         self.spared.contains(&key.server)
     }
 
-    /// What is to be done about a server that is not wanted any more, and that may keep its sessions for so long. Sticky
-    /// clients get no say in it.
+    /// Returns the next commands for a server that the model no longer has. It may keep its sessions for
+    /// `drain_timeout`. A sticky server goes into maintenance at once, because clients with its cookie would still
+    /// reach it while it drains.
     pub(super) fn drain_and_remove(
         &mut self,
         key: &ServerKey,
@@ -36,11 +38,11 @@ impl Drains {
         drain_timeout: Duration,
     ) -> Vec<Command> {
         let deadline = *self.deadlines.entry(key.clone()).or_insert(now + drain_timeout);
-        let rest = if sticky { ServerState::Maintenance } else { ServerState::Drain };
+        let draining_state = if sticky { ServerState::Maintenance } else { ServerState::Drain };
         let mut commands = Vec::new();
         if server.sessions > 0 && (now < deadline || self.is_spared(key)) {
-            if server.state < rest {
-                commands.push(Command::SetState(key.clone(), rest));
+            if server.state < draining_state {
+                commands.push(Command::SetState(key.clone(), draining_state));
             }
             return commands;
         }
@@ -63,7 +65,7 @@ impl Drains {
         self.deadlines.retain(|key, _| running.servers.contains_key(key));
     }
 
-    /// When the next deadline is. Until then sessions may end on their own, which has to be looked at.
+    /// Returns the earliest deadline. Sessions may end before it, so the caller must also poll while there is one.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Monotonic> {
         self.deadlines.values().min().copied()

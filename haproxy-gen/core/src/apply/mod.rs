@@ -1,5 +1,5 @@
-//! From the state in which HAProxy is to the one in which it is wanted: by commands of its Runtime API where that can
-//! be, else by a reload, with the reason.
+//! Brings a running HAProxy to the wanted state. It uses commands of the Runtime API where possible, and otherwise asks
+//! for a reload and gives the reason.
 
 mod batch;
 mod change;

@@ -1,4 +1,4 @@
-//! The plan.
+//! Compares HAProxy's state with the model, and plans the commands or the reload that make them equal.
 
 use super::{Batch, Drains, Running, maps::maps, servers::servers};
 use crate::{
@@ -8,15 +8,17 @@ use crate::{
 use proto_types::time::Monotonic;
 use std::{fmt, time::Duration};
 
-/// What is to be done. If it is nothing, HAProxy is as it is wanted.
+/// The work that brings HAProxy up to date. It is empty if HAProxy matches the model.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Plan {
-    /// These exchanges bring the servers there, in order, and the maps too if no reload is needed. The file is to be written
-    /// as well, so that a restart agrees. Send deletions last, and only for servers that no session uses: see
-    /// [`Batch::take_deletions`] and [`super::servers_in_use`].
+    /// The commands that update the servers, and the maps too if no reload is needed. The caller sends them in order,
+    /// and also writes the configuration file, so that a restart gives the same state.
+    ///
+    /// Send deletions last, and only for servers that no session uses: see [`Batch::take_deletions`] and
+    /// [`super::servers_in_use`].
     pub batches: Vec<Batch>,
-    /// Why the file is to be written and read anew; none if commands suffice. Servers of services that HAProxy has already
-    /// do not wait for it.
+    /// The reasons for a reload, if commands are not enough. The servers of existing backends are updated without
+    /// waiting for the reload.
     pub reload: Vec<Reason>,
 }
 
@@ -27,16 +29,16 @@ impl Plan {
     }
 }
 
-/// Why commands do not suffice.
+/// A reason why HAProxy must reload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reason {
-    /// It is not known with which configuration HAProxy runs.
+    /// HAProxy's current configuration is unknown.
     Unknown,
-    /// A section is not as it was.
+    /// A section of the configuration was added, changed or removed.
     Section(Change),
-    /// HAProxy lacks a backend that it should have: it runs with another configuration than it was given.
+    /// HAProxy lacks this backend, so it does not run the configuration that it was given.
     Missing(String),
-    /// Certificates or other files that the configuration names are not as they were.
+    /// A certificate or another file that the configuration names has changed.
     Files,
 }
 
@@ -53,15 +55,16 @@ impl fmt::Display for Reason {
 
 #[derive(Debug, Clone, Copy)]
 pub struct Applied<'a> {
-    /// The topology of the last configuration that it read; none if that is not known.
+    /// The topology of the configuration that HAProxy loaded last, if that is known.
     pub topology: Option<&'a Topology>,
     /// The directory of the maps.
     pub directory: &'a str,
 }
 
-/// Plans the way from what runs to what is wanted. What an operator's hand or a lost command changed is set right too:
-/// the plan follows from HAProxy's own word, not from what was once sent. A server that is not wanted any more may keep its
-/// sessions for as long as `drain_timeout`.
+/// Plans the changes from `running` to `model`. A server that the model lacks may keep its sessions for
+/// `drain_timeout`.
+///
+/// The plan starts from the state that HAProxy reports, so it also repairs manual changes and lost commands.
 #[must_use]
 pub fn plan(
     running: &Running,
@@ -72,14 +75,14 @@ pub fn plan(
     now: Monotonic,
     drain_timeout: Duration,
 ) -> Plan {
-    let reload = reasons(running, model, rendered, applied);
+    let reload = reload_reasons(running, model, rendered, applied);
     drains.keep_only(running);
     let mut groups = Vec::new();
     for service in model.services.values().filter(|service| running.backends.contains(&service.name)) {
         let options = rendered.server_options.get(&service.name).map_or("", String::as_str);
         groups.extend(servers(service, options, running, drains, now, drain_timeout));
     }
-    // Before a reload they might lead to backends that are not there yet.
+    // Before the reload, new entries in the maps could name backends that do not exist yet.
     if reload.is_empty() {
         groups.extend(maps(&rendered.maps, running, applied.directory));
     }
@@ -87,7 +90,7 @@ pub fn plan(
     Plan { batches: Batch::pack(groups), reload }
 }
 
-fn reasons(running: &Running, model: &Model, rendered: &Rendered, applied: Applied<'_>) -> Vec<Reason> {
+fn reload_reasons(running: &Running, model: &Model, rendered: &Rendered, applied: Applied<'_>) -> Vec<Reason> {
     let Some(topology) = applied.topology else {
         return vec![Reason::Unknown];
     };

@@ -1,4 +1,4 @@
-//! What HAProxy says about itself.
+//! Parses the state that HAProxy reports on its socket.
 
 use super::{
     ServerKey,
@@ -18,22 +18,22 @@ pub struct Unreadable {
     pub why: String,
 }
 
-/// The state HAProxy is in, as far as it can be changed while it runs.
+/// The parts of HAProxy's state that can change without a reload, and its counters.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Running {
-    /// The id of the process that says so.
+    /// The id of the process that has answered.
     pub pid: u32,
-    /// The frontends it has: there it listens.
+    /// The names of the frontends, which are the sections that listen on a port.
     pub frontends: BTreeSet<String>,
     pub backends: BTreeSet<String>,
     pub servers: BTreeMap<ServerKey, RunningServer>,
-    /// Its maps. Each key has all its values: HAProxy lets a key come twice, and takes the first.
+    /// The entries of each map. A key may have several values, because HAProxy allows duplicates. It uses the first.
     pub maps: BTreeMap<Map, BTreeMap<String, Vec<String>>>,
     /// The servers that fail their health checks.
     pub down: BTreeSet<ServerKey>,
     /// For each backend, the number of failed or repeated attempts to connect to a server.
     pub failures: BTreeMap<String, u64>,
-    /// What became of the requests of each HTTP server.
+    /// The results of each HTTP server's requests.
     pub responses: BTreeMap<ServerKey, Responses>,
     pub backend_sessions: BTreeMap<String, BackendSessions>,
 }
@@ -41,12 +41,12 @@ pub struct Running {
 /// A backend's sessions. In mode http, each request is a session.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct BackendSessions {
-    /// Since the worker started.
+    /// The number of sessions since the worker started.
     pub total: u64,
     pub open: u64,
     /// HTTP responses since the worker started, including those that HAProxy made itself.
     pub responses: u64,
-    /// Those with a status from 500 to 599.
+    /// The responses with a status from 500 to 599.
     pub errors: u64,
     /// HAProxy's moving average of the time until the response headers.
     pub response_ms: u64,
@@ -63,26 +63,26 @@ pub struct Responses {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RunningServer {
     pub id: u32,
-    /// Its address; none if HAProxy knows it by a name it has not resolved.
+    /// The server's address, unless HAProxy only has a host name that it has not resolved.
     pub address: Option<IpAddr>,
     pub port: u16,
-    /// Its share as it was set.
+    /// The weight that the configuration or the last command has set.
     pub weight: u16,
     pub state: ServerState,
-    /// Sessions it has, and those that wait for it.
+    /// The number of open and queued sessions.
     pub sessions: u64,
 }
 
-/// Bits of the administrative state: in maintenance by command, by a tracked server, by resolution. 0x04 only remembers
-/// that the file said so.
+/// The bits of the administrative state that mean maintenance, which a command, a tracked server or a name's resolution
+/// can cause. The bit 0x04 is left out, because it only records that the configuration file disabled the server.
 const MAINTENANCE: u32 = 0x01 | 0x02 | 0x20 | 0x40;
 
 const DRAIN: u32 = 0x08 | 0x10;
 
-/// The question to which [`Running::read`] reads the answer: one line, so that one process answers all of it.
+/// Returns the commands whose answer [`Running::read`] parses. They are one line, so that one process answers them all.
 #[must_use]
 pub fn state_question(directory: &str) -> String {
-    // Frontends, backends and servers.
+    // The type 7 selects frontends, backends and servers.
     let state = ["show info", "show servers state", "show stat -1 7 -1"].map(str::to_owned);
     marked(state.into_iter().chain(Map::ALL.map(|map| format!("show map {}", map.path(directory)))))
 }
@@ -105,7 +105,7 @@ impl Running {
         for map in Map::ALL {
             let dump = answers.next();
             let dump = dump.ok_or_else(|| Unreadable { command: "show map", why: "it is missing".to_owned() })?;
-            // A map that no frontend reads is not there.
+            // HAProxy does not load a map that no frontend uses.
             if !dump.trim_start().starts_with("Unknown map") {
                 running.maps.insert(map, parse_map_dump(dump));
             }
@@ -122,7 +122,7 @@ impl Running {
 /// Reads the answer to `show servers state`.
 ///
 /// # Errors
-/// If it is of another version of the format, or cut.
+/// If the answer has another version of the format, or a line is incomplete.
 pub fn parse_servers(text: &str) -> Result<BTreeMap<ServerKey, RunningServer>, Unreadable> {
     let unreadable = |why: String| Unreadable { command: "show servers state", why };
     let mut lines = text.lines().filter(|line| !line.trim().is_empty());
@@ -134,15 +134,15 @@ pub fn parse_servers(text: &str) -> Result<BTreeMap<ServerKey, RunningServer>, U
     for line in lines.filter(|line| !line.starts_with('#')) {
         let words: Vec<&str> = line.split_whitespace().collect();
         let (key, server) =
-            server_of(&words).ok_or_else(|| unreadable(format!("invalid line \"{}\"", line.escape_debug())))?;
+            parse_server(&words).ok_or_else(|| unreadable(format!("invalid line \"{}\"", line.escape_debug())))?;
         servers.insert(key, server);
     }
     Ok(servers)
 }
 
-/// The columns are backend's number and name, server's number, name and address, operational and administrative state,
-/// weight as set and as configured, ten more, name to resolve, port.
-fn server_of(words: &[&str]) -> Option<(ServerKey, RunningServer)> {
+/// Parses a line of `show servers state`. It begins with the columns `be_id`, `be_name`, `srv_id`, `srv_name`,
+/// `srv_addr`, `srv_op_state`, `srv_admin_state` and `srv_uweight`. The column `srv_port` has the index 18.
+fn parse_server(words: &[&str]) -> Option<(ServerKey, RunningServer)> {
     let [_, backend, id, name, address, _, admin, weight, ..] = words else {
         return None;
     };
@@ -163,7 +163,7 @@ fn server_of(words: &[&str]) -> Option<(ServerKey, RunningServer)> {
     Some((ServerKey { backend: (*backend).to_owned(), server: (*name).to_owned() }, server))
 }
 
-/// The columns that are read of `show stat`; their order is fixed.
+/// The answer to `show stat` begins with this text. HAProxy never changes the order of the columns.
 const COLUMNS: &str = "# pxname,svname,qcur,qmax,scur,";
 
 /// The positions of the columns `qcur`, `scur`, `stot`, `econ`, `wretr`, `wredis` and `status`.
@@ -172,27 +172,27 @@ const CURRENT: usize = 4;
 const TOTAL: usize = 7;
 const FAILURES: [usize; 3] = [13, 15, 16];
 const STATUS: usize = 17;
-/// Those of `eresp`, and of `hrsp_1xx` to `hrsp_other`, which are empty for TCP.
+/// The positions of `eresp`, and of `hrsp_1xx` to `hrsp_other`, which are empty for TCP.
 const FAILED_RESPONSES: usize = 14;
 const RESPONSES: Range<usize> = 39..45;
-/// Those of `hrsp_5xx`, and of `qtime`, `ctime` and `rtime`.
+/// The positions of `hrsp_5xx`, and of `qtime`, `ctime` and `rtime`.
 const SERVER_ERRORS: usize = 43;
 const TIMES: Range<usize> = 58..61;
 
-/// What `show stat` says.
+/// The parsed answer to `show stat`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Stats {
     /// All frontends, if they were asked for.
     pub frontends: BTreeSet<String>,
     /// All backends, if they were asked for.
     pub backends: BTreeSet<String>,
-    /// Sessions that servers have, and those that wait for them.
+    /// The number of open and queued sessions of each server.
     pub sessions: BTreeMap<ServerKey, u64>,
     /// The servers that fail their health checks.
     pub down: BTreeSet<ServerKey>,
     /// For each backend, the number of failed or repeated attempts to connect to a server.
     pub failures: BTreeMap<String, u64>,
-    /// What became of the requests of each HTTP server.
+    /// The results of each HTTP server's requests.
     pub responses: BTreeMap<ServerKey, Responses>,
     pub backend_sessions: BTreeMap<String, BackendSessions>,
 }
@@ -244,7 +244,7 @@ pub fn parse_stats(text: &str) -> Result<Stats, Unreadable> {
     Ok(stats)
 }
 
-/// Reads the answer to `show map <path>`: lines of an address, the key and the value.
+/// Reads the answer to `show map <path>`. Each line has a memory address, a key and a value.
 #[must_use]
 pub fn parse_map_dump(text: &str) -> BTreeMap<String, Vec<String>> {
     let mut entries: BTreeMap<String, Vec<String>> = BTreeMap::new();

@@ -92,7 +92,9 @@ pub fn build(apps: &Apps, options: &Options) -> Built {
     model.routes.clients = options.stable.iter().flat_map(super::StableOptions::clients).collect();
     model.acme = acme_of(&with_acme, &model.routes, options);
     model.owners.inherit(&options.owners, reports);
-    built.reports.sort_by(|one, other| (&one.app, one.port, &one.label).cmp(&(&other.app, other.port, &other.label)));
+    built
+        .reports
+        .sort_by(|left, right| (&left.app, left.port, &left.label).cmp(&(&right.app, right.port, &right.label)));
     built
 }
 
@@ -171,7 +173,7 @@ impl SelectedPort<'_> {
 
     /// In a blue/green deployment, the former apps count too.
     fn needs_host_port(&self, port: u16) -> bool {
-        self.candidate.former.iter().chain([&self.candidate.current]).any(|one| one.app.needs_host_port(port))
+        self.candidate.former.iter().chain([&self.candidate.current]).any(|member| member.app.needs_host_port(port))
     }
 
     fn loses_ipv6(&self, port: u16, options: &Options) -> bool {

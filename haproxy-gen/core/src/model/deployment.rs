@@ -38,7 +38,7 @@ pub(super) fn join(apps: Vec<LabelledApp>, reports: &mut Vec<Report>) -> Vec<Can
         }
     }
     for mut members in groups.into_values() {
-        members.sort_by(|one, other| age(one).cmp(&age(other)));
+        members.sort_by(|left, right| age(left).cmp(&age(right)));
         let Some(current) = members.pop() else {
             continue;
         };
@@ -58,7 +58,7 @@ pub(super) fn join(apps: Vec<LabelledApp>, reports: &mut Vec<Report>) -> Vec<Can
         let retired = retired(&current, &members);
         candidates.push(Candidate { current, former: members, retired });
     }
-    candidates.sort_by(|one, other| one.current.app.id.cmp(&other.current.app.id));
+    candidates.sort_by(|left, right| left.current.app.id.cmp(&right.current.app.id));
     candidates
 }
 

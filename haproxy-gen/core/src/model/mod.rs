@@ -1,5 +1,5 @@
-//! What HAProxy is to do: services with their servers, and which names and paths lead to them. A pure function of what
-//! runs and of the operator's options; what it leaves out it reports.
+//! Computes the wanted state of HAProxy from the apps and the operator's options: the services, their servers, and the
+//! host names and paths that lead to them. Everything that the model leaves out gets a report.
 
 mod acme;
 mod assign;

@@ -36,7 +36,7 @@ pub fn objections(apps: &Apps, served: &Model, options: &Options, is_taken: &dyn
     }
     let mut objections = Objections::new();
     let reports = if kept.is_empty() { Vec::new() } else { try_out(&next, served, options, is_taken) };
-    for report in reports.iter().filter(|one| matches!(one.effect, Effect::PortLeftOut | Effect::AppLeftOut)) {
+    for report in reports.iter().filter(|report| matches!(report.effect, Effect::PortLeftOut | Effect::AppLeftOut)) {
         let Some((version, ports)) = kept.get(&report.app) else { continue };
         if report.port.is_none_or(|port| ports.contains(&(port as usize))) {
             let reason = report.reason();
@@ -49,7 +49,12 @@ pub fn objections(apps: &Apps, served: &Model, options: &Options, is_taken: &dyn
 /// What the load balancer would report about these apps.
 fn try_out(apps: &Apps, served: &Model, options: &Options, is_taken: &dyn Fn(Listener) -> bool) -> Vec<Report> {
     let listeners = |model: &Model| -> BTreeSet<Listener> {
-        model.services.values().filter(|one| one.listens).map(|one| (one.port, one.address)).collect()
+        model
+            .services
+            .values()
+            .filter(|service| service.listens)
+            .map(|service| (service.port, service.address))
+            .collect()
     };
     let trial = build(apps, options);
     let own = listeners(served);

@@ -1,4 +1,4 @@
-//! What the operator wants, and what the driver found out about this machine.
+//! The inputs of the model besides the apps: the operator's flags, and the driver's findings about this machine.
 
 use super::{Listener, Owners};
 use crate::{
@@ -17,11 +17,11 @@ pub type PortKey = (AppId, u32);
 
 #[derive(Debug, Clone)]
 pub struct Options {
-    /// The groups that this load balancer serves; `*` for all.
+    /// The groups that this load balancer serves. `*` stands for all groups.
     pub groups: BTreeSet<String>,
     /// Whether only ports with `HAPROXY_{n}_ENABLED=true` get traffic.
     pub strict: bool,
-    /// Whether only tasks that pass a health check get traffic, where there are health checks.
+    /// Whether a task with health checks must pass them to get traffic.
     pub healthy_only: bool,
     pub policy: Policy,
     /// The addresses of agents that are known by a name.
@@ -33,34 +33,33 @@ pub struct Options {
     /// Certificates that are expired or not valid yet, and why. A port gets one only if it has no other.
     pub invalid_certificates: BTreeMap<String, String>,
     pub acme: super::AcmeFiles,
-    /// Services, by the name of their backend, that HAProxy itself refused, and what it said. See
-    /// [`crate::render::blame`].
+    /// The backends that HAProxy has refused, each with its message. See [`crate::render::blame`].
     pub refused: BTreeMap<String, String>,
     /// The address of services whose labels name none.
     pub address: BindAddress,
     pub reserved_ports: BTreeSet<u16>,
-    /// Ports at which other processes of this machine listen, at these addresses: HAProxy would not start with them.
+    /// The ports and addresses on which other processes of this machine listen. HAProxy could not bind them.
     pub taken_ports: BTreeSet<(u16, BindAddress)>,
     /// Ports that other processes have only for IPv6. Services that listen at all addresses keep them for IPv4.
     pub taken_ipv6_ports: BTreeSet<u16>,
-    /// Ports that are left to other servers of this machine, also while those do not run.
+    /// Ports that are reserved for other servers of this machine, even while those do not run.
     pub excluded_ports: BTreeSet<Listener>,
-    /// Ports that the machine's other HAProxy had first: the load balancer for a proxy, or the proxy for a load balancer.
+    /// Ports that the machine's other HAProxy had first. A machine may run both a load balancer and an agent's proxy.
     pub other_haproxy_ports: BTreeSet<Listener>,
-    /// The range of stable addresses, as marathon-lite tells it.
+    /// The range of stable addresses, as marathon-lite reports it.
     pub stable_range: Option<Ipv4Net>,
     /// The addresses of this machine's interfaces.
     pub interface_addresses: BTreeSet<IpAddr>,
     /// Whether an agent runs on this machine. Its instances then need their fixed host ports here.
     pub beside_agent: bool,
-    /// The ports for services that have none.
+    /// The range from which services without a service port get one.
     pub service_ports: RangeInclusive<u16>,
-    /// The ports that such services had before.
+    /// The ports that were assigned from that range before.
     pub assigned: BTreeMap<PortKey, u16>,
-    /// Who had the ports and routes before: [`super::Model::owners`] of the previous model.
+    /// The owners of the ports and routes in the previous model. See [`super::Model::owners`].
     pub owners: Owners,
-    /// The weight of servers, if no label says another. With 1 a server could not start slowly, with 256 none could
-    /// get more than the others.
+    /// The weight of servers whose labels set none. A weight of 1 would leave no room for a slow start, and one of 256
+    /// would leave none for a label to raise it.
     pub server_weight: u16,
     /// Set for a proxy that serves only stable addresses.
     pub stable: Option<super::StableOptions>,

@@ -60,7 +60,9 @@ pub fn failed_checks(
         let version = app.version()?;
         let next = next_check(app, service, options);
         let is_refused = |server: &Server| {
-            next.as_ref().and_then(|check| PendingCheck::new(check, server)).is_some_and(|one| refused.contains(&one))
+            next.as_ref()
+                .and_then(|check| PendingCheck::new(check, server))
+                .is_some_and(|pending| refused.contains(&pending))
         };
         let is_new = |server: &&Server| app.tasks.get(&server.task).is_some_and(|task| app.is_of_current_release(task));
         let (new, old): (Vec<_>, Vec<_>) = service.servers.values().partition(is_new);

@@ -1,4 +1,4 @@
-//! What is wrong with an app, as a value.
+//! Reports the settings of apps that the load balancer cannot follow.
 
 use crate::{
     labels::{Effect, Fault, Remedy},
@@ -6,12 +6,12 @@ use crate::{
 };
 use std::{collections::BTreeMap, fmt};
 
-/// Something about an app that is not done as it was asked for.
+/// A label or field of an app that the load balancer cannot follow.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report {
     pub app: AppId,
     pub port: Option<u32>,
-    /// The label or field, fit to be shown.
+    /// The name of the label or field, escaped for display.
     pub label: String,
     pub why: String,
     pub remedy: Remedy,
@@ -29,7 +29,7 @@ impl Report {
     }
 }
 
-/// For each app that is not served as it asks, the first reason.
+/// Returns the first reason for each app that loses a route, a listener, a port or all its traffic.
 #[must_use]
 pub fn unserved(reports: &[Report]) -> BTreeMap<AppId, String> {
     let counts =

@@ -29,7 +29,7 @@ pub(super) struct Servers {
 pub(super) fn servers_of(candidate: &Candidate, common: &ServerSettings<'_>, reports: &mut Vec<Report>) -> Servers {
     let mut servers = BTreeMap::<String, Server>::new();
     let mut share_check = true;
-    let apps = candidate.former.iter().chain([&candidate.current]).map(|one| &*one.app);
+    let apps = candidate.former.iter().chain([&candidate.current]).map(|member| &*member.app);
     let apps: Vec<_> = apps.map(|app| (app, fitting(&candidate.current.app, app, common))).collect();
     // Without `healthy_only`, HAProxy's own check sorts the unhealthy ones out, if it can.
     let is_checked = !common.options.healthy_only

@@ -1,4 +1,4 @@
-//! A service: one port of an app, with what the labels say about it and the servers behind it.
+//! A service is one port of an app, with the settings from its labels and the servers behind it.
 
 use crate::{
     labels::{
@@ -12,38 +12,38 @@ use std::{collections::BTreeMap, net::IpAddr};
 /// One port of an app.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Service {
-    /// The name of its section, which is frontend and backend: `<app>_<port>`.
+    /// The name of the service's frontend and backend: `<app>_<port>`.
     pub name: String,
-    /// The app; in a blue/green deployment the newer one.
+    /// The service's app. In a blue/green deployment, it is the newer one.
     pub app: AppId,
     /// The id that clients write into `X-Marathon-App-Id`.
     pub asked_as: String,
     pub index: u32,
     pub port: u16,
-    /// Whether it does: somebody else may have that port.
+    /// Whether HAProxy listens on `port`. It does not if another service or process has that port.
     pub listens: bool,
     pub address: BindAddress,
     pub bind_options: Vec<BindOption>,
     pub certificates: Vec<CertificatePath>,
     pub mode: Mode,
     pub balance: Balance,
-    /// Whether clients come back to the server they had.
+    /// Whether a cookie keeps each client on the same server.
     pub sticky: bool,
     pub vhosts: Vec<Host>,
     pub paths: Paths,
-    /// Which of two services that match is asked first: the higher one.
+    /// If several services match a request, the one with the highest precedence gets it.
     pub precedence: i32,
     pub auth: Option<Auth>,
-    /// From where it may be reached; from everywhere if empty.
+    /// The networks that may connect. An empty list allows all.
     pub allowed: Vec<Prefix>,
     pub redirect_to_https: bool,
     /// Whether browsers are told to use nothing but HTTPS.
     pub hsts: bool,
-    /// A beginning of paths that servers do not see.
+    /// The path prefix that HAProxy removes from requests.
     pub proxypass: Option<UrlPath>,
-    /// What the paths in servers' redirects are to begin with.
+    /// The path prefix that HAProxy adds to the servers' redirects.
     pub revproxy: Option<UrlPath>,
-    /// Where the root is redirected to.
+    /// The target to which HAProxy redirects the root path.
     pub redirect: Option<RedirectTarget>,
     pub upstream: Upstream,
     pub check: Option<Check>,
@@ -52,9 +52,9 @@ pub struct Service {
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Check {
-    /// The path to ask for; none to connect only.
+    /// The path of an HTTP check. Without one, the check only connects.
     pub path: Option<UrlPath>,
-    /// The name to ask for, since apps may refuse names that they do not know; none for the server's address and port.
+    /// The check's `Host` header, because apps may refuse unknown names. The default is the server's address and port.
     pub host: Option<Host>,
     pub tls: bool,
     /// Milliseconds between two checks.
@@ -71,23 +71,23 @@ pub struct Server {
     /// Its name, which follows from its host, address and port.
     pub name: String,
     pub task: TaskId,
-    /// Its number in the backend, which follows from its name: hashes that spread connections are made of it.
+    /// The server's number in the backend. It is derived from the name, because HAProxy's hashes for balancing use it.
     pub id: u32,
     pub address: IpAddr,
     pub port: u16,
-    /// The port that is checked, if it is another one.
+    /// The port of the health check, if it differs from `port`.
     pub check_port: Option<u16>,
-    /// Its share, 0 to 256.
+    /// The server's share of the traffic, from 0 to 256.
     pub weight: u16,
     pub state: ServerState,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ServerState {
-    /// Everything.
+    /// The server gets new connections.
     Ready,
-    /// What it has, and clients who insist on it by their cookie.
+    /// The server keeps its connections, and only gets new ones from clients with its sticky cookie.
     Drain,
-    /// What it has, and nothing new at all.
+    /// The server keeps its connections, and gets no new ones.
     Maintenance,
 }

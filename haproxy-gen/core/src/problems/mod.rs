@@ -38,9 +38,10 @@ const SUBJECTS_MAX: usize = 20;
 pub struct Reporter {
     /// `haproxy-gen` or `dns`.
     pub role: &'static str,
-    /// Where its pages are reached, as host:port.
+    /// The address of the server's pages, as `host:port`.
     pub address: String,
-    /// The addresses of its source, without credentials. Empty: it asks the masters.
+    /// The addresses of the source, without credentials. It is empty if the server finds the source through the
+    /// masters.
     pub source: String,
     pub directory: String,
 }
@@ -51,7 +52,7 @@ pub struct Findings<'a> {
     pub error: Option<&'a str>,
     /// Why the source is unreachable.
     pub away: Option<&'a str>,
-    /// The number of known apps. None: the source has never answered.
+    /// The number of known apps, once the source has answered.
     pub apps: Option<usize>,
     /// The parts of the source's answers that cannot be read.
     pub unread: &'a [SkippedPart],
@@ -61,7 +62,7 @@ pub struct Findings<'a> {
     /// The services with servers that do not work.
     pub outages: &'a [Outage],
     pub certificates: &'a [Certificate],
-    /// How long before its expiry a certificate is a problem.
+    /// A certificate is a problem if it expires within this time.
     pub expiry_warning: Duration,
     /// HAProxy's workers from before a reload.
     pub old_workers: &'a [Process],
@@ -89,7 +90,7 @@ enum Cause {
 }
 
 impl Cause {
-    /// How long it must last to be a problem.
+    /// How long a finding must last before it is a problem.
     fn grace_period(&self, findings: Findings<'_>) -> Duration {
         match self {
             // Without any answer of the source, no server is watched, so an outage would go unreported.
@@ -181,7 +182,7 @@ impl Reporter {
         let subjects = match cause {
             Cause::Servers(app) => {
                 let agents: BTreeSet<&Subject> =
-                    outages.iter().filter(|one| one.app == app).flat_map(|one| &one.agents).collect();
+                    outages.iter().filter(|outage| outage.app == app).flat_map(|outage| &outage.agents).collect();
                 [&Subject::new(SubjectKind::App, app), &server]
                     .into_iter()
                     .chain(agents)
@@ -279,9 +280,10 @@ fn misrouted(reports: &[&Report]) -> Option<PendingProblem> {
         severity: if is_left_out(worst) { Severity::Critical } else { Severity::Warning },
         title,
         reason: format!("{label}: {why}. {}. {}.{more}", sentence(&effect.to_string()), sentence(remedy.as_str())),
-        remedy: match label.starts_with("HAPROXY_") && *effect != Effect::Ignored {
-            true => format!("proffer app update {app} {}", shell_word(&format!("labels.{label}={value}"))),
-            false => format!("proffer app show {app}"),
+        remedy: if label.starts_with("HAPROXY_") && *effect != Effect::Ignored {
+            format!("proffer app update {app} {}", shell_word(&format!("labels.{label}={value}")))
+        } else {
+            format!("proffer app show {app}")
         },
     })
 }

@@ -1,4 +1,4 @@
-//! The model as text: the configuration of HAProxy and its maps.
+//! Writes the model as HAProxy's configuration and its maps.
 
 mod acme;
 mod blame;

@@ -1,4 +1,5 @@
-//! What of a configuration cannot change while HAProxy runs: everything but servers and the contents of maps.
+//! Finds the changes of a configuration that need a reload. Only servers and the contents of maps can change without
+//! one.
 
 use crate::source::Digest;
 use std::{collections::BTreeMap, fmt};
@@ -9,7 +10,7 @@ pub struct Topology {
     sections: BTreeMap<String, Digest>,
 }
 
-/// A section that is not as it was: a reason to reload.
+/// A section that was added, changed or removed, which needs a reload.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Change {
     New(String),

@@ -1,4 +1,4 @@
-//! An app as far as traffic goes.
+//! The parts of an app that matter for traffic.
 
 use super::{Releases, Task, TaskId};
 use imbl::{OrdMap, OrdSet};
@@ -20,10 +20,10 @@ pub enum AppIdError {
 }
 
 impl AppId {
-    /// The longest id that is taken. Marathon has no limit, but names made of it appear in every line about the app.
+    /// The length limit in bytes. Marathon has none, but the id is part of every configuration line about the app.
     pub const LONGEST: usize = 400;
 
-    /// Takes an id, with or without its leading slash.
+    /// Parses an id, with or without its leading slash.
     pub fn new(text: &str) -> Result<Self, AppIdError> {
         let path = text.strip_prefix('/').unwrap_or(text);
         if path.len() > Self::LONGEST {
@@ -47,7 +47,7 @@ impl AppId {
         self.0[1..].split('/')
     }
 
-    /// The id as marathon-lb writes it into names: without the first slash, the others as underscores.
+    /// The id as marathon-lb writes it in names: `/shop/web` becomes `shop_web`.
     #[must_use]
     pub fn stem(&self) -> String {
         self.0[1..].replace('/', "_")
@@ -60,23 +60,23 @@ impl fmt::Display for AppId {
     }
 }
 
-/// Its labels, network, ports and checks are those of the release that decides its routes.
+/// An app with its tasks. The labels, network, ports and checks belong to the release that decides the app's routes.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct App {
     pub id: AppId,
-    /// How many tasks are wanted. Blue/green deployments reckon with it.
+    /// The wanted number of tasks. Blue/green deployments compute with it.
     pub instances: u32,
-    /// All labels, unread.
+    /// All labels, not yet parsed.
     pub labels: BTreeMap<String, String>,
     pub network: Network,
-    /// Its ports, in order: labels and health checks refer to them by index.
+    /// The order matters, because labels and health checks refer to ports by index.
     pub ports: Vec<AppPort>,
     pub checks: Vec<HealthCheck>,
     /// Its tasks that may get traffic.
     pub tasks: OrdMap<TaskId, Arc<Task>>,
-    /// Those that have not passed its readiness check yet. None: it has no such check.
+    /// The tasks that have not passed the readiness check yet, if the app has such a check.
     pub unready: Option<OrdSet<TaskId>>,
-    /// Those whose agents are silent. They may still answer.
+    /// The tasks whose agents are unreachable. They may still answer requests.
     pub unreachable: OrdSet<TaskId>,
     pub releases: Releases,
 }
@@ -91,18 +91,18 @@ impl App {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Network {
-    /// At the agent's address, on the ports that the task was given.
+    /// A task listens at its agent's address, on the ports that it was given.
     Host,
-    /// The same, forwarded into a container.
+    /// The agent forwards the task's host ports into its container.
     Bridge,
-    /// At an address of its own, on the ports of the container.
+    /// A task has its own address, and listens on the container's ports.
     Container,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Protocol {
     Tcp,
-    /// UDP alone: HAProxy cannot carry it.
+    /// HAProxy cannot serve a port that only has UDP.
     Udp,
     Both,
 }
@@ -121,11 +121,11 @@ impl Protocol {
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct AppPort {
-    /// The port at which the load balancer listens; none if none is assigned.
+    /// The port on which the load balancer listens, if one is assigned.
     pub service: Option<u16>,
-    /// The port that each instance needs on its agent; none if any will do.
+    /// The fixed port that each instance needs on its agent, if there is one.
     pub host: Option<u16>,
-    /// The port inside the container; none where there is no such thing.
+    /// The port inside the container, if the app has a port mapping.
     pub container: Option<u16>,
     pub name: Option<String>,
     pub protocol: Protocol,
@@ -137,7 +137,7 @@ pub enum CheckProtocol {
     Http,
     Https,
     Tcp,
-    /// A command, or another way which HAProxy cannot repeat.
+    /// A command, or another check that HAProxy cannot run.
     Other,
 }
 
@@ -145,13 +145,13 @@ pub enum CheckProtocol {
 pub struct HealthCheck {
     pub protocol: CheckProtocol,
     pub path: Option<String>,
-    /// Which of the app's ports it asks.
+    /// The index of the app's port that is checked.
     pub port_index: Option<u32>,
     pub port: Option<u16>,
     /// Milliseconds between two checks.
     pub interval_ms: u64,
     /// Milliseconds that an answer may take.
     pub timeout_ms: u64,
-    /// Failures in a row after which Marathon would kill the task; 0: never.
+    /// Marathon kills the task after this many failures in a row. With 0, it never does.
     pub failures: u32,
 }

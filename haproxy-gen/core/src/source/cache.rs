@@ -8,43 +8,44 @@ use std::{
     sync::Arc,
 };
 
-/// Everything that is believed to run. It never shrinks because a source is away, answers garbage or does not say.
+/// The known apps and tasks. They stay while the source is unreachable, or its answers are invalid or incomplete.
 #[derive(Debug, Clone, Default)]
 pub struct AppCache {
     apps: Apps,
-    /// Verdicts of an earlier run, until the source gives its own.
+    /// The health of tasks that an earlier process has saved. It applies until the source's first full answer.
     restored: BTreeMap<TaskId, bool>,
-    /// Whether there was ever a full answer that was believed.
+    /// Whether the cache has ever accepted a full answer.
     answered: bool,
-    /// Whether the last full answer was empty though there was something before, or nothing is known of before.
+    /// Whether the last full answer was unexpectedly empty. The cache accepts that only if the next one is empty too.
     doubted: bool,
     away: Option<String>,
-    /// Apps with an event that only an answer can explain, such as the first task of a release.
+    /// The apps that must be fetched, because the cache could not apply an event, such as the first task of a release.
     outdated: BTreeSet<AppId>,
 }
 
+/// The effect of an answer or an event on the cache.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Merge {
-    /// Apps that are different now, new or gone.
+    /// The apps that were added, changed or removed.
     pub changed: BTreeSet<AppId>,
-    /// Apps that the answer did not properly tell of and that are kept as they were.
+    /// The apps that keep their old state or tasks, because the answer was invalid or incomplete for them.
     pub kept: BTreeSet<AppId>,
     pub refused: Vec<SkippedPart>,
-    /// Whether the answer was valid but empty, and is believed only when the next one says so too.
+    /// Whether the answer was ignored because it was unexpectedly empty. The caller should fetch all apps again.
     pub doubted: bool,
 }
 
-/// What is to be asked of the source after an event.
+/// The apps that the caller must fetch from the source after an event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Next {
-    /// Nothing: the event said it all, or it is of no concern.
+    /// The event was complete, or does not matter for traffic.
     Nothing,
     Apps(BTreeSet<AppId>),
     All,
 }
 
 impl AppCache {
-    /// Begins with the verdicts of an earlier run, so that a restart does not forget who was healthy.
+    /// Starts with the health that an earlier process has saved, so that a restart does not forget it.
     #[must_use]
     pub fn with_task_health(task_health: BTreeMap<TaskId, bool>) -> Self {
         Self { restored: task_health, ..Self::default() }
@@ -55,25 +56,25 @@ impl AppCache {
         &self.apps
     }
 
-    /// Whether the source ever said which apps there are. Until then that none is known means nothing.
+    /// Whether the source has ever listed all apps. Until then, an empty cache does not mean that there are none.
     #[must_use]
     pub fn is_answered(&self) -> bool {
         self.answered
     }
 
-    /// Why the source cannot be reached, while it cannot.
+    /// Returns the reason while the source is unreachable.
     #[must_use]
     pub fn away(&self) -> Option<&str> {
         self.away.as_deref()
     }
 
-    /// Notes that the source cannot be reached or answers garbage; what is known stays.
+    /// Records that the source is unreachable, or that its answer was invalid. The known apps stay.
     pub fn source_unreachable(&mut self, why: String) {
         self.away = Some(why);
     }
 
-    /// The apps that wait for an instance to be ready, or for a release to be stable. No event tells of that, so the source
-    /// has to be asked.
+    /// Lists the apps that wait for an instance to be ready, or for a release to be stable. No event reports either, so
+    /// the caller must poll these apps.
     pub fn unready_apps(&self) -> impl Iterator<Item = &AppId> {
         let waits = |app: &&Arc<App>| {
             app.awaits_routes() || app.unready.iter().flatten().any(|task| app.tasks.contains_key(task))
@@ -86,14 +87,15 @@ impl AppCache {
         Digest::of(&self.apps)
     }
 
-    /// Takes a full answer over: what it does not list is gone, unless the answer is doubtful.
+    /// Applies a list of all apps. Apps that it lacks are removed, unless it is unexpectedly empty or partly
+    /// unreadable.
     pub fn merge(&mut self, reading: ParsedApps) -> Merge {
         self.away = None;
         let mut merge = Merge { refused: reading.refused, ..Merge::default() };
-        let news = !self.apps.is_empty() || !self.answered;
-        let empty = reading.apps.is_empty() && merge.refused.is_empty() && news;
-        // A leader that has just come up may answer before it has read its state: once is a hiccup, twice is the truth.
-        if empty && !self.doubted {
+        let may_have_apps = !self.apps.is_empty() || !self.answered;
+        let is_empty = reading.apps.is_empty() && merge.refused.is_empty();
+        // A new leader may answer before it has read its state, so an empty list only counts the second time.
+        if is_empty && may_have_apps && !self.doubted {
             self.doubted = true;
             merge.doubted = true;
             merge.kept = self.apps.keys().cloned().collect();
@@ -103,29 +105,29 @@ impl AppCache {
         self.answered = true;
         let unreadable: BTreeSet<AppId> = merge.refused.iter().filter_map(|refused| refused.app.clone()).collect();
         // An app without a readable id may be any of those that the answer does not list.
-        let nameless = merge.refused.iter().any(|refused| refused.app.is_none());
+        let has_unreadable_id = merge.refused.iter().any(|refused| refused.app.is_none());
         let missing: Vec<AppId> = self.apps.keys().filter(|id| !reading.apps.contains_key(*id)).cloned().collect();
         for id in missing {
-            if nameless || unreadable.contains(&id) {
+            if has_unreadable_id || unreadable.contains(&id) {
                 merge.kept.insert(id);
             } else {
                 self.apps.remove(&id);
                 merge.changed.insert(id);
             }
         }
-        self.take_all(reading.apps, &mut merge);
+        self.store_apps(reading.apps, &mut merge);
         self.restored.clear();
         self.outdated.clear();
         merge
     }
 
-    /// Takes an answer about single apps over; it says nothing about the others.
+    /// Applies an answer about single apps. The other apps stay as they are.
     pub fn merge_app(&mut self, reading: ParsedApps) -> Merge {
         self.away = None;
         let mut merge = Merge { refused: reading.refused, ..Merge::default() };
         merge.kept = merge.refused.iter().filter_map(|refused| refused.app.clone()).collect();
         self.outdated.retain(|id| !reading.apps.contains_key(id) && !merge.kept.contains(id));
-        self.take_all(reading.apps, &mut merge);
+        self.store_apps(reading.apps, &mut merge);
         merge
     }
 
@@ -136,7 +138,7 @@ impl AppCache {
         Merge { changed: gone.into_iter().collect(), ..Merge::default() }
     }
 
-    /// Takes an event over as far as it goes, and says what is to be asked besides.
+    /// Applies an event, and returns the apps that must be fetched to complete it.
     pub fn apply(&mut self, event: Event) -> (Merge, Next) {
         match event {
             Event::Task { app, id, task, is_unreachable } => self.apply_task(&app, &id, task, is_unreachable),
@@ -150,7 +152,7 @@ impl AppCache {
 
     fn apply_task(&mut self, id: &AppId, task: &TaskId, mut new: Option<Task>, is_unreachable: bool) -> (Merge, Next) {
         let is_known = |app: &&Arc<App>| !app.is_pod() && new.as_ref().is_none_or(|new| app.knows_version_of(new));
-        // A task that is being killed still serves, and the task that replaces it may be what the cache lacks.
+        // A task that is being killed still serves. While the app is outdated, the cache may lack its replacement.
         let waits = self.outdated.contains(id) && new.as_ref().is_some_and(|new| new.state == TaskState::Killing);
         let Some(app) = self.apps.get(id).filter(is_known).filter(|_| !waits) else { return self.await_answer(id) };
         let old = app.tasks.get(task).map(Arc::as_ref);
@@ -158,7 +160,7 @@ impl AppCache {
             new.verdict = old.verdict;
             new.started.clone_from(&old.started);
             new.version.clone_from(&old.version);
-            // Updates about a task that is being killed may come without what it was given.
+            // An update about a task that is being killed may lack its ports.
             if new.ports.is_empty() {
                 new.ports.clone_from(&old.ports);
             }
@@ -171,22 +173,24 @@ impl AppCache {
             return (Merge::default(), Next::Nothing);
         }
         let is_new = old.is_none();
-        // An earlier release that gets a task may have got its routes back.
+        // A new task of an earlier release may mean that this release has the routes again.
         let is_fallback =
-            is_new && new.iter().flat_map(|new| &new.version).any(|one| app.releases.listed.contains_key(one));
+            is_new && new.iter().flat_map(|new| &new.version).any(|version| app.releases.listed.contains_key(version));
         let next = if is_fallback { Next::Apps([id.clone()].into()) } else { next_after_change(app) };
         if let Some(app) = self.apps.get_mut(id).map(Arc::make_mut) {
-            app.unready.iter_mut().filter(|_| is_new).for_each(|unready| drop(unready.insert(task.clone())));
+            if is_new && let Some(unready) = &mut app.unready {
+                unready.insert(task.clone());
+            }
             if is_unreachable {
-                app.unreachable.insert(task.clone())
+                app.unreachable.insert(task.clone());
             } else {
-                app.unreachable.remove(task)
-            };
+                app.unreachable.remove(task);
+            }
         }
         (self.put_task(id, task.clone(), new), next)
     }
 
-    /// Such an event tells of one check alone. If a task has several, only an answer says whether all are passed.
+    /// A health event reports a single check. If the task has several, the app is fetched to learn whether all pass.
     fn apply_health(&mut self, id: &AppId, instance: &str, alive: bool) -> (Merge, Next) {
         let app = self.apps.get(id).filter(|app| !app.is_pod());
         let found = app.and_then(|app| Some((app, task_of_instance(app, instance)?)));
@@ -218,8 +222,8 @@ impl AppCache {
         Merge { changed: [app.clone()].into(), ..Merge::default() }
     }
 
-    /// Takes the apps of an answer over. Tasks that could not be read stay as they were.
-    fn take_all(&mut self, mut apps: BTreeMap<AppId, ParsedApp>, merge: &mut Merge) {
+    /// Stores the apps of an answer. Tasks that could not be read keep their old state.
+    fn store_apps(&mut self, mut apps: BTreeMap<AppId, ParsedApp>, merge: &mut Merge) {
         for refused in &merge.refused {
             if let (Some(id), Some(task)) = (&refused.app, &refused.task)
                 && let (Some(old), Some(new)) = (self.apps.get(id), apps.get_mut(id))
@@ -229,12 +233,12 @@ impl AppCache {
             }
         }
         for (id, app) in apps {
-            self.take(id, app, merge);
+            self.store_app(id, app, merge);
         }
     }
 
-    /// Takes one app over, and keeps of the old one what the answer does not say.
-    fn take(&mut self, id: AppId, reading: ParsedApp, merge: &mut Merge) {
+    /// Stores one app. If the answer lacks its tasks or their health, the old values stay.
+    fn store_app(&mut self, id: AppId, reading: ParsedApp, merge: &mut Merge) {
         let ParsedApp { mut app, with_tasks, changed_at } = reading;
         let old = self.apps.get(&id);
         if let Some(old) = old
@@ -263,24 +267,25 @@ impl AppCache {
     }
 }
 
-/// What to ask after a task has changed. No event tells that another task has become ready, that an unreachable one is
-/// forgotten, or that a release has got the routes. But each of those comes with the change of some task.
+/// Decides whether to fetch an app after one of its tasks has changed. No event reports that a task has become ready,
+/// that an unreachable one was dropped, or that a release has got the routes. But some task changes in each such case.
 fn next_after_change(app: &App) -> Next {
     let waits = app.unready.is_some() || !app.unreachable.is_empty() || app.releases.current.is_some();
     if waits { Next::Apps([app.id.clone()].into()) } else { Next::Nothing }
 }
 
-/// What is known of the tasks' health, to be kept for the next run.
+/// Returns the known health of all tasks, which the process saves for its next start.
 #[must_use]
 pub fn task_health(apps: &Apps) -> BTreeMap<TaskId, bool> {
     let tasks = apps.values().flat_map(|app| app.tasks.values()).filter(|task| task.verdict != HealthState::Unknown);
     tasks.map(|task| (task.id.clone(), task.verdict == HealthState::Alive)).collect()
 }
 
-/// The task of an instance: `a_b.<uuid>` is its own, `a_b.instance-<uuid>._app.1` belongs to
-/// `a_b.instance-<uuid>` and, as Marathon 1.4 and later write it, to `a_b.marathon-<uuid>`.
+/// Finds the task of an instance, in any of Marathon's forms of ids. The task `a_b.instance-<uuid>._app.1` belongs to
+/// the instance `a_b.instance-<uuid>`. The task `a_b.<uuid>` belongs to an instance with the same id, or to
+/// `a_b.marathon-<uuid>` or `a_b.instance-<uuid>`.
 fn task_of_instance<'a>(app: &'a App, instance: &str) -> Option<&'a Arc<Task>> {
-    let part = || {
+    let with_suffix = || {
         let prefix = TaskId(format!("{instance}."));
         let (id, task) = app.tasks.range::<_, TaskId>(&prefix..).next()?;
         id.0.starts_with(&prefix.0).then_some(task)
@@ -290,5 +295,5 @@ fn task_of_instance<'a>(app: &'a App, instance: &str) -> Option<&'a Arc<Task>> {
         app.tasks.get(&TaskId(format!("{stem}.{uuid}")))
     };
     let own = app.tasks.get(&TaskId(instance.to_owned()));
-    own.or_else(part).or_else(|| without(".marathon-")).or_else(|| without(".instance-"))
+    own.or_else(with_suffix).or_else(|| without(".marathon-")).or_else(|| without(".instance-"))
 }

@@ -1,4 +1,4 @@
-//! Events of Marathon's stream, as far as they say something about traffic.
+//! Parses the events of Marathon's stream that matter for traffic.
 
 use super::{
     AppId, HealthState, InvalidResponse, Task, TaskId, TaskState,
@@ -8,7 +8,7 @@ use super::{
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-/// The events that say something about traffic; a subscriber needs no others.
+/// The types of events that matter for traffic. A subscriber needs no others.
 pub const EVENT_TYPES: [&str; 11] = [
     "status_update_event",
     "health_status_changed_event",
@@ -25,30 +25,26 @@ pub const EVENT_TYPES: [&str; 11] = [
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {
-    /// A task is in a new state: with what it has if it gets traffic in it, else it is out of the way.
-    Task {
-        app: AppId,
-        id: TaskId,
-        task: Option<Task>,
-        is_unreachable: bool,
-    },
+    /// A task has a new state. `task` is `None` if it gets no traffic in that state.
+    Task { app: AppId, id: TaskId, task: Option<Task>, is_unreachable: bool },
     Health {
         app: AppId,
-        /// The instance's id, which is the task's or begins it.
+        /// The id of the task, or of its instance.
         instance: String,
         alive: bool,
     },
-    /// Something about these apps is different, or they are gone.
+    /// These apps have changed, or were removed.
     AppsChanged(BTreeSet<AppId>),
+    /// Any app may have changed.
     Changed,
-    /// Of no concern for traffic.
+    /// The event does not matter for traffic.
     Other,
 }
 
 /// Reads the data of one event.
 ///
 /// # Errors
-/// If it is not JSON, or lacks what every event of its kind has: then all apps must be asked for.
+/// If the data is not JSON, or lacks a required field. The caller must then fetch all apps.
 pub fn read_event(text: &[u8]) -> Result<Event, InvalidResponse> {
     let value: Value = serde_json::from_slice(text).map_err(|error| InvalidResponse::NotJson(error.to_string()))?;
     let root = JsonNode::root(&value);
@@ -67,18 +63,18 @@ pub fn read_event(text: &[u8]) -> Result<Event, InvalidResponse> {
             Some(id) => Ok(AppId::new(&id).map_or(Event::Changed, |app| Event::AppsChanged([app].into()))),
             None => Ok(Event::Changed),
         },
-        // A deployment that names no apps may be about any.
+        // If the plan cannot be read, the deployment may affect any app.
         "deployment_info" | "deployment_step_success" | "deployment_success" | "deployment_failed" => {
-            Ok(deployed(&root).map_or(Event::Changed, Event::AppsChanged))
+            Ok(apps_of_deployment(&root).map_or(Event::Changed, Event::AppsChanged))
         }
-        // Said to a subscriber that was away for too long.
+        // A subscriber gets this event if it was away for too long.
         "events_lost" => Ok(Event::Changed),
         _ => Ok(Event::Other),
     }
 }
 
-/// The apps that a deployment is about; none if its plan cannot be read.
-fn deployed(root: &JsonNode<'_>) -> Option<BTreeSet<AppId>> {
+/// Returns the apps that a deployment affects, or `None` if its plan cannot be read.
+fn apps_of_deployment(root: &JsonNode<'_>) -> Option<BTreeSet<AppId>> {
     let plan = root.get("plan")?;
     let steps = plan.get("steps")?;
     let mut apps = BTreeSet::new();
@@ -86,7 +82,7 @@ fn deployed(root: &JsonNode<'_>) -> Option<BTreeSet<AppId>> {
         let step = steps.element(index, step);
         let actions = step.get("actions")?;
         for (index, action) in step.list("actions").ok()? {
-            // Those about pods name none.
+            // An action on a pod names no app.
             if let Some(app) = actions.element(index, action).text("app").ok()? {
                 apps.insert(AppId::new(&app).ok()?);
             }

@@ -1,5 +1,5 @@
-//! What runs, as Marathon's `GET /v2/apps?embed=apps.tasks` tells it, and what of it is still believed when the source
-//! is away, answers garbage or does not say.
+//! Reads apps and tasks from Marathon's `GET /v2/apps?embed=apps.tasks` and from its events. The last good state is
+//! kept while the source is unreachable, or its answers are invalid or incomplete.
 
 mod app;
 mod cache;

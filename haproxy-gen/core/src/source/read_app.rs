@@ -80,7 +80,8 @@ fn with_releases(place: &JsonNode<'_>, current: App) -> Result<App, Malformed> {
             others.push((versions_at(&entry)?, definition));
         }
     }
-    let has_readiness = others.iter().map(|(_, other)| other).chain([&current]).any(|one| one.unready.is_some());
+    let has_readiness =
+        others.iter().map(|(_, other)| other).chain([&current]).any(|release| release.unready.is_some());
     let (mut app, current) = match routed {
         Some(routed) => {
             let current = Release::new(&routed, &current);

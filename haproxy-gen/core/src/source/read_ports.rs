@@ -57,7 +57,9 @@ pub(super) fn ports_at(place: &JsonNode<'_>, network: Network) -> Result<Vec<App
     }
     let mut ports = defined_at(place)?;
     if place.get("requirePorts").map(|value| value.as_bool()).transpose()? == Some(true) {
-        ports.iter_mut().for_each(|port| port.host = port.service);
+        for port in &mut ports {
+            port.host = port.service;
+        }
     }
     Ok(ports)
 }

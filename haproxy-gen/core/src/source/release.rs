@@ -10,13 +10,13 @@ use std::{
 /// The definition of some tasks, where it differs from the one that decides the app's routes.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Release {
-    /// It has no tasks.
+    /// The release's definition, without tasks.
     pub definition: App,
     /// For each port of the app, the index of the port that has the same purpose here.
     indices: Vec<Option<usize>>,
 }
 
-/// The release of each version that tasks may have. None stands for the app's own definition.
+/// Maps the versions of tasks to their releases. A release of `None` means the app's own definition.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Releases {
     /// The version that the app has now.
@@ -59,7 +59,7 @@ const RULES: [Rule; 5] = [
 const MATCHED_PORTS_MAX: usize = 64;
 
 impl Release {
-    /// None: the definition does not differ from the app's.
+    /// Returns `None` if the definition does not differ from the app's.
     pub(super) fn new(app: &App, definition: &App) -> Option<Arc<Self>> {
         let App { labels, network, ports, checks, .. } = definition;
         if (labels, network, ports, checks) == (&app.labels, &app.network, &app.ports, &app.checks) {
@@ -77,7 +77,7 @@ impl Release {
         Some(Arc::new(Self { definition: definition.without_tasks(), indices }))
     }
 
-    /// Its own index for a port of the app. None: it has no such port.
+    /// Translates the index of an app's port into this release's index, if the release has that port.
     #[must_use]
     pub fn index_of(&self, index: usize) -> Option<usize> {
         *self.indices.get(index)?
@@ -98,7 +98,7 @@ fn routes(app: &App, index: usize) -> BTreeSet<String> {
 }
 
 impl App {
-    /// The release of a task. None: it has the app's own definition.
+    /// Returns the release of a task, or `None` if the task has the app's own definition.
     #[must_use]
     pub fn release_of(&self, task: &Task) -> Option<&Release> {
         self.releases.of(task.version.as_deref())
@@ -116,7 +116,7 @@ impl App {
         self.definition_of(task).checks.is_empty() || task.verdict == HealthState::Alive
     }
 
-    /// A task's own index for a port of the app. None: it has no such port.
+    /// Translates the index of an app's port into the task's index, if the task has that port.
     #[must_use]
     pub fn index_in(&self, task: &Task, index: usize) -> Option<usize> {
         self.release_of(task).map_or(Some(index), |release| release.index_of(index))

@@ -1,4 +1,4 @@
-//! A task as far as traffic goes.
+//! The parts of a task that matter for traffic.
 
 use std::{fmt, net::IpAddr};
 
@@ -11,17 +11,17 @@ impl fmt::Display for TaskId {
     }
 }
 
-/// Where a task is in its life, as far as traffic goes.
+/// The states in which a task has a server in HAProxy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum TaskState {
-    /// It runs, or ran when it was last heard of (LOST, UNREACHABLE): it gets traffic.
+    /// The task gets traffic. That includes lost and unreachable tasks, because they may still run.
     Running,
-    /// It is about to be killed: it gets no new connections.
+    /// The task is about to be killed, and gets no new connections.
     Killing,
 }
 
 impl TaskState {
-    /// What a state's name means; nothing if a task in it gets no traffic at all.
+    /// Parses Marathon's name of a state. Returns `None` for the states in which a task gets no traffic.
     #[must_use]
     pub fn of(name: &str) -> Option<Self> {
         match name {
@@ -39,9 +39,9 @@ impl TaskState {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum HealthState {
     Unknown,
-    /// All its checks are passed.
+    /// The task passes all its health checks.
     Alive,
-    /// At least one has failed.
+    /// The task fails at least one health check.
     Dead,
 }
 
@@ -54,10 +54,10 @@ pub struct Task {
     pub agent: Option<String>,
     /// The host ports it was given, in the order of the app's ports.
     pub ports: Vec<u16>,
-    /// The addresses of its own.
+    /// The IP addresses that Marathon lists for the task.
     pub addresses: Vec<IpAddr>,
     pub state: TaskState,
-    /// When it started, as Marathon writes it: texts of one length that sort by time.
+    /// The start time in Marathon's format. These texts have equal length, so they sort by time.
     pub started: Option<String>,
     /// The version of the app from which it was launched, in the same form.
     pub version: Option<String>,
@@ -65,7 +65,7 @@ pub struct Task {
 }
 
 impl Task {
-    /// Its host, if that is a name whose address has to be looked up.
+    /// Returns the task's host if it is a name and not an address.
     #[must_use]
     pub fn host_name(&self) -> Option<&str> {
         Some(self.host.as_str()).filter(|host| !host.is_empty() && host.parse::<IpAddr>().is_err())

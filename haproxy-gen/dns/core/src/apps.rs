@@ -139,7 +139,8 @@ impl Zone {
     fn set_records(&mut self, named: &mut NamedApp, id: &TaskId, task: Option<&Task>) {
         let task = task.filter(|_| !named.withheld.contains(id));
         let new = task.and_then(|task| named.layout.records(&named.app, task, &self.hosts, self.options()));
-        let new = new.map(|all| Arc::new(if named.doubtful.contains(id) { all.without_shared() } else { all }));
+        let new =
+            new.map(|records| Arc::new(if named.doubtful.contains(id) { records.without_shared() } else { records }));
         let old = match &new {
             Some(new) => named.records.insert(id.0.as_str().into(), Arc::clone(new)),
             None => named.records.remove(id.0.as_str()),

@@ -1,7 +1,7 @@
 //! The records of masters, name servers and schedulers.
 
 use super::{DnsOptions, Name, NameError, Record};
-use dns_names::plain;
+use dns_names::sanitize;
 use std::{collections::BTreeMap, net::IpAddr};
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,12 +50,12 @@ pub(crate) fn masters(masters: &[Master], options: &DnsOptions) -> Result<Record
 pub(crate) fn schedulers<'a>(schedulers: impl Iterator<Item = &'a Scheduler>, options: &DnsOptions) -> Records {
     let mut records = Records::new();
     for Scheduler { framework, address, port, is_of_user } in schedulers {
-        if *is_of_user && options.is_reserved(&plain(framework)) {
+        if *is_of_user && options.is_reserved(&sanitize(framework)) {
             continue;
         }
         // What cannot be written as a name has none: nobody would look for it.
-        let Ok(own) = options.machine(&plain(framework)) else { continue };
-        if let (Some(port), Ok(ports)) = (*port, options.machine(&format!("_framework._tcp.{}", plain(framework)))) {
+        let Ok(own) = options.machine(&sanitize(framework)) else { continue };
+        if let (Some(port), Ok(ports)) = (*port, options.machine(&format!("_framework._tcp.{}", sanitize(framework)))) {
             records.entry(ports).or_default().push(Record::Srv { port, target: own.clone() });
         }
         records.entry(own).or_default().push(Record::address(*address));

@@ -1,6 +1,6 @@
 //! The domain and the other settings that shape the names.
 
-use dns_names::{Name, NameError, RESERVED, is_reserved_label, plain};
+use dns_names::{Name, NameError, RESERVED, is_reserved_label, sanitize};
 
 fn is_within(name: &str, domain: &str) -> bool {
     name.strip_suffix(domain).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'))
@@ -46,7 +46,7 @@ impl DnsOptions {
     /// The options for the tasks of another framework. None: their names could be those of apps or machines.
     pub(crate) fn of_framework(&self, label: &str) -> Option<Self> {
         let encloses_apps = is_within(&self.framework.to_ascii_lowercase(), label);
-        let is_free = plain(label) == label && !self.is_used(label) && !encloses_apps;
+        let is_free = sanitize(label) == label && !self.is_used(label) && !encloses_apps;
         is_free.then(|| Self { framework: label.to_owned(), ..self.clone() })
     }
 
@@ -69,7 +69,7 @@ impl DnsOptions {
         let name = name.to_string();
         let Some(name) = name.strip_suffix(&format!(".{}", self.domain)) else { return false };
         let name = name.strip_prefix("_framework._tcp.").unwrap_or(name);
-        let last = name.rsplit('.').next().unwrap_or(name).trim_end_matches(|one: char| one.is_ascii_digit());
+        let last = name.rsplit('.').next().unwrap_or(name).trim_end_matches(|letter: char| letter.is_ascii_digit());
         let is_of_task = name.ends_with(&format!(".{}.slave", self.framework));
         [self.framework.as_str(), "batch", "docker"].contains(&name)
             || ["leader", "master", "agent", "slave", "_tcp", "_udp"].contains(&last) && !is_of_task

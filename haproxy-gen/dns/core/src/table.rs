@@ -102,7 +102,7 @@ impl Table {
         let mut owners: Vec<_> = before.iter().filter(|(other, _)| other != owner).cloned().collect();
         if !owners.is_empty() {
             owners.extend_from_slice(own);
-            owners.sort_by(|one, other| one.0.cmp(&other.0));
+            owners.sort_by(|left, right| left.0.cmp(&right.0));
             self.entries.insert(name.clone(), owners.into());
         }
     }

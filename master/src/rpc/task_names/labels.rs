@@ -1,7 +1,7 @@
 //! Decides which frameworks have their labels in DNS.
 
 use crate::read_model::Snapshot;
-use dns_names::{Name, is_reserved_label, plain};
+use dns_names::{Name, is_reserved_label, sanitize};
 use master_core::effect::FrameworkView;
 use proto_types::{FrameworkId, Principal};
 use std::collections::BTreeMap;
@@ -49,7 +49,7 @@ impl<'a> Labels<'a> {
     }
 
     fn claim(&mut self, framework: &'a FrameworkView) -> Result<String, Refusal> {
-        let label = plain(&framework.info.name);
+        let label = sanitize(&framework.info.name);
         let owner = owner(&framework.principal);
         self.check(&label, owner)?;
         for above in with_parents(&label).skip(1) {

@@ -5,7 +5,7 @@ mod labels;
 pub(super) use labels::Labels;
 
 use crate::read_model::Snapshot;
-use dns_names::{Name, plain};
+use dns_names::{Name, sanitize};
 use labels::Refusal;
 use master_core::effect::TaskView;
 use proffer_proto::v1;
@@ -99,7 +99,7 @@ fn share(mut owners: Vec<Vec<Entry<'_>>>, mut room: usize) -> Vec<Entry<'_>> {
 fn describe(snapshot: &Snapshot, key: &TaskKey, view: &TaskView, label: &str) -> Option<v1::DiscoveredTask> {
     let info = view.info.as_ref()?;
     let discovery = info.discovery.as_ref()?;
-    let name = plain(&discovery.name);
+    let name = sanitize(&discovery.name);
     Name::new(&format!("{name}.{label}")).ok()?;
     let ports = discovery.ports.iter().take(PORTS_MAX).map(describe_port).collect();
     let is_lost = snapshot.tasks.get(key).is_some_and(|now| now.latest.state == TaskState::Unreachable);
@@ -116,7 +116,7 @@ fn describe(snapshot: &Snapshot, key: &TaskKey, view: &TaskView, label: &str) ->
 }
 
 fn describe_port(port: &DiscoveryPort) -> v1::DiscoveryPort {
-    let name = Some(plain(&port.name)).filter(|name| Name::new(name).is_ok()).unwrap_or_default();
+    let name = Some(sanitize(&port.name)).filter(|name| Name::new(name).is_ok()).unwrap_or_default();
     v1::DiscoveryPort { number: port.number.into(), name, protocol: port.protocol.clone() }
 }
 

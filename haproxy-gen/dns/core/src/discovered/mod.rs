@@ -5,7 +5,7 @@ use super::{
     table::Owner,
     tasks::{Hosts, Layout},
 };
-use dns_names::plain;
+use dns_names::sanitize;
 use haproxy_gen_core::source::{App, AppId, AppPort, HealthState, Network, Protocol, Task, TaskId, TaskState};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -140,11 +140,11 @@ fn as_app(task: &DiscoveredTask) -> Option<App> {
         service: None,
         host: None,
         container: None,
-        name: Some(plain(&port.name)).filter(|name| !name.is_empty()),
+        name: Some(sanitize(&port.name)).filter(|name| !name.is_empty()),
         protocol: if port.is_udp { Protocol::Udp } else { Protocol::Tcp },
     };
     Some(App {
-        id: AppId::new(&plain(&task.name)).ok()?,
+        id: AppId::new(&sanitize(&task.name)).ok()?,
         instances: 1,
         labels: BTreeMap::new(),
         network: if task.addresses.is_empty() { Network::Host } else { Network::Container },
