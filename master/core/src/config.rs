@@ -2,39 +2,39 @@
 
 use std::time::Duration;
 
-/// How often the shell must give [`crate::Input::Tick`]. Coarser, and pings, offers and deadlines are late by as much;
-/// finer, and an idle master wakes for nothing.
+/// How often the shell must send [`crate::Input::Tick`]. A longer interval would delay pings, offers and deadlines. A
+/// shorter one would wake an idle master for nothing.
 pub const TICK: Duration = Duration::from_millis(250);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
-    /// How long an offer may be held.
+    /// How long a scheduler may hold an offer.
     pub offer_timeout: Duration,
-    /// Between pings of an agent.
+    /// The time between two pings of an agent.
     pub ping_interval: Duration,
-    /// So many unanswered pings and an agent is unreachable.
+    /// An agent is unreachable after this many unanswered pings.
     pub ping_misses: u32,
-    /// How long agents have to come back after a failover of the master, while most of them are missing.
+    /// How long a new leader waits for agents to register again, while most of them are missing.
     pub reregistration_timeout: Duration,
-    /// How long an agent may be unreachable. After that it is gone, with all that it holds: nobody waits for it for ever.
+    /// How long an agent may be unreachable before the master marks it and its tasks as gone.
     pub gone_after: Duration,
-    /// How long room is kept for a demand behind tasks without a time limit.
+    /// How long the master keeps room for a demand that waits behind tasks without a time limit.
     pub keep_room_for: Duration,
-    /// Between heartbeats of an event stream.
+    /// The time between two heartbeats on a scheduler's event stream.
     pub heartbeat_interval: Duration,
-    /// Tasks that are over and acknowledged, kept for people to see, for each framework.
+    /// How many ended and acknowledged tasks of each framework stay visible to users.
     pub completed_tasks_max: usize,
-    /// Removed frameworks kept for people to see.
+    /// How many removed frameworks stay visible to users.
     pub completed_frameworks_max: usize,
-    /// Tasks that were over before this master led, kept for people to see as their agents tell of them.
+    /// How many tasks that ended before this term stay visible to users. Agents report these tasks.
     pub reported_tasks_max: usize,
-    /// Agents that are gone kept for people to see, and to tell frameworks of their tasks.
+    /// How many gone agents the master remembers, to show them and to tell frameworks about their tasks.
     pub gone_agents_max: usize,
-    /// How long they are kept.
+    /// How long the master remembers a gone agent.
     pub gone_agents_age: Duration,
-    /// Events kept for each scheduler, so that a broken stream can go on where it broke off.
+    /// How many events the master keeps for each scheduler, so that a broken stream can resume.
     pub event_ring: usize,
-    /// The bytes that the stored state of all named frameworks together may have.
+    /// The maximum size of the stored state of all named frameworks together, in bytes.
     pub store_budget: u64,
     pub version: String,
 }

@@ -1,4 +1,4 @@
-//! Everything that a master reacts to.
+//! The inputs of the master's core.
 
 use crate::{Audience, DemandExplanation, DemandQuery, RoleShare};
 use proto_types::{
@@ -11,23 +11,23 @@ use proto_types::{
 };
 use std::{sync::Arc, time::Duration};
 
-/// A link of an agent: one control stream, numbered by the shell, never used twice, later ones higher.
+/// Identifies one control stream of an agent. The shell numbers links in rising order, and never reuses a number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LinkId(pub u64);
 
-/// An event stream of a scheduler, numbered by the shell, never used twice.
+/// Identifies one event stream of a scheduler. The shell never reuses a number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConnectionId(pub u64);
 
-/// A unary call waiting for its reply, numbered by the shell, never used twice.
+/// Identifies a unary call that waits for its reply. The shell never reuses a number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CallId(pub u64);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input {
-    /// Time has passed. Comes at least every [`crate::config::TICK`].
+    /// Time has passed. The shell sends this at least once per [`crate::config::TICK`].
     Tick,
-    /// Allocate to whom it may concern, if anything changed. The shell paces this.
+    /// Runs an allocation round if anything has changed. The shell limits how often it sends this.
     Allocate,
     Agent {
         link: LinkId,
@@ -45,13 +45,13 @@ pub enum Input {
     },
     SchedulerClosed {
         connection: ConnectionId,
-        /// Whether the shell cut it off because the scheduler read too slowly.
+        /// Whether the shell closed the stream because the scheduler read too slowly.
         too_slow: bool,
     },
     Call {
         call: CallId,
         principal: Principal,
-        /// Whether explanations may name the frameworks of others.
+        /// Whether explanations may name other users' frameworks.
         may_view: bool,
         session: SessionId,
         body: Call,
@@ -64,7 +64,8 @@ pub enum Input {
 }
 
 impl Input {
-    /// Whether it leaves the states and settings of frameworks, agents and roles as they are, unless an agent drains.
+    /// Whether this input changes only tasks and resource amounts, and no state or setting of a framework, agent or
+    /// role. The answer only holds while no agent drains.
     pub(crate) fn changes_only_tasks_and_amounts(&self) -> bool {
         matches!(
             self,
@@ -88,7 +89,7 @@ pub enum OperatorCall {
     ExplainFramework(FrameworkId, Audience),
     ExplainDemand(FrameworkId, DemandQuery, Audience),
     ExplainTask {
-        /// Whose; none: of the only framework that has it.
+        /// The task's framework. It may be omitted if only one framework has a task with this id.
         framework: Option<FrameworkId>,
         task: TaskId,
     },
@@ -99,13 +100,13 @@ pub enum OperatorCall {
         role: Role,
         change: Box<RoleChange>,
     },
-    /// Sets resources of an agent aside for a role.
+    /// Reserves resources of an agent for a role.
     Reserve {
         agent: AgentId,
-        /// What; one of the same id is changed.
+        /// The new reservation. It replaces an existing one with the same id.
         reservation: Box<ReservationInfo>,
     },
-    /// Gives them back. Data on their volumes is removed.
+    /// Ends a reservation, and removes the data of its volumes.
     Unreserve {
         agent: AgentId,
         reservation: ReservationId,
@@ -115,7 +116,7 @@ pub enum OperatorCall {
     /// Answers `VolumesIncomplete` while agents may still report volumes that the registry has lost.
     CheckVolumeReports,
     KillTask {
-        /// Whose; none: of the only framework that has it.
+        /// The task's framework. It may be omitted if only one framework has a task with this id.
         framework: Option<FrameworkId>,
         task: TaskId,
         policy: KillPolicy,
@@ -123,75 +124,77 @@ pub enum OperatorCall {
     TeardownFramework(FrameworkId),
     /// Gives a framework with its reservations to this user.
     HandOverFramework(FrameworkId, Principal),
-    /// The same for its owner, who needs that user's agreement.
+    /// Like `HandOverFramework`, but called by the framework's owner. The new owner must have agreed first.
     HandOverOwnFramework(FrameworkId, Principal),
-    /// The caller agrees to get this framework from its owner.
+    /// The caller agrees to take this framework over from its owner.
     AcceptFramework(FrameworkId),
     /// Gives all frameworks and reservations of a user to another one.
     HandOverAll {
         from: Principal,
         to: Principal,
     },
-    /// Has no more offers made of an agent; its tasks run on.
+    /// Stops offering an agent's resources. Its tasks keep running.
     DeactivateAgent(AgentId),
-    /// Has no more offers made of an agent, and ends its tasks.
+    /// Stops offering an agent's resources, and stops its tasks.
     DrainAgent {
         agent: AgentId,
-        /// The longest that a task gets to be drained and to end; none: what each task says.
+        /// The longest time that a task gets to drain and stop. If it is `None`, each task's kill policy applies.
         max_grace: Option<Duration>,
-        /// How long from now until what is left is killed hard; none: for ever.
+        /// After this time, the remaining tasks are killed hard. `None` means no deadline.
         deadline: Option<Duration>,
-        /// Whether the agent is gone for good once it is drained.
+        /// Whether to mark the agent as gone once it is drained.
         mark_gone: bool,
         let_jobs_finish: bool,
     },
     ReactivateAgent(AgentId),
-    /// Says that an agent never comes back.
+    /// Removes an agent permanently.
     MarkAgentGone(AgentId),
     ScheduleMaintenance {
         agents: Vec<AgentId>,
         unavailability: Unavailability,
     },
-    /// Takes back what is planned for agents, or ends the maintenance that has begun.
+    /// Cancels the planned maintenance of agents, or ends it if it has begun.
     CancelMaintenance(Vec<AgentId>),
-    /// Stores encrypted records about users, tokens and machines by their keys, and removes those that are none.
+    /// Stores encrypted records about users, tokens and machines by key. A value of `None` removes the record.
     StoreAccess(Vec<(String, Option<Arc<[u8]>>)>),
     StoreServers(Vec<ServerChange>),
-    /// Replaces the budgets of all policies. They are stored among the records about users.
+    /// Replaces the budgets of all job policies. The shell stores them with the records about users.
     SetBudgets(Vec<(String, access::budget::Budgets)>),
-    /// Reads the usage outside of batch jobs, without the periods that had ended by this time.
+    /// Reads the resource usage outside of batch jobs. The reply omits the periods that had ended by this time.
     ReadOtherWork(proto_types::time::Wall),
-    /// The same for a batch framework that wants to bill it.
+    /// Like `ReadOtherWork`, for a batch framework that wants to bill the usage.
     BillOtherWork {
         after: proto_types::time::Wall,
         framework: String,
         ends_period: bool,
     },
-    /// Finds the link for an export or an import.
+    /// Finds the link to a volume's agent, for an export or an import.
     LocateVolume {
         agent: AgentId,
         volume: proto_types::VolumeId,
     },
-    /// Where is this task? So that the shell can ask its agent for files.
+    /// Finds a task's agent, so that the shell can ask that agent for files.
     LocateTask {
-        /// Whose; none: of the only framework that has it.
+        /// The task's framework. It may be omitted if only one framework has a task with this id.
         framework: Option<FrameworkId>,
         task: TaskId,
-        /// Where it ran, as the caller believes; with the framework it will do if the task is not known any more.
+        /// The agent on which the caller believes that the task ran. If the master no longer knows the task, it returns
+        /// this agent, provided that `framework` is set too.
         agent: Option<AgentId>,
     },
 }
 
-/// What an operator changes about a role. What is none stays as it is.
+/// An operator's change of a role. A field that is `None` keeps its value.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RoleChange {
-    /// In thousandths.
+    /// The role's weight, in thousandths.
     pub weight_milli: Option<u64>,
-    /// Empty: no limit.
+    /// An empty value removes the limit.
     pub limit: Option<Limits>,
-    /// Empty: no guarantee.
+    /// An empty value removes the guarantee.
     pub guarantee: Option<Quantities>,
-    /// The time that the role's tasks get to end if a guarantee needs their room. `Some(None)`: they stay.
+    /// The time that the role's tasks get to stop if a guarantee needs their room. `Some(None)` means that the tasks
+    /// are never reclaimed.
     pub reclaimable: Option<Option<Duration>>,
     /// Whether guarantees may add up to more than the cluster has.
     pub force: bool,
@@ -203,20 +206,20 @@ pub enum OperatorReply {
     Demand(DemandExplanation),
     Shares(Vec<RoleShare>),
     OtherWork(crate::OtherWork),
-    /// Of `KillTask`: whose task it is.
+    /// Answers `KillTask` with the task's framework.
     Killed(FrameworkId),
     Located {
         framework: FrameworkId,
         agent: AgentId,
-        /// On which link; none: the agent is not connected.
+        /// The agent's link, if the agent is connected.
         link: Option<LinkId>,
     },
     VolumeLocated {
         link: LinkId,
-        /// In MiB. None: the volume has no reservation.
+        /// The volume's size in MiB, if the volume has a reservation.
         size: Option<proto_types::Scalar>,
     },
-    /// Of `KillTask` and `LocateTask`: the task is not known, but an agent that is yet to return may have it.
+    /// Answers `KillTask` and `LocateTask` if the task is unknown, but may be on an agent that has not returned yet.
     Recovering,
     VolumesIncomplete,
     Done,

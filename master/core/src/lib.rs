@@ -1,4 +1,4 @@
-//! The master as a synchronous function: what it knows, what it reacts to ([`Input`]) and what it does ([`Effect`]).
+//! The master as a synchronous function. It takes an [`Input`], changes its state, and returns [`Effect`]s.
 //!
 //! ```text
 //!            agents                    schedulers                operators
@@ -13,10 +13,10 @@
 //!                     Effect { after, body }: append, send, reply, changed
 //! ```
 //!
-//! **Architecture invariant:** no clock, no chance, no disk, no socket, no logging. Time comes in with every call; ids
-//! are made from the epoch and counters; reports are values.
+//! **Architecture invariant:** the core uses no clock, random numbers, disk, socket or log. Every call gets the time as
+//! an argument. Ids are made from the epoch and counters, and reports are returned as values.
 //!
-//! **Architecture invariant:** handlers mark what changed; only [`Input::Allocate`] allocates.
+//! **Architecture invariant:** handlers only mark the records that changed. Only [`Input::Allocate`] allocates.
 
 mod agents;
 mod allocator;
@@ -61,7 +61,7 @@ use state::{ids::IdGenerator, timers::Timers};
 use std::{collections::BTreeMap, sync::Arc};
 use tasks::{history::History, shared_resources::SharedResources};
 
-/// A master for one term.
+/// The state of a master during one term as the leader.
 #[derive(Debug)]
 pub struct Master {
     config: Config,
@@ -71,7 +71,7 @@ pub struct Master {
     ids: IdGenerator,
     agents: Agents,
     frameworks: Frameworks,
-    /// The stored state of named frameworks, by owner.
+    /// The size of the named frameworks' stored state, by owner.
     store_usage: coordination_core::StoreUsage,
     offers: Offers,
     roles: Roles,
@@ -84,39 +84,41 @@ pub struct Master {
     budgets: budgets::Accounts,
     history: History,
     shared_resources: SharedResources,
+    /// When the master last marked an agent as unreachable.
     last_marked: Option<Monotonic>,
     missing_agents: Option<MissingAgents>,
-    /// How many more agents must return before half of those that this term awaits are back.
+    /// How many more agents must register before half of the registry's awaited agents are back.
     returns_needed: usize,
     unknown_users: agents::unknown_users::UnknownUsers,
-    /// The last write that removed a framework or says that an agent is lost: whoever is told of that, such as where a task
-    /// is asked about, is told after it.
+    /// The last log entry that removed a framework or marked an agent as lost. A reply that could reveal such a removal
+    /// waits until this entry is stored.
     last_removal: Option<LogIndex>,
-    /// The registry takes the place of one that was lost.
+    /// This is set if the registry replaces a lost one, or was restored from a backup.
     adoption: Option<Adoption>,
-    /// The highest epoch that others have seen and the registry does not know.
+    /// The highest epoch that an agent or scheduler has reported and the registry does not know.
     later_epoch: Option<Epoch>,
-    /// The encrypted records about users, tokens and machines, by key, with who stored them. Only snapshots need them.
+    /// The encrypted records about users, tokens and machines by key, each with the principal that stored it. Only
+    /// snapshots need them.
     access: BTreeMap<String, (Principal, Arc<[u8]>)>,
     servers: problems::StoredServers,
 }
 
 impl Master {
-    /// Reacts to one input. Effects are appended in the order in which they are to be carried out.
+    /// Handles one input, and appends its effects in the order in which the shell must carry them out.
     pub fn handle(&mut self, now: Now, input: Input, effects: &mut Vec<Effect>) {
         self.handle_in_batch(now, input, effects);
         self.end_batch(effects);
     }
 
-    /// The same for one of several inputs whose effects are carried out together, after [`Master::end_batch`]. The
-    /// amounts that frameworks, agents and roles use are shown once for all of them. Every other change is shown.
+    /// Handles one input of a batch. The shell carries out the batch's effects after [`Master::end_batch`]. The
+    /// resource use of frameworks, agents and roles is published once per batch, and every other change at once.
     pub fn handle_in_batch(&mut self, now: Now, input: Input, effects: &mut Vec<Effect>) {
         self.now = now;
         self.writing_to(effects, |master| {
             // The end of a task can conclude a drain.
             let can_wait = input.changes_only_tasks_and_amounts() && master.agents.draining.is_empty();
             if !can_wait {
-                // What has waited must not wait for a write of this input too.
+                // Publish the postponed changes first, so that they do not wait for this input's log entries.
                 master.publish_accounts();
             }
             master.dispatch(input);
@@ -131,12 +133,12 @@ impl Master {
         });
     }
 
-    /// Appends the changes that [`Master::handle_in_batch`] has not shown yet.
+    /// Appends the changes that [`Master::handle_in_batch`] has not published yet.
     pub fn end_batch(&mut self, effects: &mut Vec<Effect>) {
         self.writing_to(effects, Self::publish_accounts);
     }
 
-    /// Has `work` append its effects directly to the caller's list, so that they are not copied.
+    /// Runs `work` so that it appends its effects directly to the caller's list, which saves a copy.
     fn writing_to(&mut self, effects: &mut Vec<Effect>, work: impl FnOnce(&mut Self)) {
         effects.append(&mut self.out.effects);
         std::mem::swap(effects, &mut self.out.effects);
@@ -162,7 +164,7 @@ impl Master {
         }
     }
 
-    /// Whether a round of allocation has anything to look at: the shell gives [`Input::Allocate`] then, paced.
+    /// Whether an allocation round has any work to do. If so, the shell sends [`Input::Allocate`] at its own pace.
     #[must_use]
     pub fn wants_allocation(&self) -> bool {
         !self.agents.dirty.is_empty()
@@ -187,7 +189,7 @@ impl Master {
             self.on_register(link, principal, *registration);
             return;
         }
-        // Before its registration a link has no agent; what it says then is not to be believed.
+        // The master ignores messages on a link whose agent has not registered.
         let Some(id) = self.agents.by_link(link).cloned() else { return };
         match message {
             FromAgent::Register(_) => {}

@@ -134,7 +134,7 @@ impl Master {
         self.out.operator_reply(self.last_removal, call, reply);
     }
 
-    /// Does something to agents, if none of them is unknown or gone.
+    /// Applies `act` to each agent, and replies. If any agent is unknown or gone, it refuses the whole call.
     fn on_agents(
         &mut self,
         call: CallId,
@@ -243,7 +243,7 @@ impl Master {
         Ok(OperatorReply::Located { framework: key.framework.clone(), agent, link })
     }
 
-    /// Where the caller says that the task ran: it may have been over before this master led. The agent knows.
+    /// Trusts the agent that the caller names. A task may have ended before this term, and its agent still knows it.
     fn locate_by_hint(&self, framework: Option<FrameworkId>, agent: Option<AgentId>) -> Option<OperatorReply> {
         let framework = framework?;
         let agent = agent?;
@@ -251,7 +251,7 @@ impl Master {
         Some(OperatorReply::Located { framework, agent, link })
     }
 
-    /// The task that is meant, if exactly one framework has or had it.
+    /// Finds the key of an active or ended task. Without a framework, exactly one framework must have the task.
     fn find_task(&self, framework: Option<FrameworkId>, task: TaskId) -> Result<TaskKey, Refusal> {
         if let Some(framework) = framework {
             let key = TaskKey { framework, task };

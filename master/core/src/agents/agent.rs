@@ -1,4 +1,4 @@
-//! What the master knows about one agent.
+//! The master's record of one agent.
 
 use super::{conditions::Conditions, copies::Copies, unused, volumes::Borrowed};
 use crate::{
@@ -27,103 +27,107 @@ use std::{
 #[derive(Debug)]
 pub(crate) struct Agent {
     pub(crate) info: Arc<AgentInfo>,
-    /// All it has, with what is reserved at run time marked so.
+    /// All resources of the agent, with its dynamic reservations applied.
     pub(crate) total: Resources,
-    /// What is reserved on it at run time.
+    /// The agent's dynamic reservations.
     pub(crate) reservations: BTreeMap<ReservationId, Reserved>,
-    /// Volumes that are no more, and whose data it may still have.
+    /// The destroyed volumes whose data the agent may still have.
     pub(crate) discarded: BTreeSet<VolumeId>,
-    /// Volumes with data but without a reservation: those that it reported, or those that it had when it became gone.
+    /// The volumes that have data but no reservation. The agent has reported them, or had them when it was marked as
+    /// gone.
     pub(crate) unreserved: BTreeMap<VolumeId, Arc<VolumeInfo>>,
-    /// Its volumes as the last tasks had them.
+    /// Each volume as its last task described it.
     pub(crate) volume_uses: BTreeMap<VolumeId, Arc<VolumeInfo>>,
-    /// Who registered the description.
+    /// The principal that registered `info`.
     pub(crate) principal: Principal,
     pub(crate) state: AgentState,
     pub(crate) since: Wall,
-    /// Who caused the state that the registry holds.
+    /// The principal that marked the agent as unreachable or gone.
     pub(crate) marked_by: Principal,
+    /// The state that operators have asked for, such as draining.
     pub(crate) duty: AdminState,
-    /// Who wants it so.
+    /// The principal that set `duty`.
     pub(crate) admin_state_by: Principal,
     pub(crate) unavailability: Option<Unavailability>,
-    /// Who planned it.
+    /// The principal that planned the maintenance.
     pub(crate) unavailability_by: Principal,
-    /// Kills hard what is left when it has been draining for too long.
+    /// This timer fires at the deadline of the agent's drain.
     pub(crate) drain_timer: Option<TimerKey>,
     pub(crate) link: Option<LinkId>,
-    /// Which descriptions of tasks it can read.
+    /// The latest format of task descriptions that the agent can read.
     pub(crate) task_format: u32,
     pub(crate) capabilities: Capabilities,
     pub(crate) conditions: Conditions,
     pub(super) copies: Copies,
-    /// The last write about it: what is said about it must not leave before.
+    /// The last log entry about the agent. Messages about the agent wait until that entry is stored.
     pub(crate) written: Option<LogIndex>,
-    /// Whether it registered in this term, so that the table of tasks holds all of its tasks.
+    /// Whether the agent has registered in this term. Only then does the master know all its tasks.
     pub(crate) known: bool,
-    /// Its tasks that are not over and acknowledged, and how many of them use resources.
+    /// The agent's tasks. A task stays here until its end is acknowledged.
     pub(crate) tasks: BTreeSet<TaskKey>,
+    /// The number of tasks that use resources.
     pub(crate) active_tasks: u32,
-    /// Its tasks that were lost when it did not answer any more.
+    /// The number of tasks in the state UNREACHABLE.
     pub(crate) lost_tasks: u32,
-    /// Tasks that it holds for nobody, and was told to end.
+    /// The tasks that no framework waits for. The agent was told to kill them.
     pub(crate) orphans: BTreeMap<TaskKey, Orphan>,
     pub(crate) executors: BTreeMap<(FrameworkId, ExecutorId), AgentExecutor>,
-    /// Tasks of frameworks' own executors on which it has not reported yet.
+    /// The tasks of each custom executor on which the agent has not reported yet.
     pub(crate) under_way: BTreeMap<(FrameworkId, ExecutorId), BTreeSet<TaskId>>,
-    /// The result of [`Agent::unused`] at the last [`super::Agents::account`]. Offers come and go without changing it.
+    /// The result of [`Agent::unused`] at the last [`super::Agents::account`]. Offers do not change it.
     pub(crate) unused: Resources,
     pub(crate) used: Resources,
     pub(crate) services: crate::effect::ServiceUse,
     pub(crate) borrowed: Borrowed,
     pub(crate) offered: Resources,
-    /// What its earmarks keep. It is not free.
+    /// The resources that the agent's earmarks keep. They are not part of `free`.
     pub(crate) kept: Resources,
     pub(crate) free: Resources,
-    /// Whether the planner has earmarks here, which must be filled after each change.
+    /// Whether the planner has earmarks on this agent. They must be filled after each change.
     pub(crate) has_earmarks: bool,
-    /// The parts of its free resources in which unused guarantees are kept.
+    /// The parts of the free resources that are kept for unused guarantees.
     pub(crate) guarantees: Vec<GuaranteePart>,
-    /// The framework that has reserved it for a period, and the id of that demand.
+    /// The framework that has reserved the agent for a period, and the id of its demand.
     pub(crate) reserved_for: Option<(FrameworkId, String)>,
-    /// Whether it is in [`super::Agents::offerable`].
+    /// Whether the agent is in [`super::Agents::offerable`].
     pub(super) is_listed: bool,
-    /// Oldest first.
+    /// The outstanding offers, the oldest first.
     pub(crate) offers: SmallVec<OfferId, 1>,
     pub(crate) filters: Map<(FrameworkId, Role), Filter>,
     pub(crate) refusals: Refusals,
-    /// Kills that it may not have got.
+    /// The kills whose tasks have not ended yet. The master sends them again when the agent registers.
     pub(crate) kills: BTreeMap<TaskKey, KillPolicy>,
     pub(crate) liveness: Liveness,
 }
 
-/// A reservation made at run time.
+/// A dynamic reservation.
 #[derive(Debug, Clone)]
 pub(crate) struct Reserved {
     pub(crate) info: Arc<ReservationInfo>,
-    /// Its owner.
+    /// The reservation's owner.
     pub(crate) by: Principal,
-    /// Whether a scheduler has made it, instead of an operator. None: unknown.
+    /// Whether a scheduler made the reservation, and not an operator. `None` means that this is unknown.
     pub(crate) by_scheduler: Option<bool>,
-    /// The framework that has made it. It may have ended since.
+    /// The framework that made the reservation. That framework may have been removed since.
     pub(crate) framework: Option<FrameworkId>,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Liveness {
+    /// The number of the latest ping.
     pub(crate) number: u64,
     pub(crate) unanswered: u32,
-    /// When the next ping was due although the last one had no answer.
+    /// When the master first found an earlier ping unanswered as the next one was due.
     pub(crate) silent_since: Option<Wall>,
     pub(crate) timer: Option<TimerKey>,
 }
 
-/// What a framework does not want to be offered of an agent.
+/// The resources of an agent that a framework has declined for a while.
 #[derive(Debug)]
 pub(crate) struct Filter {
     pub(crate) refused: Resources,
     pub(crate) timer: TimerKey,
-    /// Its scheduler did not refuse it: it let the offer expire.
+    /// Whether the scheduler let the offer expire, instead of declining it.
     pub(crate) ignored: bool,
 }
 
@@ -177,8 +181,8 @@ impl Agent {
         }
     }
 
-    /// Puts a reservation in the place of the one with this id, or ends that. The data of volumes that are no more has to
-    /// go. Afterwards the total has to be counted.
+    /// Replaces the reservation with this id, or ends it if `reserved` is `None`. The volumes that it loses are marked
+    /// for removal. The caller must call [`Agent::count_total`] afterwards.
     pub(crate) fn reserve(&mut self, id: &ReservationId, reserved: Option<Reserved>) {
         if let Some(old) = self.reservations.remove(id) {
             let kept = reserved.as_ref().map(|reserved| &reserved.info.volumes);
@@ -192,13 +196,14 @@ impl Agent {
         }
     }
 
-    /// Counts anew what it has, after its description or its reservations changed.
+    /// Recomputes `total` after a change of the agent's description or reservations.
     pub(crate) fn count_total(&mut self) {
         let reservations = self.reservations.values().map(|reserved| &*reserved.info);
         self.total = ReservationInfo::apply(&self.info.resources, reservations);
     }
 
-    /// All it would have if the reservation of this id were this one, or none.
+    /// Computes the total that the agent would have if `changed` replaced the reservation with this id. `None` stands
+    /// for the end of that reservation.
     pub(crate) fn total_with(&self, id: &ReservationId, changed: Option<&ReservationInfo>) -> Resources {
         let mut reservations: BTreeMap<&ReservationId, &ReservationInfo> =
             self.reservations.iter().map(|(id, reserved)| (id, &*reserved.info)).collect();
@@ -209,17 +214,17 @@ impl Agent {
         ReservationInfo::apply(&self.info.resources, reservations.into_values())
     }
 
-    /// What neither its tasks nor its executors use.
+    /// Computes the resources that no task or executor uses.
     pub(crate) fn unused(&self) -> Resources {
         unused(&self.total, &self.used).minus(&self.borrowed.among(&self.total))
     }
 
-    /// Resources of the agent that may be offered now.
+    /// Computes the resources that may be offered now.
     pub(crate) fn offerable(&self) -> Resources {
         self.offerable_of(&self.unused()).minus(&self.kept)
     }
 
-    /// Whether the task has been told to stop. A new leader only knows that from its state.
+    /// Whether the task has been told to stop. A new leader only learns that from the task's state.
     pub(crate) fn is_stopping(&self, key: &TaskKey, task: &crate::tasks::Task) -> bool {
         task.state() == proto_types::TaskState::Killing || self.kills.contains_key(key)
     }
@@ -245,19 +250,19 @@ impl Agent {
         self.active_tasks + self.lost_tasks == 0 && self.orphans.is_empty()
     }
 
-    /// Whether its resources may be offered and used: it is there, it works, and no operator wants it otherwise.
+    /// Whether the agent's resources may be offered and used. It must be connected, active and not broken.
     pub(crate) fn may_be_offered(&self) -> bool {
         self.state == AgentState::Connected
             && self.duty == AdminState::Active
             && stopping_all_work(&self.conditions.present).is_none()
     }
 
-    /// Whether its resources count as the cluster's.
+    /// Whether the agent's resources count towards the cluster's total.
     pub(crate) fn counts(&self) -> bool {
         matches!(self.state, AgentState::Connected | AgentState::Disconnected)
     }
 
-    /// The filter that keeps `resources` from the framework.
+    /// Returns the filter that withholds `resources` from the framework, if there is one.
     pub(crate) fn filtered(&self, framework: &FrameworkId, role: &Role, resources: &Resources) -> Option<&Filter> {
         self.filters.get(&(framework.clone(), role.clone())).filter(|filter| filter.refused.contains(resources))
     }

@@ -8,23 +8,24 @@ use proto_types::{
 };
 use std::collections::BTreeSet;
 
-/// An image that is too large for so many agents is the fault of its task.
+/// If an image is too large for this many agents, its task is at fault.
 const IMAGE_AGENTS_MAX: usize = 3;
 
 #[derive(Debug, Default)]
 pub(crate) struct Conditions {
-    /// As the agent has sent them. Some may be the mistake of a user.
+    /// The conditions as the agent has sent them. Some may result from a user's mistake.
     pub(super) reported: Vec<AgentCondition>,
-    /// Those that count, the worst first.
+    /// The conditions that the master blames on the machine, the worst first.
     pub(crate) present: Vec<AgentCondition>,
     /// When a failing condition last began or ended.
     pub(super) since: Wall,
-    /// The frameworks that have launched a task in spite of them. They get no offers until the conditions change.
+    /// The frameworks that have tried to launch a task despite the conditions. They get no offers of this agent until
+    /// the conditions change.
     pub(crate) ignored_by: BTreeSet<FrameworkId>,
 }
 
 impl Conditions {
-    /// Those that keep some work away.
+    /// Lists the conditions that keep some work away, and omits warnings.
     pub(crate) fn failing(&self) -> impl Iterator<Item = &AgentCondition> {
         self.present.iter().filter(|condition| !condition.kind.is_warning())
     }
@@ -40,7 +41,8 @@ impl Master {
         self.review_conditions(id);
     }
 
-    /// Decides which conditions count. Offers carry them, so a change replaces the agent's offers.
+    /// Decides which conditions are the machine's fault. Offers carry the conditions, so a change rescinds the agent's
+    /// offers.
     pub(super) fn review_conditions(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.get(id) else { return };
         let reported = agent.conditions.reported.iter().filter(|condition| self.is_machine_fault(condition));
@@ -64,7 +66,8 @@ impl Master {
         self.planner.mark_guarantees_outdated();
     }
 
-    /// If the whole cluster lacks what a task names, the task is at fault, and waiting would not help it.
+    /// Whether the machine is to blame for a condition. If the whole cluster lacks something that a task needs, the
+    /// task is at fault, and waiting would not help.
     fn is_machine_fault(&self, condition: &AgentCondition) -> bool {
         let has_engine = |agent: &Agent| agent.counts() && agent.info.attributes.named(DOCKER_ENGINE).next().is_some();
         match condition.kind {
@@ -80,7 +83,8 @@ impl Master {
         }
     }
 
-    /// Agents report such a launch as FAILED, because only the master can compare machines.
+    /// Turns a failed launch into DROPPED if the machine is to blame. Agents report it as FAILED, because only the
+    /// master can compare machines.
     pub(crate) fn drop_if_machine_fault(&self, status: &mut TaskStatus) {
         match status.machine_fault() {
             Some(fault) if self.is_machine_fault(&fault) => status.state = TaskState::Dropped,
@@ -89,7 +93,8 @@ impl Master {
         }
     }
 
-    /// The condition that keeps a task away from an agent. `executor` is the custom one that has to start for it.
+    /// Returns the condition that keeps a task off an agent. `executor` is the custom executor that must start for the
+    /// task.
     pub(crate) fn condition_against(
         &self,
         agent: &AgentId,

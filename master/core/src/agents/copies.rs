@@ -1,7 +1,7 @@
 //! Refuses a copy of an agent's disk while the original answers.
 //!
-//! A copy registers like the original after a reboot, whose old link may still look open. So the master pings that link,
-//! and lets the newcomer wait until the ping is answered or the link is given up.
+//! A copy registers just like the original after a reboot, when the old link may still look open. So the master pings
+//! the old link. The newcomer must retry until that ping is answered or the link times out.
 
 use crate::{Body, LinkId, Master};
 use proto_types::{
@@ -14,7 +14,7 @@ use std::{collections::BTreeMap, time::Duration};
 /// A refused copy tries again well within this time.
 const FORGET_AFTER: Duration = Duration::from_secs(30);
 
-/// The most newcomers that are told apart.
+/// The master tracks at most this many newcomers for each agent.
 const NEWCOMERS_MAX: usize = 16;
 
 #[derive(Debug, Default)]
@@ -23,9 +23,9 @@ pub(crate) struct Copies {
     own_boot: String,
     /// The number of the first ping after each newcomer's arrival, by its boot id.
     pings: BTreeMap<String, u64>,
-    /// The highest number of a ping with an answer.
+    /// The number of the latest answered ping.
     answered: u64,
-    /// When a copy was last refused.
+    /// When the master last refused a copy, and the condition that reports it.
     refused: Option<(Monotonic, AgentCondition)>,
 }
 
@@ -41,7 +41,7 @@ impl Copies {
 }
 
 impl Master {
-    /// Ends the link of a registration that may come from a copy, and says whether it did.
+    /// Closes the link of a registration that may come from a copy. Returns whether it closed the link.
     pub(super) fn refuse_copy(&mut self, link: LinkId, registration: &Registration) -> bool {
         let Some(id) = &registration.id else { return false };
         let boot = &registration.boot;

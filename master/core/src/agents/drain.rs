@@ -15,8 +15,8 @@ use std::{
 };
 
 impl Master {
-    /// Has no more offers made of the agent. One that drains or is drained has none made anyway; if that was for its
-    /// maintenance, it stays so when that ends.
+    /// Stops offering the agent's resources. If the agent drains or is drained for maintenance, it now stays out of
+    /// service after the maintenance.
     pub(crate) fn deactivate(&mut self, id: &AgentId, principal: &Principal) -> Option<LogIndex> {
         let agent = self.agents.get(id)?;
         if let Some(mut drain) = agent.duty.drain().filter(|drain| drain.maintenance) {
@@ -32,7 +32,7 @@ impl Master {
         Some(written)
     }
 
-    /// Has the agent offered again. What has been told to end still does; maintenance that has begun is over.
+    /// Puts the agent back into service, and ends maintenance that has begun. Tasks that were told to stop still stop.
     pub(crate) fn reactivate(&mut self, id: &AgentId, principal: &Principal) -> Option<LogIndex> {
         let agent = self.agents.get(id)?;
         let mut written = agent.written;
@@ -66,7 +66,7 @@ impl Master {
         written
     }
 
-    /// Goes on with the agent's drain when it comes back. If it has tasks although it was drained, that begins anew.
+    /// Continues the drain of an agent that has registered again. If a drained agent brings tasks, its drain restarts.
     pub(crate) fn drain_again(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.get(id) else { return };
         match agent.duty {
@@ -78,7 +78,7 @@ impl Master {
         }
     }
 
-    /// Takes back what of the agent is offered, and has nothing more offered.
+    /// Records a log entry that has changed what the agent may offer, and rescinds the agent's offers.
     pub(crate) fn rescind_agent_offers(&mut self, id: &AgentId, written: LogIndex) {
         let Some(agent) = self.agents.change(id) else { return };
         agent.written = Some(written);
@@ -94,7 +94,7 @@ impl Master {
         self.agents.account(id);
     }
 
-    /// Sets the clock of the agent's drain. Within a term it is not moved by changes of the wall clock.
+    /// Sets the timer for the drain's deadline. Within a term, changes of the wall clock do not move it.
     pub(crate) fn arm_drain(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.change(id) else { return };
         self.timers.cancel(agent.drain_timer.take());
@@ -112,18 +112,19 @@ impl Master {
         self.kill_for_drain(id);
     }
 
-    /// Stores the policy of the framework's latest scheduler. A new leader needs it before that scheduler returns.
+    /// Stores the drain policy of the framework's latest scheduler. A new leader needs the policy before that scheduler
+    /// returns.
     pub(crate) fn set_drain_policy(&mut self, id: &FrameworkId, policy: DrainPolicy) {
         let Some(framework) = self.frameworks.change(id).filter(|one| one.drain_policy != policy) else { return };
         let before = std::mem::replace(&mut framework.drain_policy, policy);
         framework.written = Some(self.out.append(&framework.principal, framework.fact()));
         if before != DrainPolicy::StopTasks {
-            // The new scheduler may not move the tasks that were left to the old one.
+            // Drains have spared the old scheduler's tasks, and the new policy may no longer allow that.
             self.agents.draining.clone().iter().for_each(|agent| self.kill_for_drain(agent));
         }
     }
 
-    /// Whether the drain of the task's agent leaves it to its framework for now.
+    /// Whether the agent's drain still leaves it to the framework to stop this task.
     pub(crate) fn is_kept(&self, agent: &Agent, key: &TaskKey) -> bool {
         let (Some(drain), Some(framework)) = (agent.duty.drain(), self.frameworks.get(&key.framework)) else {
             return false;
@@ -131,21 +132,22 @@ impl Master {
         framework.drain_policy.keeps_tasks(drain) && !framework.removed && !is_overdue(agent, drain)
     }
 
-    /// Tells a draining agent to end its tasks, except those that their frameworks keep until the deadline. It is told
-    /// again whenever it comes back, until none is left.
+    /// Tells a draining agent to kill its tasks, except those that their frameworks keep until the deadline. The master
+    /// repeats this whenever the agent registers again.
     pub(crate) fn kill_for_drain(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.get(id) else { return };
         let AdminState::Draining(drain) = agent.duty else { return };
+        // An agent without a link gets the kills when it registers again.
         let Some(link) = agent.link else { return };
         let after = agent.written;
-        // At the deadline the grace is not only short: no executor may hold what is left any longer.
+        // After the deadline, `max_grace` is zero too, so that no executor can delay the kill.
         let (policy, max_grace) = if is_overdue(agent, drain) {
             (KillPolicy::HARD, Some(Duration::ZERO))
         } else {
             (KillPolicy::default(), drain.max_grace)
         };
         let mut kills: BTreeMap<FrameworkId, Vec<TaskId>> = BTreeMap::new();
-        // A task that its framework is stopping already gets the drain's limit too.
+        // If the framework is already stopping a task, the drain's `max_grace` applies to that task too.
         let is_due = |key: &TaskKey| !self.is_kept(agent, key) || agent.kills.contains_key(key);
         for key in self.tasks_of_agent(id).into_iter().filter(is_due).chain(agent.orphans.keys().cloned()) {
             kills.entry(key.framework).or_default().push(key.task);
@@ -156,7 +158,7 @@ impl Master {
         }
     }
 
-    /// Notes which draining agents have no task any more.
+    /// Marks draining agents as drained once they have no tasks.
     pub(crate) fn conclude_drains(&mut self) {
         if self.agents.draining.is_empty() {
             return;
@@ -179,8 +181,8 @@ impl Master {
         }
     }
 
-    /// Whether nothing runs on a draining agent, and we have it from itself. If it is to be gone, its frameworks have to
-    /// know too, as long as there is time: the agent does not keep for them what they have not acknowledged.
+    /// Whether a draining agent is connected and idle. If it will be marked as gone, the master also waits until
+    /// frameworks have acknowledged its last updates, or until the deadline. A gone agent cannot resend updates.
     fn is_drained(&self, id: &AgentId) -> bool {
         let Some(agent) = self.agents.get(id).filter(|agent| agent.state == AgentState::Connected) else {
             return false;
@@ -189,7 +191,7 @@ impl Master {
         agent.is_idle() && !agent.duty.drain().is_some_and(waits)
     }
 
-    /// The update as frameworks are told it: a task that is killed on an agent that drains is killed because of that.
+    /// Sets the reason of a KILLING or KILLED update to `AgentDraining` if the agent drains.
     pub(crate) fn with_cause(&self, agent: &AgentId, mut status: TaskStatus) -> TaskStatus {
         let drains = self.agents.get(agent).is_some_and(|agent| agent.duty.drain().is_some());
         if drains && matches!(status.state, TaskState::Killing | TaskState::Killed) {
@@ -199,7 +201,7 @@ impl Master {
     }
 }
 
-/// Whether the agent's tasks have had their time.
+/// Whether the deadline of the agent's drain has passed.
 fn is_overdue(agent: &Agent, drain: Drain) -> bool {
     drain.deadline.is_some() && agent.drain_timer.is_none()
 }

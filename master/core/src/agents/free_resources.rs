@@ -2,8 +2,9 @@
 
 use proto_types::{Resources, resources::Value};
 
-/// What is left of `total`. More may be used of a kind than there is: the agent has shrunk since, or nobody remembers the
-/// reservation, because the registry was lost. It is taken from what is for everybody, and then from what is idle.
+/// Subtracts `used` from `total`. Tasks may use more than the agent has, if the agent has shrunk or their reservation
+/// was lost with the registry. The excess is taken from the unreserved resources first, and then from idle
+/// reservations.
 pub(crate) fn unused(total: &Resources, used: &Resources) -> Resources {
     let left = total.minus(used);
     if total.contains(used) {

@@ -12,12 +12,12 @@ use proto_types::{
 };
 use std::time::Duration;
 
-/// The least part of [`crate::Config::gone_after`] that a leader waits by its own clock before it gives up an agent that
-/// is unreachable since before: a wall clock that jumps ahead says nothing about agents.
+/// A new leader waits at least this fraction of [`crate::Config::gone_after`] for an agent that was already
+/// unreachable. Otherwise a wall clock that jumps ahead would remove agents at once.
 const GONE_AFTER_DIVISOR: u32 = 14;
 
 impl Master {
-    /// Sets when an agent that is unreachable is given up, if it stays away for so long.
+    /// Sets the timer that marks an unreachable agent as gone.
     pub(crate) fn arm_gone_timeout(&mut self, id: &AgentId, left: Duration) {
         let timer = self.timers.set(self.now.monotonic + left, Timer::GoneTimeout(id.clone()));
         if let Some(agent) = self.agents.change(id) {
@@ -25,14 +25,14 @@ impl Master {
         }
     }
 
-    /// How long a new leader waits for an agent that is unreachable since then.
+    /// Computes how long a new leader still waits for an agent that became unreachable at `since`.
     pub(crate) fn gone_timeout_left(&self, since: Wall) -> Duration {
         let away = Duration::from_millis(self.now.wall.0.saturating_sub(since.0));
         self.config.gone_after.saturating_sub(away).max(self.config.gone_after / GONE_AFTER_DIVISOR)
     }
 
-    /// The agent has been unreachable for so long that nobody waits for it any more. This is also what ends the doubt
-    /// about tasks that nobody knows of but that it might hold.
+    /// Marks an agent as gone because it has been unreachable for too long. The master then no longer expects unknown
+    /// tasks from it.
     pub(crate) fn on_gone_timeout(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.get(id).filter(|agent| agent.state == AgentState::Unreachable) else {
             return;
@@ -46,8 +46,8 @@ impl Master {
         self.end_agent(id, &Principal::anonymous(), &message, lost);
     }
 
-    /// Has the agent be gone: its tasks are reported so, and if it is there after all it is told to end them. Its id is
-    /// dead.
+    /// Marks the agent as gone at an operator's request, and reports its tasks as gone. If the agent is still running,
+    /// it is refused and kills its tasks. Its id can never be used again.
     pub(crate) fn mark_gone(&mut self, id: &AgentId, principal: &Principal) -> Option<LogIndex> {
         let agent = self.agents.get(id)?;
         if agent.state == AgentState::Gone {
@@ -91,8 +91,8 @@ impl Master {
         Some(written)
     }
 
-    /// Forgets agents that have been gone for long, and the oldest if there are too many. One with tasks of which a
-    /// framework has still to be told stays.
+    /// Forgets agents that have been gone for long, and the oldest ones if there are too many. An agent stays while the
+    /// end of one of its tasks is unacknowledged.
     pub(crate) fn forget_gone(&mut self) {
         let age = u64::try_from(self.config.gone_agents_age.as_millis()).unwrap_or(u64::MAX);
         let excess = self.agents.gone.len().saturating_sub(self.config.gone_agents_max);

@@ -11,16 +11,16 @@ use proto_types::{
 };
 use std::collections::BTreeSet;
 
-/// When more than one in so many of the agents is missing at once, the fault is likelier on our side of the network:
-/// they are then marked one by one.
+/// If more than one in this many agents is missing, the master's own network is probably at fault. The master then
+/// marks only one agent as unreachable per ping interval.
 const MASS_FRACTION: usize = 5;
 
-/// How an agent was counted before it was given up.
+/// How the roles' totals counted an agent before it became unreachable or gone.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct CountedAs {
-    /// Its resources count towards the cluster's.
+    /// Whether the agent's resources counted towards the cluster's total.
     counted: bool,
-    /// It was known to the master before and expected back, with all that it has perhaps in use.
+    /// Whether the master expected the agent back after a failover, and assumed that all its resources were in use.
     expected: bool,
 }
 
@@ -30,11 +30,11 @@ impl CountedAs {
     }
 }
 
-/// How many agents were missing when last one was due to be marked.
+/// How many agents were missing when the master last had to decide whether to mark one as unreachable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct MissingAgents {
     at: Monotonic,
-    /// Agents that should be here.
+    /// The number of agents that should be connected.
     pub agents: usize,
     pub missing: usize,
 }
@@ -78,7 +78,7 @@ impl Master {
         self.review_demands();
     }
 
-    /// This master stalled: what it did not hear meanwhile says nothing about the agents.
+    /// Restarts the agents' timeouts after this master has stalled. Silence during the stall says nothing about them.
     fn restart_clocks(&mut self) {
         let ids: Vec<AgentId> = self.agents.iter().map(|(id, _)| id.clone()).collect();
         let window = self.config.ping_interval * self.config.ping_misses;
@@ -116,7 +116,7 @@ impl Master {
             return;
         }
         self.note_silence(id, is_late);
-        // An agent that may not be marked yet is asked on: it may answer meanwhile.
+        // If the agent may not be marked yet, the pings continue, because it may still answer.
         let Some(agent) = self.agents.change_unseen(id) else { return };
         agent.liveness.number += 1;
         agent.liveness.unanswered = (agent.liveness.unanswered + 1).min(misses);
@@ -137,7 +137,8 @@ impl Master {
         }
     }
 
-    /// Shows a frozen agent long before it counts as unreachable, because requests to its tasks fail meanwhile.
+    /// Records whether an agent is silent. Users see this long before the agent counts as unreachable, because requests
+    /// to its tasks already fail.
     fn note_silence(&mut self, id: &AgentId, is_silent: bool) {
         if self.agents.get(id).is_some_and(|agent| agent.liveness.silent_since.is_some() != is_silent)
             && let Some(agent) = self.agents.change(id)
@@ -146,7 +147,7 @@ impl Master {
         }
     }
 
-    /// An agent that has no link did not come back in time.
+    /// Handles an agent without a link that has not registered again in time.
     fn on_missing(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.change(id) else { return };
         agent.liveness.timer = None;
@@ -164,7 +165,7 @@ impl Master {
         self.mark_unreachable(id);
     }
 
-    /// Whether an agent may be marked now, or should wait because too many are missing at once.
+    /// Whether the master may mark an agent as unreachable now. It has to wait if too many agents are missing at once.
     fn may_mark_now(&mut self) -> bool {
         if self.missing_agents.is_none_or(|missing_agents| missing_agents.at != self.now.monotonic) {
             self.missing_agents = Some(self.count_missing_agents());
@@ -186,7 +187,7 @@ impl Master {
         })
     }
 
-    /// How many of the agents are missing, if that are so many that they are marked one by one.
+    /// Returns the number of missing agents, if so many are missing that the master marks them one at a time.
     #[must_use]
     pub fn many_missing_agents(&self) -> Option<MissingAgents> {
         self.missing_agents.filter(|missing_agents| missing_agents.is_mass())
@@ -226,7 +227,8 @@ impl Master {
         self.report_agent_lost(id, &message, lost);
     }
 
-    /// Gives up what was bound to the agent: its link, its offers and filters, and what its executors and orphans use.
+    /// Releases an unreachable or gone agent's link, offers and filters, and the resources of its executors and
+    /// orphans.
     pub(crate) fn detach(&mut self, id: &AgentId, was: CountedAs) {
         let Some(agent) = self.agents.change(id) else { return };
         let link = agent.link.take();
@@ -253,7 +255,7 @@ impl Master {
         self.agents.account(id);
     }
 
-    /// Tells frameworks that the agent is lost, and what becomes of each of their tasks there.
+    /// Tells frameworks that the agent is lost. `lost` makes the update for each of their tasks on it.
     pub(crate) fn report_agent_lost(&mut self, id: &AgentId, message: &str, lost: impl Fn(TaskId) -> TaskStatus) {
         let written = self.agents.get(id).and_then(|agent| agent.written);
         let mut frameworks = BTreeSet::new();

@@ -1,5 +1,5 @@
-//! Maintenance windows. Offers announce the window, the agent is drained when it begins, and is offered again when it
-//! ends.
+//! Maintenance windows. Offers announce the window. The master drains the agent when the window begins, and offers it
+//! again when the window ends.
 
 use crate::{LogIndex, Master};
 use proto_types::{
@@ -14,7 +14,7 @@ use proto_types::{
 pub(super) const PILOT_ENDS: &str = "pilot_ends";
 
 impl Master {
-    /// Plans the agent's maintenance, in the stead of what was planned before.
+    /// Plans the agent's maintenance, and replaces any earlier plan.
     pub(crate) fn schedule_maintenance(
         &mut self,
         id: &AgentId,
@@ -32,7 +32,7 @@ impl Master {
         let fact = Fact::AgentMaintenanceScheduled { agent: id.clone(), unavailability };
         let written = self.out.append(principal, fact);
         self.agents.set_unavailability(id, Some(unavailability), principal);
-        // Whoever holds offers has to hear of it: they are made anew.
+        // Offers announce the window, so the outstanding ones must be made again.
         self.rescind_agent_offers(id, written);
         self.keep_maintenance();
         self.agents.get(id)?.written
@@ -54,7 +54,7 @@ impl Master {
         }
     }
 
-    /// Begins and ends what is due.
+    /// Begins and ends the maintenance windows that are due.
     pub(crate) fn keep_maintenance(&mut self) {
         while let Some((edge, id)) = self.agents.maintenance.first().cloned()
             && edge <= self.now.wall
@@ -73,11 +73,11 @@ impl Master {
             self.end_maintenance(id, &principal);
         } else if duty.drain().is_none() {
             let mut drain = Drain::default();
-            // An agent that an operator deactivated is not offered again by the end of its maintenance.
+            // If an operator has deactivated the agent, it stays out of service after the maintenance.
             drain.maintenance = duty == AdminState::Active;
             self.drain(id, &principal, drain);
         } else if let AdminState::Draining(mut drain) = duty {
-            // Jobs had their time until the maintenance.
+            // Jobs may only finish until the maintenance begins.
             drain.let_jobs_finish = false;
             self.drain(id, &principal, drain);
         }

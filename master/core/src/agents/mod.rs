@@ -42,23 +42,24 @@ use std::{
 pub(crate) struct Agents {
     by_id: Table<AgentId, Agent>,
     links: BTreeMap<LinkId, AgentId>,
-    /// Those that have not registered in this term and are not gone.
+    /// The agents that have not registered in this term and are not gone.
     unregistered: BTreeSet<AgentId>,
-    /// Those with something to offer, and some that had it. An offer that is declined does not change this set.
+    /// The agents with free resources, and some that no longer have any. [`Agents::first_offerable`] removes those
+    /// lazily, so that a declined offer does not change this set.
     offerable: BTreeSet<AgentId>,
-    /// Those of which a round of allocation must look at anew.
+    /// The agents that the next allocation round must examine.
     pub(crate) dirty: BTreeMap<AgentId, Handle>,
-    /// Those whose earmarks have to be filled again.
+    /// The agents whose earmarks must be filled again.
     pub(crate) to_keep: BTreeSet<AgentId>,
     pub(crate) touched: Touched<AgentId>,
     pub(crate) draining: BTreeSet<AgentId>,
-    /// Those whose drain or maintenance has changed since schedulers were last told.
+    /// The agents whose drain or maintenance has changed since the master last told the schedulers.
     pub(crate) notices_due: BTreeSet<AgentId>,
-    /// When maintenance begins or ends.
+    /// The times at which maintenance windows begin or end.
     pub(crate) maintenance: BTreeSet<(Wall, AgentId)>,
-    /// Those that are gone, oldest first.
+    /// The gone agents, the oldest first.
     pub(crate) gone: BTreeSet<(Wall, AgentId)>,
-    /// What is free for everybody, over all agents.
+    /// The free unreserved resources of all agents together.
     pub(crate) free: Quantities,
 }
 
@@ -72,29 +73,30 @@ impl Agents {
         self.by_id.select(handle);
     }
 
+    /// Returns the agent for a change, and marks it so that its new view is published.
     pub(crate) fn change(&mut self, id: &AgentId) -> Option<&mut Agent> {
         let agent = self.by_id.get_mut(id)?;
         self.touched.insert(id.clone());
         Some(agent)
     }
 
-    /// The agent, for a change that its view doesn't show.
+    /// Returns the agent for a change that does not affect its view.
     pub(crate) fn change_unseen(&mut self, id: &AgentId) -> Option<&mut Agent> {
         self.by_id.get_mut(id)
     }
 
-    /// Whether some agent of the registry still has time to return to this master.
+    /// Whether some agent of the registry still has time to register with this leader.
     pub(crate) fn are_awaited(&self) -> bool {
         self.unregistered.iter().filter_map(|id| self.get(id)).any(|agent| agent.state == AgentState::Recovered)
     }
 
-    /// Whether some agent has not returned to this master, although it was reachable when the term began.
+    /// Whether this leader has marked an agent as unreachable that never registered with it.
     pub(crate) fn have_failed_to_return(&self, term_began: Wall) -> bool {
         let mut missing = self.unregistered.iter().filter_map(|id| self.get(id));
         missing.any(|agent| agent.state == AgentState::Unreachable && agent.since >= term_began)
     }
 
-    /// Whether tasks may run on some agent that this master does not know of.
+    /// Whether some agent has not registered in this term, so that it may run tasks that this master does not know.
     pub(crate) fn may_hold_unknown_tasks(&self) -> bool {
         !self.unregistered.is_empty()
     }
@@ -105,7 +107,7 @@ impl Agents {
         self.by_id.insert(id, agent);
     }
 
-    /// Takes the agent out; nobody hears of it any more.
+    /// Removes the agent from the table and from its indexes.
     pub(crate) fn remove(&mut self, id: &AgentId) -> Option<Agent> {
         let agent = self.by_id.remove(id)?;
         self.offerable.remove(id);
@@ -153,7 +155,7 @@ impl Agents {
         }
     }
 
-    /// The agent is gone for good: nothing is wanted of it or planned for it any more.
+    /// Marks the agent as gone. This also ends its reservations, its drain and its maintenance.
     pub(crate) fn set_gone(&mut self, id: &AgentId, since: Wall, by: &Principal) {
         let Some(agent) = self.change(id) else { return };
         agent.state = AgentState::Gone;
@@ -188,12 +190,13 @@ impl Agents {
         self.links.remove(&link)
     }
 
-    /// Computes anew what is free on the agent, and marks it for allocation.
+    /// Recomputes the agent's free resources, and marks the agent for allocation.
     pub(crate) fn account(&mut self, id: &AgentId) {
         self.account_after(id, |agent| agent.unused = agent.unused());
     }
 
-    /// The same after a change of the agent's offers.
+    /// Applies `change`, and then acts like [`Agents::account`], but does not recompute [`Agent::unused`]. That is
+    /// enough after a change of offers or earmarks.
     pub(crate) fn account_after(&mut self, id: &AgentId, change: impl FnOnce(&mut Agent)) {
         let Some(agent) = self.by_id.get_mut(id) else { return };
         change(agent);
@@ -229,7 +232,7 @@ impl Agents {
         }
     }
 
-    /// The first agent in a range of ids that has something to offer.
+    /// Returns the first agent in a range of ids that has free resources.
     pub(crate) fn first_offerable(&mut self, range: (Bound<&AgentId>, Bound<&AgentId>)) -> Option<AgentId> {
         loop {
             let id = self.offerable.range::<AgentId, _>(range).next()?.clone();
@@ -243,7 +246,7 @@ impl Agents {
     }
 }
 
-/// When something is to be done about what is planned.
+/// Lists the start of a maintenance window, and its end if it has one.
 fn maintenance_times(planned: Unavailability) -> impl Iterator<Item = Wall> {
     [planned.start].into_iter().chain(planned.end)
 }

@@ -22,12 +22,12 @@ impl Master {
         }
     }
 
-    /// Starts a new session with all agents that drain, have maintenance planned, or have had the framework's tasks.
+    /// Tells a new session about all agents that drain, have maintenance planned, or have run the framework's tasks.
     pub(crate) fn send_notice_snapshot(&mut self, framework: &FrameworkId) {
         if let Some(own) = self.frameworks.get(framework).filter(|one| wants_notices(one)).map(|one| &one.agents) {
             let is_affected = |agent: &Agent| agent.duty.drain().is_some() || agent.unavailability.is_some();
             let agents = self.agents.iter().filter(|(id, agent)| is_affected(agent) || own.contains(*id));
-            // A scheduler forgets the drains that the first event does not name.
+            // Draining agents go first, because a scheduler forgets the drains that the first event does not name.
             let mut agents: Vec<_> = agents.collect();
             agents.sort_by_key(|(_, agent)| (agent.duty.drain().is_none(), agent.unavailability.is_none()));
             self.notify(framework, &agents.into_iter().map(|(id, _)| id.clone()).collect::<Vec<_>>(), true);

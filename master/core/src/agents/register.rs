@@ -21,18 +21,18 @@ use std::{
     time::Duration,
 };
 
-/// Between two agents that come back, on average: a master takes in an agent with its connection and tasks in about
-/// this time. A few agents are back at once, ten thousand within two seconds and a half.
+/// The average time between two returning agents. A master needs about this long to register an agent with its tasks.
+/// So 10,000 agents return within 2.5 seconds.
 const REGISTRATION_PAUSE: Duration = Duration::from_micros(250);
 
-/// What comes of the tasks that an agent came with, once all were looked at: it has many, and what they have in common
-/// is done once.
+/// Collects the results of an agent's reported tasks. An agent may have many tasks, so the master applies the results
+/// once, after the last task.
 #[derive(Debug, Default)]
 struct RegisteredTasks {
-    /// Tasks that this master did not know.
+    /// The tasks that this master did not know.
     new: BTreeSet<TaskKey>,
     charges: Charges,
-    /// Frameworks for which there are updates.
+    /// The frameworks that have new updates.
     to_notify: BTreeSet<FrameworkId>,
 }
 
@@ -42,7 +42,7 @@ impl Master {
             if reason == RefusedReason::NotLeader {
                 self.on_later_epoch(&principal, registration.epoch);
             }
-            // It ends all that is its if it is told that it is gone: that has to be stored first.
+            // An agent that is refused as gone kills all its tasks, so that fact must be stored first.
             let written = registration.id.as_ref().and_then(|id| self.agents.get(id)).and_then(|agent| agent.written);
             self.out.send_agent(written, link, ToAgent::Refused { reason, message });
             self.out.push(written, Body::CloseLink(link));
@@ -50,7 +50,7 @@ impl Master {
         }
         let newest = registration.id.as_ref().and_then(|id| self.agents.get(id)).and_then(|agent| agent.link);
         if newest.is_some_and(|newest| link < newest) {
-            // What an agent said before it opened its present link comes late: its tasks were others then.
+            // This registration arrived late on an older link, so its list of tasks is outdated.
             self.out.push(None, Body::CloseLink(link));
             return;
         }
@@ -100,7 +100,7 @@ impl Master {
         self.agents.account(&id);
     }
 
-    /// Over how long agents should spread when they come back to another master.
+    /// The period over which agents should spread their registrations with the next leader.
     pub(super) fn reconnect_within(&self) -> Duration {
         let agents = u32::try_from(self.agents.iter().len()).unwrap_or(u32::MAX);
         REGISTRATION_PAUSE * agents
@@ -139,7 +139,8 @@ impl Master {
             );
             return Err((RefusedReason::NotLeader, message));
         }
-        // An agent that names this cluster was admitted to it: if it is not known, it was gone and is forgotten.
+        // An agent that names this cluster was once admitted. If the master does not know it, it was gone and has been
+        // forgotten.
         let gone = |id: &AgentId| match self.agents.get(id) {
             Some(agent) => agent.state == AgentState::Gone,
             None => registration.cluster.is_some() && !self.may_be_lost_agent(id),
@@ -162,7 +163,8 @@ impl Master {
         Ok(())
     }
 
-    /// Stores what is new about the agent, and takes it over.
+    /// Stores the agent's new or changed description, and marks the agent as connected. Returns the last log entry
+    /// about it.
     fn admit_agent(
         &mut self,
         id: &AgentId,
@@ -209,7 +211,7 @@ impl Master {
         written
     }
 
-    /// Binds the agent to its newest link; an older one is ended, and what was offered through it taken back.
+    /// Binds the agent to its new link. This closes the older link, and rescinds the agent's offers.
     fn link(&mut self, id: &AgentId, link: LinkId) {
         let due = self.now.monotonic + self.config.ping_interval;
         let ping = self.timers.set(due, Timer::Ping(id.clone()));
@@ -228,7 +230,7 @@ impl Master {
         self.clear_agent_filters(id);
     }
 
-    /// Notes where frameworks have something. What a dead one has has to end.
+    /// Records which frameworks have tasks or executors on the agent, and tells the agent to shut down removed ones.
     fn note_frameworks(&mut self, id: &AgentId, link: LinkId, executors: &[AgentExecutor], tasks: &[AgentTask]) {
         let of_tasks = tasks.iter().map(|task| &task.key.framework);
         let of_executors = executors.iter().map(|executor| &executor.framework);
@@ -243,7 +245,8 @@ impl Master {
         }
     }
 
-    /// Those of dead frameworks too use what they have until they end.
+    /// Replaces the agent's custom executors with the reported ones. Executors of removed frameworks count too, because
+    /// they use resources until they end.
     fn take_executors(&mut self, id: &AgentId, held: Vec<AgentExecutor>) {
         let custom = held.into_iter().filter(|executor| !executor.info.id.is_built_in());
         let executors: BTreeMap<_, _> =
@@ -263,7 +266,8 @@ impl Master {
         }
     }
 
-    /// Compares the agent's tasks with ours. What it has is so; what it does not have is no more.
+    /// Reconciles the master's tasks with those that the agent reports. The agent is right, so a task that it lacks has
+    /// ended.
     fn take_tasks(&mut self, id: &AgentId, held: Vec<AgentTask>, was_unreachable: bool) {
         let mut missing = self.agents.get(id).map(|agent| agent.tasks.clone()).unwrap_or_default();
         let mut done = Vec::new();
@@ -355,7 +359,7 @@ impl Master {
         }
     }
 
-    /// The agent came back without a task that was given to it.
+    /// Reports a task as DROPPED or GONE, because its agent has registered again without it.
     fn on_task_missing(&mut self, id: &AgentId, key: &TaskKey) {
         let Some(task) = self.frameworks.task(key) else { return };
         if task.state().is_terminal() {
@@ -388,8 +392,9 @@ impl Master {
     }
 
     pub(crate) fn on_link_closed(&mut self, link: LinkId) {
+        // The link has no agent if its registration was refused, or if the master has closed the link itself.
         let Some(id) = self.agents.unbind(link) else { return };
-        // What it did not answer before its link broke counts.
+        // Pings that were unanswered before the link broke count towards the timeout.
         let unanswered = self.agents.get(&id).map_or(0, |agent| agent.liveness.unanswered);
         let window = self.config.ping_interval * self.config.ping_misses.saturating_sub(unanswered);
         let missing = self.timers.set(self.now.monotonic + window, Timer::Missing(id.clone()));
@@ -416,7 +421,7 @@ impl Master {
         executor: ExecutorId,
         message: String,
     ) {
-        // For a launch that the agent has not heard of yet it starts the executor again.
+        // If a launch is on its way, the agent will start the executor again, so its resources stay charged.
         if !self.has_launch_under_way(id, &framework, &executor)
             && let Some(agent) = self.agents.change(id)
             && let Some(held) = agent.executors.remove(&(framework.clone(), executor.clone()))
@@ -427,12 +432,12 @@ impl Master {
         self.send_event(&framework, None, event);
     }
 
-    /// Whether the framework is torn down or was never registered: its tasks must end.
+    /// Whether the framework was removed or never registered. Its tasks must then be killed.
     pub(crate) fn is_dead(&self, framework: &FrameworkId) -> bool {
         self.frameworks.get(framework).is_none_or(|framework| framework.removed)
     }
 
-    /// The tasks that are or were last known to be on the agent and are not over.
+    /// Lists the agent's tasks that have not ended, as far as the master knows.
     pub(crate) fn tasks_of_agent(&self, id: &AgentId) -> Vec<TaskKey> {
         let tasks = self.agents.get(id).map(|agent| &agent.tasks).into_iter().flatten();
         let active = |key: &&TaskKey| self.frameworks.task(key).is_some_and(|task| !task.state().is_terminal());
@@ -450,7 +455,8 @@ mod tests {
         time::{Monotonic, Wall},
     };
 
-    /// What a master of version 0.3.1 answers an agent of this version, and whether it stores anything.
+    /// Registers an agent of this version with a master of 0.3.1. Returns the answer, and whether the master stores
+    /// anything.
     fn answer(version: &str) -> (ToAgent, bool) {
         let now = Now { monotonic: Monotonic(Duration::ZERO), wall: Wall(0) };
         let config = Config { version: "0.3.1".to_owned(), ..Config::default() };

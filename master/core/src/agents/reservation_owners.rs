@@ -1,8 +1,9 @@
-//! Decides whose a reservation is, and which tasks it serves.
+//! Decides who owns a reservation, and which tasks may use it.
 //!
-//! An operator's reservation serves its whole role. A scheduler's serves its owner, and tasks that name one of its
-//! volumes. Other users' schedulers see it, so that they can name a volume, until they try to take it for other work.
-//! While the framework that has made it keeps it, the owner's other frameworks count as strangers too.
+//! An operator's reservation serves its whole role. A scheduler's reservation serves its owner, and tasks that name one
+//! of its volumes. Other users' schedulers are offered it too, so that they can name a volume, until they try to use it
+//! for other work. While the framework that made a reservation keeps it, the owner's other frameworks are treated like
+//! those of other users.
 
 use crate::{
     Master,
@@ -20,14 +21,14 @@ use proto_types::{
 };
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-/// The longest default failover timeout of commands and pools, which never reserve.
+/// The longest default failover timeout of commands and pools. These frameworks never reserve resources.
 const COMMANDS_FAILOVER_MAX: Duration = Duration::from_secs(60);
 
-/// The reservations of its roles that a framework is offered. Later variants have more.
+/// Says which reservations of its roles a framework is offered. Each variant includes the ones before it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum OfferedReservations {
     OfOperators,
-    /// Also those of its own user.
+    /// The framework is also offered the reservations of its own user.
     Own,
     #[default]
     All,
@@ -38,13 +39,15 @@ impl Reserved {
         self.by_scheduler == Some(true)
     }
 
-    /// Each instance of a service has its own principal. A reservation from before the cluster was secured is anybody's.
+    /// Whether the principal owns the reservation. All services count as one owner, because each instance has its own
+    /// principal. Anybody owns a reservation from before the cluster was secured.
     pub(super) fn belongs_to(&self, principal: &Principal) -> bool {
         !self.by.is_verified() || self.by == *principal || self.by.is_service() && principal.is_service()
     }
 
-    /// The framework that keeps it from this other one. A named framework keeps its reservations until it ends. Any other
-    /// may return under a new id, so it only keeps those with volumes, and only while its scheduler is there.
+    /// Returns the framework that keeps this reservation from `other`. A named framework keeps its reservations until
+    /// it is removed. An unnamed one may return under a new id, so it only keeps reservations with volumes, and only
+    /// while its scheduler is connected or expected back.
     pub(super) fn keeper<'a>(&self, other: &Framework, frameworks: &'a Frameworks) -> Option<&'a Framework> {
         let id = self.framework.as_ref().filter(|id| other.info.id.as_ref() != Some(*id))?;
         let maker = frameworks.get(id).filter(|maker| !maker.removed)?;
@@ -73,7 +76,7 @@ impl Agent {
         self.reservations.get(reservation_id(resource)?)
     }
 
-    /// The part of these resources of the agent that the framework may be offered in the role.
+    /// Returns the part of `resources` that the framework may be offered in this role.
     pub(crate) fn usable(
         &self,
         resources: &Resources,
@@ -90,7 +93,8 @@ impl Agent {
         usable.iter().filter(is_offered).cloned().collect()
     }
 
-    /// Notes where a new task has its volumes, and adds their owners. The agent stores both beside the data.
+    /// Adds the owners and frameworks of a new task's volumes to its description, and records the volumes' use. The
+    /// agent stores this information beside the data.
     pub(crate) fn describe_volumes(&mut self, task: &mut Arc<TaskInfo>, frameworks: &Frameworks) {
         let owner = |one: &Resource| {
             let volume = one.kind.volume.as_ref()?;
@@ -118,14 +122,14 @@ fn reservation_id(resource: &Resource) -> Option<&ReservationId> {
     resource.kind.reservation.as_ref()?.id.as_ref()
 }
 
-/// The reservations that these tasks ask for by naming their volumes.
+/// Returns the reservations whose volumes these tasks name.
 pub(crate) fn named_by(tasks: &[Arc<TaskInfo>]) -> BTreeSet<ReservationId> {
     let all = tasks.iter().flat_map(|task| task.resources.iter());
     all.filter(|one| one.kind.volume.is_some()).filter_map(reservation_id).cloned().collect()
 }
 
 impl Cluster<'_> {
-    /// [`Agent::usable`] for a framework's id.
+    /// Like [`Agent::usable`], but takes the framework's id.
     pub(crate) fn usable_on(self, agent: &Agent, resources: &Resources, id: &FrameworkId, role: &Role) -> Resources {
         match self.frameworks.get(id) {
             Some(framework) => agent.usable(resources, framework, role, self.frameworks),
@@ -135,7 +139,7 @@ impl Cluster<'_> {
 }
 
 impl Master {
-    /// Checks that these resources of a task or an executor are of no reservation that is meant for other work.
+    /// Checks that a task or an executor uses no reservation that is meant for other work.
     pub(crate) fn check_reservations(
         &self,
         plan: &mut Plan,
@@ -155,7 +159,8 @@ impl Master {
         Err(reject(RejectionKind::Conflict, format!("{at}.resources"), message))
     }
 
-    /// An operator who changes a reservation, or reserves a volume again, does not take it from its owner.
+    /// Builds the record of a reservation that an operator makes. If the operator changes a reservation or reserves a
+    /// volume again, the earlier owner stays.
     pub(super) fn operators_reservation(&self, operator: &Principal, agent: &Agent, info: ReservationInfo) -> Reserved {
         let found = info.volumes.keys().find_map(|volume| agent.unreserved.get(volume));
         let old = agent.reservations.get(&info.id).filter(|old| old.info.role == info.role);
@@ -176,7 +181,8 @@ impl Master {
         reserved
     }
 
-    /// The framework may no longer keep its reservations, so its owner's other frameworks may be offered them.
+    /// Marks the agents with this framework's reservations for allocation. The framework may no longer keep them from
+    /// its owner's other frameworks.
     pub(crate) fn offer_reservations_again(&mut self, id: &FrameworkId) {
         if !self.frameworks.get(id).is_some_and(|framework| framework.has_reserved) {
             return;
@@ -199,8 +205,8 @@ impl Master {
         }
     }
 
-    /// Masters before 0.5 did not store who made a reservation. One that stays unknown serves its whole role, until its
-    /// owner's scheduler repeats it.
+    /// Guesses which old reservations are a scheduler's, because masters before 0.5 did not store that. Any other old
+    /// reservation serves its whole role, until its owner's scheduler repeats it.
     pub(crate) fn migrate_reservations(&mut self) {
         let mut found = Vec::new();
         for (id, agent) in self.agents.iter() {
@@ -218,7 +224,7 @@ impl Master {
         let is_lasting = |one: &Framework| !one.removed && one.info.failover_timeout > COMMANDS_FAILOVER_MAX;
         let is_owners =
             |one: &Framework| is_lasting(one) && one.principal == *by && one.info.roles.contains(&info.role);
-        // In a service's role, it may be an app's that an operator has changed.
+        // In a service's role, the reservation may belong to an app, and an operator may only have changed it.
         let has_scheduler = || {
             by.user().is_some()
                 && !self.is_role_of_service(&info.role)

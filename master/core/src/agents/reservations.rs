@@ -1,7 +1,7 @@
 //! Dynamic reservations and persistent volumes, made by operators and frameworks.
 //!
-//! The registry stores a reservation, so it holds while the agent is away and every leader knows it. The agent removes
-//! the data of destroyed volumes. The master repeats that request until the agent confirms it.
+//! The registry stores each reservation, so it lasts while the agent is away, and every leader knows it. The agent
+//! removes the data of destroyed volumes. The master repeats that request until the agent confirms it.
 
 use crate::{
     LogIndex, Master,
@@ -14,18 +14,18 @@ use proto_types::{
 };
 use std::{collections::BTreeSet, sync::Arc};
 
-/// So many an agent has at most: each is stored, and shown with it.
+/// The maximum number of reservations on one agent. The registry and the agent's view hold all of them.
 const RESERVATIONS_MAX: usize = 1000;
 
-/// Volumes in one record of what an agent wiped, so that it stays far below the size of an entry of the log.
+/// The maximum number of wiped volumes in one log entry. It keeps the entry far below the size limit.
 const WIPED_MAX: usize = 1000;
 
-/// So many volumes it has at most. Their names fit into a message, however long they are.
+/// The maximum number of volumes on one agent. Their ids fit into one message, even if they are long.
 const VOLUMES_MAX: usize = 1000;
 
 impl Master {
-    /// Sets resources of an agent aside, in the stead of those of the same id. A framework may take what is free and what
-    /// it is offered; for an operator offers are taken back.
+    /// Reserves resources of an agent, and replaces the reservation with the same id. A framework may reserve free
+    /// resources and those in its own offers. For an operator, the master rescinds any offer that conflicts.
     pub(crate) fn reserve(
         &mut self,
         framework: Option<&FrameworkId>,
@@ -48,7 +48,8 @@ impl Master {
                 }
             }
         }
-        // Any scheduler of the role may repeat an operator's reservation. Another user's would seem to be its own.
+        // Any scheduler of the role may repeat an operator's reservation unchanged. It may not repeat another user's,
+        // because it would then take that reservation for its own.
         if let Some(old) = old.filter(|old| old.is_schedulers() || *old.info != info) {
             self.check_owner(framework, old, "reservation.id")?;
         }
@@ -104,7 +105,7 @@ impl Master {
         framework.and_then(|id| self.frameworks.get(id)).is_some_and(|framework| framework.named.is_some())
     }
 
-    /// [`Master::remove_volume`] for a framework that may change the volume's reservation.
+    /// Like [`Master::remove_volume`], but first checks that the framework may change the volume's reservation.
     pub(crate) fn destroy_volume(
         &mut self,
         framework: &FrameworkId,
@@ -151,7 +152,7 @@ impl Master {
         Ok(Some(self.store_reservation(agent_id, rest, offers)))
     }
 
-    /// Has reserved resources be for everybody again, if nothing uses them.
+    /// Ends a reservation, unless a task uses its resources.
     pub(crate) fn unreserve(
         &mut self,
         framework: Option<&FrameworkId>,
@@ -198,7 +199,8 @@ impl Master {
         self.agents.account(agent_id);
     }
 
-    /// Frameworks reserve for their own roles alone.
+    /// A framework may only reserve for its own roles. An operator, for whom `framework` is `None`, may reserve for
+    /// any.
     pub(super) fn may_reserve_for(&self, framework: Option<&FrameworkId>, role: &Role) -> bool {
         framework.and_then(|id| self.frameworks.get(id)).is_none_or(|framework| framework.info.roles.contains(role))
     }
@@ -219,7 +221,7 @@ impl Master {
         Err(Refusal::Invalid { field: field.to_owned(), message: format!("reservation {} {OF_SERVICE}", old.info.id) })
     }
 
-    /// An agent of which it is known what runs there.
+    /// Returns the agent if it is connected. Only then does the master know which resources are in use.
     fn reservable(&self, id: &AgentId) -> Result<&Agent, Refusal> {
         let Some(agent) = self.agents.get(id) else {
             return Err(if self.expects_lost_agents() && self.may_be_lost_agent(id) {
@@ -235,8 +237,9 @@ impl Master {
         }
     }
 
-    /// The offers that hold what would be another resource then; of a framework that reserves for itself all of the agent,
-    /// since what they hold is what it may take.
+    /// Returns the offers that must be rescinded if the agent's resources become `total`. These include all offers of
+    /// the calling framework on the agent, because it may reserve their resources. The call fails if the change affects
+    /// a task, or if a framework's change affects another framework's offer.
     fn conflicting_offers(
         &self,
         id: &AgentId,
@@ -258,7 +261,7 @@ impl Master {
             if !own && left.subtract(&offer.resources).is_ok() {
                 continue;
             }
-            // Operators may take from anybody.
+            // Only an operator may displace the offers of others.
             if framework.is_some() && !own {
                 let message =
                     format!("{} of agent {id} are offered to other frameworks; try again later", offer.resources);
@@ -269,9 +272,9 @@ impl Master {
         Ok(in_the_way)
     }
 
-    /// Limits hold for reservations as for tasks; what is guaranteed to others is the operator's affair. `taken_back` are
-    /// offers that will be no more. Says which others have to be taken back, for an operator: what is only offered is in
-    /// nobody's way.
+    /// Checks that the role's limits allow `more` reserved resources. A framework must also respect the guarantees of
+    /// other roles, but an operator need not. `taken_back` lists the offers that are rescinded anyway. Returns the
+    /// further offers that must be rescinded to make room for an operator's reservation.
     fn check_bounds(
         &self,
         framework: Option<&FrameworkId>,
@@ -316,13 +319,13 @@ impl Master {
 
     pub(crate) fn on_volumes_wiped(&mut self, id: &AgentId, volumes: Vec<VolumeId>) {
         let Some(agent) = self.agents.change(id) else { return };
-        // The removal may be older than a restore.
+        // If the removal is older than a restore, the master lists these volumes as unreserved.
         agent.unreserved.retain(|volume, _| !volumes.contains(volume));
         let wiped: Vec<VolumeId> = volumes.into_iter().filter(|volume| agent.discarded.remove(volume)).collect();
         if wiped.is_empty() {
             return;
         }
-        // An agent that was away for long has many.
+        // An agent that was away for long may confirm too many volumes for one log entry.
         for volumes in wiped.chunks(WIPED_MAX) {
             let fact = Fact::AgentVolumesWiped { agent: id.clone(), volumes: volumes.to_vec() };
             agent.written = Some(self.out.append(&agent.principal, fact));
@@ -341,7 +344,7 @@ fn check_count(id: &AgentId, agent: &Agent, info: &ReservationInfo) -> Result<()
     Err(Refusal::Conflict(message))
 }
 
-/// Checks that the ids of new volumes are free on the agent, and that it can keep their data.
+/// Checks that the ids of new volumes are free on the agent, and that the agent can keep their data.
 fn check_volumes(agent: &Agent, info: &ReservationInfo) -> Result<(), Refusal> {
     let others = agent.reservations.values().filter(|reserved| reserved.info.id != info.id);
     let taken: BTreeSet<&VolumeId> = others.flat_map(|reserved| reserved.info.volumes.keys()).collect();
@@ -365,9 +368,10 @@ fn check_volumes(agent: &Agent, info: &ReservationInfo) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Checks that the agent has what is needed for everybody, together with what the reservation had before.
+/// Checks that the agent has enough unreserved resources. `before` is what the reservation already has.
 fn check_room(id: &AgentId, agent: &Agent, info: &ReservationInfo, before: &Resources) -> Result<(), Refusal> {
-    // What is used beyond what there is, is used of that too, unless this reservation brings it back.
+    // If tasks use more than the agent has, the excess reduces the unreserved resources, unless this reservation covers
+    // it.
     let excess = agent.used.minus(&agent.total).minus(&info.makes().minus(&agent.total)).as_registered();
     let mut available = agent.total.unreserved().minus(&excess);
     available.add(before);

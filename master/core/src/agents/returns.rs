@@ -1,7 +1,8 @@
-//! How long a new leader waits for the agents of its registry.
+//! Decides how long a new leader waits for the agents of its registry.
 //!
-//! While most are missing, the fault may be the leader's own, so they get the long `reregistration_timeout`. Once half
-//! are back, the others only get the time of any silent agent. One of them may have died with the previous leader.
+//! While most agents are missing, the leader itself may be at fault, so they get the long `reregistration_timeout`.
+//! Once half are back, the others only get the timeout of any silent agent, because they may have died with the
+//! previous leader.
 
 use crate::{Master, effect::AgentState, state::timers::Timer};
 use proto_types::AgentId;
@@ -19,7 +20,7 @@ impl Master {
         }
     }
 
-    /// An awaited agent has registered.
+    /// Counts an awaited agent that has registered.
     pub(super) fn count_return(&mut self) {
         let Some(needed) = self.returns_needed.checked_sub(1) else { return };
         self.returns_needed = needed;

@@ -1,4 +1,5 @@
-//! Tells a broken lookup of users from a wrong user name. One agent cannot, so the master asks others.
+//! Distinguishes a broken user lookup from a wrong user name. One agent cannot do that, so the master asks other
+//! agents.
 
 use super::Agent;
 use crate::{Master, effect::AgentState};
@@ -8,10 +9,10 @@ use std::{
     time::Duration,
 };
 
-/// The most agents that are asked about a name at once.
+/// The master asks at most this many agents about a name at a time.
 const ASKED_MAX: usize = 8;
 
-/// The time that agents have for their answers, and the time until they are asked again.
+/// The time that agents get to answer, after which the master asks again.
 const INTERVAL: Duration = Duration::from_secs(5);
 
 /// The Unix users that some agent cannot look up, by name.
@@ -21,7 +22,7 @@ pub(crate) struct UnknownUsers(BTreeMap<String, User>);
 #[derive(Debug, Default)]
 struct User {
     unknown_on: BTreeSet<AgentId>,
-    /// Whether another agent knows the user. None: there is no answer yet.
+    /// Whether another agent knows the user. It is `None` until there is an answer.
     exists: Option<bool>,
     awaited: BTreeSet<AgentId>,
     next_question: Monotonic,
@@ -47,7 +48,7 @@ impl Master {
         }
     }
 
-    /// Users come and go, so each question is repeated while some agent lacks the user.
+    /// Users are added and removed, so the master repeats each question while some agent lacks the user.
     pub(super) fn review_unknown_users(&mut self) {
         let due = self.unknown_users.0.iter().filter(|(_, user)| user.next_question <= self.now.monotonic);
         for name in due.map(|(name, _)| name.clone()).collect::<Vec<_>>() {

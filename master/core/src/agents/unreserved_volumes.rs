@@ -1,7 +1,7 @@
 //! Persistent volumes that have data but no reservation.
 //!
 //! Agents report their volumes when they register. The registry lacks some of them after a restore, and all of them if
-//! the agent has a new id. Their data stays until somebody reserves the same id, or an operator removes it.
+//! the agent has a new id. Their data stays until a reservation names the same volume id, or an operator removes it.
 
 use crate::{
     LogIndex, Master,
@@ -28,7 +28,7 @@ impl Agent {
         self.discarded.clear();
     }
 
-    /// The reservations from which [`Agent::lose_volumes`] rebuilds the volumes of an agent that is gone.
+    /// Builds the reservations from which [`Agent::lose_volumes`] can restore a gone agent's list of volumes.
     pub(crate) fn lost_reservations(&self) -> Vec<Reserved> {
         let mut all = BTreeMap::new();
         for volume in self.unreserved.values() {
@@ -67,7 +67,7 @@ impl Master {
         }
     }
 
-    /// The volumes that a new agent brings are no longer lost.
+    /// Removes the volumes that a new agent brings from the lost volumes of gone agents.
     pub(super) fn find_lost_volumes(&mut self, id: &AgentId, principal: &Principal) {
         let Some(agent) = self.agents.get(id).filter(|agent| !agent.unreserved.is_empty()) else { return };
         let gone = self.agents.gone.iter().rev().filter_map(|(_, id)| Some((id, self.agents.get(id)?)));
@@ -75,7 +75,8 @@ impl Master {
         let mut found = Vec::new();
         for volume in agent.unreserved.keys() {
             let mut owners: Vec<_> = gone.iter().filter(|(_, former)| former.unreserved.contains_key(volume)).collect();
-            // Ids are only unique on one agent, but a machine may also return under another name.
+            // Volume ids are only unique on one agent. The hostname only breaks ties, because a machine may return
+            // under another name.
             if owners.len() > 1 {
                 owners.retain(|(_, former)| former.info.hostname == agent.info.hostname);
             }
@@ -168,7 +169,7 @@ impl Master {
                     format!("the agent has a volume {id} with data of the framework {keeper}; use another id");
                 return Err(Refusal::Invalid { field: format!("reservation.volumes[{index}].id"), message });
             }
-            // Under another reservation it would look free, and a second task could get it.
+            // Under another reservation, a volume in use would look free, and a second task could get it.
             let is_same = volume.reservation.as_ref() == Some(&info.id) && volume.role.as_ref() == Some(&info.role);
             if !is_same && agent.uses_volume(id) {
                 let message = format!("a task uses volume {id} with another reservation or role; stop it first");
@@ -178,7 +179,7 @@ impl Master {
         Ok(())
     }
 
-    /// The name of the named framework that keeps an unreserved volume from this other one.
+    /// Returns the name of the named framework that keeps an unreserved volume from `other`.
     fn named_keeper(&self, volume: &VolumeInfo, other: Option<&FrameworkId>) -> Option<&str> {
         let other = other?;
         let id = volume.framework.as_ref().filter(|id| *id != other)?;
@@ -186,7 +187,8 @@ impl Master {
         Some(&keeper.info.name)
     }
 
-    /// A restored registry must not repeat its unconfirmed removals, because newer volumes may have those ids by now.
+    /// Forgets all unconfirmed removals. A restored registry must not repeat them, because newer volumes may have the
+    /// same ids by now.
     pub(crate) fn cancel_volume_removals(&mut self) {
         let pending = self.agents.iter().filter(|(_, agent)| !agent.discarded.is_empty());
         for id in pending.map(|(id, _)| id.clone()).collect::<Vec<_>>() {

@@ -1,16 +1,18 @@
 //! Decides which reservations and volumes a user's framework may change and use.
 //!
-//! It changes only its user's own reservations, and uses all of its role. But all teams' apps share the role of their
-//! service, and a user may have that role without the permission to deploy any of them.
+//! Such a framework may change only its user's reservations, but may use all reservations of its role. The exception is
+//! a service's role. All teams' apps share that role, and a user may have it without the permission to deploy any of
+//! these apps.
 
 use crate::{Master, agents::Reserved};
 use proto_types::{AgentId, FrameworkId, Principal, Resources, Role, VolumeId, VolumeInfo, scheduling::Refusal};
 
-/// The end of each refusal.
+/// The common end of the refusals for a service's reservation or volume.
 pub(crate) const OF_SERVICE: &str = "belongs to a service such as marathon-lite, so a user's framework cannot have it";
 
 impl Master {
-    /// None: it is an operator, a service, or a framework without a credential.
+    /// Returns the user who owns the calling framework. It is `None` for an operator, a service, or a framework without
+    /// a credential.
     fn user_behind(&self, framework: Option<&FrameworkId>) -> Option<&Principal> {
         Some(&self.frameworks.get(framework?)?.principal).filter(|principal| principal.user().is_some())
     }
@@ -19,8 +21,9 @@ impl Master {
         self.frameworks.iter().any(|(_, one)| one.principal.is_service() && one.info.roles.contains(role))
     }
 
-    /// The role only counts if no scheduler is recorded as the owner. An app's reservation may be older than the
-    /// cluster's security, or an operator may have made it.
+    /// Whether a user's framework must not touch this reservation, because it may be a service's. If no verified
+    /// scheduler is recorded as its owner, the role decides. An app's reservation lacks such an owner if an operator
+    /// made it, or if the cluster was secured later.
     pub(super) fn is_closed_reservation(&self, framework: Option<&FrameworkId>, reserved: &Reserved) -> bool {
         let is_recorded = reserved.is_schedulers() && reserved.by.is_verified();
         self.user_behind(framework).is_some_and(|user| {
@@ -29,12 +32,13 @@ impl Master {
         })
     }
 
-    /// Whether the framework is a user's, and `owner` is known to be somebody else.
+    /// Whether the framework belongs to a user, and `owner` is a different verified principal.
     pub(super) fn is_another_users(&self, framework: Option<&FrameworkId>, owner: &Principal) -> bool {
         owner.is_verified() && self.user_behind(framework).is_some_and(|user| user != owner)
     }
 
-    /// A reservation from before the cluster was secured has no owner until its first change.
+    /// Checks that the caller may change a reservation. One from before the cluster was secured has no owner until its
+    /// first change.
     pub(super) fn check_owner(
         &self,
         framework: Option<&FrameworkId>,
@@ -59,12 +63,13 @@ impl Master {
         Err(Refusal::Invalid { field: field.to_owned(), message })
     }
 
-    /// A volume without a role may be an app's too.
+    /// Whether a user's framework must not have this volume, because it may be an app's. That includes a volume without
+    /// a role.
     pub(super) fn is_closed_unreserved_volume(&self, framework: Option<&FrameworkId>, volume: &VolumeInfo) -> bool {
         self.user_behind(framework).is_some() && (volume.app.is_some() || volume.role.is_none())
     }
 
-    /// The first volume among a task's resources that its framework may not use.
+    /// Returns the first volume in a task's resources that its framework may not use.
     pub(crate) fn closed_volume<'a>(
         &self,
         framework: &FrameworkId,

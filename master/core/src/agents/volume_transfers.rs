@@ -1,4 +1,4 @@
-//! Finds the way to a volume for an export or an import. Its agent checks that no task uses it.
+//! Finds a volume's agent for an export or an import. The agent itself checks that no task uses the volume.
 
 use crate::{Master, OperatorReply};
 use proto_types::{AgentId, VolumeId, capabilities::Capability, scheduling::Refusal};

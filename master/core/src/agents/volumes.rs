@@ -1,13 +1,13 @@
 //! Persistent volumes that the tasks of a group share.
 //!
-//! One task has the volume among its resources, and the others borrow it. The owner may end first, so the master counts
-//! the borrowers. Their descriptions name the volume, so a new leader counts them again when the agent registers.
+//! One task has the volume among its resources, and the others borrow it. That task may end first, so the master counts
+//! the borrowers. Their descriptions name the volume, so a new leader can count them again when the agent registers.
 
 use crate::offers::{accept::reject, plan::FieldPath};
 use proto_types::{Rejection, RejectionKind, Resource, Resources, TaskInfo, VolumeId, task::DirectorySource};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How often each volume of an agent is borrowed by running tasks.
+/// The number of running tasks that borrow each volume of an agent.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Borrowed(BTreeMap<VolumeId, u32>);
 
@@ -31,7 +31,7 @@ impl Borrowed {
         self.0.keys()
     }
 
-    /// The borrowed volumes among `resources`.
+    /// Returns the borrowed volumes among `resources`.
     pub(crate) fn among(&self, resources: &Resources) -> Resources {
         if self.0.is_empty() {
             return Resources::default();
@@ -41,7 +41,7 @@ impl Borrowed {
     }
 }
 
-/// The volumes that a task borrows. Empty if its description is unknown.
+/// Lists the volumes that a task borrows. The list is empty if the task's description is unknown.
 pub(crate) fn borrowed_by(task: Option<&TaskInfo>) -> Vec<VolumeId> {
     task.into_iter().flat_map(TaskInfo::borrowed_volumes).cloned().collect()
 }

@@ -1,5 +1,5 @@
-//! What the accounts of job policies hold. A job counts for the account that it names, and other work for its owner's
-//! default account. Only the master sees all of that at once, so it checks every launch against the limits.
+//! Tracks the resources that the accounts of job policies hold. A job counts for the account that it names, and other
+//! work for its owner's default account. Only the master sees both kinds, so it checks every launch against the limits.
 
 use super::Booking;
 use access::budget::{Budget, Budgets};
@@ -9,12 +9,13 @@ use proto_types::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What decides the account of a user's task.
+/// The kind of a user's task, which decides the task's account.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Work {
-    /// It only counts in the policy of its own framework, which has checked that the user may use the account.
+    /// A job only counts in the policy of its own framework. That framework has checked that the user may use the
+    /// account.
     Job { framework: FrameworkId, account: Option<String> },
-    /// It counts in every policy.
+    /// Other work counts in every policy.
     Other,
 }
 
@@ -25,7 +26,7 @@ impl Work {
     }
 }
 
-/// Amounts by user.
+/// The resources that each user holds, by kind of work.
 pub(super) type Holdings = BTreeMap<String, BTreeMap<Work, Quantities>>;
 
 #[derive(Debug, Default)]
@@ -33,23 +34,23 @@ pub(super) struct JobAccounts {
     by_user: Holdings,
     /// The names of the frameworks that are services.
     names: BTreeMap<FrameworkId, String>,
-    /// In the order of the policies.
+    /// The totals of each policy, in the order of the policies.
     totals: Vec<Totals>,
-    /// The accounts with a limit on all their users that hold less than before.
+    /// The limited accounts that hold less than before. Their users' frameworks may get more offers.
     pub(super) relieved: BTreeSet<String>,
 }
 
-/// What each account of one policy holds, with those below it.
+/// The resources that each account of one policy holds, including its subaccounts.
 #[derive(Debug)]
 struct Totals {
-    /// The name of the framework whose policy it is.
+    /// The name of the batch framework that has this policy.
     framework: String,
     by_account: BTreeMap<String, Quantities>,
 }
 
 /// A limit that an account puts on a user's work.
 pub(super) struct AccountLimit<'a> {
-    /// None: the user needs an account, and has none.
+    /// This is `None` if the policy requires an account, and the user has none.
     account: Option<&'a str>,
     is_per_user: bool,
     pub(super) budget: Budget,
@@ -79,7 +80,7 @@ impl AccountLimit<'_> {
 }
 
 impl JobAccounts {
-    /// The account for which work counts in the policy with this index.
+    /// Returns the account for which the work counts in the policy with this index.
     fn account_of<'a>(&self, (index, policy): (usize, &'a Budgets), user: &str, work: &'a Work) -> Option<&'a str> {
         match work {
             Work::Job { framework, account } => {
@@ -112,14 +113,14 @@ impl JobAccounts {
         }
     }
 
-    /// `frameworks` are the names of the policies' frameworks, in the same order.
+    /// Replaces the policies. `frameworks` lists the name of each policy's framework, in the same order.
     pub(super) fn set_policies(&mut self, policies: &[Budgets], frameworks: Vec<String>) {
         self.totals =
             frameworks.into_iter().map(|framework| Totals { framework, by_account: BTreeMap::new() }).collect();
         self.recount(policies);
     }
 
-    /// None: the framework is gone, or is no service.
+    /// Records a service's name. `name` is `None` if the framework was removed or is not a service.
     pub(super) fn set_name(&mut self, policies: &[Budgets], id: &FrameworkId, name: Option<&String>) {
         if self.names.get(id) != name {
             self.names.remove(id);
@@ -135,7 +136,7 @@ impl JobAccounts {
         }
     }
 
-    /// The limits on a user's work. What an Accept has `planned` counts as held.
+    /// Lists the limits on a user's work. The `planned` tasks of an Accept count as held.
     pub(super) fn limits_of<'a>(
         &self,
         policies: &'a [Budgets],
@@ -167,7 +168,7 @@ impl JobAccounts {
         limits
     }
 
-    /// What a user holds in an account and in those below it.
+    /// Sums the resources that a user holds in an account and its subaccounts.
     fn held_in(&self, holdings: &Holdings, (index, policy): (usize, &Budgets), name: &str, user: &str) -> Quantities {
         let is_within =
             |work| policy.ancestors(self.account_of((index, policy), user, work)).any(|(above, _)| above == name);

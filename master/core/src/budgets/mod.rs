@@ -1,7 +1,7 @@
-//! The job policy for all frameworks: one budget for each user, the limits of their account, and closed partitions.
+//! Enforces the job policy for all frameworks: each user's budget, the limits of their account, and closed partitions.
 //!
-//! Tasks and executors count, offers and kept room do not. An Accept cannot exceed a budget. A user's own frameworks are
-//! not even offered more, so they simply wait.
+//! Tasks and executors count towards a budget, but offers and kept room do not. The master rejects a launch that would
+//! exceed a budget. It also offers a user's own frameworks no more than the budget allows, so they simply wait.
 
 mod job_accounts;
 pub(crate) mod usage;
@@ -28,11 +28,11 @@ use usage::Meter;
 #[derive(Debug, Default)]
 pub(crate) struct Accounts {
     policies: Vec<Budgets>,
-    /// By [`Owner::payer`].
+    /// The accounts by [`Owner::payer`].
     accounts: BTreeMap<String, Account>,
-    /// What each framework of a user holds, and who that user is.
+    /// For each framework of a user, that user's name and the resources that the framework holds.
     frameworks: BTreeMap<FrameworkId, (String, Quantities)>,
-    /// The users who have a budget, and hold less than before.
+    /// The users who have a budget, and hold less than before. Their frameworks may get more offers.
     relieved: BTreeSet<String>,
     job_accounts: JobAccounts,
     pub(crate) meter: Meter,
@@ -40,20 +40,20 @@ pub(crate) struct Accounts {
 
 #[derive(Debug, Default)]
 struct Account {
-    /// All that the owner holds.
+    /// All resources that the owner holds.
     held: Quantities,
     /// The frameworks that have subscribed as this user.
     frameworks: BTreeSet<FrameworkId>,
 }
 
-/// The user whose limits a task counts for.
+/// The user towards whose limits a task counts.
 #[derive(Debug)]
 pub(crate) struct Payer<'a> {
     user: &'a str,
     work: Work,
 }
 
-/// What the earlier tasks of an Accept take from the limits.
+/// The resources of the earlier tasks of an Accept, which count towards the limits too.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct PlannedUse(Holdings);
 
@@ -93,7 +93,7 @@ impl Accounts {
         if booking == Booking::Subtract && !account.frameworks.is_empty() && self.may_be_limited(payer) {
             self.relieved.insert(payer.to_owned());
         }
-        // The batch framework bills its jobs itself, by their agents' times.
+        // The batch framework bills its own jobs, with the times that their agents report.
         if !is_job {
             self.meter.book(payer, booking, amounts, now);
         }
@@ -124,7 +124,7 @@ impl Accounts {
         self.book_own_work(&user, booking, &amounts, now);
     }
 
-    /// Notes who owns a framework from now on, and moves what it holds to them.
+    /// Records a framework's new owner, and moves the framework's resources to that owner's account.
     pub(crate) fn set_owner(&mut self, id: &FrameworkId, framework: Option<&Framework>, now: Wall) {
         let service = framework.filter(|framework| framework.principal.is_service());
         self.job_accounts.set_name(&self.policies, id, service.map(|service| &service.info.name));
@@ -151,7 +151,7 @@ impl Accounts {
         !self.limits_of(user).is_empty() || self.policies.iter().any(|policy| policy.default_account(user).is_some())
     }
 
-    /// How much more a user may hold besides `claimed`.
+    /// Computes how much more a user may hold in addition to `claimed`.
     fn room_of(&self, user: &str, claimed: &Quantities) -> Limits {
         let limits = self.limits_of(user);
         let held = |name| self.accounts.get(user).map(|account| account.held.get(name)).unwrap_or_default();
@@ -160,7 +160,7 @@ impl Accounts {
         left.collect()
     }
 
-    /// The same for work outside of jobs, which the limits of the user's default account bind too.
+    /// Like [`Accounts::room_of`], for work outside of jobs. The limits of the user's default account apply too.
     fn room_for_other_work(&self, user: &str, claimed: &Quantities) -> Limits {
         let mut room = self.room_of(user, claimed);
         for limit in self.limits_on_other_work(user) {
@@ -173,26 +173,27 @@ impl Accounts {
         self.job_accounts.limits_of(&self.policies, (user, &Work::Other), &Holdings::new())
     }
 
-    /// Whether a task's `need` stays within all limits, beside the earlier tasks of its Accept.
+    /// Whether a task's `need` and the earlier tasks of its Accept stay within all limits.
     fn admits(&self, Payer { user, work }: &Payer<'_>, planned: &PlannedUse, need: &Quantities) -> bool {
         let of_accounts = self.job_accounts.limits_of(&self.policies, (user, work), &planned.0);
         self.room_of(user, &planned.of(user)).admit(need)
             && of_accounts.iter().all(|limit| limit.room(&Quantities::default()).admit(need))
     }
 
-    /// The partition that keeps a user's own framework off the agent.
+    /// Returns the closed partition that keeps a user's own framework off the agent.
     pub(crate) fn closed_partition(&self, framework: &FrameworkId, agent: &Agent) -> Option<&str> {
         let policies = Some(&self.policies).filter(|all| all.iter().any(|policy| !policy.partitions.is_empty()))?;
         Budgets::closed_partition(policies, &self.frameworks.get(framework)?.0, &agent.info)
     }
 
-    /// How much more a framework may be offered. Only those of users are limited: a service works for many.
+    /// Computes how much more a framework may be offered. Only users' frameworks are limited, because a service works
+    /// for many users.
     pub(crate) fn room_for_offers(&self, framework: &Framework) -> Limits {
         let user = framework.principal.user().filter(|_| !self.policies.is_empty());
         user.map(|user| self.room_for_other_work(user, &framework.offered)).unwrap_or_default()
     }
 
-    /// Whether these amounts would exceed the budget of the user whose own framework this is.
+    /// Whether these amounts would exceed the budget of the user who owns the framework.
     pub(crate) fn forbids(&self, framework: &FrameworkId, amounts: &Quantities) -> bool {
         let room = |(user, _): &(String, _)| self.room_for_other_work(user, &Quantities::default());
         self.frameworks.get(framework).is_some_and(|owner| !room(owner).admit(amounts))
@@ -210,7 +211,7 @@ impl Accounts {
         !room.admit(amounts)
     }
 
-    /// The limits on a user's work outside of jobs and their use, as a sentence.
+    /// Describes the limits on a user's work outside of jobs, and how much of them is left.
     pub(crate) fn explain(&self, user: &str) -> String {
         self.explain_for(&Payer { user, work: Work::Other })
     }
@@ -225,7 +226,7 @@ impl Accounts {
     }
 }
 
-/// Why an agent of this partition takes no work of the user, except for jobs.
+/// Builds the message for an agent in a partition that is closed to the user's work outside of jobs.
 fn closed_to(partition: &str, user: &str) -> String {
     format!("the agent is in the partition {partition}, which the job policy closes to {user}")
 }
@@ -238,7 +239,8 @@ impl Cluster<'_> {
 }
 
 impl Master {
-    /// Replaces all budgets, each with the name of its framework. The shell stores them, and sets them again in each term.
+    /// Replaces all budgets. Each comes with the name of its batch framework. The shell stores the budgets, and sets
+    /// them again in each term.
     pub fn set_budgets(&mut self, by_framework: Vec<(String, Budgets)>) {
         let (frameworks, policies): (_, Vec<_>) = by_framework.into_iter().unzip();
         self.budgets.job_accounts.set_policies(&policies, frameworks);
@@ -246,7 +248,7 @@ impl Master {
         self.budgets.relieved.extend(self.budgets.frameworks.values().map(|(user, _)| user.clone()));
     }
 
-    /// Has the next round look at the frameworks of users who have more room.
+    /// Marks the frameworks of users who have more room for the next allocation round.
     pub(crate) fn wake_relieved_users(&mut self) {
         let Accounts { policies, frameworks, relieved, job_accounts, .. } = &mut self.budgets;
         let accounts = std::mem::take(&mut job_accounts.relieved);
@@ -266,7 +268,8 @@ impl Master {
         }
     }
 
-    /// Checks that a user's frameworks reserve no more than the user's budget, because reservations keep others out.
+    /// Checks that a user's frameworks reserve no more than the user's budget, because reservations keep other users
+    /// out.
     pub(crate) fn check_reserved_budget(
         &self,
         framework: Option<&FrameworkId>,
@@ -301,7 +304,7 @@ impl Master {
         }
     }
 
-    /// Checks that a task's owner may have `need` on the agent. Returns the payer to whom the plan has to add it.
+    /// Checks that a task's owner may have `need` on the agent. Returns the payer to whom the plan must charge `need`.
     pub(crate) fn check_budget<'a>(
         &'a self,
         plan: &Plan,

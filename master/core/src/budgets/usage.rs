@@ -1,4 +1,4 @@
-//! Measures what owners hold outside of batch jobs. The batch framework fetches the sums for its bills.
+//! Measures the resources that owners hold outside of batch jobs. The batch framework fetches the sums for its bills.
 
 use super::Booking;
 use access::budget::RESOURCES;
@@ -8,22 +8,22 @@ use std::{
     sync::Arc,
 };
 
-/// An hour is a multiple of it, so each period lies within one hour of a report.
+/// The length of a period. It divides an hour, so each period lies within one hour of a report.
 const PERIOD_MS: u64 = 5 * 60 * 1000;
 
-/// The periods of a week.
+/// The meter keeps the periods of one week.
 const PERIODS_MAX: usize = 7 * 24 * 12;
 
-/// A batch framework that has not asked for so long leaves the billing to the next one.
+/// If a batch framework has not asked for this long, the next one takes over the billing.
 const BILLER_TIMEOUT_MS: u64 = 10 * 60 * 1000;
 
-/// The batch framework with this name bills before all others, which follow by their names.
+/// The batch framework with this name is the first choice for billing. The others follow in alphabetical order.
 const FIRST_BILLER: &str = "batch";
 
-/// An answer has no further periods once it has this many sums.
+/// An answer gets no further periods once it has this many sums.
 const SUMS_MAX: usize = 5000;
 
-/// What each owner has held in a period: each of [`RESOURCES`], times milliseconds.
+/// The usage of each owner in one period. For each of [`RESOURCES`], it is the held amount times the milliseconds.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct UsagePeriod {
     pub end: Wall,
@@ -32,12 +32,12 @@ pub struct UsagePeriod {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct OtherWork {
-    /// What each owner holds now of each of [`RESOURCES`], in thousandths.
+    /// The amount of each of [`RESOURCES`] that each owner holds now, in thousandths.
     pub held: BTreeMap<String, [u64; 3]>,
     pub periods: Vec<Arc<UsagePeriod>>,
-    /// None: more periods have ended than fit into one answer.
+    /// The running period. It is `None` if more periods have ended than fit into one answer.
     pub current: Option<UsagePeriod>,
-    /// The ends of those of these periods that another framework bills.
+    /// The end of each period in this answer that the caller must not bill, because another framework does.
     pub billed_elsewhere: Vec<Wall>,
 }
 
@@ -48,9 +48,9 @@ pub(crate) struct Meter {
     /// The end of the current period. It only matters while there are owners.
     end: Wall,
     ended: VecDeque<Arc<UsagePeriod>>,
-    /// The frameworks that want to bill, each with the time of its last question.
+    /// The frameworks that want to bill, each with the time of its last request.
     billers: BTreeMap<String, Wall>,
-    /// The framework that has got each period to bill, by the period's end.
+    /// The framework that bills each period, by the period's end.
     billed_by: BTreeMap<Wall, String>,
 }
 
@@ -58,7 +58,7 @@ pub(crate) struct Meter {
 struct Reading {
     held: Quantities,
     since: Wall,
-    /// Up to `since`, in thousandths times milliseconds.
+    /// The usage until `since`, in thousandths times milliseconds.
     used: [u128; 3],
 }
 
@@ -99,7 +99,7 @@ impl Meter {
         if now < self.end {
             return;
         }
-        // After a longer pause the clock has jumped, or the machine has slept. Neither is billed.
+        // If whole periods were skipped, the clock has jumped or the machine has slept. That time is not billed.
         let start = Wall(now.0 - now.0 % PERIOD_MS);
         self.restart(self.end, start);
         self.end = Wall(start.0 + PERIOD_MS);
@@ -108,13 +108,13 @@ impl Meter {
     /// Ends the current period now. The next one takes the rest of its time.
     fn end_period_early(&mut self, now: Wall) {
         self.end_period(now);
-        // A period is known by its end.
+        // The end identifies a period, so two periods must not end at the same time.
         if self.ended.back().is_none_or(|last| last.end < now) {
             self.restart(now, now);
         }
     }
 
-    /// Keeps the usage until `end` as a period, and measures again from `start`.
+    /// Stores the usage until `end` as a period, and measures again from `start`.
     fn restart(&mut self, end: Wall, start: Wall) {
         let period = self.period_until(end);
         if !period.used.is_empty() {
@@ -151,7 +151,7 @@ impl Meter {
         }
     }
 
-    /// Reads for a framework, and gives each period to only one of them.
+    /// Reads the usage for a framework that wants to bill it. Each period is assigned to only one framework.
     pub(crate) fn bill(&mut self, framework: &str, ends_period: bool, after: Wall, now: Wall) -> OtherWork {
         self.billers.retain(|_, asked| now.0 < asked.0 + BILLER_TIMEOUT_MS);
         self.billers.insert(framework.to_owned(), now);

@@ -1,4 +1,4 @@
-//! Places tasks by their resources alone: the largest first, and on the agents in turn.
+//! Places tasks by their resources alone. The largest tasks go first, and the agents are tried in turn.
 //!
 //! Tasks of one shape share a search, which drops every agent that is too full. So the cost grows with the number of
 //! tasks, and only a shape that fits nowhere looks at all agents.
@@ -11,7 +11,8 @@ use proto_types::{
 };
 use std::collections::{BTreeMap, VecDeque};
 
-/// What decides whether a task fits. Ranges and sets are counted, because the replacement may use other ports.
+/// The properties that decide whether a task fits. Ranges and sets are only counted, because the replacement may use
+/// other ports.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Shape<'a> {
     needs: Vec<(ResourceName, Scalar)>,
@@ -23,7 +24,8 @@ struct Search<'a> {
     agents: Vec<AgentId>,
     /// The position of the agent that is tried next.
     turn: usize,
-    /// For each role, the most that one agent had free when all agents were last compared. It can only have shrunk.
+    /// For each role, the most that one agent had free at the last [`Search::measure`]. The true amounts can only have
+    /// shrunk since.
     most: BTreeMap<Role, Quantities>,
 }
 
@@ -48,7 +50,7 @@ pub(super) fn place(simulated: &mut SimulatedCluster, tasks: BTreeMap<&TaskKey, 
 }
 
 impl<'a> Shape<'a> {
-    /// The shape of a task, or the reason why it cannot move at all.
+    /// Returns the shape of a task, or the reason why the task cannot move at all.
     fn of(task: &'a TaskView) -> Result<Self, NoRoom> {
         let info = task.info.as_ref().ok_or(NoRoom::UnknownResources)?;
         if let Some(volume) = info.own_volumes().chain(info.borrowed_volumes()).next() {
@@ -64,7 +66,7 @@ impl<'a> Shape<'a> {
         })
     }
 
-    /// The part of `free` that a task takes, reserved resources first.
+    /// Returns the part of `free` that a task takes. It takes reserved resources first.
     fn portion(&self, free: &Resources) -> Resources {
         let mut portion = Resources::default();
         for (name, needed) in &self.needs {
@@ -80,14 +82,14 @@ impl<'a> Shape<'a> {
         portion
     }
 
-    /// The first need that exceeds these amounts.
+    /// Returns the first need that exceeds these amounts.
     fn lacking(&self, most: &Quantities) -> Option<&(ResourceName, Scalar)> {
         self.needs.iter().find(|(name, needed)| most.get(name) < *needed)
     }
 }
 
 impl Search<'_> {
-    /// One result for each of the tasks, which all have this shape.
+    /// Places these tasks, which all have this shape, and returns one result for each.
     fn place(&mut self, shape: &Shape<'_>, tasks: &[&TaskKey]) -> Vec<Result<AgentId, NoRoom>> {
         let is_hopeless = self.most.get(shape.role).is_some_and(|most| shape.lacking(most).is_some());
         let mut untried = if is_hopeless { 0 } else { self.agents.len() };
@@ -143,7 +145,7 @@ impl Search<'_> {
     }
 }
 
-/// The resources that a role may use, without reservations that belong to the owner of a volume.
+/// Lists the resources that a role may use, without the reservations that belong to the owner of a volume.
 fn usable<'a>(free: &'a Resources, role: &'a Role) -> impl Iterator<Item = &'a Resource> {
     let is_pooled = |one: &Resource| one.kind.reservation.as_ref().is_none_or(|reservation| reservation.id.is_none());
     free.iter().filter(move |one| one.kind.usable_by(role) && is_pooled(one))
@@ -157,7 +159,7 @@ fn sizes<'a>(resources: impl Iterator<Item = &'a Resource>) -> Quantities {
     sizes
 }
 
-/// An amount, or the number of ports or items.
+/// Returns the amount of a scalar, or the number of ports or items.
 fn size(value: &Value) -> Scalar {
     match value {
         Value::Scalar(amount) => *amount,
@@ -166,7 +168,7 @@ fn size(value: &Value) -> Scalar {
     }
 }
 
-/// The beginning of a value, up to this [`size`].
+/// Returns the first part of a value, up to this [`size`].
 fn part(value: &Value, most: Scalar) -> Value {
     let mut count = most.milli() / 1000;
     match value {

@@ -1,4 +1,4 @@
-//! Dry runs: where tasks would find room without some agents. They work on a copy, and change nothing.
+//! Dry runs show where tasks would find room without some agents. They work on a copy, and change nothing.
 //!
 //! Frameworks know their constraints, so their [`Proposal`]s take room first. The master estimates all other tasks from
 //! their resources. Every replacement must stay within the limits of its role.
@@ -24,16 +24,16 @@ use std::{
 #[derive(Debug, Clone, Copy)]
 pub struct Cluster<'a> {
     pub agents: &'a OrdMap<AgentId, Arc<AgentView>>,
-    /// Its tasks, also ended ones.
+    /// The cluster's tasks, including ended ones.
     pub tasks: &'a OrdMap<TaskKey, Arc<TaskView>>,
     pub roles: &'a OrdMap<Role, Arc<RoleView>>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Proposal {
-    /// It would start a replacement on this agent, with these resources.
+    /// The framework would start a replacement on this agent, with these resources.
     Replace(AgentId, Resources),
-    /// It would find no place, for this reason.
+    /// The framework would find no agent, for this reason.
     Unplaceable(String),
     Unneeded,
 }
@@ -41,9 +41,9 @@ pub enum Proposal {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Move {
     pub task: TaskKey,
-    /// An agent with room for it, or the reason why there is none.
+    /// An agent with room for the task, or the reason why there is none.
     pub to: Result<AgentId, NoRoom>,
-    /// Whether this follows from resources alone, without the framework's constraints.
+    /// Whether the result is based on resources alone, without the framework's constraints.
     pub is_estimate: bool,
 }
 
@@ -67,7 +67,7 @@ pub enum NoRoom {
     Combination(Box<Quantities>),
 }
 
-/// What would become of the tasks of some agents. Tasks without a place come first.
+/// Computes where the tasks of these agents would move. Tasks that find no room come first.
 ///
 /// A proposal may also concern a task on another agent, which would restart together with an affected one.
 #[must_use]

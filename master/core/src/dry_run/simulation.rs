@@ -23,7 +23,7 @@ pub struct SimulatedCluster {
     free: BTreeMap<AgentId, Resources>,
     /// The sum of the free resources that are not reserved.
     unreserved: Quantities,
-    /// None if no role has a limit or a guarantee.
+    /// This is `None` if no role has a limit or a guarantee.
     roles: Option<Roles>,
 }
 
@@ -44,13 +44,13 @@ impl SimulatedCluster {
         Self { free, unreserved, roles: has_bounds.then(|| roles_of(cluster, without)) }
     }
 
-    /// The connected and active agents with what no task uses. Offered resources count as free.
+    /// Returns the unused resources of each connected and active agent. Offered resources count as free.
     #[must_use]
     pub const fn free(&self) -> &BTreeMap<AgentId, Resources> {
         &self.free
     }
 
-    /// How much more of the unreserved resources a role may get, by its limits and the guarantees of other roles.
+    /// Computes how many more unreserved resources a role may get, under its limits and other roles' guarantees.
     #[must_use]
     pub fn headroom(&self, role: &Role) -> Limits {
         let Some(roles) = &self.roles else { return Limits::default() };
@@ -99,7 +99,8 @@ fn total_of(agent: &AgentView) -> Resources {
     ReservationInfo::apply(&agent.info.resources, agent.reservations.iter().map(|reservation| &**reservation))
 }
 
-/// What no task uses. Only reservations with volumes keep their ids, because only they belong to particular tasks.
+/// Returns the resources that no task uses. Only reservations with volumes keep their ids, because only they belong to
+/// particular tasks.
 fn free_of(agent: &AgentView) -> Resources {
     let with_volumes = agent.reservations.iter().filter(|reservation| !reservation.volumes.is_empty());
     let with_volumes: BTreeSet<_> = with_volumes.map(|reservation| &reservation.id).collect();
@@ -114,7 +115,7 @@ fn free_of(agent: &AgentView) -> Resources {
     free.iter().map(pooled).collect()
 }
 
-/// The allocator's tree of roles, built again from the agents that stay and their tasks.
+/// Rebuilds the allocator's tree of roles from the remaining agents and their tasks.
 fn roles_of(cluster: Cluster<'_>, without: &BTreeSet<AgentId>) -> Roles {
     let mut roles = Roles::default();
     for (role, view) in cluster.roles {

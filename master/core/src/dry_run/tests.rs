@@ -112,7 +112,7 @@ impl World {
         Cluster { agents: &self.agents, tasks: &self.tasks, roles: &self.roles }
     }
 
-    /// One line per move, without the agent `old`.
+    /// Describes the moves without the agent `old`, one line for each.
     fn moves(&self, proposals: Vec<(TaskKey, Proposal)>) -> Vec<String> {
         let line = |one: Move| match one.to {
             Ok(agent) => format!("{} -> {agent}", one.task.task),

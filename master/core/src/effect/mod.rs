@@ -20,19 +20,19 @@ use proto_types::{
 };
 use std::{sync::Arc, time::Duration};
 
-/// The number of a change of the registry, from 1 for the first of this term.
+/// The number of a registry change. The first change of each term has the number 1.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LogIndex(pub u64);
 
-/// Something to be done by the shell. Effects to one recipient leave in the order made.
+/// An action for the shell. The shell sends the effects for one recipient in their order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Effect {
-    /// It may leave only once this change of the registry is stored; none: at once.
+    /// The shell holds the effect back until this registry change is stored. `None` means that it need not wait.
     pub after: Option<LogIndex>,
     pub body: Body,
 }
 
-/// Whom an effect is for. Order matters among effects to one recipient only.
+/// The recipient of an effect. Order only matters among the effects for one recipient.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Recipient {
     Log,
@@ -45,18 +45,20 @@ pub enum Recipient {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Body {
-    /// Store this; indices count up without gaps. Boxed, because it is rare and would double the size of every effect.
+    /// Stores a registry change. The indices have no gaps. The change is boxed, because it is rare and would double the
+    /// size of every effect.
     Append(LogIndex, Box<RegistryChange>),
     ToAgent(LinkId, ToAgent),
     CloseLink(LinkId),
     ToScheduler(ConnectionId, Arc<NumberedEvent>),
-    /// Refuse a subscription: the stream ends with this error.
+    /// Ends a scheduler's stream with this error, instead of subscribing it.
     RefuseSubscription(ConnectionId, Refusal),
-    /// End a scheduler's stream, after what was sent before.
+    /// Ends a scheduler's stream after its earlier events.
     CloseConnection(ConnectionId),
     Reply(CallId, Result<Reply, Refusal>),
     OperatorReply(CallId, Result<OperatorReply, Refusal>),
     Changed(Change),
+    /// Ends this term. The next term must begin with a higher epoch than this one.
     EndTerm(Epoch),
 }
 
@@ -76,12 +78,12 @@ impl Effect {
     }
 }
 
-/// A change of the state, for whoever shows it: the whole new record of what changed, or that it is no more.
+/// A change for the read model. It holds the whole new record, or says that the record was removed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
     Agent(AgentId, Arc<AgentView>),
     Framework(FrameworkId, Arc<FrameworkView>),
-    /// A task is new or changed. Tasks that are over and acknowledged stay for a while.
+    /// A task is new or has changed. Ended and acknowledged tasks stay visible for a while.
     Task(TaskKey, Arc<TaskView>),
     Offer(OfferId, Arc<Offer>),
     Role(Role, Arc<RoleView>),
@@ -97,18 +99,18 @@ pub enum Change {
 pub enum AgentState {
     Connected,
     Disconnected,
-    /// It did not answer for too long.
+    /// The agent has not answered for too long.
     Unreachable,
-    /// It is known from the registry and has not come back yet.
+    /// The agent is in the registry, but has not registered with this leader yet.
     Recovered,
-    /// An operator said that it is gone.
+    /// An operator has marked the agent as gone, or it was unreachable for too long.
     Gone,
 }
 
 impl AgentState {
     pub const ALL: [Self; 5] = [Self::Connected, Self::Disconnected, Self::Unreachable, Self::Recovered, Self::Gone];
 
-    /// Its name, for lists and metrics.
+    /// The state's name in lists and metrics.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -126,44 +128,44 @@ pub struct AgentView {
     pub info: Arc<AgentInfo>,
     pub state: AgentState,
     pub since: Wall,
-    /// What is reserved on it at run time.
+    /// The agent's dynamic reservations.
     pub reservations: Vec<Arc<ReservationInfo>>,
     pub volume_details: VolumeDetails,
-    /// What operators want of it.
+    /// The state that operators have asked for, such as draining.
     pub duty: AdminState,
-    /// What is wrong with its machine, the worst first. Empty unless it is connected.
+    /// The faults of the agent's machine, the worst first. The list is empty unless the agent is connected.
     pub conditions: Vec<proto_types::AgentCondition>,
     /// When a condition that keeps work away last began or ended.
     pub conditions_since: Wall,
-    /// Since when it is known not to answer a ping, although it is connected.
+    /// When the master noticed that the agent does not answer pings, although it is connected.
     pub silent_since: Option<Wall>,
-    /// When it will not be there; none: nothing is planned.
+    /// The agent's maintenance window, if one is planned.
     pub unavailability: Option<Unavailability>,
-    /// Used by tasks and executors.
+    /// The resources that tasks and executors use.
     pub used: Resources,
     pub services: ServiceUse,
     pub offered: Resources,
-    /// Tasks that are not over.
+    /// The number of tasks that have not ended.
     pub tasks: u32,
-    /// Who registered it last.
+    /// The principal that last registered the agent.
     pub principal: Principal,
-    /// Empty until it has registered in this term.
+    /// The set is empty until the agent has registered in this term.
     pub capabilities: proto_types::capabilities::Capabilities,
 }
 
-/// What services use of an agent. Waiting does not free it.
+/// The resources that services use on an agent. Waiting does not free them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ServiceUse {
-    /// The tasks that keep their places.
+    /// The resources of tasks whose room the master keeps for a replacement when they end.
     pub all: Quantities,
-    /// The tasks of apps that run on every agent.
+    /// The part of `all` that belongs to apps that run on every agent.
     pub on_every_agent: Quantities,
-    /// Other tasks that a demand has found to outlast [`crate::Config::keep_room_for`].
+    /// The resources of other tasks that the planner has found to outlast [`crate::Config::keep_room_for`].
     pub old: Quantities,
 }
 
 impl AgentView {
-    /// Whether it has not registered with this leader. Only a registration lists its capabilities and its tasks.
+    /// Whether the agent has not registered with this leader. Only a registration lists its capabilities and tasks.
     #[must_use]
     pub fn may_hold_unknown_tasks(&self) -> bool {
         self.state != AgentState::Gone && self.capabilities.iter().next().is_none()
@@ -179,7 +181,7 @@ impl AgentView {
         self.state == AgentState::Connected && self.silent_since.is_some()
     }
 
-    /// Whether the master has no news of its tasks.
+    /// Whether the master gets no news about the agent's tasks.
     #[must_use]
     pub fn is_away(&self) -> bool {
         self.state != AgentState::Connected || self.silent_since.is_some()
@@ -188,51 +190,52 @@ impl AgentView {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FrameworkView {
-    /// Its description, with its id.
+    /// The framework's description, which includes its id.
     pub info: Arc<FrameworkInfo>,
     pub connected: bool,
-    /// Which scheduler.
+    /// The incarnation of the latest scheduler.
     pub incarnation: u64,
     pub drain_policy: DrainPolicy,
-    /// When it is removed if its scheduler does not come back.
+    /// When the master removes the framework, unless a scheduler returns.
     pub deadline: Option<Wall>,
-    /// Roles without offers.
+    /// The roles for which the framework wants no offers.
     pub suppressed: OrdSet<Role>,
-    /// Used by its tasks and executors.
+    /// The resources that the framework's tasks and executors use.
     pub used: Quantities,
     pub offered: Quantities,
-    /// Tasks that are not over.
+    /// The number of tasks that have not ended.
     pub tasks: u32,
-    /// How often in a row its offers expired without a word from its scheduler.
+    /// How many times in a row the scheduler has let offers expire without any answer.
     pub ignored_offers: u32,
-    /// Who registered it.
+    /// The framework's owner.
     pub principal: Principal,
-    /// The user from whom an operator has taken it over.
+    /// The user from whom an operator has taken the framework over.
     pub first_owner: Option<Principal>,
     pub registered: Wall,
     pub removed: bool,
     pub waits: Arc<Waits>,
-    /// None: it has no lasting name.
+    /// This is only set for a framework with a lasting name.
     pub named: Option<NamedView>,
-    /// When connected schedulers were last superseded by a higher incarnation, the earliest first.
+    /// The last times at which a new scheduler superseded a connected one, the earliest first.
     pub takeovers: Vec<Wall>,
-    /// Lower for an owner who has used its name for longer. Only the order lasts beyond this term.
+    /// The rank is lower for an owner who has used the framework's name for longer. The next term keeps the order of
+    /// the ranks, but not their values.
     pub name_rank: u64,
 }
 
-/// What the master shows of a framework with a lasting name.
+/// The additional view of a framework with a lasting name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NamedView {
     /// The active scheduler's session.
     pub session: Option<proto_types::SessionId>,
-    /// The machine of each standby, the next one to take over last.
+    /// The hostname of each standby. The last one takes over next.
     pub standbys: Vec<String>,
     pub state_bytes: u64,
-    /// The bytes that the state of all frameworks together may have.
+    /// The maximum size of the stored state of all frameworks together, in bytes.
     pub store_budget: u64,
 }
 
-/// What the master shows of the demands of one framework.
+/// The view of one framework's waiting demands.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Waits {
     pub progress: Vec<DemandProgress>,
@@ -240,33 +243,33 @@ pub struct Waits {
     pub long: Vec<LongWait>,
 }
 
-/// A demand that later work keeps passing, or for which room has long been idle.
+/// A demand that has waited long. Later work keeps passing it, or its kept room has long been idle.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LongWait {
     pub id: String,
     pub waited: std::time::Duration,
-    /// How many tasks have started meanwhile.
+    /// How many tasks have started while the demand waited.
     pub passed_by: u64,
-    /// What is kept for it.
+    /// The resources that are kept idle for the demand.
     pub idle: Quantities,
-    /// The name of the framework with the oldest task in its way.
+    /// The name of the framework with the oldest task that blocks the demand.
     pub holder: Option<String>,
-    /// [`crate::Config::keep_room_for`], if the tasks in its way have outlasted that.
+    /// This is [`crate::Config::keep_room_for`] if the blocking tasks have run for longer than that.
     pub given_up_after: Option<std::time::Duration>,
 }
 
-/// A demand of a service for which the master is collecting room.
+/// A service's demand for which the master is collecting room.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DemandProgress {
     pub id: String,
-    /// Whether it has waited for a while, and the master stops none of them.
+    /// Whether the demand has waited for a while, and the master is not stopping any task for it.
     pub is_stalled: bool,
 }
 
-/// A demand of a service, or within a guarantee, that has waited long for the room of another framework.
+/// A demand that has waited long for another framework's room. It is a service's demand, or within a guarantee.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BlockedDemand {
-    /// None: the scheduler sets no demands, and `resources` is what the guarantee of `role` lacks.
+    /// This is `None` if the scheduler sets no demands. Then `resources` is the unmet part of the guarantee of `role`.
     pub id: Option<String>,
     pub role: Role,
     pub resources: Quantities,
@@ -274,22 +277,22 @@ pub struct BlockedDemand {
     pub holder: String,
     pub holder_role: Role,
     pub is_reclaimable: bool,
-    /// The guarantee that would cover the demand. None: the present one does.
+    /// The guarantee that would cover the demand. It is `None` if the present guarantee is enough.
     pub guarantee_needed: Option<Quantities>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskView {
-    /// Its description; none where only its updates are known.
+    /// The task's description. It is `None` if the master only knows the task's updates.
     pub info: Option<Arc<TaskInfo>>,
     pub agent: AgentId,
     pub hostname: String,
     pub executor: ExecutorId,
     pub latest: TaskStatus,
     pub unacknowledged: u32,
-    /// Whether it is a successor that waits for its turn.
+    /// Whether the task is a successor that waits for its turn.
     pub is_waiting: bool,
-    /// The policy with which this leader has asked for its kill. None: it has not.
+    /// The policy of the kill, if this leader has asked the agent to kill the task.
     pub kill: Option<KillPolicy>,
     pub role: Role,
     pub principal: Principal,
@@ -297,19 +300,19 @@ pub struct TaskView {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RoleView {
-    /// In thousandths.
+    /// The role's weight, in thousandths.
     pub weight_milli: u64,
-    /// The most that it and the roles below it may have.
+    /// The most that the role and its subroles may have together.
     pub limit: Limits,
-    /// What is kept free for them as long as they have less.
+    /// The master keeps the unused part of this amount free for the role and its subroles.
     pub guarantee: Quantities,
-    /// The time that their tasks get to end if a guarantee needs the room.
+    /// The time that the role's tasks get to stop if a guarantee needs their room.
     pub reclaimable: Option<Duration>,
-    /// What agents have reserved for them, used or not.
+    /// The reservations of the role and its subroles, whether used or idle.
     pub reserved: Quantities,
-    /// Used and offered, with the roles below.
+    /// The used and offered resources of the role and its subroles.
     pub allocated: Quantities,
-    /// Its dominant share, in thousandths of the cluster.
+    /// The role's dominant share, in thousandths of the cluster.
     pub share_milli: u64,
     pub frameworks: OrdSet<FrameworkId>,
 }

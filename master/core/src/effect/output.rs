@@ -24,7 +24,7 @@ impl Output {
         self.effects.push(Effect { after, body });
     }
 
-    /// Stores a fact; what depends on it leaves after the index.
+    /// Appends a fact to the log. Effects that depend on the fact must wait for the returned index.
     pub(crate) fn append(&mut self, principal: &Principal, fact: Fact) -> LogIndex {
         self.appended += 1;
         let index = LogIndex(self.appended);
@@ -51,10 +51,11 @@ impl Output {
 }
 
 impl Master {
-    /// Tells a framework's scheduler; what it cannot hear now stays in its session's ring.
+    /// Sends an event to a framework's scheduler. The session also keeps the event, so that a resumed stream gets it.
     pub(crate) fn send_event(&mut self, id: &FrameworkId, after: Option<LogIndex>, event: Event) {
         let Some(framework) = self.frameworks.change_unseen(id) else { return };
         let after = after.max(framework.written);
+        // There is no session before a scheduler subscribes in this term, or after the master has dropped the session.
         let Some(session) = framework.session.as_mut() else { return };
         let numbered = session.number(after, event);
         if let Some(connection) = session.connection {
@@ -62,7 +63,7 @@ impl Master {
         }
     }
 
-    /// Tells a scheduler that has no session on this stream.
+    /// Sends an event on a stream that has no session.
     pub(crate) fn send_without_session(&mut self, connection: ConnectionId, after: Option<LogIndex>, event: Event) {
         let event = Arc::new(NumberedEvent { number: 0, epoch: self.epoch, event });
         self.out.push(after, Body::ToScheduler(connection, event));
@@ -85,13 +86,14 @@ impl Master {
         }
     }
 
-    /// Shows the frameworks, agents and roles that have changed.
+    /// Publishes the frameworks, agents and roles that have changed.
     pub(crate) fn publish_accounts(&mut self) {
         for id in self.frameworks.touched.take() {
             let change = match self.frameworks.get(&id) {
                 Some(framework) => {
                     (framework.written, Change::Framework(id, Arc::new(framework.view(self.config.store_budget))))
                 }
+                // The framework may have been removed since its change. Archiving publishes its last view.
                 None => continue,
             };
             self.out.push(change.0, Body::Changed(change.1));
@@ -108,6 +110,7 @@ impl Master {
 
     pub(crate) fn publish_agents(&mut self) {
         for id in self.agents.touched.take() {
+            // The master may have forgotten the agent since its change.
             let Some(agent) = self.agents.get(&id) else { continue };
             let written = agent.written;
             let view = agent.view();
@@ -116,7 +119,7 @@ impl Master {
     }
 
     fn publish_task(&mut self, key: TaskKey) {
-        // A completed task was shown for the last time when it was completed.
+        // A completed task is no longer in the table. Its completion has published its last view.
         let Some(framework) = self.frameworks.get(&key.framework) else { return };
         let Some(task) = framework.tasks.get(&key.task) else { return };
         let agent = self.agents.get(&task.agent);

@@ -12,9 +12,9 @@ use std::{
 pub struct VolumeDetails {
     pub unreserved: Vec<Arc<VolumeInfo>>,
     pub removing: Vec<VolumeId>,
-    /// The volumes as the last tasks had them.
+    /// Each volume as its last task described it.
     pub last_uses: BTreeMap<VolumeId, Arc<VolumeInfo>>,
-    /// Mounted by tasks that don't have them among their resources.
+    /// The volumes that tasks mount without having them among their resources.
     pub borrowed: Vec<VolumeId>,
     /// The owner of each reservation.
     pub reserved_by: BTreeMap<ReservationId, Principal>,
@@ -23,11 +23,11 @@ pub struct VolumeDetails {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum VolumeState {
     Reserved,
-    /// It is on the agent's disk, but the registry lacks it.
+    /// The volume is on the agent's disk, but not in the registry.
     Unreserved,
-    /// Its agent is gone.
+    /// The volume's agent is gone.
     Lost,
-    /// The agent has not yet confirmed that its data is gone.
+    /// The agent has not yet confirmed that it has removed the volume's data.
     Removing,
 }
 
@@ -40,7 +40,7 @@ pub struct VolumeView {
 }
 
 impl AgentView {
-    /// All its volumes, by id.
+    /// Lists the agent's volumes, sorted by id.
     pub fn volumes(&self) -> impl Iterator<Item = VolumeView> + use<> {
         let VolumeDetails { unreserved, removing, last_uses, borrowed, reserved_by } = &self.volume_details;
         let used: BTreeSet<&VolumeId> =

@@ -66,7 +66,7 @@ impl Master {
         Ok(explanation(reasons))
     }
 
-    /// The shares of all frameworks on an agent, by their ids.
+    /// Describes each framework's share of an agent, in the order of the frameworks' ids.
     fn explain_shares(&self, agent: &Agent) -> Vec<ReasonLine> {
         let mut shares: BTreeMap<&FrameworkId, Share> = BTreeMap::new();
         for key in &agent.tasks {

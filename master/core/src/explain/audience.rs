@@ -4,14 +4,14 @@ use crate::{Master, problems::names};
 use proto_types::{FrameworkId, Principal, Role, wording::count};
 use std::collections::BTreeSet;
 
-/// Who reads an explanation.
+/// The reader of an explanation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Audience {
     /// A caller with the permission `view`, who sees all frameworks and roles.
     Viewer,
-    /// A caller without it, who sees their own frameworks.
+    /// A caller without the permission `view`, who sees only their own frameworks.
     Owner(Principal),
-    /// A user without it, for whom this framework asks.
+    /// A user without the permission `view`, for whom this framework asks. The user sees only this framework.
     UserOf(FrameworkId),
 }
 
@@ -23,7 +23,7 @@ impl Audience {
 }
 
 impl Master {
-    /// None if the audience may not see the framework.
+    /// Returns the framework's name, or `None` if the audience may not see the framework.
     pub(super) fn name_for(&self, audience: &Audience, id: &FrameworkId) -> Option<&str> {
         let framework = self.frameworks.get(id)?;
         let is_visible = match audience {
@@ -34,7 +34,7 @@ impl Master {
         is_visible.then_some(framework.info.name.as_str())
     }
 
-    /// The subject of a sentence about a framework.
+    /// Names a framework as the subject of a sentence.
     pub(super) fn label_for(&self, audience: &Audience, id: &FrameworkId) -> String {
         self.name_for(audience, id)
             .map_or_else(|| "another framework".to_owned(), |name| format!("framework {name} ({id})"))
@@ -46,7 +46,7 @@ impl Master {
         let mut hidden = 0;
         let mut seen = BTreeSet::new();
         for (id, role) in frameworks {
-            // A shared framework uses the roles of other users too.
+            // Only viewers see roles, because a shared framework also uses the roles of other users.
             let role = (*audience == Audience::Viewer).then_some(role);
             if !seen.insert((id, role)) {
                 continue;

@@ -1,4 +1,4 @@
-//! Explains a demand: what is kept for it, who holds the rest, and when that is free.
+//! Explains a demand. The explanation names the kept room, the holders of the rest, and when the rest is free.
 
 use super::{
     Audience, count_of, line,
@@ -26,7 +26,8 @@ use proto_types::{
 };
 use std::{collections::BTreeSet, time::Duration};
 
-/// An explanation may look at all agents for each demand, so it has fewer demands on a large cluster.
+/// Explaining a demand may examine every agent. This bounds the product of demands and agents, so an explanation lists
+/// fewer demands on a large cluster.
 const STEPS_MAX: usize = 200_000;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,28 +42,29 @@ pub enum DemandQuery {
 pub struct DemandExplanation {
     /// The demand's id and size.
     pub needs: String,
-    /// What is kept, who holds the rest, and when enough is free. Empty if nothing is in the way.
+    /// Describes the kept room, the holders of the rest, and when enough is free. It is empty if nothing blocks the
+    /// demand.
     pub room: String,
     pub is_held_by_others: bool,
-    /// Whether the tasks may not use free room.
+    /// Whether a rule keeps the tasks from using free room.
     pub is_withheld: bool,
-    /// When the kept room is enough at the latest. None unless the master keeps to that.
+    /// The latest time at which enough room is kept. It is `None` unless the master can promise that time.
     pub latest_start: Option<Wall>,
 }
 
-/// What an explanation says, in this order.
+/// The parts of an explanation, in the order in which they are shown.
 #[derive(Default)]
 struct Findings<'a> {
-    /// What is kept for the demand, or why nothing is.
+    /// Describes the room that is kept for the demand, or says why none is kept.
     kept: Vec<String>,
-    /// Why it may not use free room.
+    /// The reasons why the demand may not use free room.
     rules: Vec<String>,
     holders: Vec<(&'a FrameworkId, &'a Role)>,
     start: Option<Wall>,
 }
 
 impl Master {
-    /// One line for each of these demands.
+    /// Returns one line for each of the framework's demands that `is_wanted` selects.
     pub(super) fn explain_demands(
         &self,
         id: &FrameworkId,
@@ -149,7 +151,8 @@ impl Master {
         self.describe_findings(wanted, findings, audience)
     }
 
-    /// None unless the tasks are within a guarantee, and a holder is reclaimable.
+    /// Says that the tasks may reclaim room. It returns `None` unless they are within a guarantee, and a holder is
+    /// reclaimable.
     fn explain_reclaim(&self, wanted: Wanted<'_>, holders: &[(&FrameworkId, &Role)]) -> Option<String> {
         let need = wanted.demand.resources.times(wanted.demand.count);
         let after = |role: &Role| self.roles.get(role).map(|node| node.allocated.plus(&need)).unwrap_or_default();
@@ -224,7 +227,7 @@ impl Master {
         })
     }
 
-    /// Says for whom the room of these earmarks is kept. None if they keep nothing.
+    /// Says for which frameworks these earmarks keep room. It returns `None` if they keep nothing.
     pub(super) fn explain_kept<'a>(
         &self,
         earmarks: impl Iterator<Item = &'a Earmark>,
@@ -241,7 +244,7 @@ impl Master {
         })
     }
 
-    /// Says who has reserved these agents. None if there are none.
+    /// Says which frameworks have reserved these agents. It returns `None` if none has.
     pub(super) fn explain_reserved(&self, agents: &[&Agent], audience: &Audience) -> Option<String> {
         let by: BTreeSet<String> = agents.iter().filter_map(|agent| self.explain_period(agent, audience)).collect();
         let agents = count_of(super::count(agents.iter()));
@@ -255,7 +258,7 @@ impl Master {
     }
 }
 
-/// [`span`] rounds down to its unit, which would promise too much.
+/// Rounds a time up to the unit that [`span`] shows. `span` itself rounds down, which would promise too much.
 fn rounded_up(time: Duration) -> Duration {
     let unit = [86_400, 3600, 60].into_iter().find(|unit| time.as_secs() >= 2 * unit).unwrap_or(1);
     Duration::from_secs(time.as_secs().next_multiple_of(unit))

@@ -8,7 +8,7 @@ use std::{cmp::Reverse, time::Duration};
 const HOLDERS_MAX: usize = 3;
 
 impl Master {
-    /// The frameworks other than this one that have most, with amounts. None if no other has anything.
+    /// Describes the other frameworks that hold the most resources. It returns `None` if no other framework holds any.
     pub(super) fn holders(&self, waiting: &FrameworkId, audience: &Audience) -> Option<String> {
         let has = |framework: &Framework| !framework.used.is_empty() || !framework.offered.is_empty();
         let mut holders: Vec<_> = self.frameworks.iter().filter(|(id, other)| *id != waiting && has(other)).collect();
@@ -54,7 +54,7 @@ impl Master {
     }
 }
 
-/// For the order of frameworks: processors count before memory.
+/// Returns the key by which holders are sorted. CPUs count before memory.
 fn size(framework: &Framework) -> (Scalar, Scalar) {
     let amount = |name| framework.used.get(&name) + framework.offered.get(&name);
     (amount(ResourceName::Cpus), amount(ResourceName::Mem))

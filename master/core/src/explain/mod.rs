@@ -32,7 +32,7 @@ use std::{
     time::Duration,
 };
 
-/// Agents by what keeps their resources from a framework.
+/// Counts agents by the reason why a framework is not offered their resources.
 #[derive(Debug, Default)]
 struct AgentCounts<'a> {
     agents: u32,
@@ -47,12 +47,12 @@ struct AgentCounts<'a> {
     filtered_until: Option<Monotonic>,
     ignored: u32,
     ignored_until: Option<Monotonic>,
-    /// The host names of those whose conditions keep some work away.
+    /// The hostnames of the agents whose conditions keep some work away.
     unfit: BTreeMap<ConditionKind, Vec<&'a str>>,
     offerable: u32,
-    /// Those that another framework has reserved.
+    /// The agents that another framework has reserved.
     reserved: Vec<&'a Agent>,
-    /// By the partition that the job policy closes to the framework's user.
+    /// The number of agents in each partition that the job policy closes to the framework's user.
     closed: BTreeMap<&'a str, u32>,
 }
 
@@ -198,7 +198,7 @@ impl Master {
         }
     }
 
-    /// Says how much the role may have on agents that have not returned since this master leads.
+    /// Says how much the role may be using on agents that have not returned to this leader.
     fn explain_missing(&self) -> String {
         let missing = self.roles.missing();
         if missing.is_empty() {
@@ -254,7 +254,7 @@ impl Master {
             }
             match offerable(&self.frameworks, agent, id, framework, role, (&room, &budget)) {
                 Ok(_) | Err(WhyNot::NoCredit | WhyNot::OffersExpired) => counts.offerable += 1,
-                // The explanation always names a budget and a condition.
+                // Other lines of the explanation already name budgets and conditions.
                 Err(WhyNot::Budget | WhyNot::Condition) => {}
                 Err(WhyNot::Reserved) => counts.reserved.push(agent),
                 Err(WhyNot::Constraint) => counts.excluded += 1,
@@ -330,7 +330,7 @@ impl Master {
     }
 }
 
-/// Names the connected ones of these agents that take no work, each with its condition.
+/// Names each connected agent that takes no work, together with its condition.
 fn list_faults<'a>(agents: impl Iterator<Item = &'a Agent>) -> Option<String> {
     let describe = |agent: &Agent| {
         let condition = proto_types::condition::stopping_all_work(&agent.conditions.present)?;
@@ -348,7 +348,7 @@ fn count_of(agents: u32) -> String {
     wording::count(agents.into(), "agent")
 }
 
-/// The amounts of all that is asked for, zeroes too.
+/// Formats the amount of each resource in `asked`, even if it is zero.
 fn each(asked: &Quantities, amounts: &Quantities) -> String {
     let amount = |(name, _): &(ResourceName, Scalar)| format!("{name}:{}", amounts.get(name));
     asked.iter().map(amount).collect::<Vec<_>>().join(";")

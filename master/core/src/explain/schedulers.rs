@@ -1,4 +1,4 @@
-//! Explains what a framework's schedulers do: who is active, who waits, and which request was last rejected.
+//! Explains a framework's schedulers. It names the active one, the standbys, and the last rejected request.
 
 use super::line;
 use crate::{Master, frameworks::Framework, problems::names};
@@ -9,7 +9,7 @@ use proto_types::{
 };
 use std::time::Duration;
 
-/// An older rejection no longer says why a framework launches nothing.
+/// An older rejection is not shown, because it no longer explains why a framework launches nothing.
 const REJECTION_SHOWN_FOR: Duration = Duration::from_secs(600);
 
 impl Master {

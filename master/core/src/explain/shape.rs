@@ -1,4 +1,4 @@
-//! Whether and where a task of a given size would fit.
+//! Explains whether and where a task of a given size would fit.
 
 use super::{Audience, count, count_of, each, explanation, line, list_faults};
 use crate::{Master, agents::Agent, effect::AgentState};
@@ -23,7 +23,7 @@ impl Need<'_> {
             && have.contains(&self.reserved)
     }
 
-    /// The amounts of the largest agent, for people.
+    /// Describes the amounts of the largest agent for the user.
     fn compare(&self, largest: &Quantities, free: &str) -> String {
         if self.amounts.is_empty() {
             return format!("no agent has all of these ports {free}");
@@ -66,7 +66,7 @@ impl Master {
         Ok(explanation(reasons))
     }
 
-    /// Whether the framework can have the room that is free now. None if no agent has enough.
+    /// Says whether the framework may have the room that is free now. It returns `None` if no agent has enough.
     fn explain_free(&self, id: &FrameworkId, role: &Role, need: &Need<'_>) -> Option<ReasonLine> {
         let wanted = need.resources;
         let room = self.as_cluster().room(role);
@@ -178,7 +178,7 @@ impl Master {
         self.largest(need, |agent| self.as_cluster().usable_on(agent, &agent.free, id, role))
     }
 
-    /// The amounts, of the names asked for, of the agent that comes nearest to having enough.
+    /// Finds the agent that comes closest to covering `need`, and returns its amounts of the needed resources.
     fn largest(&self, need: &Quantities, of: impl Fn(&Agent) -> Resources) -> Quantities {
         let connected = self.agents.iter().filter(|(_, agent)| agent.may_be_offered());
         let amounts = connected.map(|(_, agent)| of(agent).quantities());

@@ -1,4 +1,4 @@
-//! Finds what is in the way of the tasks of a dry run or of a waiting demand.
+//! Finds out what blocks the tasks of a dry run or of a waiting demand.
 
 use super::{Audience, count_of, list_faults};
 use crate::{
@@ -12,10 +12,10 @@ use crate::{
 };
 use proto_types::{AgentId, FrameworkId, Resources, Role, demand::Demand, resources::Quantities, time::Wall};
 
-/// An estimate of the start looks at the tasks of this many agents.
+/// An estimate of the start examines the tasks of at most this many agents.
 const TIMED_AGENTS_MAX: usize = 256;
 
-/// The tasks that want room. Room that is on offer, or kept for their own framework, counts as free.
+/// The tasks that want room. Room counts as free if it is on offer, or is kept for the tasks' own framework.
 #[derive(Clone, Copy)]
 pub(super) struct Wanted<'a> {
     pub(super) master: &'a Master,
@@ -28,21 +28,21 @@ pub(super) struct Shortage<'a> {
     wanted: Wanted<'a>,
     /// How many tasks have no room.
     pub(super) missing: u32,
-    /// The agents that would take more of them if other tasks ended.
+    /// The agents that would take more of the tasks if other tasks ended.
     pub(super) busy: Vec<(&'a AgentId, &'a Agent)>,
-    /// The agents with free room that they may not use, by the reason.
+    /// This field and the next two hold the agents with free room that the tasks may not use, by reason.
     kept: Vec<&'a AgentId>,
     reserved: Vec<&'a Agent>,
     guaranteed: u32,
 }
 
 impl<'a> Wanted<'a> {
-    /// The active agents that are large enough, and that the demand admits.
+    /// Lists the active agents that are large enough, and that the demand admits.
     pub(super) fn agents(self) -> impl Iterator<Item = (&'a AgentId, &'a Agent)> {
         self.master.agents.starting_at(0).filter(move |(id, agent)| agent.may_be_offered() && self.suits(id, agent))
     }
 
-    /// The conditions of the agents that would suit otherwise.
+    /// Describes the conditions of the agents that would otherwise suit the tasks.
     pub(super) fn faults(self) -> Option<String> {
         let all = self.master.agents.iter().filter(|(id, agent)| !agent.may_be_offered() && self.suits(id, agent));
         list_faults(all.map(|(_, agent)| agent))
@@ -52,7 +52,7 @@ impl<'a> Wanted<'a> {
         suits(self.master.as_cluster(), self.framework, self.role, self.demand, id, agent)
     }
 
-    /// None if the first `agents_max` agents have room for so many tasks.
+    /// Computes the shortage, or returns `None` if the first `agents_max` agents have room for `tasks` tasks.
     pub(super) fn shortage(self, tasks: u32, agents_max: usize) -> Option<Shortage<'a>> {
         let busy = Vec::new();
         let kept = Vec::new();
@@ -75,7 +75,8 @@ impl<'a> Wanted<'a> {
         agent.keepable(resources, self.role).quantities()
     }
 
-    /// The part of an agent's `room` that the guarantees of other roles need: what is placed there, or free nowhere else.
+    /// Computes the part of an agent's `room` that other roles' guarantees need. It includes the guarantees that are
+    /// placed on this agent, and those for which no other agent has free room.
     fn guaranteed_on(self, agent: &Agent, room: &Resources) -> Quantities {
         let Master { roles, agents, .. } = self.master;
         if !roles.has_guarantees() {
@@ -101,7 +102,8 @@ impl<'a> Wanted<'a> {
             .filter(move |earmark| earmark.framework != *self.framework)
     }
 
-    /// The times at which ending tasks make room on an agent, each with the number of further tasks that fit then.
+    /// Lists the times at which ending tasks make room on an agent, each with the number of further tasks that fit
+    /// then.
     fn gains(self, id: &AgentId, agent: &Agent) -> Vec<(Wall, u32)> {
         let earlier = self
             .earmarks_of_others(id)
@@ -156,7 +158,8 @@ impl<'a> Shortage<'a> {
         kept.map(|line| line.message).into_iter().chain(guaranteed).chain(reserved).collect()
     }
 
-    /// When all tasks have room at the latest, unless others take it. None if time limits do not tell.
+    /// Returns the latest time at which all tasks have room, unless other work takes it. It returns `None` if the time
+    /// limits of the running tasks do not tell.
     pub(super) fn end(&self) -> Option<Wall> {
         let agents = self.busy.iter().take(TIMED_AGENTS_MAX);
         let mut gains: Vec<_> = agents.flat_map(|(id, agent)| self.wanted.gains(id, agent)).collect();

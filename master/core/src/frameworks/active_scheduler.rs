@@ -6,25 +6,25 @@ use proto_types::{
     scheduling::{Resume, Subscribe},
 };
 
-/// The age of a session: later ones are greater, also over terms.
+/// The epoch and the number of a session. Later sessions are greater, also across terms.
 type SessionOrder = (Epoch, u64);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ActiveScheduler {
     scheduler: Option<SchedulerId>,
-    /// Its first session in this term. All later sessions of the framework are its own, too.
+    /// The scheduler's first session in this term. All later sessions of the framework belong to this scheduler too.
     first: SessionOrder,
-    /// The session of an earlier term with which it came.
+    /// The session of an earlier term that the scheduler asked to resume.
     brought: Option<SessionOrder>,
 }
 
-/// A subscriber, compared with the active scheduler of the same incarnation.
+/// How a subscriber relates to the active scheduler of the same incarnation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Subscriber {
     Active,
-    /// One that came later: it takes over.
+    /// The subscriber is newer than the active scheduler, and takes over.
     Later,
-    /// One that was replaced before.
+    /// The subscriber has already been replaced.
     Earlier,
 }
 
@@ -45,7 +45,7 @@ impl ActiveScheduler {
         if !other && (session >= self.first || self.brought == Some(session)) {
             return Subscriber::Active;
         }
-        // Both were there in an earlier term: then the one with the later session is the later scheduler.
+        // If both schedulers had sessions in earlier terms, the one with the later session is the later scheduler.
         let is_later = session.0 < self.first.0 && self.brought.is_some_and(|brought| session > brought);
         if is_later { Subscriber::Later } else { Subscriber::Earlier }
     }

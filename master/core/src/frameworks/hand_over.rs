@@ -17,7 +17,8 @@ impl Master {
         Ok(())
     }
 
-    /// A scheduler trusts the state that it finds under its name, so no user may put one there for another.
+    /// Hands a framework over at its owner's request. The new owner must have agreed, because a scheduler trusts the
+    /// state that it finds under its name.
     pub(crate) fn hand_over_own_framework(
         &mut self,
         id: &FrameworkId,
@@ -121,7 +122,7 @@ impl Master {
         written
     }
 
-    /// The earlier owner's schedulers must not act for the new one.
+    /// Disconnects the earlier owner's schedulers, because they must not act for the new owner.
     fn end_schedulers(&mut self, id: &FrameworkId, message: &str) {
         self.close_standbys(id, CloseReason::Superseded, message);
         let was_connected = self.frameworks.get(id).is_some_and(|framework| framework.is_connected());

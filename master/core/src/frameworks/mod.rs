@@ -43,21 +43,21 @@ use std::{
 #[derive(Debug, Default)]
 pub(crate) struct Frameworks {
     by_id: Table<FrameworkId, Framework>,
-    /// The frameworks that may remember something about an agent.
+    /// For each agent, the frameworks whose records may refer to it.
     by_agent: BTreeMap<AgentId, BTreeSet<FrameworkId>>,
     pub(crate) connections: BTreeMap<ConnectionId, FrameworkId>,
     standby_connections: BTreeMap<ConnectionId, FrameworkId>,
-    /// Until when the schedulers of the previous leader are expected back.
+    /// Until this time, the master expects the previous leader's schedulers to return.
     pub(crate) expected_until: Option<Monotonic>,
-    /// Whether the log has entries of a named framework that is removed.
+    /// Whether the log still has entries of a named framework that was removed.
     pub(crate) has_removed_state: bool,
     sessions: Map<SessionId, FrameworkId>,
-    /// Sessions of schedulers that were replaced while they were connected: their calls are told so.
+    /// The sessions of schedulers that were replaced while connected. Their calls are refused as superseded.
     superseded: Superseded,
     name_ranks: name_ranks::NameRanks,
-    /// Those that want offers which they did not want at the last round.
+    /// The frameworks that may take offers that they could not take in the last round.
     pub(crate) dirty: BTreeSet<FrameworkId>,
-    /// Those that have or had demands with a period.
+    /// The frameworks that have or had demands with a period.
     pub(crate) with_periods: BTreeSet<FrameworkId>,
     pub(crate) touched: Touched<FrameworkId>,
     pub(crate) touched_tasks: Touched<TaskKey>,
@@ -68,74 +68,76 @@ pub(crate) struct Framework {
     pub(crate) info: Arc<FrameworkInfo>,
     pub(crate) incarnation: u64,
     pub(crate) principal: Principal,
-    /// The user from whom an operator has taken it over, and who may take it back.
+    /// The user from whom an operator has taken the framework over. That user may take it back.
     pub(crate) first_owner: Option<Principal>,
-    /// The users who have agreed to get it from its owner, in this term.
+    /// The users who have agreed in this term to take the framework over from its owner.
     accepted_by: BTreeSet<Principal>,
-    /// Who subscribed last. Only they may call in its session.
+    /// The principal that subscribed last. Only that principal may make calls in the session.
     pub(crate) subscriber: Principal,
     pub(crate) registered: Wall,
-    /// The last write about it.
+    /// The last log entry about the framework. Events for its scheduler wait until that entry is stored.
     pub(crate) written: Option<LogIndex>,
     pub(crate) session: Option<Session>,
-    /// The active scheduler. None: no scheduler has subscribed in this term.
+    /// This is `None` until a scheduler subscribes in this term.
     pub(crate) active_scheduler: Option<ActiveScheduler>,
-    /// None: its name is only for people.
+    /// This is only set for a framework with a lasting name.
     pub(crate) named: Option<Box<Named>>,
     /// See [`FrameworkView::name_rank`].
     name_rank: u64,
-    /// Whether its scheduler was connected to the previous leader, and still has time to reach this one.
+    /// Whether a scheduler was connected to the previous leader, and still has time to reach this one.
     pub(crate) is_expected: bool,
-    /// When connected schedulers were last superseded, the earliest first.
+    /// The last times at which a new scheduler superseded a connected one, the earliest first.
     pub(crate) takeovers: Vec<Wall>,
-    /// Whether it has made a reservation, as far as this leader knows.
+    /// Whether the framework has made a reservation, as far as this leader knows.
     pub(crate) has_reserved: bool,
     pub(crate) last_rejection: Option<RejectedRequest>,
-    /// Whether a scheduler has asked about all tasks in this term. It then hears of those on agents that return later.
+    /// Whether a scheduler has reconciled all tasks in this term. If so, it gets updates for the tasks of agents that
+    /// return later.
     pub(crate) has_reconciled_all: bool,
     pub(crate) expiry: ExpiryBackoff,
-    /// Its demands with a period.
+    /// The framework's demands that have a period.
     pub(crate) periods: Vec<Demand>,
     pub(crate) waits: Arc<Waits>,
-    /// Acceptances in a row of which every task was refused.
+    /// The number of consecutive acceptances in which every task was rejected.
     pub(crate) rejections: u32,
     pub(crate) wants: Wants,
     pub(crate) drain_policy: DrainPolicy,
-    /// Whether it takes offers below the master's minimum.
+    /// Whether the scheduler wants offers below the master's minimum size.
     pub(crate) small_offers: bool,
     pub(crate) offered_reservations: crate::agents::reservation_owners::OfferedReservations,
     pub(crate) suppressed: OrdSet<Role>,
-    /// Boxed, because the tree moves the neighbours of each task that comes or goes.
+    /// The tasks are boxed, because each insertion or removal moves the neighbours in the tree.
     pub(crate) tasks: BTreeMap<TaskId, Box<Task>>,
-    /// Tasks that are over and acknowledged, oldest first.
+    /// The ended and acknowledged tasks, the oldest first.
     pub(crate) completed: VecDeque<TaskId>,
-    /// How they ended, and where.
+    /// The last view of each task in `completed`.
     pub(crate) completed_on: BTreeMap<TaskId, Arc<TaskView>>,
-    /// Where it has or had tasks or executors since this master leads: these agents hear of its end.
+    /// The agents that have run the framework's tasks or executors in this term. They are told when the framework is
+    /// removed.
     pub(crate) agents: BTreeSet<AgentId>,
-    /// The agents under which the table lists it.
+    /// The agents under which [`Frameworks::by_agent`] lists the framework.
     listed_on: BTreeSet<AgentId>,
     pub(crate) offers: BTreeSet<OfferId>,
     /// The offers of the present round that have not been sent yet.
     pub(crate) batch: Batch,
-    /// Where it has filters, so that reviving costs what there is to revive.
+    /// The agents and roles for which the framework has filters. With this index, a revive need not visit all agents.
     pub(crate) filtered: Set<(AgentId, Role)>,
     pub(crate) used: Quantities,
     pub(crate) offered: Quantities,
     pub(crate) verdict_cache: VerdictCache,
-    /// Updates sent and not acknowledged.
+    /// The number of updates that were sent and are not acknowledged yet.
     pub(crate) in_flight: u32,
-    /// Tasks with updates that wait for credit.
+    /// The tasks with updates that have not been sent yet, because the scheduler is away or has no credit.
     pub(crate) backlog: BTreeSet<TaskId>,
     pub(crate) away: Option<FailoverTimeout>,
     pub(crate) heartbeat: Option<TimerKey>,
-    /// It is dead; it stays until its tasks are over.
+    /// Whether the framework was removed. Its record stays until its tasks have ended.
     pub(crate) removed: bool,
-    /// Its tasks that use resources.
+    /// The number of tasks that use resources.
     pub(crate) active_tasks: u32,
-    /// What those of them use that keep their places, by role.
+    /// The resources of the active tasks that set `keep_place`, by role.
     pub(crate) services: BTreeMap<Role, Quantities>,
-    /// Its tasks on agents that do not answer.
+    /// The number of tasks in the state UNREACHABLE.
     pub(crate) lost_tasks: u32,
 }
 
@@ -147,7 +149,7 @@ pub(crate) struct RejectedRequest {
     pub(crate) reason: String,
 }
 
-/// While a framework has no scheduler.
+/// The running failover timeout of a framework that has no scheduler.
 #[derive(Debug)]
 pub(crate) struct FailoverTimeout {
     pub(crate) deadline: Monotonic,
@@ -156,13 +158,14 @@ pub(crate) struct FailoverTimeout {
     pub(crate) checkpoint: TimerKey,
 }
 
-/// Sessions that are remembered so. A scheduler that calls after it was replaced does so within seconds.
+/// The master remembers this many superseded sessions. That is enough, because a replaced scheduler makes its last
+/// calls within seconds.
 const SUPERSEDED_MAX: usize = 1000;
 
-/// The last sessions of schedulers that were replaced.
+/// The latest sessions of schedulers that were replaced.
 #[derive(Debug, Default)]
 struct Superseded {
-    /// Whose they were, and of which incarnation.
+    /// The framework and the incarnation of each session.
     by_session: BTreeMap<SessionId, (FrameworkId, u64)>,
     order: VecDeque<SessionId>,
 }
@@ -266,7 +269,7 @@ impl Framework {
         self.offers.len() < self.expiry.credit(self.wants.credit.offers) as usize
     }
 
-    /// Whether a task of this id was there before.
+    /// Whether the framework has an active or completed task with this id.
     pub(crate) fn had_task(&self, id: &TaskId) -> bool {
         self.tasks.contains_key(id) || self.completed_on.contains_key(id)
     }
@@ -320,18 +323,20 @@ impl Frameworks {
         self.by_id.select(handle);
     }
 
+    /// Returns the framework for a change, and marks it so that its new view is published.
     pub(crate) fn change(&mut self, id: &FrameworkId) -> Option<&mut Framework> {
         let framework = self.by_id.get_mut(id)?;
         self.touched.insert(id.clone());
         Some(framework)
     }
 
-    /// The framework, for a change that its view doesn't show.
+    /// Returns the framework for a change that does not affect its view.
     pub(crate) fn change_unseen(&mut self, id: &FrameworkId) -> Option<&mut Framework> {
         self.by_id.get_mut(id)
     }
 
-    /// The framework, to note something about an agent until [`Frameworks::forget_agent`].
+    /// Returns the framework for a change that refers to an agent. [`Frameworks::forget_agent`] later removes the
+    /// reference.
     pub(crate) fn change_on(&mut self, id: &FrameworkId, agent: &AgentId) -> Option<&mut Framework> {
         if self.by_id.get_mut(id)?.listed_on.insert(agent.clone()) {
             self.by_agent.entry(agent.clone()).or_default().insert(id.clone());
@@ -349,12 +354,12 @@ impl Frameworks {
         self.by_id.get(&key.framework)?.tasks.get(&key.task).map(|task| &**task)
     }
 
-    /// The framework whose present session this is.
+    /// Returns the framework whose current session has this id.
     pub(crate) fn by_session(&self, session: &SessionId) -> Option<&FrameworkId> {
         self.sessions.get(session)
     }
 
-    /// Replaces the framework's session; calls of the old one are stale from now on.
+    /// Replaces the framework's session. Calls in the old session are stale from now on.
     pub(crate) fn set_session(&mut self, id: &FrameworkId, session: Option<Session>) {
         let Some(framework) = self.by_id.get_mut(id) else { return };
         if let Some(new) = &session {
@@ -366,7 +371,7 @@ impl Frameworks {
         self.touched.insert(id.clone());
     }
 
-    /// The framework's session is that of a scheduler of this incarnation, which is replaced.
+    /// Remembers that the framework's connected scheduler, which has this incarnation, is being replaced.
     pub(crate) fn supersede_session(&mut self, id: &FrameworkId, incarnation: u64) {
         let session = self.by_id.get(id).and_then(|framework| framework.session.as_ref());
         if let Some(session) = session.filter(|session| session.connection.is_some()) {
@@ -374,7 +379,7 @@ impl Frameworks {
         }
     }
 
-    /// The framework whose scheduler with this session was replaced, and the incarnation of that scheduler.
+    /// Returns the framework and the incarnation of a replaced scheduler's session.
     pub(crate) fn by_superseded_session(&self, session: &SessionId) -> Option<(&Framework, u64)> {
         let (framework, incarnation) = self.superseded.by_session.get(session)?;
         Some((self.by_id.get(framework)?, *incarnation))
@@ -399,7 +404,7 @@ impl Frameworks {
         Some(framework)
     }
 
-    /// The agent is forgotten: nobody tells it anything any more.
+    /// Removes all references to an agent that the master has forgotten.
     pub(crate) fn forget_agent(&mut self, agent: &AgentId) {
         for id in self.by_agent.remove(agent).unwrap_or_default() {
             let Some(framework) = self.by_id.get_mut(&id) else { continue };

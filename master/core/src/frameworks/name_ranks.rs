@@ -1,7 +1,7 @@
 //! Records in which order owners have taken their frameworks' names. DNS gives a name to the earliest owner.
 //!
-//! The order is that of the registry, and a snapshot keeps it. Times of registration would not do: an old framework can
-//! take another name, and a scheduler can restart with a new id.
+//! The order comes from the registry, and a snapshot keeps it. Registration times would be wrong, because an old
+//! framework can take another name, and a scheduler can restart with a new id.
 
 use super::{Framework, Frameworks, named::is_same_owner};
 use proto_types::{FrameworkId, Principal};
@@ -9,13 +9,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, Default)]
 pub(super) struct NameRanks {
-    /// One for each owner who uses the name.
+    /// Each name has one claim for each owner who uses it.
     claims: BTreeMap<String, Vec<Claim>>,
     names: BTreeMap<FrameworkId, String>,
     last_rank: u64,
 }
 
-/// One owner's frameworks of one name. It lasts as long as any of them.
+/// One owner's frameworks with the same name. The claim lasts as long as any of these frameworks.
 #[derive(Debug)]
 struct Claim {
     owner: Principal,
@@ -24,7 +24,7 @@ struct Claim {
 }
 
 impl NameRanks {
-    /// Returns the name and the rank of the framework's claim, if that has ended with it.
+    /// Removes a framework from its claim. If that ends the claim, it returns the claim's name and rank.
     fn leave(&mut self, id: &FrameworkId) -> Option<(String, u64)> {
         let name = self.names.remove(id)?;
         let claims = self.claims.get_mut(&name)?;
@@ -40,7 +40,8 @@ impl NameRanks {
         Some((name, rank))
     }
 
-    /// A framework that is handed over brings its rank along. Returns a rank, and the frameworks that get it.
+    /// Adds a framework to its owner's claim on the name. `kept` is the framework's earlier rank, for example before a
+    /// hand-over. Returns a rank, and the frameworks that get it.
     fn join(&mut self, id: &FrameworkId, name: &str, owner: &Principal, kept: Option<u64>) -> (u64, Vec<FrameworkId>) {
         self.names.insert(id.clone(), name.to_owned());
         self.last_rank += 1;
@@ -73,7 +74,7 @@ impl Frameworks {
         }
     }
 
-    /// The frameworks that are not removed, in an order whose replay ranks them as they are ranked now.
+    /// Lists the frameworks that are not removed. Replaying them in this order restores the order of their ranks.
     pub(crate) fn by_name_rank(&self) -> Vec<(&FrameworkId, &Framework)> {
         let mut frameworks: Vec<_> = self.iter().filter(|(_, framework)| !framework.removed).collect();
         frameworks.sort_by_key(|(id, framework)| (framework.name_rank, *id));

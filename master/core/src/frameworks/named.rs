@@ -11,35 +11,35 @@ use proto_types::{
 };
 use std::sync::Arc;
 
-/// What only a framework with a lasting name has.
+/// The additional state of a framework with a lasting name.
 #[derive(Debug, Default)]
 pub(crate) struct Named {
-    /// The last active scheduler. Only it may return without reading the state again.
+    /// The last active scheduler. Only that scheduler may return without reading the state again.
     scheduler: Option<SchedulerId>,
-    /// The version of the state at that scheduler's takeover. It is 0 if a snapshot has replaced that part of the log.
+    /// The version of the state when `scheduler` took over. It is 0 if a snapshot has replaced that part of the log.
     first_version: u64,
-    /// When that scheduler last subscribed or made a call.
+    /// When `scheduler` last subscribed or made a call.
     heard: Monotonic,
-    /// In the order of their subscriptions.
+    /// The standbys, in the order of their subscriptions.
     pub(super) standbys: Vec<Standby>,
     pub(crate) state: StoredState,
 }
 
-/// What becomes of a scheduler that subscribes to a named framework.
+/// The master's decision about a scheduler that subscribes to a named framework.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Verdict {
     Returns,
     TakesOver,
     Waits,
-    /// What it remembers of the state is no longer true.
+    /// The scheduler's copy of the state is outdated, so the master closes its stream with this message.
     IsFenced(&'static str),
 }
 
 const TAKEN_OVER: &str = "another scheduler of this framework has become the active one";
 const RESTORED: &str = "the stored state is older than this scheduler's last write, because a backup was restored";
 
-/// Whether two principals share their lasting names. Each instance of a service has its own principal, and a caller without
-/// a credential can call itself anything.
+/// Whether two principals share their lasting names. All services do, because each instance of a service has its own
+/// principal. All callers without a credential do too, because they can claim any name.
 pub(super) fn is_same_owner(one: &Principal, other: &Principal) -> bool {
     one == other || (one.is_service() && other.is_service()) || !(one.is_verified() || other.is_verified())
 }
@@ -50,8 +50,9 @@ impl Named {
         self.first_version = self.state.version();
     }
 
-    /// Whether another scheduler has written since the recorded one knew this version. A subscription that was long on
-    /// its way can make a replaced scheduler the recorded one again. Of its own writes, only the last can be unanswered.
+    /// Whether another scheduler has written since the recorded scheduler saw version `known`. This can happen because
+    /// a delayed subscription can make a replaced scheduler the recorded one again. A scheduler may be one version
+    /// behind, because the answer to its own last write may have been lost.
     fn has_other_writes_after(&self, known: u64) -> bool {
         known < self.first_version || known < self.state.version().saturating_sub(1)
     }
@@ -109,7 +110,7 @@ impl Master {
         }
     }
 
-    /// The owner's framework of this lasting name.
+    /// Returns the owner's framework with this lasting name.
     pub(super) fn named_framework(&self, owner: &Principal, name: &str) -> Option<&FrameworkId> {
         let mut named = self.frameworks.iter().filter(|(_, framework)| framework.named.is_some());
         let found =
@@ -148,7 +149,8 @@ impl Master {
         }
     }
 
-    /// A framework from before the cluster was secured may be the caller's, and a second one would start without its state.
+    /// Creates a named framework. It fails if a framework from before the cluster was secured has the name. That one
+    /// may be the caller's, and a new one would start without its state.
     fn create_named(&mut self, principal: &Principal, request: &Subscribe) -> Result<FrameworkId, Refusal> {
         let name = &request.framework.name;
         if let Some(id) = self.named_framework(&Principal::anonymous(), name) {
@@ -184,7 +186,8 @@ impl Master {
         framework.written = Some(self.out.append(&framework.principal, named.fact(id)));
     }
 
-    /// The change is stored before either scheduler hears of it, so no later leader lets the earlier one return.
+    /// Makes this scheduler the active one. The change is stored before either scheduler hears of it, so no later
+    /// leader lets the replaced scheduler return.
     pub(super) fn take_over_named(
         &mut self,
         id: &FrameworkId,
@@ -222,7 +225,7 @@ impl Master {
         }
     }
 
-    /// The framework's active scheduler is alive.
+    /// Records that the framework's active scheduler is alive.
     pub(super) fn note_activity(&mut self, id: &FrameworkId) {
         if let Some(named) = self.frameworks.change_unseen(id).and_then(|framework| framework.named.as_mut()) {
             named.note_activity(self.now.monotonic);

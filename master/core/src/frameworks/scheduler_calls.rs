@@ -43,7 +43,7 @@ impl Master {
             self.out.reply(written.max(self.last_removal), call, reply);
             return;
         };
-        // Ids of sessions can be guessed.
+        // Session ids can be guessed, so the caller must also be the subscriber.
         let is_foreign = |owner: &Principal| owner != principal && (owner.is_verified() || principal.is_verified());
         if self.frameworks.get(&id).is_some_and(|framework| is_foreign(&framework.subscriber)) {
             let refusal = Refusal::Unauthorized(format!("session {session} does not belong to {principal}"));
@@ -129,12 +129,13 @@ impl Master {
         }
     }
 
-    /// The framework whose present session this is.
+    /// Returns the framework whose current session has this id.
     fn session_holder(&self, session: &SessionId) -> Option<FrameworkId> {
         self.frameworks.by_session(session).cloned()
     }
 
-    /// The refusal for a session that is no longer present. A replaced scheduler must not subscribe again.
+    /// Builds the refusal for a session that has ended. A replaced scheduler gets `Superseded`, because it must not
+    /// subscribe again.
     fn stale(&self, session: &SessionId) -> Refusal {
         match self.frameworks.by_superseded_session(session) {
             Some((framework, given)) if !framework.removed => {
@@ -177,7 +178,7 @@ impl Master {
         declined
     }
 
-    /// Keeps what was refused away from the framework for a while.
+    /// Sets a filter, which withholds the refused resources from the framework for a while.
     pub(crate) fn refuse(
         &mut self,
         agent_id: &AgentId,
@@ -221,7 +222,8 @@ impl Master {
         }
     }
 
-    /// Forgets what the framework refused, for some roles or all. The allocator notices when the framework is activated.
+    /// Removes the framework's filters for these roles, or for all roles. The allocator only notices this when the
+    /// framework is activated.
     pub(crate) fn clear_filters(&mut self, id: &FrameworkId, roles: Option<&BTreeSet<Role>>) {
         let Some(framework) = self.frameworks.change(id) else { return };
         let (cleared, kept) = std::mem::take(&mut framework.filtered)
@@ -237,7 +239,7 @@ impl Master {
         }
     }
 
-    /// Forgets what was refused of an agent: it may be another one now.
+    /// Removes all filters on an agent, because its resources or conditions may have changed.
     pub(crate) fn clear_agent_filters(&mut self, id: &AgentId) {
         self.forget_refusals(id);
         let Some(agent) = self.agents.change(id) else { return };
@@ -271,7 +273,7 @@ impl Master {
         Ok(Reply::Done)
     }
 
-    /// The roles named, or all of the framework if none is.
+    /// Checks that the framework has these roles. An empty list stands for all its roles.
     fn own_roles(&self, id: &FrameworkId, roles: Vec<Role>) -> Result<BTreeSet<Role>, Refusal> {
         let own: BTreeSet<Role> = self.frameworks.get(id).iter().flat_map(|found| &found.info.roles).cloned().collect();
         if roles.is_empty() {
@@ -301,7 +303,7 @@ impl Master {
         self.answer_all(id, &unknown)
     }
 
-    /// Has tasks killed. An agent that is away is told when it comes back.
+    /// Tells agents to kill these tasks. An agent that is away gets the kills when it registers again.
     pub(crate) fn kill(&mut self, keys: Vec<TaskKey>, policy: KillPolicy) {
         let mut by_agent: BTreeMap<(AgentId, FrameworkId, bool), Vec<TaskId>> = BTreeMap::new();
         for key in keys {

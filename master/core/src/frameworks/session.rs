@@ -1,4 +1,4 @@
-//! A scheduler's session: its numbered events, and the ring of those that it may have missed.
+//! A scheduler's session. It numbers the events, and keeps the latest ones so that a broken stream can resume.
 
 use crate::{effect::LogIndex, input::ConnectionId};
 use proto_types::{
@@ -8,14 +8,14 @@ use proto_types::{
 };
 use std::{collections::VecDeque, sync::Arc};
 
-/// What the kept events of a session weigh at most. With less, more broken streams have to begin anew; more would add up
-/// over frameworks whose schedulers are away.
+/// The maximum size of a session's kept events. With less, fewer broken streams could resume. With more, frameworks
+/// whose schedulers are away would use too much memory.
 const BUFFER_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 #[derive(Debug)]
 pub(crate) struct Session {
     pub(crate) id: SessionId,
-    /// None: the stream broke, and may go on.
+    /// This is `None` while the stream is broken. The scheduler may still resume the session.
     pub(crate) connection: Option<ConnectionId>,
     epoch: Epoch,
     last: u64,
@@ -27,7 +27,7 @@ pub(crate) struct Session {
 /// An event that a broken stream may have missed.
 #[derive(Debug, Clone)]
 pub(crate) struct BufferedEvent {
-    /// It may leave only once this is stored.
+    /// The event must wait until this log entry is stored.
     pub(crate) after: Option<LogIndex>,
     pub(crate) event: Arc<NumberedEvent>,
 }
@@ -37,7 +37,7 @@ impl Session {
         Self { id, connection: Some(connection), epoch, last: 0, ring: VecDeque::new(), ring_max, ring_weight: 0 }
     }
 
-    /// Numbers an event and keeps it, with what has to be stored before it leaves.
+    /// Numbers an event, and keeps it together with the log entry that it must wait for.
     pub(crate) fn number(&mut self, after: Option<LogIndex>, event: Event) -> Arc<NumberedEvent> {
         self.last += 1;
         let numbered = Arc::new(NumberedEvent { number: self.last, epoch: self.epoch, event });
@@ -50,7 +50,7 @@ impl Session {
         numbered
     }
 
-    /// An event that has no number of its own: it repeats the given one.
+    /// Wraps an event that gets no number of its own, such as a heartbeat. It repeats the given number.
     pub(crate) fn unnumbered(&self, number: u64, event: Event) -> Arc<NumberedEvent> {
         Arc::new(NumberedEvent { number, epoch: self.epoch, event })
     }
@@ -59,7 +59,7 @@ impl Session {
         self.last
     }
 
-    /// The events after this one; none if some of them are forgotten or it was never sent.
+    /// Returns the events after this number. It returns `None` if some are forgotten, or if the number is too high.
     pub(crate) fn after(&self, number: u64) -> Option<Vec<BufferedEvent>> {
         let oldest = self.last - self.ring.len() as u64;
         if number < oldest || number > self.last {

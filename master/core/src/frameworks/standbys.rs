@@ -1,4 +1,4 @@
-//! Schedulers that wait until the active one of their named framework ends or falls silent.
+//! Standbys are schedulers that wait until the active scheduler of their named framework ends or falls silent.
 
 use crate::{Body, ConnectionId, Master};
 use proto_types::{
@@ -9,7 +9,7 @@ use proto_types::{
 };
 use std::collections::BTreeSet;
 
-/// The most standbys of one framework. The master keeps the subscription of each.
+/// The maximum number of standbys of one framework. The master keeps each standby's subscription in memory.
 const STANDBYS_MAX: usize = 16;
 
 #[derive(Debug)]
@@ -50,7 +50,7 @@ impl Master {
         self.send_standby_heartbeats(id);
     }
 
-    /// A scheduler may open a new stream before the master has noticed the end of its old one.
+    /// Closes the old stream of a standby that subscribes again before the master has noticed that stream's end.
     pub(super) fn replace_earlier_standby(&mut self, id: &FrameworkId, request: &Subscribe) {
         for earlier in self.take_standbys(id, |standby| standby.request.scheduler == request.scheduler) {
             let message = "this scheduler opened another stream";
@@ -71,8 +71,8 @@ impl Master {
         }
     }
 
-    /// Lets a standby take over if the framework is vacant, and says whether one did. The latest one is the likeliest to
-    /// be alive, and has the new version during an update.
+    /// Lets a standby take over if the framework has no live scheduler, and returns whether one did. The latest standby
+    /// is chosen, because it is the likeliest to be alive, and has the new version during an update.
     pub(super) fn promote_standby(&mut self, id: &FrameworkId) -> bool {
         let vacant = self.frameworks.get(id).filter(|framework| framework.is_vacant(self.now.monotonic));
         let latest = vacant.and_then(|framework| Some(framework.named.as_ref()?.standbys.last()?.connection));
@@ -83,7 +83,7 @@ impl Master {
         true
     }
 
-    /// Notices schedulers that are silent or have not returned to this leader, and sends the standbys' heartbeats.
+    /// Replaces schedulers that are silent or have not returned to this leader, and sends the standbys' heartbeats.
     pub(crate) fn review_schedulers(&mut self) {
         if self.frameworks.expected_until.take_if(|until| *until <= self.now.monotonic).is_some() {
             let missing = self.frameworks.iter().filter(|(_, framework)| framework.is_expected);
@@ -101,7 +101,8 @@ impl Master {
         }
     }
 
-    /// This master stalled, so the silence of schedulers says nothing about them.
+    /// Restarts the schedulers' timeouts after this master has stalled. Silence during the stall says nothing about
+    /// them.
     pub(crate) fn restart_scheduler_clocks(&mut self) {
         if let Some(until) = &mut self.frameworks.expected_until {
             *until = self.now.monotonic + SILENCE_TIMEOUT;

@@ -14,7 +14,8 @@ pub(crate) struct StoredState {
     entries: Entries,
     /// The number of writes so far.
     version: u64,
-    /// The last write in this term. Offers and updates do not wait for it, so it is not the framework's last write.
+    /// The log entry of the last write in this term. It is separate from `Framework::written`, so that offers and
+    /// updates do not wait for it.
     written: Option<LogIndex>,
 }
 
@@ -32,7 +33,7 @@ impl StoredState {
         self.entries.apply(changes);
     }
 
-    /// The facts that rebuild it.
+    /// Lists the facts that rebuild this state.
     pub(crate) fn facts(&self, id: &FrameworkId) -> impl Iterator<Item = Fact> {
         facts(id, self.version, self.entries.to_changes())
     }
@@ -42,7 +43,7 @@ fn facts(id: &FrameworkId, version: u64, changes: Changes) -> impl Iterator<Item
     changes.into_parts().into_iter().map(move |changes| Fact::StateWritten { framework: id.clone(), version, changes })
 }
 
-/// The name under which the store counts the state of this principal's frameworks.
+/// Returns the name under which the store counts the state of this principal's frameworks.
 pub(crate) fn store_owner(principal: &Principal) -> &str {
     principal.user().unwrap_or_default()
 }
@@ -54,7 +55,7 @@ impl Framework {
 }
 
 impl Master {
-    /// Returns the write that the answer has to wait for.
+    /// Applies a scheduler's write to its stored state. Returns the log entry that the reply must wait for.
     pub(super) fn write_state(
         &mut self,
         id: &FrameworkId,
@@ -84,7 +85,7 @@ impl Master {
             self.store_usage.admit(owner, after - before).map_err(|full| Refusal::Conflict(full.to_string()))?;
         }
         self.store_usage.change(owner, before, after, self.now.wall);
-        // The facts of one input reach the log in one batch, which counts completely or not at all.
+        // The facts of one input reach the log in one atomic batch.
         for fact in facts(id, version, changes.clone()) {
             state.written = Some(self.out.append(principal, fact));
         }
@@ -92,7 +93,8 @@ impl Master {
         Ok(state.written)
     }
 
-    /// The record of the new scheduler follows every write in the log, so the parts only wait for that.
+    /// Sends the stored state to a new active scheduler. The log entry that records this scheduler follows every write,
+    /// so the events only wait for that entry.
     pub(super) fn send_state(&mut self, id: &FrameworkId, connection: ConnectionId) {
         let Some(Framework { named: Some(named), written, .. }) = self.frameworks.get(id) else { return };
         let written = *written;
@@ -102,8 +104,8 @@ impl Master {
         }
     }
 
-    /// Whether a snapshot should replace the log now, because that has the state of a removed framework. Masters before
-    /// 0.6 can only read a log without such entries.
+    /// Whether the shell should replace the log with a snapshot now, because the log holds the state of a removed
+    /// framework. Masters before 0.6 cannot read a log with such entries.
     pub fn take_snapshot_request(&mut self) -> bool {
         std::mem::take(&mut self.frameworks.has_removed_state)
     }

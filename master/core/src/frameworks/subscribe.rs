@@ -17,14 +17,14 @@ use proto_types::{
 };
 use std::{cmp::Ordering, collections::BTreeSet, sync::Arc, time::Duration};
 
-/// How often what is left of a failover timeout is stored while a scheduler is away. A leader that dies loses so much
-/// of the count at most; more often would only write.
+/// How often the master stores the rest of a failover timeout while a scheduler is away. A change of leader loses at
+/// most this much of the elapsed time.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(60);
 
-/// So many takeovers in a short time show that two schedulers keep superseding each other.
+/// This many takeovers in a short time show that two schedulers keep superseding each other.
 pub(crate) const TAKEOVERS_KEPT: usize = 4;
 
-/// What a subscription does with the framework.
+/// The effect of a subscription on its framework.
 enum Admission {
     New,
     TakesOver(FrameworkId),
@@ -34,7 +34,7 @@ enum Admission {
 impl Master {
     pub(crate) fn on_subscribe(&mut self, connection: ConnectionId, principal: &Principal, request: &Subscribe) {
         if let Some(later) = self.later_leader(request) {
-            // One that doesn't name its cluster may be of another one: epochs count differently there.
+            // A scheduler that does not name its cluster may come from another cluster, whose epochs mean nothing here.
             if request.cluster.is_some() {
                 self.on_later_epoch(principal, later);
             }
@@ -57,7 +57,7 @@ impl Master {
             Ok(Admission::TakesOver(id)) => {
                 let given = self.frameworks.get(&id).map_or(0, |framework| framework.incarnation);
                 self.note_takeover(&id);
-                // Stored first: it is the end of the scheduler that hears of it.
+                // Store the takeover first, because the old scheduler stops when it hears of it.
                 self.reregister_framework(&id, principal, request);
                 self.frameworks.supersede_session(&id, given);
                 self.close_stream(&id, CloseReason::Superseded, &superseded(request.incarnation, given));
@@ -86,9 +86,9 @@ impl Master {
         framework.takeovers.push(self.now.wall);
     }
 
-    /// The later epoch in which the scheduler was served, if there is one. Then this master leads no more and does not know
-    /// it yet, or its registry was restored from a backup. It must not say anything about frameworks that it may never have
-    /// heard of.
+    /// Returns the epoch of a later leader that has served this scheduler. If there is one, this master has been
+    /// deposed without knowing it, or its registry was restored from a backup. It must then not answer, because it may
+    /// never have heard of the framework.
     fn later_leader(&self, request: &Subscribe) -> Option<Epoch> {
         if request.cluster.as_ref().is_some_and(|theirs| *theirs != self.cluster) {
             return None;
@@ -133,7 +133,7 @@ impl Master {
         }
     }
 
-    /// Makes this scheduler the framework's present one, with a session of its own.
+    /// Makes this scheduler the framework's active one, and opens a new session for it.
     pub(super) fn make_active(&mut self, id: &FrameworkId, connection: ConnectionId, request: &Subscribe) {
         self.open_session(id, connection);
         let Some(framework) = self.frameworks.change(id) else { return };
@@ -147,7 +147,7 @@ impl Master {
     }
 
     fn register_framework(&mut self, connection: ConnectionId, principal: &Principal, request: &Subscribe) {
-        // One that comes with an id was in the registry that this one takes the place of.
+        // A new framework only brings an id if it was in a registry that has been lost.
         let id = request.framework.id.clone().unwrap_or_else(|| self.ids.framework());
         let info = Arc::new(FrameworkInfo { id: Some(id.clone()), ..request.framework.clone() });
         self.store_framework(id.clone(), info, request.incarnation, principal);
@@ -172,7 +172,7 @@ impl Master {
         }
     }
 
-    /// Takes a new description over and stores it, if it is another one.
+    /// Replaces the framework's description, and stores it if anything has changed.
     pub(crate) fn replace_description(
         &mut self,
         id: &FrameworkId,
@@ -227,7 +227,7 @@ impl Master {
         self.activate(id);
     }
 
-    /// Sets for each role whether the framework is served, and has the next round look at it.
+    /// Tells the roles whether the framework wants offers, and marks the framework for the next allocation round.
     pub(crate) fn activate(&mut self, id: &FrameworkId) {
         let Some(framework) = self.frameworks.get(id) else { return };
         let connected = framework.is_connected() && !framework.removed;
@@ -272,7 +272,7 @@ impl Master {
         self.send_updates(id);
     }
 
-    /// Goes on with a broken stream, if nothing of it is forgotten.
+    /// Resumes a broken stream if the session still has all missed events. Returns whether it did.
     fn resume_session(&mut self, id: &FrameworkId, connection: ConnectionId, resume: &Resume) -> bool {
         let Some(framework) = self.frameworks.change(id) else { return false };
         let Some(session) = framework.session.as_mut().filter(|session| session.id == resume.session) else {
@@ -340,14 +340,14 @@ impl Master {
         if let Some(session) = framework.session.as_mut() {
             session.connection = None;
         }
-        // A slow reader must not get the same flood again, so it starts with a snapshot.
+        // A slow reader must not get the same flood of events again, so it must start a new session.
         if too_slow {
             self.frameworks.set_session(&id, None);
         }
         self.on_scheduler_left(&id);
     }
 
-    /// A standby takes over, or else the failover timeout starts.
+    /// Handles the loss of the active scheduler. A standby takes over, or else the failover timeout starts.
     pub(super) fn on_scheduler_left(&mut self, id: &FrameworkId) {
         let Some(framework) = self.frameworks.get(id) else { return };
         let offers: Vec<_> = framework.offers.iter().cloned().collect();

@@ -14,7 +14,7 @@ impl Master {
         }
     }
 
-    /// Removes the framework for good. Its record stays until its tasks are over; its id is dead at once.
+    /// Removes the framework permanently. Its id is invalid at once, but its record stays until its tasks have ended.
     pub(crate) fn remove_framework(&mut self, id: &FrameworkId, principal: &Principal) -> Option<LogIndex> {
         let framework = self.frameworks.change(id).filter(|framework| !framework.removed)?;
         framework.removed = true;
@@ -43,7 +43,7 @@ impl Master {
         for role in &roles {
             self.leave_role(role, id);
         }
-        // One that is away is told when it comes back with something of the framework.
+        // An agent that is away is told when it registers again with a task or executor of the framework.
         for link in agents.iter().filter_map(|agent| self.agents.get(agent)?.link) {
             self.out.send_agent(Some(written), link, ToAgent::ShutdownFramework(id.clone()));
         }
@@ -61,12 +61,12 @@ impl Master {
         let Some(framework) = self.frameworks.change(id) else { return };
         let Some(named) = framework.named.take() else { return };
         self.store_usage.change(store_owner(&framework.principal), named.state.bytes(), 0, self.now.wall);
-        // While one is left, older masters cannot read the log anyway.
+        // While another named framework is left, older masters cannot read the log anyway.
         let was_last = self.frameworks.iter().all(|(_, other)| other.named.is_none());
         self.frameworks.has_removed_state = was_last;
     }
 
-    /// Nothing of the removed framework runs any more: only people still want to see it.
+    /// Moves a removed framework to the history once it has no more tasks.
     pub(crate) fn archive_framework(&mut self, id: &FrameworkId) {
         let Some(framework) = self.frameworks.remove(id) else { return };
         self.budgets.set_owner(id, None, self.now.wall);

@@ -1,5 +1,5 @@
-//! Handles Accept. The master first plans against the present state, with a verdict for each task, and then carries out
-//! the plan. A refused part changes nothing.
+//! Handles Accept. The master first makes a plan against the present state, with a verdict for each task, and then
+//! carries out the plan. A rejected part of the request changes nothing.
 
 use super::plan::{FieldPath, Plan, Savepoint, Step};
 use crate::{
@@ -57,7 +57,7 @@ impl Master {
             if plan.takes_reservations {
                 framework.offered_reservations = framework.offered_reservations.min(OfferedReservations::Own);
             }
-            // An offer that is gone is no mistake of the scheduler, and the next launch usually succeeds.
+            // An offer that is gone is not the scheduler's mistake, and the next launch usually succeeds.
             let mut rejected =
                 verdicts.iter().filter_map(|verdict| Some((&verdict.task, verdict.result.as_ref().err()?)));
             let is_mistake = |kind| !matches!(kind, RejectionKind::OfferGone | RejectionKind::GangAborted);
@@ -96,7 +96,7 @@ impl Master {
         plan.steps.push(step);
     }
 
-    /// Checks the offers of an acceptance and puts what they hold into the pool of their agent.
+    /// Checks the offers of an acceptance, and adds their resources to their agent's pool.
     fn plan_offers(
         &self,
         plan: &mut Plan,
@@ -161,7 +161,8 @@ impl Master {
         }
     }
 
-    /// Plans the tasks of one launch: each for itself, or as a group all or none.
+    /// Plans the tasks of one launch. Each task gets its own verdict, but a task group is accepted or rejected as a
+    /// whole.
     fn plan_launch(&self, plan: &mut Plan, id: &FrameworkId, place: TaskPosition, step: &mut Step, mut launch: Launch) {
         launch.executor.iter_mut().for_each(|executor| self.match_running_executor(&step.agent, id, executor));
         let kind = if launch.group { "launch_group" } else { "launch" };
@@ -248,7 +249,7 @@ impl Master {
         Ok(())
     }
 
-    /// Takes the resources of a task, and of the executor that has to be started for it.
+    /// Takes the resources of a task, and of its new executor if it needs one, from the agent's pool.
     fn plan_resources(
         &self,
         plan: &mut Plan,
@@ -275,7 +276,7 @@ impl Master {
             let message = format!("agent {} {}. {}", step.agent, condition.kind.title(), condition.reason());
             return Err(reject(RejectionKind::AgentGone, at.to_string(), message));
         }
-        // A reservation was charged when it was made, so limits and guarantees only count the rest, as in offers.
+        // A reservation was charged when it was made, so limits and guarantees only count unreserved resources.
         let beyond = if step.left.contains(&need) { Resources::default() } else { need.minus(&step.left) };
         let beyond = beyond.unreserved().quantities();
         self.check_beyond_offer(plan, at, step, &beyond)?;
@@ -305,14 +306,15 @@ impl Master {
         Ok(())
     }
 
-    /// A volume of which a task wants a part: another one could have the rest, and both would write to the same files.
+    /// Returns a volume of which the task asks for only a part. Another task could take the rest, and both would write
+    /// to the same files.
     fn shared_volume<'a>(&self, agent: &AgentId, need: &'a Resources) -> Option<&'a Resource> {
         let total = &self.agents.get(agent)?.total;
         let whole = |resource: &Resource| total.iter().any(|one| one == resource);
         need.iter().find(|resource| resource.kind.volume.is_some() && !whole(resource))
     }
 
-    /// Checks what a role would get beyond what it was offered, out of what is free for everybody.
+    /// Checks that limits and guarantees allow the role to take these free resources in addition to its offers.
     fn check_beyond_offer(
         &self,
         plan: &Plan,
@@ -347,7 +349,8 @@ impl Master {
     }
 }
 
-/// What of the offers a task would take although its role is over its limit.
+/// Returns a message if the task needs offered resources that its role may no longer have, because the role has gone
+/// over its limit.
 fn over_limit(step: &Step, need: &Resources) -> Option<String> {
     if step.barred.is_empty() {
         return None;
@@ -367,7 +370,8 @@ pub(crate) fn reject(kind: RejectionKind, field: String, message: String) -> Rej
     Rejection { kind, field, message, free: None }
 }
 
-/// What is free is told until it makes up a message, for it may be long and there may be thousands of verdicts.
+/// Drops the free resources from the later rejections once the earlier ones fill a message. Each list may be long, and
+/// there may be thousands of verdicts.
 fn shorten(verdicts: &mut [TaskVerdict]) {
     let mut weight = 0;
     for rejection in verdicts.iter_mut().filter_map(|verdict| verdict.result.as_mut().err()) {
@@ -378,7 +382,7 @@ fn shorten(verdicts: &mut [TaskVerdict]) {
     }
 }
 
-/// Gives up the whole plan: the tasks that would have been accepted are told why they are not.
+/// Cancels the whole plan, and rejects the tasks that would have been accepted.
 fn abort(plan: &mut Plan) {
     plan.steps.clear();
     abort_from(plan, 0, "another part of the all-or-nothing request was refused");

@@ -1,4 +1,4 @@
-//! Schedulers that let offers expire. Nobody can use the resources in these offers, so such schedulers get fewer offers
+//! Backs off from schedulers that let offers expire. Their offers block resources, so these schedulers get fewer offers
 //! until they answer.
 
 use crate::{Master, state::timers::Timer};
@@ -8,27 +8,28 @@ use std::{
     time::Duration,
 };
 
-/// Maximum pause between offers after one has expired, also for schedulers that work again.
+/// The longest pause in offers after an expiry. It also bounds the wait of a scheduler that has recovered.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default)]
 pub(crate) struct ExpiryBackoff {
-    /// When it last said what it does with offers, or wants some.
+    /// When the scheduler last made an Accept, Decline, Revive or Suppress call.
     answered: Option<Monotonic>,
-    /// How often in a row offers expired without a word from it. Those that it held at the same time count once.
+    /// How many times in a row the scheduler has let offers expire without any answer. Offers that it held at the same
+    /// time count once.
     unanswered: u32,
-    /// When the first of these expired the last time.
+    /// When `unanswered` last increased.
     silent_at: Option<Monotonic>,
-    /// Until when it is offered nothing.
+    /// The scheduler gets no offers until this time.
     until: Option<Monotonic>,
-    /// Whose offer was the latest to expire without a word from it.
+    /// The agent of the offer whose expiry last increased `unanswered`.
     last_agent: Option<AgentId>,
-    /// How often in a row the offers of an agent expired although the scheduler answers others.
+    /// For each agent and role, how many offers in a row have expired although the scheduler answers other offers.
     ignored: BTreeMap<AgentId, BTreeMap<Role, u32>>,
 }
 
 impl ExpiryBackoff {
-    /// Maximum number of outstanding offers for a scheduler that accepts `credit` of them.
+    /// Returns the maximum number of outstanding offers for a scheduler that has asked for `credit`.
     pub(crate) fn credit(&self, credit: u32) -> u32 {
         if self.unanswered > 0 { credit.min(1) } else { credit }
     }
@@ -37,12 +38,12 @@ impl ExpiryBackoff {
         self.until
     }
 
-    /// How often in a row offers expired without a word from it.
+    /// How many times in a row the scheduler has let offers expire without any answer.
     pub(crate) fn unanswered(&self) -> u32 {
         self.unanswered
     }
 
-    /// Whose offer was the latest to expire without a word from it. None if it answers.
+    /// Returns the agent of the latest unanswered expiry, or `None` if the scheduler has answered since.
     pub(crate) fn last_agent(&self) -> Option<&AgentId> {
         self.last_agent.as_ref().filter(|_| self.unanswered > 0)
     }
@@ -51,7 +52,7 @@ impl ExpiryBackoff {
         self.ignored.remove(agent);
     }
 
-    /// Forgets which agents it ignored for some roles, or for all.
+    /// Forgets which agents the scheduler has ignored in these roles, or in all roles.
     pub(crate) fn forget_roles(&mut self, roles: Option<&BTreeSet<Role>>) {
         self.ignored.retain(|_, ignored| {
             ignored.retain(|role, _| roles.is_some_and(|roles| !roles.contains(role)));
@@ -60,13 +61,14 @@ impl ExpiryBackoff {
     }
 }
 
-/// Doubles with each time after the first.
+/// Computes the pause after this many expiries in a row. It doubles with each expiry after the first.
 fn pause(times: u32) -> Duration {
     Backoff::new(REFUSE_DEFAULT, PAUSE_MAX).pause_after(times.saturating_sub(1))
 }
 
 impl Master {
-    /// An offer was held for too long, since it was made then. Its resources go to others first.
+    /// Backs off after an offer has expired, so that other frameworks get its resources first. `made` is the time at
+    /// which the offer was made.
     pub(crate) fn back_off_after_expiry(&mut self, offer: &Offer, made: Monotonic) {
         let now = self.now.monotonic;
         let Some(framework) = self.frameworks.change_on(&offer.framework, &offer.agent) else { return };

@@ -11,8 +11,8 @@ use proto_types::{
 };
 use std::{collections::VecDeque, sync::Arc};
 
-/// How many acceptances in a row may be refused before what they named is kept away as usual. A scheduler that repeats a
-/// mistake would be offered the same agent again without end.
+/// After this many rejected acceptances in a row, the master sets a filter as if the offers were declined. Otherwise a
+/// scheduler that repeats a mistake would be offered the same agent endlessly.
 const REJECTIONS_MAX: u32 = 16;
 
 impl Master {
@@ -46,7 +46,8 @@ impl Master {
         }
     }
 
-    /// Counts acceptances of which every task was refused. Says whether they are too many to offer the agent again at once.
+    /// Counts consecutive acceptances in which every task was rejected. Returns whether there were too many to offer
+    /// the agent again at once.
     fn count_rejection(&mut self, id: &FrameworkId, all_refused: bool) -> bool {
         let Some(framework) = self.frameworks.change(id) else { return false };
         framework.rejections = if all_refused { framework.rejections.saturating_add(1) } else { 0 };

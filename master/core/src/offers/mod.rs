@@ -11,7 +11,8 @@ use std::{collections::VecDeque, sync::Arc};
 
 #[derive(Debug, Default)]
 pub(crate) struct Offers {
-    /// In the order made, which is the order of their numbers and of their expiries. The first one is outstanding.
+    /// The offers in the order of their creation, which is also that of their numbers and expiries. The first entry is
+    /// always outstanding.
     made: VecDeque<Entry>,
     outstanding: usize,
 }
@@ -21,12 +22,12 @@ struct Entry {
     /// The number in the offer's id.
     number: u64,
     expires: Monotonic,
-    /// None: it is gone.
+    /// This is `None` once the offer has been removed.
     offer: Option<Arc<Offer>>,
 }
 
 impl Offers {
-    /// Adds an offer whose number is higher than all before.
+    /// Adds an offer. Its number must be higher than all earlier ones.
     pub(crate) fn insert(&mut self, number: u64, offer: Arc<Offer>, expires: Monotonic) {
         if self.made.len() > 64 + 2 * self.outstanding {
             self.made.retain(|entry| entry.offer.is_some());
@@ -53,18 +54,18 @@ impl Offers {
         self.made.iter().filter_map(|entry| entry.offer.as_ref())
     }
 
-    /// All offers with their expiries, the oldest first.
+    /// Lists all offers with their expiries, the oldest first.
     pub(crate) fn with_expiries(&self) -> impl Iterator<Item = (Monotonic, &Arc<Offer>)> {
         self.made.iter().filter_map(|entry| Some((entry.expires, entry.offer.as_ref()?)))
     }
 
-    /// The oldest offer if it has expired, and when it did.
+    /// Returns the expiry and the id of the oldest offer, if it has expired.
     pub(crate) fn first_expired(&self, now: Monotonic) -> Option<(Monotonic, OfferId)> {
         let entry = self.made.front().filter(|entry| entry.expires <= now)?;
         Some((entry.expires, entry.offer.as_ref()?.id.clone()))
     }
 
-    /// Where the offer is, if it is outstanding.
+    /// Returns the offer's position in `made`, if the offer is outstanding.
     fn position(&self, id: &OfferId) -> Option<usize> {
         let digits = id.as_str().bytes().skip_while(|byte| *byte != b'-').skip(1);
         let number = digits.fold(0_u64, |number, digit| number.wrapping_mul(10).wrapping_add(u64::from(digit & 0xf)));
@@ -72,7 +73,7 @@ impl Offers {
         let later = usize::try_from(self.made.back()?.number.checked_sub(number)?).ok()?;
         let expected = (self.made.len() - 1).checked_sub(later).filter(|index| self.made[*index].number == number);
         let position = expected.or_else(|| self.made.binary_search_by_key(&number, |entry| entry.number).ok())?;
-        // Ids of other epochs, and texts that are no numbers, can lead to the same entry.
+        // An id of another epoch, or one without a valid number, can lead to the same entry.
         self.made[position].offer.as_ref().filter(|offer| offer.id == *id).map(|_| position)
     }
 }

@@ -13,33 +13,33 @@ use std::{
     fmt,
 };
 
-/// Where in an Accept something is. It only becomes text if that part is refused.
+/// The path of a field in an Accept. It is only formatted if that part is rejected.
 pub(crate) type FieldPath<'a> = fmt::Arguments<'a>;
 
 #[derive(Debug, Default)]
 pub(crate) struct Plan {
-    /// The agents whose conditions have refused a task.
+    /// The agents on which a condition has caused the rejection of a task.
     pub(super) unfit_agents: Vec<AgentId>,
-    /// Whether a task was refused because it would take a reservation that is meant for other work.
+    /// Whether a task was rejected because it would take a reservation that is meant for other work.
     pub(crate) takes_reservations: bool,
     pub(crate) steps: Vec<Step>,
-    /// Tasks that were left out as malformed: they count as refused.
+    /// The positions of the malformed tasks, which the request no longer contains. They count as rejected.
     pub(crate) malformed: BTreeSet<TaskPosition>,
     pub(crate) verdicts: Vec<TaskVerdict>,
     pub(crate) task_ids: BTreeSet<TaskId>,
     pub(crate) offers: BTreeSet<OfferId>,
-    /// What is left on each agent.
+    /// The offered and free resources that are left on each agent.
     pub(crate) pools: BTreeMap<AgentId, Resources>,
-    /// What each role, with those below it, gets beyond what was offered.
+    /// The resources that each role and its subroles take in addition to their offers.
     pub(crate) beyond: BTreeMap<Role, Quantities>,
-    /// What is taken beyond what was offered, by all of them.
+    /// The resources that all roles together take in addition to their offers.
     pub(crate) taken: Quantities,
-    /// What counts towards the budget of each user and account.
+    /// The resources that count towards the budget of each user and account.
     pub(crate) of_budgets: PlannedUse,
     pub(crate) executors: BTreeMap<(AgentId, ExecutorId), ExecutorInfo>,
 }
 
-/// What is done with the offers of one acceptance.
+/// The part of a plan for the offers of one acceptance.
 #[derive(Debug)]
 pub(crate) struct Step {
     pub(crate) agent: AgentId,
@@ -47,23 +47,23 @@ pub(crate) struct Step {
     pub(crate) offers: Vec<OfferId>,
     pub(crate) launches: Vec<Launch>,
     pub(crate) new_executors: Vec<ExecutorInfo>,
-    /// What of the offers no task took.
+    /// The offered resources that no task has taken.
     pub(crate) left: Resources,
-    /// What of them no task may take, because the role is over its limit by so much.
+    /// The amount by which the role is over its limit. Tasks must leave this much of the offers unused.
     pub(crate) barred: Quantities,
-    /// Whether a task was refused: then what is left is offered again at once.
+    /// Whether a task was rejected. The remaining resources are then offered again at once.
     pub(crate) rejected: bool,
     pub(crate) filters: Filters,
 }
 
 impl Plan {
-    /// The numbers that the tasks of a launch had before some were left out.
+    /// Lists the original indexes of a launch's tasks, from before the malformed ones were removed.
     pub(crate) fn numbers(&self, launch: TaskPosition) -> impl Iterator<Item = usize> {
         (0..).filter(move |task| !self.malformed.contains(&TaskPosition { task: *task, ..launch }))
     }
 }
 
-/// The amounts of a plan that one task group can change: those of its agent and its role.
+/// A copy of the amounts that one task group can change in a plan. They belong to the group's agent and role.
 pub(crate) struct Savepoint {
     pool: Resources,
     beyond: Vec<Quantities>,
@@ -83,7 +83,7 @@ impl Savepoint {
         }
     }
 
-    /// Gives back the resources of a refused group.
+    /// Gives back the resources of a rejected group.
     pub(crate) fn restore(self, plan: &mut Plan, step: &mut Step) {
         plan.pools.insert(step.agent.clone(), self.pool);
         plan.beyond.extend(ancestors(&step.role).zip(self.beyond));

@@ -3,17 +3,17 @@
 use proto_types::{RequestId, verdict::TaskVerdict, weight::Weigh};
 use std::collections::{BTreeMap, VecDeque};
 
-/// Bytes kept for each framework. A retry comes within seconds, so more would only cost memory.
+/// The maximum size of one framework's cache, in bytes. Retries come within seconds, so more would only cost memory.
 const WEIGHT_MAX: usize = 8 * 1024 * 1024;
 
-/// Answers kept for each framework, however small they are.
+/// The maximum number of answers in one framework's cache.
 const COUNT_MAX: usize = 1024;
 
-/// The newest answers. The last one is always kept.
+/// The answers to the latest accepts. The last answer is always kept, however large it is.
 #[derive(Debug, Default)]
 pub(crate) struct VerdictCache {
     by_request: BTreeMap<RequestId, Vec<TaskVerdict>>,
-    /// Oldest first, with their weights.
+    /// The requests with the sizes of their answers, the oldest first.
     order: VecDeque<(RequestId, usize)>,
     weight: usize,
 }
@@ -50,7 +50,7 @@ mod tests {
     use crate::offers::accept::reject;
     use proto_types::RejectionKind;
 
-    /// The numbers of the answers that are left after so many with messages of this size.
+    /// Caches `count` answers with messages of this size, and returns the numbers of those that remain.
     fn kept(count: usize, bytes: usize) -> Vec<usize> {
         let request = |number: usize| RequestId::new(number.to_string()).unwrap();
         let mut verdict_cache = VerdictCache::default();

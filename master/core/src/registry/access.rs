@@ -5,7 +5,7 @@ use proto_types::{Principal, registry::Fact};
 use std::sync::Arc;
 
 impl Master {
-    /// Stores records, or removes those that are none. They reach the log in one batch.
+    /// Stores records, and removes those whose value is `None`. All changes reach the log in one batch.
     pub(crate) fn store_access(
         &mut self,
         principal: &Principal,

@@ -14,23 +14,23 @@ use std::{
     time::Duration,
 };
 
-/// How long the tasks of a framework that is only known from agents outlive its scheduler: what it wants itself was lost,
-/// and whoever repairs a cluster may need days for its schedulers.
+/// The failover timeout of a framework that the master only knows from agents. Its own timeout was lost, and an
+/// operator who repairs a cluster may need days to restart the schedulers.
 const FAILOVER_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3600);
 
 /// Running agents find a new leader within this time.
 const RETURN_TIME: Duration = Duration::from_secs(30);
 
-/// What is kept of the loss.
+/// The master's record of a lost registry.
 #[derive(Debug)]
 pub(crate) struct Adoption {
-    /// Ids of this epoch and those before were given by the registry that was lost.
+    /// The lost registry has issued the ids of this epoch and of earlier ones.
     above: Epoch,
-    /// Those of them that died since.
+    /// The frameworks with such ids that have been removed since.
     dead_frameworks: BTreeSet<FrameworkId>,
     forgotten_agents: BTreeSet<AgentId>,
     term_began: Wall,
-    /// Until then agents that nobody knows may come back with tasks that nobody knows.
+    /// Until this time, unknown agents may return with unknown tasks.
     expects_until: Monotonic,
 }
 
@@ -39,7 +39,7 @@ impl Adoption {
         Self { above, dead_frameworks: BTreeSet::new(), forgotten_agents: BTreeSet::new(), term_began, expects_until }
     }
 
-    /// More was lost, up to this epoch.
+    /// Records another loss, which covers the epochs up to `above`.
     pub(crate) fn extend(&mut self, above: Epoch, expects_until: Monotonic) {
         self.above = self.above.max(above);
         self.expects_until = expects_until;
@@ -49,7 +49,7 @@ impl Adoption {
         epoch_of(id).is_some_and(|epoch| epoch <= self.above)
     }
 
-    /// The changes that rebuild it.
+    /// Lists the facts that rebuild this record.
     pub(crate) fn facts(&self) -> impl Iterator<Item = Fact> {
         let dead = self.dead_frameworks.iter().map(|id| Fact::FrameworkRemoved { framework: id.clone() });
         let forgotten = self.forgotten_agents.iter().map(|id| Fact::AgentForgotten { agent: id.clone() });
@@ -58,26 +58,26 @@ impl Adoption {
 }
 
 impl Master {
-    /// Whether this framework may have been in the registry that was lost: then nobody can say that it is dead.
+    /// Whether this framework may have been in the lost registry. If so, the master must not treat it as removed.
     pub(crate) fn may_be_lost_framework(&self, id: &FrameworkId) -> bool {
         let lost = |adoption: &Adoption| adoption.is_from_before(id.as_str()) && !adoption.dead_frameworks.contains(id);
         self.adoption.as_ref().is_some_and(lost)
     }
 
-    /// As for frameworks.
+    /// Whether this agent may have been in the lost registry. If so, the master must not treat it as gone.
     pub(crate) fn may_be_lost_agent(&self, id: &AgentId) -> bool {
         let lost =
             |adoption: &Adoption| adoption.is_from_before(id.as_str()) && !adoption.forgotten_agents.contains(id);
         self.adoption.as_ref().is_some_and(lost)
     }
 
-    /// Whether agents that this registry does not know may still come with tasks.
+    /// Whether agents that this registry does not know may still return with tasks.
     pub(crate) fn expects_lost_agents(&self) -> bool {
         self.adoption.as_ref().is_some_and(|adoption| self.now.monotonic < adoption.expects_until)
     }
 
-    /// Whether agents may still report volumes that this registry lacks. Unknown agents get less time than for their tasks,
-    /// because new volumes wait for them.
+    /// Whether agents may still report volumes that this registry lacks. The master waits less long for the volumes of
+    /// unknown agents than for their tasks, because the wait delays new volumes.
     pub(crate) fn expects_lost_volumes(&self) -> bool {
         let early = self.now.monotonic + self.config.reregistration_timeout.saturating_sub(RETURN_TIME);
         self.adoption.as_ref().is_some_and(|adoption| {
@@ -87,7 +87,7 @@ impl Master {
         })
     }
 
-    /// The framework is dead from now on, whatever was lost.
+    /// Records a framework's removal, so that the master does not adopt the framework again.
     pub(crate) fn remember_dead_framework(&mut self, id: &FrameworkId) {
         if let Some(adoption) = &mut self.adoption
             && adoption.is_from_before(id.as_str())
@@ -96,7 +96,7 @@ impl Master {
         }
     }
 
-    /// The agent is dead from now on, though its record goes.
+    /// Records that a gone agent is forgotten, so that the master does not adopt the agent again.
     pub(crate) fn remember_forgotten_agent(&mut self, id: &AgentId) {
         if let Some(adoption) = &mut self.adoption
             && adoption.is_from_before(id.as_str())
@@ -105,7 +105,7 @@ impl Master {
         }
     }
 
-    /// Takes frameworks in that are only known from what an agent holds.
+    /// Adopts the frameworks that the master only knows from an agent's tasks and executors.
     pub(crate) fn take_lost_frameworks(
         &mut self,
         principal: &Principal,
@@ -144,7 +144,7 @@ impl Master {
         self.arm_failover(&id, FAILOVER_TIMEOUT);
     }
 
-    /// Stores a framework that the registry does not hold yet, and takes it in.
+    /// Adds a new framework to the registry and to the table of frameworks.
     pub(crate) fn store_framework(
         &mut self,
         id: FrameworkId,

@@ -9,18 +9,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug)]
 pub struct RestoredRegistry {
-    /// [`Fact::ClusterAdopted`] must follow them, so that the master accepts later agents and frameworks.
+    /// The restored changes. [`Fact::ClusterAdopted`] must follow them, so that the master accepts agents and
+    /// frameworks that are newer than the backup.
     pub changes: Vec<RegistryChange>,
     /// The agents that are restored as deactivated, because they were draining, in maintenance or deactivated.
     pub deactivated: BTreeSet<AgentId>,
-    /// The ids under which services of the backup have registered again since, with their names.
+    /// The new ids under which the backup's services have registered since the backup, each with the service's name.
     pub later_ids: BTreeMap<FrameworkId, String>,
-    /// The later id of each service that was torn down, by its id in the backup.
+    /// For each service that was torn down since the backup, this maps its old id to its new one.
     pub successors: BTreeMap<FrameworkId, FrameworkId>,
 }
 
 impl RestoredRegistry {
-    /// `present` is what the log holds before the restore.
+    /// Combines a backup with `present`, which is the content of the log before the restore.
     #[must_use]
     pub fn new(backup: Vec<RegistryChange>, present: &[RegistryChange], now: Wall) -> Self {
         let (mut changes, mut deactivated) = without_deadlines(backup, now);
@@ -49,7 +50,7 @@ impl RestoredRegistry {
     }
 }
 
-/// The agents that are deactivated, draining, drained or in maintenance after these changes.
+/// Returns the agents that are deactivated, draining, drained or in maintenance after these changes.
 fn out_of_service(changes: &[RegistryChange], now: Wall) -> BTreeSet<AgentId> {
     let mut agents = BTreeSet::new();
     let mut in_maintenance = BTreeSet::new();
@@ -72,7 +73,7 @@ fn out_of_service(changes: &[RegistryChange], now: Wall) -> BTreeSet<AgentId> {
     &agents | &in_maintenance
 }
 
-/// The change that has admitted an agent, unless it has left since.
+/// Returns the change that last admitted an agent, unless the agent has been marked as gone or forgotten since.
 fn admission<'a>(changes: &'a [RegistryChange], id: &AgentId) -> Option<&'a RegistryChange> {
     let mut admission = None;
     for change in changes {
@@ -95,14 +96,15 @@ fn removed(change: &RegistryChange) -> Option<FrameworkId> {
     Some(framework.clone())
 }
 
-/// The id and the name, if this registers a service such as the batch framework.
+/// Returns the framework's id and name, if this change registers a service such as the batch framework.
 fn service_of(change: &RegistryChange) -> Option<(FrameworkId, String)> {
     let Fact::FrameworkRegistered { info, .. } = &change.fact else { return None };
     Some((info.id.clone().filter(|_| change.principal.is_service())?, info.name.clone()))
 }
 
-/// The frameworks that users have registered since the backup, and the later ids of its services. Agents report their
-/// tasks, but not whose they are. Their lasting names and stored state stay, because their tasks keep running.
+/// Returns the changes of the frameworks that users have registered since the backup, and of the new ids of the
+/// backup's services. Agents report these frameworks' tasks, but not their owners. The lasting names and stored state
+/// are kept too, because the tasks keep running.
 fn later_frameworks(backup: &[RegistryChange], present: &[RegistryChange]) -> Vec<RegistryChange> {
     let removed = backup.iter().chain(present).filter_map(removed);
     let settled: BTreeSet<_> = backup.iter().filter_map(registered).chain(removed).collect();
@@ -112,7 +114,7 @@ fn later_frameworks(backup: &[RegistryChange], present: &[RegistryChange]) -> Ve
             && registered(change).is_some_and(|id| !settled.contains(&id))
     };
     let later: BTreeSet<_> = present.iter().filter(is_later).filter_map(registered).collect();
-    // An owner has one framework of each name, and the backup's keeps it.
+    // An owner can have only one framework with each lasting name, and the backup's framework keeps the name.
     let taken: BTreeSet<_> = lasting_names(backup).into_values().collect();
     let names = lasting_names(present);
     let is_kept = |change: &&RegistryChange| match &change.fact {
@@ -126,7 +128,7 @@ fn later_frameworks(backup: &[RegistryChange], present: &[RegistryChange]) -> Ve
     present.iter().filter(is_kept).cloned().collect()
 }
 
-/// The user and the name of each named framework. No user: it is a service's, or nobody's.
+/// Returns the user and the name of each named framework. The user is `None` for a service or an anonymous owner.
 fn lasting_names(changes: &[RegistryChange]) -> BTreeMap<FrameworkId, (Option<&str>, &str)> {
     let mut names = BTreeMap::new();
     let mut named = BTreeSet::new();
@@ -145,7 +147,8 @@ fn lasting_names(changes: &[RegistryChange]) -> BTreeMap<FrameworkId, (Option<&s
     names
 }
 
-/// Pairs each service's id that no longer exists with its later one. An id that still exists may still have tasks.
+/// Maps each service's id that no longer exists to its new id. An id that still exists is left out, because it may
+/// still have tasks.
 fn successors(
     backup: &[RegistryChange],
     present: &[RegistryChange],
@@ -160,8 +163,8 @@ fn successors(
     gone.filter_map(|(id, name)| Some((id, later_id(&name)?))).collect()
 }
 
-/// Removes everything that would end running tasks, because its cause may have gone since the backup. Also returns the
-/// agents that are deactivated instead of drained.
+/// Removes all facts that would stop running tasks, because their cause may have passed since the backup. Also returns
+/// the agents that are deactivated instead of drained.
 fn without_deadlines(registry: Vec<RegistryChange>, now: Wall) -> (Vec<RegistryChange>, BTreeSet<AgentId>) {
     let mut kept = Vec::new();
     let mut deactivated = BTreeSet::new();

@@ -23,7 +23,7 @@ use proto_types::{
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 impl Master {
-    /// A master that begins its term with what its registry holds, oldest change first.
+    /// Builds the master for a new term from the registry's changes, which must come oldest first.
     #[must_use]
     pub fn recover(
         config: Config,
@@ -211,8 +211,8 @@ impl Master {
         }
     }
 
-    /// Sets the clocks of a new term: agents and frameworks have the re-registration period to come back, frameworks that
-    /// were away before what was left of their failover timeout when a leader last led.
+    /// Sets the timers of a new term. Agents and connected frameworks get at least the re-registration timeout to
+    /// return. A framework that was already away gets the stored rest of its failover timeout.
     fn arm(&mut self, remaining: &BTreeMap<FrameworkId, Duration>) {
         let changed: Vec<_> = self.agents.iter().map(|(id, _)| id.clone()).collect();
         for id in changed {
@@ -234,7 +234,8 @@ impl Master {
         let frameworks: Vec<_> =
             self.frameworks.iter().map(|(id, framework)| (id.clone(), framework.info.failover_timeout)).collect();
         for (id, timeout) in frameworks {
-            // A scheduler that was there lost its leader: it gets the time that agents get, however short its own is.
+            // A connected scheduler has lost its leader, so it gets as long as agents do, even if its own timeout is
+            // shorter.
             let left = remaining.get(&id).copied().unwrap_or(timeout.max(self.config.reregistration_timeout));
             self.arm_failover(&id, left);
             self.subscribe_roles(&id);

@@ -1,14 +1,15 @@
-//! Detects a registry that was restored from a backup, because others have seen later epochs than it knows.
+//! Detects that the registry was restored from a backup, when agents or schedulers have seen later epochs than it
+//! knows.
 
 use crate::{Body, Master, state::ids::epoch_of};
 use proto_types::{Epoch, Principal, link::Registration, registry::Fact};
 
-/// The largest step from one epoch to the next. A registry that replaced a lost one begins with the hours since 1970, so
-/// steps may be large. More than this is no epoch, but damage.
+/// The largest plausible step from one epoch to the next. Steps can be large, because a registry that replaces a lost
+/// one starts at the hours since 1970. A larger step means that the data is damaged.
 const STEP_MAX: u64 = 1 << 32;
 
 impl Master {
-    /// Whether an agent was served by a later leader than this one; or in this epoch, but not by this master.
+    /// Whether the agent has registered with a later leader, or with another master in this epoch.
     pub(crate) fn knows_later_leader(&self, registration: &Registration) -> bool {
         if registration.epoch != self.epoch {
             return registration.epoch > self.epoch;
@@ -20,14 +21,15 @@ impl Master {
         }
     }
 
-    /// Whether no master can have come so far.
+    /// Whether the epoch is so far ahead that no master can have reached it.
     pub(crate) fn is_impossible(&self, epoch: Epoch) -> bool {
         epoch.0.saturating_sub(self.epoch.0) > STEP_MAX
     }
 
-    /// Somebody has seen an epoch that this registry doesn't know. Either another master leads; then nothing can be stored
-    /// any more, and the term ends with that. Or the registry was restored from a backup; then the next term begins above
-    /// that epoch, and takes in the agents and frameworks that the registry has lost.
+    /// Ends the term, because an agent or scheduler has seen an epoch that this registry does not know. If another
+    /// master leads, the write below fails, which also ends the term. Otherwise the registry was restored from a
+    /// backup. The next term then begins above that epoch, and adopts the agents and frameworks that the registry has
+    /// lost.
     pub(crate) fn on_later_epoch(&mut self, principal: &Principal, seen: Epoch) {
         if self.later_epoch.is_some_and(|known| known >= seen) || self.is_impossible(seen) {
             return;
@@ -38,7 +40,7 @@ impl Master {
         self.out.push(Some(written), Body::EndTerm(seen));
     }
 
-    /// The latest epoch in which one of these ids was given.
+    /// Returns the latest epoch in which one of these ids was issued.
     pub(crate) fn latest_epoch<'a>(ids: impl IntoIterator<Item = &'a str>) -> Option<Epoch> {
         ids.into_iter().filter_map(epoch_of).max()
     }

@@ -1,4 +1,5 @@
-//! Stores the list of the cluster's servers. The problem detector follows them, so the core only stores them.
+//! Stores the list of the cluster's servers. The problem detector watches the servers, so the core only stores the
+//! list.
 
 use crate::{LogIndex, Master};
 use proto_types::{Principal, registry::Fact, server::ServerChange};

@@ -1,5 +1,4 @@
-//! What roles may have at most, and what is kept free for them: limits, guarantees, and the reservations that count
-//! towards both.
+//! The limits and guarantees of roles, and the reservations that count towards both.
 
 use super::{Node, Roles, ancestors};
 use proto_types::{
@@ -12,22 +11,23 @@ use std::{
 };
 
 impl Node {
-    /// How much of a resource the role and those below it have: what is allocated, and what is reserved for them and
-    /// idle.
+    /// Returns how much of a resource the role and its subroles have. This is their allocation plus their idle
+    /// reservations.
     pub(super) fn consumed(&self, name: &ResourceName) -> Scalar {
         let idle = self.reserved.get(name).saturating_sub(self.reserved_allocated.get(name));
         self.allocated.get(name) + idle
     }
 
-    /// What it lacks of its guarantee without these offers, beyond what the roles below lack of theirs.
+    /// Computes the unused part of the role's guarantee. `offered` counts as unused, and the amount that stays free for
+    /// subroles counts as used.
     pub(crate) fn unused_guarantee(&self, offered: &Quantities) -> Quantities {
         let has =
             |name: &ResourceName| self.consumed(name).saturating_sub(offered.get(name)) + self.need_below.get(name);
         self.guarantee.iter().map(|(name, amount)| (name.clone(), amount.saturating_sub(has(name)))).collect()
     }
 
-    /// What must stay free for it: what it lacks of its guarantee, or, if that is more, what the roles below lack of
-    /// theirs.
+    /// Computes the resources that must stay free for the role. This is the unused part of its own guarantee or of its
+    /// subroles' guarantees, whichever is larger.
     fn needs(&self) -> Quantities {
         let mut need = self.need_below.clone();
         for (name, guaranteed) in self.guarantee.iter() {
@@ -39,12 +39,13 @@ impl Node {
 }
 
 impl Roles {
-    /// An agent with these resources is expected back, with tasks of whatever roles: limits count all of them.
+    /// Records an agent that is expected back after a failover. Its tasks may belong to any role, so every limit counts
+    /// all its resources.
     pub(crate) fn expect(&mut self, resources: &Resources) {
         self.missing.add(resources);
     }
 
-    /// It is back, or given up: what it has is counted like that of others, or no more.
+    /// Reverses [`Roles::expect`] when the agent has returned, or is unreachable or gone.
     pub(crate) fn stop_expecting(&mut self, resources: &Resources) {
         self.missing.subtract(resources);
         self.relaxed.all |= self.highest_limit.iter().any(|(name, bound)| self.missing.get(name) < *bound);
@@ -63,12 +64,14 @@ impl Roles {
         self.get(role).is_some_and(|node| !node.guarantee.is_empty())
     }
 
-    /// The time that the role's tasks get to end for a guarantee. None unless it or a role above it is reclaimable.
+    /// Returns the time that the role's tasks get to stop when a guarantee needs their room. It is `None` unless the
+    /// role or an ancestor is reclaimable.
     pub(crate) fn reclaimable(&self, role: &Role) -> Option<Duration> {
         self.upwards(role).find_map(|(_, node)| node.reclaimable)
     }
 
-    /// Whether the role is certain to be within its limits, whatever runs on the agents that are not back.
+    /// Whether the role is certainly within its limits, even if it uses all resources of the agents that have not
+    /// returned.
     pub(crate) fn is_within_limits(&self, role: &Role) -> bool {
         self.upwards(role).all(|(_, node)| {
             node.limit.iter().all(|(name, bound)| node.consumed(name) + self.missing.get(name) <= *bound)
@@ -80,23 +83,23 @@ impl Roles {
         self.upwards(role).any(|(_, node)| !node.reserved.is_empty())
     }
 
-    /// A number that grows whenever the amount that must stay free for some role changes.
+    /// Returns a counter that grows whenever the amount that must stay free for some role changes.
     pub(crate) fn need_changes(&self) -> u64 {
         self.need_changes
     }
 
-    /// What agents have that are not back after a failover.
+    /// Returns the resources of the agents that have not returned after a failover.
     pub(crate) fn missing(&self) -> &Quantities {
         &self.missing
     }
 
-    /// How much more the role may get, by its own limit and those above it. What may run on agents that are not back
-    /// counts as the role's, so that it is within its limits when they are.
+    /// Computes how much more the role may get under its own limit and those of its ancestors. The resources of agents
+    /// that have not returned count as the role's, so that the limits still hold when these agents return.
     pub(crate) fn headroom(&self, role: &Role) -> Limits {
         self.headroom_beside(role, &BTreeMap::new())
     }
 
-    /// The same once each role, with those below it, has been given what is planned for it.
+    /// Like [`Roles::headroom`], but also counts the `planned` amount of each role, which includes its subroles.
     pub(crate) fn headroom_beside(&self, role: &Role, planned: &BTreeMap<Role, Quantities>) -> Limits {
         let mut headroom = Limits::default();
         for (ancestor, node) in self.upwards(role) {
@@ -110,8 +113,8 @@ impl Roles {
         headroom
     }
 
-    /// By how much the role or one above it is over a limit: agents that had been given up came back with more than was
-    /// known when offers were made.
+    /// Computes by how much the role or an ancestor exceeds a limit. This happens when unreachable agents return with
+    /// tasks that the master did not count when it made offers.
     pub(crate) fn excess(&self, role: &Role) -> Quantities {
         let mut excess = Quantities::default();
         for (_, node) in self.upwards(role) {
@@ -123,8 +126,8 @@ impl Roles {
         excess
     }
 
-    /// What must stay free for the guarantees of other roles when this one is offered something: also those of the roles
-    /// below it.
+    /// Computes the resources that must stay free for other roles' guarantees when this role gets an offer. Its own
+    /// subroles count as other roles.
     pub(crate) fn withheld_from(&self, role: &Role) -> Quantities {
         let mut withheld = Quantities::default();
         if self.need.is_empty() {
@@ -142,7 +145,7 @@ impl Roles {
         larger(&withheld.minus(&self.borrowed(&BTreeMap::new())), &self.unlent_to(role))
     }
 
-    /// What must stay free for the guarantees of other roles that are not lent.
+    /// Computes the resources that must stay free for those guarantees of other roles that may not be borrowed.
     pub(crate) fn unlent_to(&self, role: &Role) -> Quantities {
         let others = self.unlent.iter().filter(|other| !role.is_within(other)).filter_map(|other| self.get(other));
         others.fold(Quantities::default(), |sum, node| sum.plus(&node.need.minus(&node.need_below)))
@@ -159,14 +162,16 @@ impl Roles {
         }
     }
 
-    /// The guaranteeing role at or above this one whose unused guarantee is not free, and what it lacks.
+    /// Finds the nearest guarantee of the role or an ancestor whose unused part is not free. Returns that guarantee's
+    /// role and the missing amount.
     pub(crate) fn unmet_guarantee(&self, role: &Role, free: &Quantities) -> Option<(Role, Quantities)> {
         let guaranteed = self.upwards(role).filter(|(_, node)| !node.guarantee.is_empty());
         let lack = |node: &Node| node.need.minus(&node.need_below).minus(&free.minus(&self.unlent_to(role)));
         guaranteed.map(|(above, node)| (above.clone(), lack(node))).find(|(_, lack)| !lack.is_empty())
     }
 
-    /// What any guarantee can take back from reclaimable roles, without these offers. That much need not stay free.
+    /// Computes the resources that guarantees can take back from reclaimable roles, without counting `offered`. That
+    /// amount need not stay free.
     pub(crate) fn borrowed(&self, offered: &BTreeMap<Role, Quantities>) -> Quantities {
         let mut borrowed = Quantities::default();
         for (role, node) in self.borrowers.iter().filter_map(|role| Some((role, self.get(role)?))) {
@@ -180,19 +185,19 @@ impl Roles {
         borrowed
     }
 
-    /// What the cluster has, with agents that are not back after a failover.
+    /// Returns the cluster's total, including the agents that have not returned after a failover.
     pub(crate) fn capacity(&self) -> Quantities {
         let mut capacity = self.total.clone();
         capacity.join(&self.missing);
         capacity
     }
 
-    /// What is guaranteed to all roles together, if `role` were guaranteed this much.
+    /// Computes the sum of all guarantees if `role` had this guarantee.
     pub(crate) fn guaranteed_with(&self, role: &Role, guarantee: &Quantities) -> Quantities {
         self.guarantee_sums_with(role, guarantee).pop().unwrap_or_default()
     }
 
-    /// Updates the sums of guarantees before the role's guarantee is set to this.
+    /// Updates the sums of guarantees. Call this before the role's own guarantee changes.
     pub(super) fn update_guarantee_sums(&mut self, role: &Role, guarantee: &Quantities) {
         let mut sums = self.guarantee_sums_with(role, guarantee);
         self.guaranteed = sums.pop().unwrap_or_default();
@@ -201,7 +206,8 @@ impl Roles {
         }
     }
 
-    /// The sums of guarantees if `role` had this one: below the role, below each role above it, and in the cluster.
+    /// Computes the sums of guarantees if `role` had this guarantee. The list has the sum below the role, then the sum
+    /// below each ancestor, and last the sum for the cluster.
     fn guarantee_sums_with(&self, role: &Role, guarantee: &Quantities) -> Vec<Quantities> {
         let none = Quantities::default();
         let mut old = none.clone();
@@ -219,7 +225,7 @@ impl Roles {
         sums
     }
 
-    /// Brings what must stay free in line with what the role and those above it have now.
+    /// Recomputes the amounts that must stay free for the role and its ancestors.
     pub(super) fn update_needs(&mut self, role: &Role) {
         if self.guaranteed.is_empty() && self.need.is_empty() {
             return;
@@ -242,7 +248,7 @@ impl Roles {
         }
     }
 
-    /// Has `apply` count what is reserved among the resources, for each role that it is reserved for and those above.
+    /// Calls `apply` with each reserved resource, for the role of its reservation and for that role's ancestors.
     pub(super) fn count_reserved(&mut self, resources: &Resources, apply: impl Fn(&mut Node, &Quantities)) {
         if !resources.has_reservations() {
             return;
@@ -264,7 +270,7 @@ impl Roles {
     }
 }
 
-/// The sum after one of its parts has changed.
+/// Returns the sum after one of its parts has changed from `old` to `new`.
 fn replaced(sum: &Quantities, old: &Quantities, new: &Quantities) -> Quantities {
     let mut sum = sum.minus(old);
     sum.join(new);

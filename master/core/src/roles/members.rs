@@ -1,16 +1,16 @@
-//! The members of one entry of the ranking, indexed so that a search skips long runs of them.
+//! The members of one entry of the ranking, with an index that lets a search skip long runs of members.
 
 use super::slots::{Slot, Slots};
 use std::ops::Range;
 
-/// A search tests this many members one by one. Smaller blocks make it faster, and moves slower. Tests
-/// have few frameworks, so they need tiny blocks to use the index.
+/// A search tests this many members one by one. Smaller blocks make searches faster, and moves slower. Tests have few
+/// frameworks, so they need tiny blocks to use the index.
 const BLOCK: usize = if cfg!(test) { 2 } else { 64 };
 
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Members {
     order: Vec<Slot>,
-    /// For each full block, the members up to its end. A move changes two bits in each set that it crosses.
+    /// For each full block, the set of all members up to its end. A move changes two bits in each set that it crosses.
     prefixes: Vec<Slots>,
 }
 
@@ -19,9 +19,9 @@ impl Members {
         &self.order
     }
 
-    /// The first position from `start` on whose member is in neither of the sets.
+    /// Returns the first position at or after `start` whose member is in neither set.
     pub(crate) fn first_outside(&self, start: usize, [one, other]: [&Slots; 2]) -> Option<usize> {
-        // The rest of a block is tested one by one, and so is the very first member, which is the usual answer.
+        // Test the rest of the block one by one. This always includes `start`, which is the usual answer.
         let next_block = start.next_multiple_of(BLOCK);
         let among = |range: Range<usize>| {
             range.take_while(|position| *position < self.order.len()).find(|position| {
@@ -58,7 +58,7 @@ impl Members {
         let slot = self.order[from];
         let blocks = from.min(to) / BLOCK..from.max(to) / BLOCK;
         for (prefix, block) in self.prefixes[blocks.clone()].iter_mut().zip(blocks) {
-            // One neighbour of the block's end crosses it in the other direction.
+            // The member next to the block's end crosses that end in the other direction.
             let neighbour = self.order[(block + 1) * BLOCK - usize::from(to < from)];
             prefix.toggle(slot);
             prefix.toggle(neighbour);

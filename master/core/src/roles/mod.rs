@@ -1,8 +1,8 @@
-//! The tree of roles: who has how much, and in which order they are served.
+//! The tree of roles. It records the allocations of roles and frameworks, and the order in which they get offers.
 //!
-//! Dominant resource fairness (Ghodsi et al., NSDI 2011) over the tree, with weights, as in Mesos's hierarchical
-//! sorter. A change moves one framework and the roles above it in the [`Ranking`]. A change of the cluster's total moves
-//! every share that is not zero, so these are computed again once, before the next round.
+//! The order follows weighted dominant resource fairness (Ghodsi et al., NSDI 2011), as in Mesos's hierarchical sorter.
+//! A changed allocation moves one framework and the roles above it in the [`Ranking`]. A change of the cluster's total
+//! affects every share above zero, so these shares are recomputed once, before the next round.
 
 mod bounds;
 mod members;
@@ -35,28 +35,29 @@ pub(crate) const WEIGHT_DEFAULT_MILLI: u64 = 1000;
 pub(crate) struct Roles {
     nodes: Table<Role, Node>,
     rankings: Rankings,
-    /// By the entries of the ranking. Only those of frameworks and owners are used.
+    /// The clients, indexed by their slots in the ranking. Only the slots of frameworks and owners are used.
     clients: Vec<Client>,
     /// The services that have weights.
     weighted: Vec<Slot>,
-    /// Roles to which something is allocated.
+    /// The roles that have any allocation.
     holding: BTreeSet<Role>,
     total: Quantities,
+    /// Whether `total` has changed since the shares were last computed.
     stale: bool,
     touched: Touched<Role>,
     relaxed: RelaxedLimits,
-    /// The highest limit that any role has had in this term, by name.
+    /// For each resource, the highest limit that any role has had in this term.
     highest_limit: Quantities,
     guaranteed: Quantities,
     /// The roles that are marked as reclaimable.
     borrowers: OrdSet<Role>,
     /// The roles whose guarantees reclaimable roles may not borrow.
     unlent: BTreeSet<Role>,
-    /// How often the need of a role has changed.
+    /// Counts the changes of the amounts that must stay free for guarantees.
     need_changes: u64,
-    /// What must stay free for the guarantees of all roles.
+    /// The resources that must stay free for the guarantees of all roles.
     need: Quantities,
-    /// What agents have that are not back after a failover. Which roles use it is not known, so it may be any of them.
+    /// The resources of the agents that have not returned after a failover. Any role may be using them.
     missing: Quantities,
 }
 
@@ -64,7 +65,7 @@ pub(crate) struct Roles {
 #[derive(Debug, Default)]
 pub(crate) struct RelaxedLimits {
     pub(crate) all: bool,
-    /// These roles and those below them.
+    /// These roles and their subroles are affected, even if `all` is false.
     pub(crate) within: BTreeSet<Role>,
 }
 
@@ -76,26 +77,27 @@ pub(crate) struct Node {
     pub(crate) guarantee: Quantities,
     pub(crate) reclaimable: Option<Duration>,
     pub(crate) configured_by: Principal,
-    /// With the roles below.
+    /// The used and offered resources of the role and its subroles.
     pub(crate) allocated: Quantities,
-    /// What agents have reserved for it or a role below, used or not.
+    /// The reservations of the role and its subroles, whether used or idle.
     pub(crate) reserved: Quantities,
-    /// How much of that is allocated.
+    /// The allocated part of `reserved`.
     reserved_allocated: Quantities,
-    /// What must stay free for the guarantees of it and the roles below, and of the roles below alone.
+    /// The resources that must stay free for the guarantees of the role and its subroles.
     need: Quantities,
+    /// The resources that must stay free for the guarantees of the subroles alone.
     need_below: Quantities,
-    /// The guarantees of the roles below, together.
+    /// The sum of the subroles' guarantees.
     guaranteed_below: Quantities,
-    /// Of frameworks in this very role.
+    /// The allocation of the frameworks in this role itself, without its subroles.
     own: Quantities,
     slot: Slot,
-    /// The entry of its own frameworks.
+    /// The entry in the ranking that holds the frameworks of this role itself.
     pub(crate) own_slot: Slot,
     children: usize,
     clients: Map<FrameworkId, Slot>,
     owners: Map<String, Slot>,
-    /// Views share this set, so showing a change of the role doesn't copy it.
+    /// Views share this set, so publishing a change of the role does not copy it.
     subscribed: OrdSet<FrameworkId>,
 }
 
@@ -159,7 +161,7 @@ impl Roles {
         self.nodes.iter()
     }
 
-    /// What is allocated to each framework in each of its roles.
+    /// Lists the allocation of each framework in each of its roles.
     pub(crate) fn clients(&self) -> impl Iterator<Item = (&Role, &FrameworkId, Slot, &Quantities)> {
         let clients = self.iter().flat_map(|(role, node)| node.clients.iter().map(move |client| (role, client)));
         clients.map(|(role, (id, slot))| (role, id, *slot, &self.clients[*slot as usize].allocated))
@@ -169,7 +171,7 @@ impl Roles {
         self.touched.take()
     }
 
-    /// The cluster has more: this much, with its reservations.
+    /// Adds an agent's resources to the cluster's total, and its reservations to their roles.
     pub(crate) fn add_total(&mut self, resources: &Resources) {
         self.total.add(resources);
         // A role at its limit can still use its reservations.
@@ -216,7 +218,7 @@ impl Roles {
         self.touched.insert(role.clone());
     }
 
-    /// Ends it. What the framework still has in the role stays accounted.
+    /// Ends the framework's subscription to the role. Its remaining allocation stays in the accounts.
     pub(crate) fn unsubscribe(&mut self, role: &Role, framework: &FrameworkId) {
         self.deactivate(role, framework);
         if let Some(node) = self.nodes.get_mut(role) {
@@ -242,12 +244,12 @@ impl Roles {
         self.rankings.change(|ranking| ranking.note_launch(slot));
     }
 
-    /// The handle of the framework with this active entry.
+    /// Returns the handle of the framework with this active entry.
     pub(crate) fn framework_at(&self, slot: Slot) -> Handle {
         self.clients[slot as usize].framework
     }
 
-    /// The framework's entry in the ranking, if it is served for the role.
+    /// Returns the framework's entry in the ranking, if the framework wants offers for the role.
     pub(crate) fn active_slot(&self, role: &Role, framework: &FrameworkId) -> Option<Slot> {
         self.nodes.get(role)?.clients.get(framework).copied().filter(|slot| self.ranking().is_active(*slot))
     }
@@ -257,7 +259,7 @@ impl Roles {
         self.allocate_to(role, slot, resources);
     }
 
-    /// The same for the framework with this entry in the role.
+    /// Like [`Roles::allocate`], but takes the framework's entry in the role.
     pub(crate) fn allocate_to(&mut self, role: &Role, slot: Slot, resources: &Resources) {
         self.count_reserved(resources, |node, amounts| node.reserved_allocated.join(amounts));
         self.change(role, slot, |amounts| amounts.add(resources));
@@ -275,14 +277,14 @@ impl Roles {
         }
     }
 
-    /// There may be more room under the limits of the role.
+    /// Notes that the limits of the role and its ancestors may allow more now.
     fn relax(&mut self, role: &Role) {
         if let Some((highest, _)) = self.upwards(role).filter(|(_, node)| !node.limit.is_empty()).last() {
             self.relaxed.within.insert(highest.clone());
         }
     }
 
-    /// Whether there is more room under a limit since this was last asked.
+    /// Whether some limit may allow more than at the last [`Roles::take_relaxed`].
     pub(crate) fn has_relaxed_limits(&self) -> bool {
         self.relaxed.all || !self.relaxed.within.is_empty()
     }
@@ -291,7 +293,7 @@ impl Roles {
         std::mem::take(&mut self.relaxed)
     }
 
-    /// The dominant share of the role in thousandths of the cluster, not divided by its weight.
+    /// Computes the role's dominant share in thousandths of the cluster, without its weight.
     pub(crate) fn share_milli(&self, node: &Node) -> u64 {
         (dominant(&node.allocated, &self.total) * 1000 / WHOLE) as u64
     }
@@ -309,25 +311,27 @@ impl Roles {
         }
     }
 
-    /// The order in which frameworks get room without GPUs, by the cluster's total at the last [`Roles::refresh`].
+    /// Returns the order in which frameworks get room without GPUs. It uses the cluster's total at the last
+    /// [`Roles::refresh`].
     pub(crate) fn ranking(&self) -> &Ranking {
         &self.rankings.without_gpus
     }
 
-    /// The order in which these free resources are offered.
+    /// Returns the order in which frameworks are offered these free resources.
     pub(crate) fn ranking_for(&self, free: &Resources) -> &Ranking {
         let with_gpus = self.rankings.with_gpus.as_ref();
         with_gpus.filter(|_| free.scalar(&ResourceName::Gpus) > Scalar::ZERO).unwrap_or(self.ranking())
     }
 
-    /// The nodes of the role and of all roles above it, as far as they exist.
+    /// Lists the existing nodes of the role and of its ancestors.
     fn upwards(&self, role: &Role) -> impl Iterator<Item = (&Role, &Node)> {
         let known = |role: &Role| self.nodes.get_key_value(role);
         let first = known(role).or_else(|| ancestors(role).find_map(|above| known(&above)));
         std::iter::successors(first, move |(_, node)| known(node.parent.as_ref()?))
     }
 
-    /// Changes what is allocated to the framework with this entry in the role.
+    /// Changes the allocation of the framework with this entry, and that of its owner, its role and the role's
+    /// ancestors.
     fn change(&mut self, role: &Role, client: Slot, apply: impl Fn(&mut Quantities)) {
         let Some(mut node) = self.nodes.get_mut(role) else { return };
         let owner = Some(self.rankings.without_gpus.parent(client)).filter(|parent| *parent != node.own_slot);
@@ -359,7 +363,7 @@ impl Roles {
         self.update_needs(role);
     }
 
-    /// Whether the framework with this entry is inactive and has nothing left.
+    /// Whether the client with this entry is inactive and has no allocation.
     fn is_idle(&self, slot: Slot) -> bool {
         !self.ranking().is_active(slot) && self.clients[slot as usize].allocated.is_empty()
     }
@@ -429,7 +433,7 @@ impl Roles {
     }
 }
 
-/// The role and all above it, upwards.
+/// Lists the role and then its ancestors.
 pub(crate) fn ancestors(role: &Role) -> impl Iterator<Item = Role> {
     std::iter::successors(Some(role.clone()), Role::parent)
 }

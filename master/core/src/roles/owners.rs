@@ -1,7 +1,7 @@
 //! Within a role, users are ranked before their frameworks, so that starting more schedulers gains nothing.
 //!
-//! A framework that no user has started stands for itself. If it is one of the cluster's services, its tasks also count
-//! for the users that they name, and its weight follows the number of users that it works for.
+//! A framework that no user has started is ranked by itself. If it is one of the cluster's services, its tasks also
+//! count for their owners, and its weight follows the number of users that it works for.
 
 use super::{
     Roles,
@@ -17,12 +17,13 @@ use std::collections::BTreeMap;
 #[derive(Debug, Default)]
 pub(super) struct Client {
     pub(super) allocated: Quantities,
-    /// For a framework. Set when it is activated.
+    /// The handle of a framework, which is set when the framework is activated. Owners do not use this field.
     pub(super) framework: Handle,
-    /// For an owner: how many frameworks are below it.
+    /// The number of an owner's frameworks. Frameworks do not use this field.
     frameworks: u32,
-    /// For a service: its weights, and what its tasks use by the entries of their owners.
+    /// The weights of a service.
     weights_milli: Option<ByScope<u64>>,
+    /// The resources that a service's tasks use, by the entries of their owners.
     by_owner: BTreeMap<Slot, Quantities>,
 }
 
@@ -34,7 +35,7 @@ impl Client {
 }
 
 impl Roles {
-    /// Moves the framework to the user who has started it. The caller activates it again.
+    /// Moves the framework below the user who has started it. The caller must activate the framework again.
     pub(crate) fn set_owner(&mut self, role: &Role, framework: &FrameworkId, owner: Option<&str>) {
         let slot = self.ensure_client(role, framework);
         let old = self.ranking().parent(slot);
@@ -54,7 +55,7 @@ impl Roles {
         self.leave_owner(role, old, &allocated);
     }
 
-    /// Changes what a service's tasks use for one user. The service must still be charged with these tasks.
+    /// Changes the amount that a service's tasks use for one user. The service must still be charged with these tasks.
     pub(crate) fn count_for_owner(
         &mut self,
         role: &Role,
@@ -74,24 +75,24 @@ impl Roles {
         self.drop_owner_if_unused(role, owner);
     }
 
-    /// The user who has started the framework with this entry.
+    /// Returns the user who has started the framework with this entry.
     pub(crate) fn owner_at(&self, slot: Slot) -> Option<&str> {
         self.ranking().member(self.ranking().parent(slot)).owner()
     }
 
-    /// What the tasks of the service with this entry use for each user.
+    /// Lists the resources that the service with this entry uses for each user.
     pub(crate) fn use_by_owner(&self, slot: Slot) -> impl Iterator<Item = (&str, &Quantities)> {
         let parts = self.clients[slot as usize].by_owner.iter();
         parts.filter_map(|(owner, used)| Some((self.ranking().member(*owner).owner()?, used)))
     }
 
-    /// What is allocated to each user in the role.
+    /// Lists the allocation of each user in the role.
     pub(crate) fn owners(&self, role: &Role) -> impl Iterator<Item = (&str, &Quantities)> + use<'_> {
         let owners = self.nodes.get(role).into_iter().flat_map(|node| &node.owners);
         owners.map(|(name, slot)| (name.as_str(), &self.clients[*slot as usize].allocated))
     }
 
-    /// Replaces the weights of all services, in thousandths of one user.
+    /// Replaces the weights of all services. A weight of 1000 equals that of one user.
     pub(crate) fn weigh_services(&mut self, weights: &[(Slot, ByScope<u64>)]) {
         let before = std::mem::replace(&mut self.weighted, weights.iter().map(|(slot, _)| *slot).collect());
         let new = weights.iter().map(|(slot, weights)| (*slot, Some(*weights)));
@@ -124,7 +125,7 @@ impl Roles {
         slot
     }
 
-    /// A framework with these amounts is no longer below the entry `parent`.
+    /// Subtracts a framework and its allocation from the entry `parent`, if that is an owner's entry.
     pub(super) fn leave_owner(&mut self, role: &Role, parent: Slot, allocated: &Quantities) {
         if self.ranking().member(parent).owner().is_some() {
             self.clients[parent as usize].frameworks -= 1;

@@ -1,4 +1,4 @@
-//! The order in which frameworks are served: a tree in which the members of each entry are sorted by share.
+//! The order in which frameworks get offers. It is a tree in which the members of each entry are sorted by share.
 //!
 //! Among equal shares, the member that has waited longest for a launch comes first. With any fixed order, the last
 //! framework would starve where there is room for fewer tasks than there are frameworks.
@@ -12,14 +12,15 @@ pub(super) type Share = u64;
 
 pub(crate) const ROOT: Slot = 0;
 
-/// How many activations are remembered. A reader that is further behind has to assume that everything was activated.
+/// The ranking remembers this many activations. A reader that is further behind must assume that every entry was
+/// activated.
 const ACTIVATIONS_MAX: usize = 4096;
 
-/// What an entry stands for.
+/// The kind of an entry in the ranking.
 #[derive(Debug, Clone)]
 pub(crate) enum Member {
     Root,
-    /// The frameworks of exactly this role. They compete as one with the roles below, like Mesos's virtual leaf.
+    /// The frameworks of exactly this role. They compete as one member with the subroles, like Mesos's virtual leaf.
     FrameworksOf(Role),
     Role,
     Framework(FrameworkId),
@@ -33,11 +34,11 @@ impl Member {
     }
 }
 
-/// The part of an entry that decides its position. No two entries have the same.
+/// The part of an entry that decides its position. No two entries have the same key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Key {
     share: Share,
-    /// The event of its last launch, or else of its addition.
+    /// The event number of the entry's last launch, or of its addition if it has not launched anything.
     waits_since: u64,
 }
 
@@ -51,7 +52,7 @@ impl Key {
 struct Entry {
     parent: Slot,
     member: Member,
-    /// Whether it is an active framework or has one below it.
+    /// Whether the entry is an active framework, or has one below it.
     active: bool,
     /// The active entries directly below, lowest share first.
     members: Members,
@@ -61,7 +62,7 @@ struct Entry {
 #[derive(Debug, Clone)]
 pub(crate) struct Ranking {
     entries: Vec<Entry>,
-    /// The keys stand apart from their entries, so that a binary search reads little memory.
+    /// The keys are stored apart from their entries, so that a binary search reads little memory.
     keys: Vec<Key>,
     vacant: Vec<Slot>,
     /// The entries that were activated last, newest first.
@@ -71,11 +72,11 @@ pub(crate) struct Ranking {
     events: u64,
 }
 
-/// The ranking for each scope. Both have the same entries, so refusals hold for both.
+/// The rankings for room with and without GPUs. Both have the same entries, so recorded refusals are valid for both.
 #[derive(Debug, Default)]
 pub(super) struct Rankings {
     pub(super) without_gpus: Ranking,
-    /// None until GPUs make a difference, so that other clusters sort only once.
+    /// This is `None` until GPUs affect a share, so that clusters without GPUs sort only once.
     pub(super) with_gpus: Option<Ranking>,
 }
 
@@ -120,12 +121,12 @@ impl Ranking {
         &self.entry(slot).members
     }
 
-    /// The entry and all above it, up to the root.
+    /// Lists the entry and its ancestors, up to the root.
     pub(crate) fn ancestors(&self, slot: Slot) -> impl Iterator<Item = Slot> {
         std::iter::successors(Some(slot), |slot| (*slot != ROOT).then(|| self.entry(*slot).parent))
     }
 
-    /// The active owners and frameworks below the entry of a role's frameworks.
+    /// Lists the active owners and frameworks below the entry of a role's frameworks.
     pub(crate) fn owners_and_frameworks(&self, slot: Slot) -> impl Iterator<Item = Slot> {
         self.members(slot).order().iter().flat_map(|below| self.members(*below).order().iter().chain([below])).copied()
     }
@@ -148,7 +149,7 @@ impl Ranking {
         self.activations
     }
 
-    /// The entries that were activated after the first `seen`. None if some of them are forgotten.
+    /// Lists the entries of all activations after the first `seen`. It returns `None` if some are forgotten.
     pub(crate) fn activated_since(&self, seen: u64) -> Option<impl Iterator<Item = Slot>> {
         let count = usize::try_from(self.activations - seen).ok().filter(|count| *count <= self.activated.len())?;
         Some(self.activated.range(..count).copied())
@@ -173,7 +174,7 @@ impl Ranking {
         self.vacant.push(slot);
     }
 
-    /// Serves the framework. This counts as an activation even if it is active: it may want other offers now.
+    /// Activates the entry and its ancestors. An active entry is recorded again, because it may want other offers now.
     pub(super) fn activate(&mut self, slot: Slot) {
         self.activated.truncate(ACTIVATIONS_MAX - 1);
         self.activated.push_front(slot);
@@ -200,7 +201,7 @@ impl Ranking {
         }
     }
 
-    /// Puts the entry and all above it behind those with equal shares.
+    /// Moves the entry and its ancestors behind the members with equal shares.
     pub(super) fn note_launch(&mut self, slot: Slot) {
         if slot != ROOT {
             let waits_since = self.next_event();
@@ -229,13 +230,13 @@ impl Ranking {
         if active && key != new && self.members(parent).order().len() > 1 {
             let from = self.position(slot, key);
             let to = self.position(slot, new);
-            // The entry itself is among those before `to` if its key grows.
+            // If the key grows, `to` still counts the entry itself.
             self.entry_mut(parent).members.shift(from, to - usize::from(from < to));
         }
         self.keys[slot as usize] = new;
     }
 
-    /// Where the entry belongs among the members of its parent if it has this key.
+    /// Returns the position among its parent's members that the entry would have with this key.
     fn position(&self, slot: Slot, key: Key) -> usize {
         let members = self.members(self.parent(slot)).order();
         let key = key.number();

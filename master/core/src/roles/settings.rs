@@ -1,4 +1,4 @@
-//! What an operator sets for a role.
+//! The settings that an operator can give a role.
 
 use super::WEIGHT_DEFAULT_MILLI;
 use proto_types::{

@@ -3,15 +3,15 @@
 use super::{WEIGHT_DEFAULT_MILLI, ranking::Share};
 use proto_types::{ResourceName, Scalar, resources::Quantities};
 
-/// One whole cluster at weight 1. Finer would overflow with the smallest weight, coarser would take small tasks of a
-/// large cluster for equal.
+/// The share of the whole cluster at weight 1. A larger value would overflow with the smallest weight. A smaller one
+/// could not tell small tasks on a large cluster apart.
 pub(crate) const WHOLE: u128 = 1_000_000_000_000;
 
-/// One value for room without GPUs, and one for room with some. GPUs only count in the shares for the latter, so that
-/// using the few GPUs of a cluster does not cost all its CPUs.
+/// A pair of values, the first for room without GPUs and the second for room with GPUs. GPUs only count in the second
+/// share, so that a role that uses a cluster's few GPUs can still get CPUs elsewhere.
 pub(crate) type ByScope<T> = [T; 2];
 
-/// The index into a [`ByScope`] for room with so many GPUs.
+/// Returns the index into a [`ByScope`] for room with this many GPUs.
 pub(crate) fn scope(gpus: Scalar) -> usize {
     usize::from(gpus > Scalar::ZERO)
 }
@@ -41,7 +41,7 @@ pub(super) fn weighted(shares: ByScope<Share>, weights_milli: ByScope<u64>) -> B
     })
 }
 
-/// The largest fraction that the amounts are of the total, over all names.
+/// Computes the dominant share, which is the largest fraction of the total that any resource in `amounts` takes.
 pub(crate) fn dominant(amounts: &Quantities, total: &Quantities) -> u128 {
     // Fractions are compared by multiplying, because dividing such large numbers is slow.
     let (part, whole) = amounts.iter().fold((0, 1), |(part, whole), (name, amount)| {

@@ -10,8 +10,8 @@ use proto_types::{
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-/// What tasks of one agent use that are not in the accounts yet. An agent comes with many tasks and a launch has many: the
-/// accounts are written once for all of a framework and role.
+/// The resources of one agent's tasks that are not in the accounts yet. Registrations and launches have many tasks, so
+/// the master updates the accounts only once for each framework and role.
 #[derive(Debug, Default)]
 pub(crate) struct Charges(BTreeMap<(FrameworkId, Role), Charge>);
 
@@ -51,7 +51,7 @@ impl ServiceUse {
 }
 
 impl Master {
-    /// Tasks or an executor of the framework now use these resources of the agent.
+    /// Records that tasks or an executor of the framework now use these resources of the agent.
     pub(crate) fn charge(&mut self, agent: &AgentId, framework: &FrameworkId, role: &Role, resources: &Resources) {
         if let Some(agent) = self.agents.change(agent) {
             agent.used.add(resources);
@@ -68,7 +68,7 @@ impl Master {
         self.agents.account(agent);
     }
 
-    /// They use them no more.
+    /// Reverses [`Master::charge`].
     pub(crate) fn discharge(&mut self, agent: &AgentId, framework: &FrameworkId, role: &Role, resources: &Resources) {
         if let Some(agent) = self.agents.change(agent) {
             agent.used.saturating_subtract(resources);
@@ -116,7 +116,7 @@ impl Master {
         }
     }
 
-    /// The task's resources are accounted to it no more: it is over, or its agent unreachable.
+    /// Removes a task's resources from the accounts, because the task has ended or its agent is unreachable.
     pub(crate) fn discharge_task(&mut self, key: &TaskKey) {
         let Some(task) = self.frameworks.change_task(key) else { return };
         if !std::mem::replace(&mut task.charged, false) {
@@ -153,7 +153,7 @@ impl Master {
         self.discharge(&agent, &key.framework, &role, &resources);
     }
 
-    /// An earmark of the framework keeps `after` instead of `before`.
+    /// Records that an earmark of the framework now keeps `after` instead of `before`.
     pub(crate) fn account_kept(
         &mut self,
         agent: &AgentId,
@@ -170,8 +170,8 @@ impl Master {
         self.roles.release(role, framework, before);
     }
 
-    /// The offer holds its resources from now on. `slot` is its framework's entry in its role. The framework is shown
-    /// when the offer is sent.
+    /// Adds a new offer's resources to the accounts. `slot` is the framework's entry in the offer's role. The
+    /// framework's view is only published when the offer is sent.
     pub(crate) fn hold(&mut self, offer: &Offer, slot: Slot) {
         self.agents.account_after(&offer.agent, |agent| {
             agent.offered.add(&offer.resources);

@@ -24,7 +24,7 @@ pub(crate) struct Cluster<'a> {
 }
 
 impl<'a> Cluster<'a> {
-    /// The agent's tasks that use resources.
+    /// Lists the agent's tasks that use resources.
     pub(crate) fn charged_tasks(self, agent: &'a Agent) -> impl Iterator<Item = (&'a TaskKey, &'a Task)> {
         let frameworks = self.frameworks;
         agent.tasks.iter().filter_map(move |key| Some((key, frameworks.task(key).filter(|task| task.charged)?)))

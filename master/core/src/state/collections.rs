@@ -5,14 +5,14 @@ use rustc_hash::FxBuildHasher;
 use smallvec::SmallVec;
 use std::{collections::BTreeSet, hash::Hash};
 
-/// A map with lookups in constant time. Its order follows from the insertions and removals.
+/// A map with lookups in constant time. Its order depends only on the insertions and removals.
 pub(crate) type Map<K, V> = IndexMap<K, V, FxBuildHasher>;
 
-/// The same for a set.
+/// A set with the properties of [`Map`].
 pub(crate) type Set<K> = IndexSet<K, FxBuildHasher>;
 
-/// The position of a record in a [`Table`], which saves the lookup of its key. Removing a record moves another one,
-/// whose old handles then only cost that lookup.
+/// The position of a record in a [`Table`], which saves the lookup of its key. Removing a record moves another one. An
+/// outdated handle still works, but needs the lookup.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct Handle(u32);
 
@@ -53,7 +53,7 @@ impl<K: Clone + Hash + Ord, V> Table<K, V> {
         Some(&*self.records[self.position_from(handle.0 as usize, key)?])
     }
 
-    /// Makes the next lookups of this record as fast as those of the one that was changed last.
+    /// Marks this record as the most recent one, so that its next lookups need no hashing.
     pub(crate) fn select(&mut self, handle: Handle) {
         self.recent = handle.0 as usize;
     }
@@ -85,7 +85,7 @@ impl<K: Clone + Hash + Ord, V> Table<K, V> {
         self.records.swap_remove(key).map(|record| *record)
     }
 
-    /// All records in the order of their storage, which needs no lookups. The list wraps around at its end.
+    /// Lists all records in storage order, which needs no lookups. It starts at `position`, and wraps around.
     pub(crate) fn starting_at(&self, position: usize) -> impl Iterator<Item = (&K, &V)> {
         let (before, after) = self.records.as_slice().split_at(position % self.records.len().max(1));
         after.iter().chain(before).map(|(key, record)| (key, &**record))
@@ -96,10 +96,10 @@ impl<K: Clone + Hash + Ord, V> Table<K, V> {
     }
 }
 
-/// A list of keys. Most inputs change one record of a kind, which then needs no allocation.
+/// A list of keys. Most inputs change only one record of a kind, and one key needs no allocation.
 pub(crate) type Keys<K> = SmallVec<K, 1>;
 
-/// The keys of the records that were changed or removed since they were last shown.
+/// The keys of the records that were changed or removed since they were last published.
 #[derive(Debug)]
 pub(crate) struct Touched<K>(Keys<K>);
 
@@ -116,12 +116,12 @@ impl<K: Ord> Touched<K> {
         }
     }
 
-    /// The keys in any order, some of them several times.
+    /// Lists the keys in any order, possibly with duplicates.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &K> {
         self.0.iter()
     }
 
-    /// Takes the keys out, sorted and each once.
+    /// Removes the keys, and returns them sorted and without duplicates.
     pub(crate) fn take(&mut self) -> Keys<K> {
         if self.0.len() > 1 {
             self.0.sort_unstable();

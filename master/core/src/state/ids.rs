@@ -1,4 +1,4 @@
-//! Generates ids. The epoch in them makes them unique in the cluster for ever.
+//! Generates ids. Each id contains the epoch, so the cluster never uses an id twice.
 
 use proto_types::{AgentId, Epoch, FrameworkId, OfferId, SessionId};
 
@@ -60,25 +60,26 @@ impl IdGenerator {
 }
 
 impl IdGenerator {
-    /// The number in the latest id of an offer.
+    /// The number in the latest offer's id.
     pub(crate) fn offers_made(&self) -> u64 {
         self.offers.count
     }
 
-    /// Whether an agent's id is of this epoch, and yet was never given: another master of the same epoch gave it.
+    /// Whether an agent's id has this epoch, although this master has not issued it. Another master must then have led
+    /// in the same epoch.
     pub(crate) fn has_not_given(&self, id: &AgentId) -> bool {
         let number = id.as_str().rsplit_once('-').and_then(|(_, number)| number.parse::<u64>().ok());
         epoch_of(id.as_str()) == Some(self.epoch) && number.is_some_and(|number| number > self.agents.count)
     }
 }
 
-/// The epoch in which a master gave this id; none if no master did.
+/// Returns the epoch in which a master issued this id, or `None` if the id has another form.
 pub(crate) fn epoch_of(id: &str) -> Option<Epoch> {
     let (epoch, _) = id.get(1..)?.split_once('-')?;
     epoch.parse().ok().map(Epoch)
 }
 
-/// The epoch in which a master gave this id, and its number among those of its kind; none if no master did.
+/// Returns the epoch and the number in an id that a master issued, or `None` if the id has another form.
 pub(crate) fn number_of(id: &str) -> Option<(Epoch, u64)> {
     let (_, number) = id.split_once('-')?;
     Some((epoch_of(id)?, number.parse().ok()?))

@@ -5,26 +5,27 @@ use std::{cmp::Reverse, collections::BTreeMap};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Timer {
+    /// A framework's filter on an agent expires.
     Filter(AgentId, FrameworkId, Role),
-    /// An agent is asked whether it is there, or found missing.
+    /// The master pings an agent, or marks it as unreachable if it has missed too many pings.
     Ping(AgentId),
-    /// An agent without a link is found missing.
+    /// The master marks an agent without a link as unreachable.
     Missing(AgentId),
-    /// An agent has been unreachable for so long that it is given up.
+    /// The master marks an unreachable agent as gone.
     GoneTimeout(AgentId),
-    /// What is left on an agent that drains is killed hard.
+    /// The master kills the remaining tasks of a draining agent hard.
     DrainDeadline(AgentId),
-    /// A framework without a scheduler is removed.
+    /// The master removes a framework whose scheduler has not returned.
     Failover(FrameworkId),
-    /// What is left of a framework's failover timeout is stored.
+    /// The master stores the rest of a framework's failover timeout.
     FailoverCheckpoint(FrameworkId),
-    /// A scheduler is told that the connection is alive.
+    /// The master sends a heartbeat to a scheduler.
     Heartbeat(FrameworkId),
-    /// A scheduler that let offers expire may be offered something again.
+    /// A scheduler that let offers expire may get offers again.
     ExpiryBackoff(FrameworkId),
 }
 
-/// Names a timer that was set, so that it can be cancelled.
+/// Identifies a timer, so that it can be cancelled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct TimerKey(Monotonic, u64);
 
@@ -36,7 +37,8 @@ impl TimerKey {
 
 #[derive(Debug, Default)]
 pub(crate) struct Timers {
-    /// Latest first, because most new timers are the latest, and the tree searches each node from its start.
+    /// The latest timer comes first, because most new timers are the latest, and the tree searches each node from its
+    /// start.
     due: BTreeMap<Reverse<TimerKey>, Timer>,
     set: u64,
 }

@@ -52,7 +52,7 @@ impl Master {
         Reply::Sent(true)
     }
 
-    /// Records the limit if the executor will obey this control.
+    /// Records a task's new time limit, if its executor will obey this control.
     fn record_time_limit(&mut self, id: &FrameworkId, agent: &AgentId, control: TaskControl) {
         let key = TaskKey { framework: id.clone(), task: control.task };
         let Some(task) = self.frameworks.task(&key) else { return };

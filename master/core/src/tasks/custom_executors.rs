@@ -36,7 +36,7 @@ impl Master {
         Some(&self.agents.get(agent)?.executors.get(&(id.clone(), executor.clone()))?.info)
     }
 
-    /// Counts an executor that a launch starts, in the place of one that it replaces.
+    /// Charges the executor that a launch starts, and discharges the idle executor that it replaces.
     pub(crate) fn add_executor(&mut self, agent: &AgentId, id: &FrameworkId, role: &Role, info: ExecutorInfo) {
         let key = (id.clone(), info.id.clone());
         let resources = info.resources.clone();
@@ -71,7 +71,8 @@ impl Master {
         self.agents.get(agent).is_some_and(|agent| agent.under_way.contains_key(&(framework.clone(), executor.clone())))
     }
 
-    /// Updates the agent's launches under way after a task has changed. `leaves`: the task is about to be forgotten.
+    /// Updates the agent's launches under way after a task has changed. `leaves` says that the task is about to be
+    /// removed.
     pub(crate) fn track_launch(&mut self, key: &TaskKey, leaves: bool) {
         let Some(task) = self.frameworks.task(key).filter(|task| !task.executor.is_built_in()) else { return };
         let Some(agent) = self.agents.change_unseen(&task.agent) else { return };
@@ -86,7 +87,8 @@ impl Master {
         }
     }
 
-    /// Gives an executor the resources with which it runs already. An offer does not say from which reservations they came.
+    /// Gives `executor` the resources of the running executor with its id, if their amounts and ports are equal. An
+    /// offer does not tell the scheduler which reservations the running executor uses.
     pub(crate) fn match_running_executor(&self, agent: &AgentId, id: &FrameworkId, executor: &mut ExecutorInfo) {
         let Some(held) = self.running_executor(agent, id, &executor.id).map(|info| &info.resources) else { return };
         if (held.quantities(), held.ports()) == (executor.resources.quantities(), executor.resources.ports()) {
@@ -94,8 +96,9 @@ impl Master {
         }
     }
 
-    /// Checks a custom executor. If it has to be started, returns what it needs beyond an idle one that it replaces.
-    /// `planned` is the one of this id that the same call has on the agent.
+    /// Checks a launch's custom executor. If the executor must be started, this returns the resources that it needs
+    /// beyond those of an idle executor that it replaces. `planned` is the executor with the same id from an earlier
+    /// launch of this Accept on the agent.
     pub(crate) fn needs_executor(
         &self,
         agent: &AgentId,

@@ -12,14 +12,15 @@ use std::{
 
 #[derive(Debug, Default)]
 pub(crate) struct History {
-    /// Removed frameworks, and how their tasks ended.
+    /// The removed frameworks, the oldest first.
     order: VecDeque<FrameworkId>,
+    /// The completed tasks of each removed framework.
     tasks: BTreeMap<FrameworkId, BTreeMap<TaskId, Arc<TaskView>>>,
     reported: Reported,
 }
 
-/// Tasks that were over before this master led, as their agents tell it. No decision may rest on them: another task with
-/// the same id may run by now.
+/// The tasks that ended before this term, as their agents report them. No decision may depend on them, because another
+/// task with the same id may run by now.
 #[derive(Debug, Default)]
 struct Reported {
     order: VecDeque<TaskKey>,
@@ -60,7 +61,7 @@ impl History {
         self.reported.order.push_back(key);
     }
 
-    /// Forgets the first that agents told of if there are more than `max`.
+    /// Forgets the oldest reported task if there are more than `max`.
     fn trim_reported(&mut self, max: usize) -> Option<TaskKey> {
         if self.reported.order.len() <= max {
             return None;
@@ -76,20 +77,20 @@ impl History {
 }
 
 impl Master {
-    /// How a task ended that is over, as long as it is remembered.
+    /// Returns the last view of an ended task, if the master still remembers it.
     pub(crate) fn past_task(&self, key: &TaskKey) -> Option<&Arc<TaskView>> {
         let framework = self.frameworks.get(&key.framework);
         let completed = framework.and_then(|framework| framework.completed_on.get(&key.task));
         completed.or_else(|| self.history.task(key))
     }
 
-    /// How many tasks that are over each agent should tell of: together not many more than are kept.
+    /// Computes how many ended tasks each agent should report, so that the sum is about `reported_tasks_max`.
     pub(crate) fn past_tasks_wanted(&self) -> u32 {
         let agents = self.agents.iter().len().max(1);
         u32::try_from(self.config.reported_tasks_max / agents).unwrap_or(u32::MAX).max(1)
     }
 
-    /// An agent tells of tasks that are over and whose sandboxes it still has.
+    /// Records the ended tasks whose sandboxes an agent still has.
     pub(crate) fn on_past(&mut self, agent: &AgentId, tasks: Vec<PastTask>) {
         let hostname = self.agents.get(agent).map_or_else(String::new, |agent| agent.info.hostname.clone());
         for past in tasks {

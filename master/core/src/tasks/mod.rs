@@ -1,4 +1,4 @@
-//! A task as the master knows it. Tasks live in the table of their framework.
+//! The master's record of a task. Each framework has a table of its tasks.
 
 mod control;
 pub(crate) mod custom_executors;
@@ -19,12 +19,12 @@ use proto_types::{
 };
 use std::{collections::VecDeque, sync::Arc};
 
-/// A master numbers so many bits' worth of its own updates of a task in one term. With fewer it might reach into the
-/// numbers of the next term; with more few terms would be left.
+/// The master numbers its own updates of a task with this many bits in each term. With fewer bits, the numbers could
+/// reach those of the next term. With more, too few terms would fit.
 const TERM_BITS: u32 = 20;
 
-/// Earlier versions numbered by the milliseconds since 1970, which stay below this until 2039. Schedulers know such numbers
-/// and take lower ones for old.
+/// Earlier versions used the milliseconds since 1970 as sequence numbers, which stay below this value until 2039. New
+/// numbers must be higher, because schedulers treat lower ones as old.
 const LEGACY_SEQUENCE_MAX: u64 = 1 << 41;
 
 #[derive(Debug)]
@@ -34,26 +34,28 @@ pub(crate) struct Task {
     pub(crate) executor: ExecutorId,
     pub(crate) role: Role,
     pub(crate) principal: Principal,
-    /// When it was launched. A later leader only knows the time of its latest update.
+    /// When the task was launched. A later leader does not know that, and uses the time of the latest update.
     pub(crate) started: proto_types::time::Wall,
     pub(crate) latest: TaskStatus,
-    /// Updates that the scheduler has not acknowledged, in order. The first `sent` went out in this session.
+    /// The updates that the scheduler has not acknowledged, in order. The first `sent` of them were sent in this
+    /// session.
     pub(crate) tail: VecDeque<TaskStatus>,
     pub(crate) sent: usize,
-    /// The highest numbers acknowledged and received, of the agent's numbering.
+    /// The highest of the agent's sequence numbers that the scheduler has acknowledged.
     pub(crate) acknowledged: u64,
+    /// The highest of the agent's sequence numbers that the master has received.
     pub(crate) received: u64,
-    /// The highest number given by this master.
+    /// The sequence number of the latest update that this master has made itself.
     pub(crate) master_sequence: u64,
-    /// The highest number of a control that this master has passed on.
+    /// The highest number of a control that this master has forwarded.
     pub(crate) control_number: Option<u32>,
-    /// Whether its resources are accounted to it.
+    /// Whether the task's resources are in the accounts.
     pub(crate) charged: bool,
-    /// Whether it is counted among those on agents that do not answer.
+    /// Whether the task is counted in the `lost_tasks` of its agent and its framework.
     pub(crate) lost: bool,
-    /// Whether it is a successor whose turn has not come.
+    /// Whether the task is a successor that still waits for its turn.
     pub(crate) waits: bool,
-    /// The successors that get its resources, in order. Some may be over.
+    /// The successors that get the task's resources, in order. Some may have ended already.
     pub(crate) successors: VecDeque<TaskId>,
 }
 
@@ -66,45 +68,45 @@ impl Task {
         self.info.as_ref().map(|info| info.resources.clone()).unwrap_or_default()
     }
 
-    /// Its description, if a service runs it for a user or an app.
+    /// Returns the task's description, if a service runs the task for a user or an app.
     pub(crate) fn owned_info(&self) -> Option<Arc<TaskInfo>> {
         let has_owner = |info: &&Arc<TaskInfo>| Owner::of_task(self.principal.as_str(), &info.options).is_some();
         self.info.as_ref().filter(|_| self.principal.is_service()).filter(has_owner).cloned()
     }
 
-    /// Its description, if it keeps its place.
+    /// Returns the task's description, if the task sets `keep_place`.
     pub(crate) fn service_info(&self) -> Option<Arc<TaskInfo>> {
         self.info.as_ref().filter(|info| info.options.keep_place.is_some()).cloned()
     }
 
-    /// For how long it keeps its place after its end.
+    /// How long the master keeps the task's room for a replacement after the task ends.
     pub(crate) fn keep_place(&self) -> Option<std::time::Duration> {
         self.info.as_ref()?.options.keep_place
     }
 
-    /// Whether it uses its resources. One on an agent that does not answer may, but nobody counts on it.
+    /// Whether the task counts as using its resources. An unreachable task does not count, although it may still run.
     pub(crate) fn is_active(&self) -> bool {
         !self.waits && !self.state().is_terminal() && self.state() != TaskState::Unreachable
     }
 
-    /// Whether it is over and its scheduler knows.
+    /// Whether the task has ended, and its scheduler has acknowledged all updates.
     pub(crate) fn is_done(&self) -> bool {
         self.state().is_terminal() && self.tail.is_empty()
     }
 
-    /// Whether an agent's update of this number is new.
+    /// Whether the master has not yet received the agent's update with this sequence number.
     pub(crate) fn is_new(&self, sequence: u64) -> bool {
         sequence > self.received
     }
 
     pub(crate) fn next_master_sequence(&mut self, epoch: Epoch) -> u64 {
-        // The epoch keeps the numbers rising over terms without storing them, whatever the clocks of their masters say.
+        // The epoch makes the numbers rise across terms, without storage and without relying on clocks.
         self.master_sequence =
             (self.master_sequence + 1).max(MASTER_SEQUENCES | (LEGACY_SEQUENCE_MAX + (epoch.0 << TERM_BITS)));
         self.master_sequence
     }
 
-    /// Takes an update in. Terminal states are final: what comes after is kept for acknowledgement but changes nothing.
+    /// Adds an update. Terminal states are final, so a later update waits for its acknowledgement but changes nothing.
     pub(crate) fn push(&mut self, status: TaskStatus) {
         if status.source != Source::Master {
             self.received = self.received.max(status.sequence);
@@ -115,20 +117,21 @@ impl Task {
         self.tail.push_back(status);
     }
 
-    /// Drops acknowledged updates; says how many of them had been sent in this session.
+    /// Drops the acknowledged updates, and returns how many of them were sent in this session.
     pub(crate) fn acknowledge(&mut self, sequence: u64) -> usize {
         let masters = sequence >= MASTER_SEQUENCES;
         if !masters {
             self.acknowledged = self.acknowledged.max(sequence);
         }
-        // Each numbering rises, so the search ends at its first higher number. Updates of the other numbering stay.
+        // The agent and the master number their updates separately, each in rising order. So the search stops at the
+        // first higher number of the same source, and the other source's updates stay.
         let own = |status: &TaskStatus| (status.sequence >= MASTER_SEQUENCES) == masters;
         let end = self.tail.iter().take_while(|status| !own(status) || status.sequence <= sequence).count();
         let freed = self.tail.iter().take(end.min(self.sent)).filter(|status| own(status)).count();
         let others: Vec<TaskStatus> = self.tail.drain(..end).filter(|status| !own(status)).collect();
         others.into_iter().rev().for_each(|status| self.tail.push_front(status));
         if self.tail.is_empty() {
-            // Its room would take a third of the memory of a running task.
+            // Free the queue's buffer, which would take a third of a running task's memory.
             self.tail = VecDeque::new();
         }
         self.sent -= freed;

@@ -1,5 +1,5 @@
-//! Orphaned tasks: their framework was removed, or only their agent still takes them for running. Until they end, their
-//! resources and volumes stay in use and are not offered.
+//! Orphans are tasks that an agent still runs, although their framework was removed or the master considers them ended.
+//! Their resources and volumes are not offered until they end.
 
 use crate::{Master, agents::volumes::borrowed_by};
 use proto_types::{
@@ -7,7 +7,7 @@ use proto_types::{
     link::{AgentTask, ToAgent},
 };
 
-/// What a task uses that runs for nobody.
+/// The resources that an orphan uses.
 #[derive(Debug)]
 pub(crate) struct Orphan {
     pub(crate) role: Role,
@@ -16,8 +16,8 @@ pub(crate) struct Orphan {
 }
 
 impl Master {
-    /// The agent holds a task that nobody waits for: it was over and acknowledged, and the agent has not heard of that
-    /// yet; or an older task has the id of one that is elsewhere. If it still runs, it runs for nobody.
+    /// Acknowledges a reported task that no framework waits for, and kills it if it still runs. Either the task's end
+    /// was already acknowledged, or a newer task with the same id is on another agent.
     pub(crate) fn kill_orphan(&mut self, id: &AgentId, held: &AgentTask) {
         let AgentTask { key, latest, .. } = held;
         self.acknowledge_to_agent(id, vec![(key.clone(), latest.sequence)]);
@@ -36,7 +36,7 @@ impl Master {
         );
     }
 
-    /// Accounts what the task uses to it, if it still runs.
+    /// Adds an orphan's resources to the accounts, if it still runs.
     pub(crate) fn charge_orphan(&mut self, id: &AgentId, held: &AgentTask) {
         let Some(agent) = self.agents.change(id).filter(|agent| !agent.orphans.contains_key(&held.key)) else { return };
         if held.latest.state.is_terminal() {
@@ -51,7 +51,7 @@ impl Master {
         self.charge(id, &held.key.framework, &held.role, &resources);
     }
 
-    /// The task is over, if it was one that ran for nobody.
+    /// Releases the resources of an ended task, if it was an orphan.
     pub(crate) fn release_orphan(&mut self, id: &AgentId, key: &TaskKey) {
         if let Some(orphan) = self.agents.change(id).and_then(|agent| agent.orphans.remove(key)) {
             self.discharge_orphan(id, &key.framework, &orphan);
@@ -65,7 +65,7 @@ impl Master {
         self.discharge(id, framework, &orphan.role, &orphan.resources);
     }
 
-    /// Nobody knows any more what runs for nobody on the agent.
+    /// Releases all orphans of an agent, because the agent is lost or is about to report its tasks again.
     pub(crate) fn release_orphans(&mut self, id: &AgentId) {
         let orphans = self.agents.change(id).map(|agent| std::mem::take(&mut agent.orphans));
         for (key, orphan) in orphans.into_iter().flatten() {

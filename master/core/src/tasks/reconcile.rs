@@ -10,8 +10,8 @@ use proto_types::{
 };
 use std::{ops::Bound, time::Duration};
 
-/// When to ask again about a task that an agent which is away may hold. Sooner would only ask in vain: agents come
-/// back within seconds of a failover, and those that do not, not for minutes.
+/// How long a scheduler should wait before it asks again about a task that may be on an absent agent. Most agents
+/// return within seconds of a failover, and the rest take minutes, so a shorter wait would not help.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 
 impl Master {
@@ -75,15 +75,16 @@ impl Master {
         status
     }
 
-    /// The latest report as an answer: it is not to be acknowledged.
+    /// Turns a task's latest update into an answer, which needs no acknowledgement.
     fn reconciled(&self, latest: &TaskStatus) -> TaskStatus {
-        // Why a task ended matters to its framework, which may hear of it by this first.
+        // An ended task keeps its reason, because the framework may first learn of the end from this answer.
         let reason = latest.reason.filter(|_| latest.state.is_terminal()).unwrap_or(Reason::Reconciliation);
         TaskStatus { sequence: 0, reason: Some(reason), source: Source::Master, ..latest.clone() }
     }
 }
 
-/// One message of answers. The first goes in always, so that whoever asks again gets on.
+/// Builds a reply with the answers that fit into one message. It always includes the first answer, so that a scheduler
+/// that asks again makes progress.
 fn as_many_as_fit(mut answers: impl Iterator<Item = Answer>, incomplete: bool) -> Reply {
     let mut taken = Vec::new();
     let mut weight = 0;

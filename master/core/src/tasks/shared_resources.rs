@@ -4,14 +4,14 @@ use crate::state::collections::Set;
 use proto_types::{Resources, TaskInfo};
 use std::sync::Arc;
 
-/// Tasks with ports all differ, so the table starts again at this size.
+/// The table is cleared at this size. Otherwise it would grow without limit, because tasks with ports all differ.
 const KNOWN_MAX: usize = 1024;
 
 #[derive(Debug, Default)]
 pub(crate) struct SharedResources(Set<Resources>);
 
 impl SharedResources {
-    /// Does nothing if the description has another owner.
+    /// Replaces the task's resources with an equal, shared list. It does nothing if another `Arc` points to the task.
     pub(crate) fn share(&mut self, task: &mut Arc<TaskInfo>) {
         let Some(task) = Arc::get_mut(task) else { return };
         if let Some(known) = self.0.get(&task.resources) {

@@ -15,7 +15,7 @@ use std::{collections::BTreeMap, sync::Arc};
 pub(crate) struct ChainHeads(Option<BTreeMap<TaskId, Arc<TaskInfo>>>);
 
 impl ChainHeads {
-    /// Keeps track only if the launch has successors and may have them.
+    /// Creates a table that only tracks tasks if the launch has successors and is allowed to have them.
     pub(crate) fn of(launch: &Launch) -> Self {
         let may_have = !launch.group && launch.executor.is_none();
         let has = || launch.tasks.iter().any(|task| task.successor_of().is_some());
@@ -56,7 +56,7 @@ impl Master {
         }
     }
 
-    /// Passes the resources of a task that is over to its next successor, and returns that.
+    /// Passes an ended task's resources to its next successor, and returns that successor.
     pub(crate) fn hand_over(&mut self, key: &TaskKey) -> Option<TaskKey> {
         let task = self.frameworks.change_task(key)?;
         let mut successors = std::mem::take(&mut task.successors);
@@ -83,8 +83,8 @@ impl Master {
 }
 
 impl Task {
-    /// Whether it still waits for the resources of `before`. They are compared, because a scheduler may have given the id
-    /// of a dropped successor to another task.
+    /// Whether this task still waits for the resources of `before`. The resources are compared, because a scheduler may
+    /// have given the id of a dropped successor to another task.
     fn can_succeed(&self, before: &Self) -> bool {
         let same_place = self.agent == before.agent && self.role == before.role;
         self.waits && !self.state().is_terminal() && same_place && self.resources() == before.resources()

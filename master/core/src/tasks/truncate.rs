@@ -3,7 +3,7 @@
 use proto_types::{TaskInfo, TaskOptions, TaskStatus, weight::Weigh};
 use std::sync::Arc;
 
-/// The most that is kept of each part, in bytes.
+/// The maximum size of each kept part, in bytes.
 const PART_MAX: usize = 4096;
 
 pub(crate) fn description(info: &mut Arc<TaskInfo>) {
@@ -52,7 +52,7 @@ fn keep_first<T>(items: &mut Vec<T>, bytes: impl Fn(&T) -> usize) {
     items.shrink_to_fit();
 }
 
-/// A part of binary data would be of no use.
+/// Drops large binary data completely, because a part of it would be useless.
 fn drop_if_large(data: &mut Vec<u8>) {
     if data.len() > PART_MAX {
         *data = Vec::new();

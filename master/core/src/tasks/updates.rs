@@ -15,11 +15,10 @@ use std::{
     sync::Arc,
 };
 
-/// Updates carry no output while so many are unacknowledged. This limits the outputs that wait for a slow scheduler to
-/// 64 MiB.
+/// Updates carry no output while this many are unacknowledged. So at most 64 MiB of output waits for a slow scheduler.
 const IN_FLIGHT_WITH_OUTPUT_MAX: u32 = 4096;
 
-/// Outputs by task and number of the update. They are sent at once or dropped, so no table or list contains them.
+/// The outputs by task and sequence number. They are sent at once or dropped, so the master never stores them.
 type Outputs = BTreeMap<(TaskId, u64), TaskOutput>;
 
 impl Master {
@@ -32,17 +31,19 @@ impl Master {
                 self.release_orphan(agent, &key);
             }
             let Some(task) = self.frameworks.task(&key) else {
-                // Nobody waits for it: its framework is dead, or it was over and acknowledged before.
+                // No scheduler waits for this update. The framework was removed, or the task's end was already
+                // acknowledged.
                 known.push((key, status.sequence));
                 continue;
             };
             if task.agent != *agent {
-                // An older task with the same id, for which nobody waits.
+                // The update belongs to an older task with the same id, for which no scheduler waits.
                 known.push((key, status.sequence));
                 continue;
             }
             if !task.is_new(status.sequence) {
-                // The agent sends again what it has no acknowledgement for. If there is one, it was lost.
+                // The agent resends unacknowledged updates. If the scheduler has acknowledged this one, the
+                // acknowledgement was lost.
                 if status.sequence <= task.acknowledged {
                     known.push((key, task.acknowledged));
                 }
@@ -78,7 +79,7 @@ impl Master {
         }
     }
 
-    /// Takes an agent's new update into the task's tail.
+    /// Queues an agent's new update for the task's scheduler.
     fn take_update(&mut self, key: &TaskKey, status: TaskStatus) {
         let Some(task) = self.frameworks.change_task(key) else { return };
         task.push(status);
@@ -87,7 +88,7 @@ impl Master {
         }
     }
 
-    /// Makes an update of the master's own. It is sent until acknowledged like any other.
+    /// Queues an update that the master has made itself. Like any other update, it is resent until it is acknowledged.
     pub(crate) fn make_update(&mut self, key: &TaskKey, mut status: TaskStatus) {
         let Some(task) = self.frameworks.change_task(key) else { return };
         status.source = Source::Master;
@@ -100,7 +101,8 @@ impl Master {
         self.sync_accounts(key);
     }
 
-    /// Brings the accounts in line with the task's state, and lets a dead framework's updates go.
+    /// Updates the accounts to match the task's state. If the framework was removed, this also acknowledges the task's
+    /// updates.
     pub(crate) fn sync_accounts(&mut self, key: &TaskKey) {
         let Some(task) = self.frameworks.task(key) else { return };
         let active = task.is_active();
@@ -109,7 +111,7 @@ impl Master {
             if let Some(successor) = self.hand_over(key) {
                 self.sync_accounts(&successor);
             }
-            // It has no successors any more.
+            // The task has no successors now, so this call does not recurse again.
             return self.sync_accounts(key);
         }
         let charged = task.charged;
@@ -136,7 +138,8 @@ impl Master {
         }
     }
 
-    /// The task counts, or counts no more, among those on agents that do not answer. They use nothing, and are not over.
+    /// Adds the task to the counts of unreachable tasks, or removes it. Such a task uses no resources, but has not
+    /// ended.
     fn count_lost(&mut self, key: &TaskKey, lost: bool) {
         if self.frameworks.task(key).is_none_or(|task| task.lost == lost) {
             return;
@@ -187,6 +190,7 @@ impl Master {
         let mut by_link: BTreeMap<LinkId, Vec<(TaskKey, u64)>> = BTreeMap::new();
         for (task_id, sequence) in acknowledgements {
             let key = TaskKey { framework: id.clone(), task: task_id };
+            // A scheduler may repeat an acknowledgement after the task has been completed.
             let Some(task) = self.frameworks.change_task(&key) else { continue };
             let freed = u32::try_from(task.acknowledge(sequence)).unwrap_or(u32::MAX);
             let agent = task.agent.clone();
@@ -214,19 +218,19 @@ impl Master {
             return;
         }
         if let Some(link) = self.agents.get(agent).and_then(|agent| agent.link) {
-            // Updates of a dead framework are gone once acknowledged, so its death has to be stored first.
+            // The agent forgets acknowledged updates, so the removal of their framework must be stored first.
             self.out.send_agent(self.last_removal, link, ToAgent::Acknowledge(acknowledgements));
         }
     }
 
-    /// Nobody will acknowledge a dead framework's updates, so this master does.
+    /// Acknowledges all updates of a task whose framework was removed, because no scheduler will.
     pub(crate) fn acknowledge_all(&mut self, key: &TaskKey) {
         let Some(task) = self.frameworks.change_task(key) else { return };
         let agent = task.agent.clone();
         let received = task.received;
         task.acknowledge(received);
         task.acknowledge(u64::MAX);
-        // A dead framework's task on an agent that does not answer is told to end when the agent comes back.
+        // An unreachable task need not be kept. If its agent returns, the master tells it to shut the framework down.
         let done = task.is_done() || task.state() == TaskState::Unreachable;
         if received > 0 {
             self.acknowledge_to_agent(&agent, vec![(key.clone(), received)]);
@@ -238,7 +242,7 @@ impl Master {
         }
     }
 
-    /// The task is over and its scheduler knows: it becomes history.
+    /// Moves a task to its framework's completed tasks, once its end is acknowledged.
     fn complete(&mut self, key: &TaskKey) {
         let Some(framework) = self.frameworks.change_unseen(&key.framework) else { return };
         let Some(mut task) = framework.tasks.remove(&key.task) else { return };
@@ -249,7 +253,7 @@ impl Master {
             agent.kills.remove(key);
         }
         if self.agents.draining.contains(&task.agent) {
-            // The drain may have waited for this.
+            // The agent's drain may have waited for this acknowledgement.
             self.agents.touched.insert(task.agent.clone());
         }
         framework.completed.push_back(key.task.clone());

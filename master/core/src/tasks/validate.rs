@@ -52,7 +52,8 @@ pub(crate) fn validate_task(at: FieldPath<'_>, task: &TaskInfo) -> Result<(), Re
 }
 
 impl Master {
-    /// Agents of earlier versions pass over a launch that they cannot read: nobody would hear of its tasks again.
+    /// Checks that the agent can read the task. Agents of earlier versions skip a launch that they cannot read, and
+    /// never report its tasks.
     pub(crate) fn check_readable(
         &self,
         agent: &AgentId,
@@ -67,7 +68,8 @@ impl Master {
         Err(reject(RejectionKind::Invalid, at.to_string(), message))
     }
 
-    /// An agent of 0.3 would look up an owner's Unix id in the task's image, which may give it any rights.
+    /// Rejects a task with an owner's Unix id on an agent of 0.3. That agent would look the id up in the task's image,
+    /// which could give the task any rights.
     pub(crate) fn check_unix_id(
         &self,
         id: &AgentId,

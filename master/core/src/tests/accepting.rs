@@ -60,7 +60,7 @@ fn register_old_agent(world: &mut World) {
     world.say(&agent, FromAgent::Register(Box::new(registration)));
 }
 
-/// They pass over a launch that they cannot read, and with it all of its tasks.
+/// Such agents skip a launch that they cannot read, with all its tasks.
 #[test]
 fn agents_of_earlier_versions_get_only_tasks_that_they_can_read() {
     let mut world = World::new();
@@ -84,7 +84,7 @@ fn agents_of_earlier_versions_get_only_tasks_that_they_can_read() {
     assert!(message(&verdicts[1]).contains("the option link of containers"), "{}", message(&verdicts[1]));
 }
 
-/// Launches a task, with a custom executor if that has a user. Returns why it is refused.
+/// Launches a task, with a custom executor if `of_executor` names a user. Returns the reason if the task is rejected.
 fn refusal_with_users(world: &mut World, [of_framework, of_task, of_executor]: [Option<&str>; 3]) -> Option<String> {
     let info = FrameworkInfo { user: of_framework.map(str::to_owned), ..framework("f", &["*"]) };
     let scheduler = world.subscribe(info, 1, Wants::default(), None);
@@ -375,7 +375,7 @@ fn what_refused_tasks_wanted_is_offered_again_at_once() {
         let offers = world.offers(&scheduler).iter().map(|offer| offer.id.clone()).collect::<Vec<_>>();
         assert_eq!(offers.len(), 1, "request {number}");
         let launches = vec![launch(&[task(&format!("t{number}"), resources)])];
-        // Later ones want to see at once what is left over.
+        // The later acceptances ask for the leftover resources to be offered again at once.
         let filters = if number < 2 { Filters::default() } else { Filters { refuse: Duration::ZERO } };
         let acceptances = vec![Acceptance { offers, launches, filters }];
         let request = RequestId::new(format!("request-{number}")).unwrap();

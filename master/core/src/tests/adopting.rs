@@ -1,4 +1,4 @@
-//! A registry in the place of one that was lost.
+//! Tests of a registry that replaces a lost one.
 
 use super::{
     harness::{AgentHandle, Scheduler, World, framework, principal},
@@ -14,7 +14,7 @@ use proto_types::{
 };
 use std::time::Duration;
 
-/// A world with a running task whose registry is lost: another begins in its place.
+/// Starts a task, and then replaces the registry with a new one.
 fn lost() -> (World, Scheduler, AgentId, TaskKey) {
     let (mut world, scheduler, agent, key) = running();
     let fact = Fact::ClusterAdopted { above: Epoch(1) };

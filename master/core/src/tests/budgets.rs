@@ -34,7 +34,7 @@ fn job_in(account: &str, id: &str, owner: &str, resources: &str) -> Arc<TaskInfo
     Arc::new(job)
 }
 
-/// The verdicts for tasks on the first offer. What is left is offered again.
+/// Launches tasks on the first offer, and returns their verdicts. The leftover resources are offered again.
 fn try_tasks(world: &mut World, scheduler: &Scheduler, tasks: &[Arc<TaskInfo>]) -> Vec<Option<RejectionKind>> {
     world.allocate();
     let offer = world.offers(scheduler).remove(0);

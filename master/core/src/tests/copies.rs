@@ -15,7 +15,7 @@ fn with_original() -> (World, AgentHandle) {
     (world, original)
 }
 
-/// What the master answers to another machine with the agent's id.
+/// Returns the master's answer to another machine that registers with the agent's id.
 fn arrive(world: &mut World, original: &AgentHandle) -> &'static str {
     let link = world.send_registration(Some(&original.id), "cpus:1", Vec::new(), Vec::new());
     match world.to_agents.get(&link).and_then(|all| all.first()) {

@@ -51,7 +51,7 @@ fn drain(world: &mut World, agent: &AgentHandle, deadline: Option<Duration>, let
     world.operate(OperatorCall::DrainAgent { agent, max_grace, deadline, mark_gone: false, let_jobs_finish }).unwrap();
 }
 
-/// For each event of notices: whether it is a snapshot, and whether each agent drains.
+/// For each event with notices, returns whether it is a snapshot, and whether each of its agents drains.
 fn notices(world: &World, scheduler: &Scheduler) -> Vec<(bool, Vec<bool>)> {
     let notices = world.events[&scheduler.connection].iter().filter_map(|(_, event)| match event {
         Event::AgentNotices(all) => Some((all.snapshot, all.notices.iter().map(|one| one.drain.is_some()).collect())),

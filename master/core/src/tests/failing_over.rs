@@ -86,10 +86,10 @@ fn people_still_find_tasks_that_were_over_before_this_master_led() {
     let link = Some(agent.link);
     let expected = OperatorReply::Located { framework: scheduler.id.clone(), agent: agent.id.clone(), link };
     assert_eq!(located, Ok(expected));
-    // The agent tells of them whenever it registers.
+    // The agent reports its ended tasks whenever it registers.
     world.say(&agent, told);
     assert_eq!(shown(&world), 2);
-    // Another task with the id of an old one is no orphan.
+    // A new task with the id of an old one is not an orphan.
     let info = FrameworkInfo { id: Some(scheduler.id), ..framework("f", &["*"]) };
     let again = world.subscribe(info, 1, Wants::default(), None);
     let key = world.run(&again, "t", "cpus:1");
@@ -122,7 +122,7 @@ fn limit_cpus(world: &mut World, cpus: u64) {
     world.operate(OperatorCall::UpdateRole { role: role("a"), change: Box::new(change) }).unwrap();
 }
 
-/// Two agents with 4 cpus each, and a task that has all those of the first.
+/// Starts two agents with 4 cpus each, and a task that fills the first.
 fn with_a_full_agent(world: &mut World, scheduler: &Scheduler) -> (TaskKey, AgentHandle, AgentHandle) {
     let one = world.agent("cpus:4");
     let two = world.agent("cpus:4");
@@ -193,7 +193,7 @@ fn what_was_offered_beyond_a_limit_is_not_launched() {
     let (key, first, second) = with_a_full_agent(&mut world, &scheduler);
     world.advance_alive(Duration::from_secs(40), &[&second]);
     assert_eq!(world.master.agents.get(&first.id).unwrap().state, AgentState::Unreachable);
-    // The agent with the task was given up, so the role seems to have nothing.
+    // The agent with the task is unreachable, so the role seems to use nothing.
     world.allocate();
     let offers = world.offers(&scheduler);
     assert_eq!(world.offered(&scheduler), ["cpus:4"]);
@@ -332,7 +332,7 @@ fn a_framework_that_never_returns_is_removed_even_after_failovers() {
     }
 }
 
-/// It would have to come back before the next tick, and long before the agents with its tasks do.
+/// Otherwise its scheduler would have to return before the next tick, long before the agents with its tasks do.
 #[test]
 fn a_framework_that_was_there_has_time_to_come_back_however_short_its_timeout_is() {
     let mut world = World::new();

@@ -1,4 +1,4 @@
-//! Work and memory follow the change, not the size of the cluster.
+//! The master's work and memory depend on the size of a change, not on the size of the cluster.
 
 use super::harness::{World, launch, role, task};
 use crate::{Body, Change, Input, OperatorCall, RoleChange};

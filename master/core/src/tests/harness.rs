@@ -31,16 +31,16 @@ pub(super) struct World {
     pub(super) refused: BTreeMap<ConnectionId, Refusal>,
     replies: BTreeMap<CallId, Result<Reply, Refusal>>,
     operator_replies: BTreeMap<CallId, Result<OperatorReply, Refusal>>,
-    /// What agents report when they register.
+    /// The kept places that agents report when they register.
     pub(super) places: Vec<proto_types::link::KeptPlace>,
     /// The volumes that agents report when they register.
     pub(super) volumes: Vec<proto_types::VolumeInfo>,
     /// The boot that agents report when they register.
     pub(super) boot: proto_types::link::Boot,
-    /// Who subscribes the next schedulers.
+    /// The principal with which the next schedulers subscribe.
     pub(super) subscriber: Principal,
     shown: Shown,
-    /// The checks take most of the time of a long scenario.
+    /// Whether to check the invariants after each input. These checks take most of the time of a long scenario.
     pub(super) checks_each_input: bool,
     next: u64,
     epoch: u64,
@@ -65,7 +65,7 @@ pub(super) fn role(text: &str) -> Role {
     Role::new(text).unwrap()
 }
 
-/// Who it is that speaks.
+/// Parses a principal.
 pub(super) fn principal(who: &str) -> Principal {
     who.parse().unwrap()
 }
@@ -137,12 +137,12 @@ impl World {
         }
     }
 
-    /// Another term with what the registry holds. All links and streams are gone.
+    /// Starts another term from the registry. All links and streams are lost.
     pub(super) fn fail_over(&mut self) {
         self.fail_over_to(self.epoch + 1);
     }
 
-    /// The same, with a term of this epoch.
+    /// Like [`World::fail_over`], but the new term has this epoch.
     pub(super) fn fail_over_to(&mut self, epoch: u64) {
         self.epoch = epoch;
         let cluster = ClusterId::new("c1").unwrap();
@@ -186,7 +186,7 @@ impl World {
         self.effects.extend(effects);
     }
 
-    /// Allocates until nothing is left to look at.
+    /// Runs allocation rounds until the master wants no more.
     pub(super) fn allocate(&mut self) {
         while self.master.wants_allocation() {
             self.give(Input::Allocate);
@@ -293,7 +293,7 @@ impl World {
         self.subscribed(connection)
     }
 
-    /// The scheduler whose stream this is.
+    /// Returns the scheduler that has subscribed on this stream.
     pub(super) fn subscribed(&self, connection: ConnectionId) -> Scheduler {
         match self.events[&connection].first() {
             Some((_, Event::Subscribed { framework, session, .. })) => {
@@ -348,7 +348,7 @@ impl World {
         self.operator_replies.remove(&call).expect("every call is answered")
     }
 
-    /// The offers that the scheduler holds by what it was told.
+    /// Returns the offers that the scheduler holds, according to its events.
     pub(super) fn offers(&self, scheduler: &Scheduler) -> Vec<Offer> {
         let mut held: BTreeMap<OfferId, Offer> = BTreeMap::new();
         for (_, event) in self.events.get(&scheduler.connection).into_iter().flatten() {
@@ -361,7 +361,7 @@ impl World {
         held.into_values().filter(|offer| self.master.offers.get(&offer.id).is_some()).collect()
     }
 
-    /// What the scheduler holds, one text for each offer.
+    /// Returns the resources of each offer that the scheduler holds, as text.
     pub(super) fn offered(&self, scheduler: &Scheduler) -> Vec<String> {
         self.offers(scheduler).iter().map(|offer| offer.resources.to_string()).collect()
     }
@@ -415,7 +415,7 @@ impl World {
         self.call(scheduler, Call::Acknowledge(vec![(task_id(id), sequence)])).unwrap();
     }
 
-    /// The updates that the scheduler got on its present stream: state and number.
+    /// Returns the state and the sequence number of each update on the scheduler's current stream.
     pub(super) fn updates(&self, scheduler: &Scheduler) -> Vec<(TaskState, u64)> {
         let events = self.events.get(&scheduler.connection).into_iter().flatten();
         let updates = events.filter_map(|(_, event)| if let Event::Updates(all) = event { Some(all) } else { None });

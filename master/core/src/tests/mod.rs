@@ -1,4 +1,4 @@
-//! Behaviour of the whole core, one file per concern, in a small world that speaks the domain.
+//! Tests of the whole core, one file per subject. They share the fake agents and schedulers of `harness`.
 
 mod accepting;
 mod addresses;

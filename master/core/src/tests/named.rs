@@ -164,7 +164,7 @@ fn a_late_first_subscription_does_not_let_a_replaced_scheduler_return() {
     let second = start(&mut world, "db", "s2");
     write(&mut world, &second, 1, &[("a", Some(1))]).unwrap();
     close(&mut world, second.connection);
-    // The scheduler has given this stream up long ago, and reads nothing from it.
+    // The scheduler abandoned this stream long ago, and reads nothing from it.
     let late = start(&mut world, "db", "s1");
     close(&mut world, late.connection);
     let back = come_back(&mut world, &first, "s1", 0);

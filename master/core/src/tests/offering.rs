@@ -93,7 +93,7 @@ fn a_held_offer_expires_and_goes_to_others_first() {
     assert_eq!((world.offers(&hoarder).len(), world.offers(&other).len()), (0, 1));
 }
 
-/// Lets time pass until the scheduler's offers have expired. Says after how many seconds it is offered something again.
+/// Lets the scheduler's offers expire, and returns the number of seconds until its next offer.
 fn pause(world: &mut World, scheduler: &Scheduler, agents: &[&AgentHandle], seconds_left: u64) -> u64 {
     world.advance_alive(Duration::from_secs(seconds_left), agents);
     assert_eq!(world.offers(scheduler).len(), 0, "the offers have expired");
@@ -145,7 +145,7 @@ fn agents_that_a_scheduler_ignores_are_offered_less_often() {
     let pauses: Vec<u64> = (0..3)
         .map(|_| {
             world.advance_alive(Duration::from_secs(1), &[&agent]);
-            // It says something about offers, but nothing about this one.
+            // The scheduler makes a Decline call, but does not name this offer.
             world.decline(&scheduler, &[], Duration::ZERO);
             pause(&mut world, &scheduler, &[&agent], 29)
         })
@@ -211,7 +211,7 @@ fn a_limit_cuts_offers() {
     }
     world.allocate();
     assert_eq!(world.offered(&scheduler), ["cpus:4", "cpus:2"]);
-    // What comes free below the limit lets the framework have others: two agents had something left for it.
+    // Declining an offer frees room under the limit, so the framework is offered other agents.
     let offers = world.offers(&scheduler);
     world.decline(&scheduler, &offers[..1], Duration::from_secs(3600));
     world.allocate();
@@ -238,7 +238,7 @@ fn what_is_guaranteed_to_a_role_is_kept_free_for_it() {
     let owner = world.scheduler("owner", &["a"]);
     world.allocate();
     assert_eq!(world.offered(&owner), ["cpus:4", "cpus:1"]);
-    // What it does not want at the moment stays free all the same.
+    // The guarantee stays free even while its role does not use it.
     world.run(&owner, "t", "cpus:1");
     world.allocate();
     let offers = world.offers(&owner);
@@ -260,7 +260,7 @@ fn what_was_kept_from_a_framework_is_offered_once_guarantees_leave_it() {
     let offers = world.offers(&other);
     assert!(offers.iter().all(|offer| offer.resources.scalar(&ResourceName::Cpus) == Scalar::ZERO));
     world.decline(&other, &offers, Duration::from_secs(1000));
-    // More agents come: the guarantee has room elsewhere, so the first agent is offered although nothing changed there.
+    // With another agent, the guarantee has room elsewhere. So the first agent is offered, although it has not changed.
     world.agent("cpus:4;gpus:1");
     world.allocate();
     let cpus = |world: &World| {

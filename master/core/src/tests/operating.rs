@@ -1,4 +1,4 @@
-//! What operators do to agents.
+//! Tests of the operators' calls about agents.
 
 use super::harness::{AgentHandle, Scheduler, World, framework, task_id};
 use crate::{Body, Change, Config, Input, LogIndex, OperatorCall, OperatorReply, effect::AgentState};
@@ -31,7 +31,7 @@ fn agent_state(world: &World, id: &AgentId) -> AgentState {
     world.master.agents.get(id).unwrap().state
 }
 
-/// The graces with which the agent was told to kill a task, in order: the longest, else the one named.
+/// Lists the grace period of each kill of a task, in order. It is `max_grace` if that is set, or else the policy's.
 pub(super) fn kills(world: &World, agent: &AgentHandle, task: &str) -> Vec<Option<Duration>> {
     let told = world.to_agents.get(&agent.link).into_iter().flatten();
     told.filter_map(|message| match message {
@@ -71,7 +71,7 @@ fn again(world: &mut World, scheduler: &Scheduler) -> Scheduler {
     world.subscribe(info, 1, Wants::default(), None)
 }
 
-/// Registers an agent by its id, with the cluster that it knows; says on which link.
+/// Registers an agent with its id and the cluster's id, and returns its new link.
 pub(super) fn try_register(world: &mut World, id: &AgentId) -> AgentHandle {
     let agent = AgentHandle { id: id.clone(), link: crate::LinkId(world.number()) };
     let registration = Registration {
@@ -304,7 +304,7 @@ fn graces_are_limited_and_what_is_left_at_the_deadline_is_killed_hard() {
     assert_eq!(kills(&world, &agent, "t"), [max_grace]);
     world.advance_alive(Duration::from_secs(21), &[&agent]);
     assert_eq!(kills(&world, &agent, "t"), [max_grace, Some(Duration::ZERO)]);
-    // The deadline is past for the next leader too.
+    // The deadline has passed for the next leader too.
     again(&mut world, &scheduler);
     world.advance(Duration::from_secs(1));
     let held = world.held(&key, "cpus:1", TaskState::Running, &[]);
@@ -372,7 +372,7 @@ fn what_an_operator_took_out_of_use_is_not_given_back_by_the_end_of_maintenance(
         world.operate(schedule(&agent.id, 0, Some(now + 1000))).unwrap();
         assert_eq!(duty(&world, &agent.id), "drained");
     }
-    // Meanwhile, too.
+    // The same holds for an agent that is deactivated during its maintenance.
     world.operate(OperatorCall::DeactivateAgent(agents[2].id.clone())).unwrap();
     assert_eq!(duty(&world, &agents[2].id), "drained");
     world.advance(Duration::from_secs(2));

@@ -19,7 +19,7 @@ fn executor(framework: &FrameworkId, id: &str, resources: &str) -> AgentExecutor
     AgentExecutor { framework: framework.clone(), info, role: role("*") }
 }
 
-/// A world where a task runs on an agent with 4 cpus, and its framework is dead.
+/// Starts a task on an agent with 4 cpus, and removes the task's framework.
 fn dead() -> (World, Scheduler, AgentHandle, TaskKey) {
     let mut world = World::new();
     let scheduler = world.scheduler("dead", &["*"]);

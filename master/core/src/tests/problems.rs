@@ -65,7 +65,7 @@ impl Monitored {
         self.world.advance(Duration::from_secs(seconds));
     }
 
-    /// Time passes without the core, whose agents would miss their pings.
+    /// Advances only the detector's clock, because the core's agents would miss their pings.
     pub(super) fn skip(&mut self, seconds: u64) {
         self.problems();
         self.world.now.monotonic = self.world.now.monotonic + Duration::from_secs(seconds);

@@ -37,7 +37,7 @@ enum Step {
         milli: u16,
         gang: bool,
     },
-    /// One task takes all that an offer holds, whatever it is reserved for.
+    /// One task takes all resources of an offer, including reserved ones.
     TakeAll(usize),
     Decline {
         framework: usize,
@@ -75,7 +75,7 @@ enum Step {
         role: u8,
         cpus: u8,
     },
-    /// A limit and a weight. Amounts from 8 on mean no limit.
+    /// Sets a limit and a weight. Amounts of 8 or more mean no limit.
     Limit {
         role: u8,
         cpus: u8,
@@ -98,7 +98,7 @@ enum Step {
         flags: [bool; 8],
     },
     Reclaimable(u8),
-    /// Allocates without the reference, which knows no demands.
+    /// Allocates without comparing with the reference, which knows no demands.
     Offer,
 }
 
@@ -134,7 +134,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// Mostly steps that change what is offered.
+/// Generates steps, most of which change the offers.
 fn allocation_step() -> impl Strategy<Value = Step> {
     prop_oneof![
         12 => step().prop_map(|step| if let Step::Advance(seconds) = step { Step::Wait(seconds / 8) } else { step }),
@@ -160,7 +160,7 @@ fn sharing_step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// What runs outside the master: agents with their tasks, and schedulers.
+/// The agents, tasks and schedulers that run outside the master.
 struct Actors {
     world: World,
     agents: Vec<(AgentHandle, bool)>,

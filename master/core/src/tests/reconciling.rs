@@ -73,7 +73,7 @@ fn more_than_a_message_is_sent_in_pieces() {
     assert_eq!(told, names);
 }
 
-/// A leader that was deposed without knowing it cannot write that an agent is gone, and must not say so either.
+/// A leader that was deposed without knowing it cannot store that an agent is gone, so it must not report that either.
 #[test]
 fn what_became_of_a_lost_agent_is_sent_once_it_is_stored() {
     let mut world = World::new();

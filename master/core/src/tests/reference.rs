@@ -124,7 +124,7 @@ impl Reference {
         (worthwhile && wanted).then_some(resources)
     }
 
-    /// Shares and waits on the way from the top of the tree to the framework.
+    /// Lists the share and the wait of each entry from the root of the tree down to the framework.
     fn rank(&self, master: &Master, agent: &AgentId, role: &Role, id: &FrameworkId) -> Vec<(u128, u64)> {
         let share = |counts: &dyn Fn(&Holding) -> bool| self.share(&self.held(counts), agent);
         let mut shares = vec![share(&|held| held.0 == *role && held.1 == *id)];
@@ -183,7 +183,7 @@ impl Reference {
         room
     }
 
-    /// What must stay free for the guarantees of these roles and those below them.
+    /// Computes the resources that must stay free for the guarantees of these roles and their subroles.
     fn need(&self, counts: &dyn Fn(&Role) -> bool) -> Quantities {
         let mut need = Quantities::default();
         for (role, settings) in self.roles.iter().filter(|(role, _)| counts(role)) {
@@ -196,7 +196,7 @@ impl Reference {
         need
     }
 
-    /// What the role holds, with its idle reservations.
+    /// Sums the role's resources, including its idle reservations.
     fn consumed(&self, role: &Role) -> Quantities {
         let reserved = |resources: &Resources| {
             let own =

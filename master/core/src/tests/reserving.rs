@@ -60,7 +60,7 @@ fn an_operator_sets_resources_aside_and_gives_them_back() {
     let one = world.scheduler("one", &["a/x"]);
     world.allocate();
     assert_eq!(world.offered(&one), ["cpus(a, r):3;disk(a, r)[v]:100"]);
-    // Said twice it is there once.
+    // Repeating a reservation does not double it.
     reserve(&mut world, &agent, info).unwrap();
     assert_eq!(world.offers(&one).len(), 1);
     let shape = Subject::Shape { resources: "cpus:3".parse().unwrap(), role: None };
@@ -148,7 +148,7 @@ fn data_of_volumes_that_are_no_more_is_removed_at_last() {
     let refused = why(reserve(&mut world, &agent, reservation("s", "a", "cpus:1", &[("v", 100)])));
     assert!(refused.contains("still removing the data"), "{refused}");
     unreserve(&mut world, &agent, "r").unwrap();
-    // Until the agent says that it is done, it is told again, also by another master.
+    // The master repeats the request until the agent confirms it, and so does the next leader.
     world.registry = world.master.snapshot();
     world.fail_over();
     let agent = world.register(Some(&agent.id), "cpus:4;disk:1000", Vec::new());
@@ -196,7 +196,7 @@ fn operators_may_take_back_offers_for_a_role_at_its_limit() {
     reserve(&mut world, &elsewhere, reservation("r", "b", "cpus:4", &[])).unwrap();
     world.allocate();
     assert_eq!(world.offered(&scheduler), ["cpus(a, r):4"]);
-    // What moves to another role counts there wholly.
+    // A reservation that moves to another role counts there in full.
     let refused = why(reserve(&mut world, &elsewhere, reservation("r", "a", "cpus:4", &[])));
     assert!(refused.contains("the limits of role a allow only"), "{refused}");
 }
@@ -251,7 +251,7 @@ fn tasks_on_an_agent_that_has_shrunk_use_what_is_idle() {
     assert_eq!(world.offered(&other), ["cpus(b, r):1"]);
 }
 
-/// After a registry was lost, tasks come back that use what nobody remembers to have reserved.
+/// After the loss of a registry, tasks return that use reservations that the master no longer knows.
 #[test]
 fn tasks_on_forgotten_reservations_use_what_is_for_everybody() {
     let mut world = World::new();

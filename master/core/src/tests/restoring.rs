@@ -1,4 +1,4 @@
-//! A registry that was restored from a backup: agents and schedulers have seen later epochs than it knows.
+//! Tests of a registry that was restored from a backup. Agents and schedulers have seen later epochs than it knows.
 
 use super::{
     harness::{AgentHandle, World, framework},
@@ -12,7 +12,7 @@ use proto_types::{
     scheduling::Subscribe,
 };
 
-/// An agent of this cluster comes back that has seen this epoch.
+/// Registers an agent of this cluster that has seen this epoch.
 fn come_back(world: &mut World, id: &str, epoch: u64, tasks: Vec<AgentTask>) -> AgentHandle {
     let agent = AgentHandle { id: AgentId::new(id).unwrap(), link: LinkId(world.number()) };
     let registration = Registration {
@@ -33,7 +33,7 @@ fn come_back(world: &mut World, id: &str, epoch: u64, tasks: Vec<AgentTask>) -> 
     agent
 }
 
-/// Above which epoch the next term has to begin; none: this one may go on.
+/// Returns the epoch above which the next term must begin, or `None` if this term may continue.
 fn ends_above(world: &World) -> Option<Epoch> {
     let ends = |effect: &crate::Effect| if let Body::EndTerm(epoch) = effect.body { Some(epoch) } else { None };
     let end = world.effects.iter().find(|effect| ends(effect).is_some())?;

@@ -1,4 +1,4 @@
-//! What the core shows of agents and frameworks, and how often.
+//! Tests which views of agents and frameworks the core publishes, and how often.
 
 use super::harness::{World, launch, principal, task};
 use crate::{
@@ -16,7 +16,7 @@ pub(super) struct Shown {
 }
 
 impl Shown {
-    /// Takes in the changes among the effects, and checks that none is missing.
+    /// Applies the changes among the effects, and checks that none is missing.
     pub(super) fn check(&mut self, master: &Master, effects: &[Effect]) {
         for effect in effects {
             match &effect.body {

@@ -10,7 +10,7 @@ use proto_types::{
     scheduling::{Accept, Acceptance, Call, CloseReason, Event, Refusal, Resume, Subscribe, Wants},
 };
 
-/// How the master ended the stream.
+/// Returns the reason with which the master closed the stream.
 fn closed(world: &World, connection: ConnectionId) -> Option<CloseReason> {
     match world.events.get(&connection)?.last()? {
         (_, Event::Closed { reason, .. }) => Some(*reason),
@@ -18,7 +18,7 @@ fn closed(world: &World, connection: ConnectionId) -> Option<CloseReason> {
     }
 }
 
-/// A subscription to the framework of this scheduler, with its session or without.
+/// Builds a subscription to this scheduler's framework. `resume` says whether it names the scheduler's session.
 fn again(of: &Scheduler, resume: bool) -> Subscribe {
     Subscribe {
         drain_policy: Default::default(),
@@ -77,7 +77,7 @@ fn a_scheduler_that_comes_back_takes_its_own_place() {
         request.resume.as_mut().unwrap().after_event = after_event;
         let back = next(&mut world, request.clone());
         assert_eq!(closed(&world, scheduler.connection), Some(CloseReason::Reconnected));
-        // The answer was lost: it asks again with the session that it knows.
+        // The answer was lost, so the scheduler subscribes again with the session that it knows.
         let again = next(&mut world, request);
         assert_eq!(closed(&world, back.connection), Some(CloseReason::Reconnected));
         scheduler = again;

@@ -81,7 +81,7 @@ fn a_broken_stream_goes_on_where_it_broke_off() {
     assert_eq!(world.updates(&again), [(TaskState::Running, 1)]);
 }
 
-/// The scheduler must not hear from the new stream what still waits for its write on the old one.
+/// The new stream must not deliver an event that still waits for its log entry on the old stream.
 #[test]
 fn a_resumed_stream_says_nothing_before_it_is_stored() {
     let mut world = World::new();
@@ -137,7 +137,7 @@ fn output() -> TaskOutput {
     TaskOutput::new(b"out".to_vec(), b"err".to_vec())
 }
 
-/// Reports so many updates of a task. The last one is its end, with an output.
+/// Reports this many updates of a task. The last one is terminal, and has an output.
 fn end_with_output(world: &mut World, agent: &AgentHandle, key: &TaskKey, updates: u64) {
     let mut end = world.status(key.task.as_str(), TaskState::Finished, updates);
     end.set_output(&output());

@@ -22,7 +22,7 @@ fn unreserve(agent: &AgentHandle) -> Call {
     Call::Unreserve { agent: agent.id.clone(), reservation: database().id }
 }
 
-/// The refusal of a task on the volume. The other framework is offered nothing.
+/// Tries to launch a task on the volume, and returns the rejection. The other framework is offered nothing.
 fn try_launch(world: &mut World, scheduler: &Scheduler, other: &Scheduler) -> Option<String> {
     world.call(other, Call::Suppress(Vec::new())).unwrap();
     world.allocate();

@@ -14,7 +14,7 @@ use proto_types::{
 };
 use std::time::Duration;
 
-/// It has no room for the volume twice.
+/// This agent is too small to hold the volume twice.
 const AGENT: &str = "cpus:4;disk:150";
 
 fn database() -> ReservationInfo {
