@@ -85,7 +85,7 @@ pub struct Master {
     history: History,
     shared_resources: SharedResources,
     /// When the master last marked an agent as unreachable.
-    last_marked: Option<Monotonic>,
+    last_marked_unreachable: Option<Monotonic>,
     missing_agents: Option<MissingAgents>,
     /// How many more agents must register before half of the registry's awaited agents are back.
     returns_needed: usize,
@@ -119,7 +119,7 @@ impl Master {
             let can_wait = input.changes_only_tasks_and_amounts() && master.agents.draining.is_empty();
             if !can_wait {
                 // Publish the postponed changes first, so that they do not wait for this input's log entries.
-                master.publish_accounts();
+                master.publish_records();
             }
             master.dispatch(input);
             master.wake_relieved_users();
@@ -128,14 +128,14 @@ impl Master {
             master.send_notices();
             master.publish_tasks();
             if !can_wait {
-                master.publish_accounts();
+                master.publish_records();
             }
         });
     }
 
     /// Appends the changes that [`Master::handle_in_batch`] has not published yet.
     pub fn end_batch(&mut self, effects: &mut Vec<Effect>) {
-        self.writing_to(effects, Self::publish_accounts);
+        self.writing_to(effects, Self::publish_records);
     }
 
     /// Runs `work` so that it appends its effects directly to the caller's list, which saves a copy.
@@ -201,7 +201,7 @@ impl Master {
                 self.on_executor_exited(&id, framework, executor, message);
             }
             FromAgent::VolumesWiped(volumes) => self.on_volumes_wiped(&id, volumes),
-            FromAgent::Past(tasks) => self.on_past(&id, tasks),
+            FromAgent::Past(tasks) => self.on_past_tasks(&id, tasks),
         }
     }
 }

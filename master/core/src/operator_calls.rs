@@ -84,7 +84,7 @@ impl Master {
                 return self.answer_written(call, written);
             }
             OperatorCall::DeactivateAgent(id) => {
-                return self.on_agents(call, &[id], "agent_id", |master, id| master.deactivate(id, principal));
+                return self.apply_to_agents(call, &[id], "agent_id", |master, id| master.deactivate(id, principal));
             }
             OperatorCall::DrainAgent { agent, max_grace, deadline, mark_gone, let_jobs_finish } => {
                 let mut drain = Drain::default();
@@ -92,14 +92,15 @@ impl Master {
                 drain.max_grace = max_grace;
                 drain.mark_gone = mark_gone;
                 drain.let_jobs_finish = let_jobs_finish;
-                return self.on_agents(call, &[agent], "agent_id", |master, id| master.drain(id, principal, drain));
+                return self
+                    .apply_to_agents(call, &[agent], "agent_id", |master, id| master.drain(id, principal, drain));
             }
             OperatorCall::ReactivateAgent(id) => {
-                return self.on_agents(call, &[id], "agent_id", |master, id| master.reactivate(id, principal));
+                return self.apply_to_agents(call, &[id], "agent_id", |master, id| master.reactivate(id, principal));
             }
             OperatorCall::MarkAgentGone(id) => {
                 if !self.is_gone(&id) {
-                    return self.on_agents(call, &[id], "agent_id", |master, id| master.mark_gone(id, principal));
+                    return self.apply_to_agents(call, &[id], "agent_id", |master, id| master.mark_gone(id, principal));
                 }
                 let written = self.agents.get(&id).and_then(|agent| agent.written);
                 return self.out.operator_reply(written, call, Ok(OperatorReply::Done));
@@ -108,8 +109,9 @@ impl Master {
                 return self.on_schedule_maintenance(call, principal, &agents, unavailability);
             }
             OperatorCall::CancelMaintenance(agents) => {
-                return self
-                    .on_agents(call, &agents, "agent_ids", |master, id| master.cancel_maintenance(id, principal));
+                return self.apply_to_agents(call, &agents, "agent_ids", |master, id| {
+                    master.cancel_maintenance(id, principal)
+                });
             }
             OperatorCall::StoreAccess(records) => {
                 let written = self.store_access(principal, records);
@@ -135,7 +137,7 @@ impl Master {
     }
 
     /// Applies `act` to each agent, and replies. If any agent is unknown or gone, it refuses the whole call.
-    fn on_agents(
+    fn apply_to_agents(
         &mut self,
         call: CallId,
         agents: &[AgentId],
@@ -178,7 +180,7 @@ impl Master {
             let refusal = Refusal::Invalid { field: "unavailability.end_ms".to_owned(), message };
             return self.out.operator_reply(None, call, Err(refusal));
         }
-        self.on_agents(call, agents, "agent_ids", |master, id| {
+        self.apply_to_agents(call, agents, "agent_ids", |master, id| {
             master.schedule_maintenance(id, principal, unavailability)
         });
     }
@@ -268,8 +270,8 @@ impl Master {
         match owners.as_slice() {
             [] => Err(Refusal::NotFound(format!("there is no task {task}"))),
             [owner] => Ok(TaskKey { framework: owner.clone(), task }),
-            [one, another, ..] => Err(Refusal::Ambiguous(format!(
-                "frameworks {one} and {another} both have a task {task}; name the framework, as in {one}/{task}"
+            [first, second, ..] => Err(Refusal::Ambiguous(format!(
+                "frameworks {first} and {second} both have a task {task}; name the framework, as in {first}/{task}"
             ))),
         }
     }

@@ -73,7 +73,7 @@ pub(crate) struct Agent {
     pub(crate) orphans: BTreeMap<TaskKey, Orphan>,
     pub(crate) executors: BTreeMap<(FrameworkId, ExecutorId), AgentExecutor>,
     /// The tasks of each custom executor on which the agent has not reported yet.
-    pub(crate) under_way: BTreeMap<(FrameworkId, ExecutorId), BTreeSet<TaskId>>,
+    pub(crate) unreported_launches: BTreeMap<(FrameworkId, ExecutorId), BTreeSet<TaskId>>,
     /// The result of [`Agent::unused`] at the last [`super::Agents::account`]. Offers do not change it.
     pub(crate) unused: Resources,
     pub(crate) used: Resources,
@@ -161,7 +161,7 @@ impl Agent {
             lost_tasks: 0,
             orphans: BTreeMap::new(),
             executors: BTreeMap::new(),
-            under_way: BTreeMap::new(),
+            unreported_launches: BTreeMap::new(),
             unused: Resources::default(),
             used: Resources::default(),
             services: crate::effect::ServiceUse::default(),
@@ -182,7 +182,7 @@ impl Agent {
     }
 
     /// Replaces the reservation with this id, or ends it if `reserved` is `None`. The volumes that it loses are marked
-    /// for removal. The caller must call [`Agent::count_total`] afterwards.
+    /// for removal. The caller must call [`Agent::recompute_total`] afterwards.
     pub(crate) fn reserve(&mut self, id: &ReservationId, reserved: Option<Reserved>) {
         if let Some(old) = self.reservations.remove(id) {
             let kept = reserved.as_ref().map(|reserved| &reserved.info.volumes);
@@ -197,7 +197,7 @@ impl Agent {
     }
 
     /// Recomputes `total` after a change of the agent's description or reservations.
-    pub(crate) fn count_total(&mut self) {
+    pub(crate) fn recompute_total(&mut self) {
         let reservations = self.reservations.values().map(|reserved| &*reserved.info);
         self.total = ReservationInfo::apply(&self.info.resources, reservations);
     }

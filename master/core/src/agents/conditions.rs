@@ -74,10 +74,11 @@ impl Master {
             ConditionKind::UnknownUser => self.unknown_users.may_exist(&condition.subject),
             ConditionKind::NoEngine => self.agents.iter().any(|(_, agent)| has_engine(agent)),
             ConditionKind::ImageTooLarge => {
-                let has_it = |agent: &Agent| agent.conditions.reported.iter().any(|one| one.is_same(condition));
-                let all = || self.agents.iter().map(|(_, agent)| agent);
-                all().any(|agent| has_engine(agent) && !has_it(agent))
-                    && all().filter(|agent| has_it(agent)).count() < IMAGE_AGENTS_MAX
+                let reports_it =
+                    |agent: &Agent| agent.conditions.reported.iter().any(|reported| reported.is_same(condition));
+                let agents = || self.agents.iter().map(|(_, agent)| agent);
+                agents().any(|agent| has_engine(agent) && !reports_it(agent))
+                    && agents().filter(|agent| reports_it(agent)).count() < IMAGE_AGENTS_MAX
             }
             _ => true,
         }

@@ -87,7 +87,7 @@ impl Master {
         self.out.send_agent(None, link, ToAgent::Refused { reason: RefusedReason::Copy, message });
     }
 
-    pub(super) fn note_original(&mut self, id: &AgentId, ping: u64) {
+    pub(super) fn note_pong_of_original(&mut self, id: &AgentId, ping: u64) {
         let Some(agent) = self.agents.change_unseen(id) else { return };
         agent.copies.answered = agent.copies.answered.max(ping.min(agent.liveness.number));
         if agent.copies.refused.take_if(|(at, _)| self.now.monotonic.since(*at) >= FORGET_AFTER).is_some() {

@@ -67,7 +67,7 @@ impl Master {
     }
 
     /// Continues the drain of an agent that has registered again. If a drained agent brings tasks, its drain restarts.
-    pub(crate) fn drain_again(&mut self, id: &AgentId) {
+    pub(crate) fn resume_drain(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.get(id) else { return };
         match agent.duty {
             AdminState::Drained(drain) if !agent.is_idle() => {
@@ -115,17 +115,21 @@ impl Master {
     /// Stores the drain policy of the framework's latest scheduler. A new leader needs the policy before that scheduler
     /// returns.
     pub(crate) fn set_drain_policy(&mut self, id: &FrameworkId, policy: DrainPolicy) {
-        let Some(framework) = self.frameworks.change(id).filter(|one| one.drain_policy != policy) else { return };
+        let Some(framework) = self.frameworks.change(id).filter(|framework| framework.drain_policy != policy) else {
+            return;
+        };
         let before = std::mem::replace(&mut framework.drain_policy, policy);
         framework.written = Some(self.out.append(&framework.principal, framework.fact()));
         if before != DrainPolicy::StopTasks {
             // Drains have spared the old scheduler's tasks, and the new policy may no longer allow that.
-            self.agents.draining.clone().iter().for_each(|agent| self.kill_for_drain(agent));
+            for agent in self.agents.draining.clone() {
+                self.kill_for_drain(&agent);
+            }
         }
     }
 
     /// Whether the agent's drain still leaves it to the framework to stop this task.
-    pub(crate) fn is_kept(&self, agent: &Agent, key: &TaskKey) -> bool {
+    pub(crate) fn is_spared_by_drain(&self, agent: &Agent, key: &TaskKey) -> bool {
         let (Some(drain), Some(framework)) = (agent.duty.drain(), self.frameworks.get(&key.framework)) else {
             return false;
         };
@@ -148,7 +152,7 @@ impl Master {
         };
         let mut kills: BTreeMap<FrameworkId, Vec<TaskId>> = BTreeMap::new();
         // If the framework is already stopping a task, the drain's `max_grace` applies to that task too.
-        let is_due = |key: &TaskKey| !self.is_kept(agent, key) || agent.kills.contains_key(key);
+        let is_due = |key: &TaskKey| !self.is_spared_by_drain(agent, key) || agent.kills.contains_key(key);
         for key in self.tasks_of_agent(id).into_iter().filter(is_due).chain(agent.orphans.keys().cloned()) {
             kills.entry(key.framework).or_default().push(key.task);
         }
@@ -192,7 +196,7 @@ impl Master {
     }
 
     /// Sets the reason of a KILLING or KILLED update to `AgentDraining` if the agent drains.
-    pub(crate) fn with_cause(&self, agent: &AgentId, mut status: TaskStatus) -> TaskStatus {
+    pub(crate) fn with_drain_reason(&self, agent: &AgentId, mut status: TaskStatus) -> TaskStatus {
         let drains = self.agents.get(agent).is_some_and(|agent| agent.duty.drain().is_some());
         if drains && matches!(status.state, TaskState::Killing | TaskState::Killed) {
             status.reason = Some(Reason::AgentDraining);

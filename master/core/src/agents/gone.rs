@@ -99,7 +99,8 @@ impl Master {
         let oldest = self.agents.gone.iter().enumerate();
         let past =
             oldest.take_while(|(index, (since, _))| *index < excess || self.now.wall.0.saturating_sub(since.0) >= age);
-        let idle = past.map(|(_, (_, id))| id).filter(|id| self.agents.get(id).is_some_and(|a| a.tasks.is_empty()));
+        let idle =
+            past.map(|(_, (_, id))| id).filter(|id| self.agents.get(id).is_some_and(|agent| agent.tasks.is_empty()));
         let forgotten: Vec<AgentId> = idle.cloned().collect();
         for id in forgotten {
             let written = self.out.append(&Principal::anonymous(), Fact::AgentForgotten { agent: id.clone() });

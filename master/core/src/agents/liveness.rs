@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 
 /// If more than one in this many agents is missing, the master's own network is probably at fault. The master then
 /// marks only one agent as unreachable per ping interval.
-const MASS_FRACTION: usize = 5;
+const MASS_OUTAGE_DIVISOR: usize = 5;
 
 /// How the roles' totals counted an agent before it became unreachable or gone.
 #[derive(Debug, Clone, Copy)]
@@ -40,8 +40,8 @@ pub struct MissingAgents {
 }
 
 impl MissingAgents {
-    fn is_mass(self) -> bool {
-        self.missing > 1 && self.missing * MASS_FRACTION > self.agents
+    fn is_mass_outage(self) -> bool {
+        self.missing > 1 && self.missing * MASS_OUTAGE_DIVISOR > self.agents
     }
 }
 
@@ -72,7 +72,7 @@ impl Master {
         }
         self.review_schedulers();
         self.review_unknown_users();
-        self.keep_maintenance();
+        self.run_due_maintenance();
         self.keep_room();
         self.forget_gone();
         self.review_demands();
@@ -111,7 +111,7 @@ impl Master {
         let Some(link) = agent.link else { return };
         let silent = agent.liveness.unanswered >= misses;
         let is_late = agent.liveness.unanswered > 0;
-        if silent && self.may_mark_now() {
+        if silent && self.may_mark_unreachable_now() {
             self.mark_unreachable(id);
             return;
         }
@@ -127,7 +127,7 @@ impl Master {
 
     pub(crate) fn on_pong(&mut self, id: &AgentId, number: u64, conditions: Vec<AgentCondition>) {
         self.on_conditions(id, conditions);
-        self.note_original(id, number);
+        self.note_pong_of_original(id, number);
         self.note_silence(id, false);
         if let Some(agent) = self.agents.change_unseen(id)
             && let Some(later) = agent.liveness.number.checked_sub(number)
@@ -154,7 +154,7 @@ impl Master {
         if matches!(agent.state, AgentState::Unreachable | AgentState::Gone) {
             return;
         }
-        if !self.may_mark_now() {
+        if !self.may_mark_unreachable_now() {
             let due = self.now.monotonic + self.config.ping_interval;
             let timer = self.timers.set(due, Timer::Missing(id.clone()));
             if let Some(agent) = self.agents.change(id) {
@@ -166,35 +166,37 @@ impl Master {
     }
 
     /// Whether the master may mark an agent as unreachable now. It has to wait if too many agents are missing at once.
-    fn may_mark_now(&mut self) -> bool {
+    fn may_mark_unreachable_now(&mut self) -> bool {
         if self.missing_agents.is_none_or(|missing_agents| missing_agents.at != self.now.monotonic) {
             self.missing_agents = Some(self.count_missing_agents());
         }
-        let many = self.missing_agents.is_some_and(MissingAgents::is_mass);
-        !many || self.last_marked.is_none_or(|last| self.now.monotonic.since(last) >= self.config.ping_interval)
+        let many = self.missing_agents.is_some_and(MissingAgents::is_mass_outage);
+        !many
+            || self
+                .last_marked_unreachable
+                .is_none_or(|last| self.now.monotonic.since(last) >= self.config.ping_interval)
     }
 
     fn count_missing_agents(&self) -> MissingAgents {
-        let here = self.agents.iter().filter(|(_, agent)| agent.counts() || agent.state == AgentState::Recovered);
-        let none = MissingAgents { at: self.now.monotonic, agents: 0, missing: 0 };
-        here.fold(none, |missing_agents, (_, agent)| {
-            let silent = agent.link.is_none() || agent.liveness.unanswered >= self.config.ping_misses;
-            MissingAgents {
-                agents: missing_agents.agents + 1,
-                missing: missing_agents.missing + usize::from(silent),
-                ..missing_agents
+        let expected = self.agents.iter().filter(|(_, agent)| agent.counts() || agent.state == AgentState::Recovered);
+        let mut counts = MissingAgents { at: self.now.monotonic, agents: 0, missing: 0 };
+        for (_, agent) in expected {
+            counts.agents += 1;
+            if agent.link.is_none() || agent.liveness.unanswered >= self.config.ping_misses {
+                counts.missing += 1;
             }
-        })
+        }
+        counts
     }
 
     /// Returns the number of missing agents, if so many are missing that the master marks them one at a time.
     #[must_use]
     pub fn many_missing_agents(&self) -> Option<MissingAgents> {
-        self.missing_agents.filter(|missing_agents| missing_agents.is_mass())
+        self.missing_agents.filter(|missing_agents| missing_agents.is_mass_outage())
     }
 
     fn mark_unreachable(&mut self, id: &AgentId) {
-        self.last_marked = Some(self.now.monotonic);
+        self.last_marked_unreachable = Some(self.now.monotonic);
         if let Some(missing_agents) = &mut self.missing_agents {
             missing_agents.agents = missing_agents.agents.saturating_sub(1);
             missing_agents.missing = missing_agents.missing.saturating_sub(1);
@@ -262,7 +264,7 @@ impl Master {
         for key in self.tasks_of_agent(id) {
             frameworks.insert(key.framework.clone());
             let status = TaskStatus { agent: Some(id.clone()), ..lost(key.task.clone()) };
-            self.make_update(&key, status);
+            self.queue_master_update(&key, status);
         }
         for framework in frameworks {
             let message = message.to_owned();

@@ -34,7 +34,7 @@ impl Master {
         self.agents.set_unavailability(id, Some(unavailability), principal);
         // Offers announce the window, so the outstanding ones must be made again.
         self.rescind_agent_offers(id, written);
-        self.keep_maintenance();
+        self.run_due_maintenance();
         self.agents.get(id)?.written
     }
 
@@ -55,7 +55,7 @@ impl Master {
     }
 
     /// Begins and ends the maintenance windows that are due.
-    pub(crate) fn keep_maintenance(&mut self) {
+    pub(crate) fn run_due_maintenance(&mut self) {
         while let Some((edge, id)) = self.agents.maintenance.first().cloned()
             && edge <= self.now.wall
         {

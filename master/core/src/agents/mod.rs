@@ -121,10 +121,12 @@ impl Agents {
 
     pub(crate) fn set_admin_state(&mut self, id: &AgentId, duty: AdminState, by: &Principal) {
         let Some(agent) = self.change(id) else { return };
-        let is_news = agent.duty.drain() != duty.drain();
+        let drain_changed = agent.duty.drain() != duty.drain();
         agent.duty = duty;
         agent.admin_state_by = by.clone();
-        self.notices_due.extend(is_news.then(|| id.clone()));
+        if drain_changed {
+            self.notices_due.insert(id.clone());
+        }
         if matches!(duty, AdminState::Draining(_)) {
             self.draining.insert(id.clone());
         } else {
@@ -136,7 +138,9 @@ impl Agents {
         let Some(agent) = self.change(id) else { return };
         let old = std::mem::replace(&mut agent.unavailability, planned);
         agent.unavailability_by = by.clone();
-        self.notices_due.extend((old != planned).then(|| id.clone()));
+        if old != planned {
+            self.notices_due.insert(id.clone());
+        }
         self.set_maintenance_times(id, old, planned);
     }
 

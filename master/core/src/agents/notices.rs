@@ -24,9 +24,9 @@ impl Master {
 
     /// Tells a new session about all agents that drain, have maintenance planned, or have run the framework's tasks.
     pub(crate) fn send_notice_snapshot(&mut self, framework: &FrameworkId) {
-        if let Some(own) = self.frameworks.get(framework).filter(|one| wants_notices(one)).map(|one| &one.agents) {
+        if let Some(listener) = self.frameworks.get(framework).filter(|framework| wants_notices(framework)) {
             let is_affected = |agent: &Agent| agent.duty.drain().is_some() || agent.unavailability.is_some();
-            let agents = self.agents.iter().filter(|(id, agent)| is_affected(agent) || own.contains(*id));
+            let agents = self.agents.iter().filter(|(id, agent)| is_affected(agent) || listener.agents.contains(*id));
             // Draining agents go first, because a scheduler forgets the drains that the first event does not name.
             let mut agents: Vec<_> = agents.collect();
             agents.sort_by_key(|(_, agent)| (agent.duty.drain().is_none(), agent.unavailability.is_none()));

@@ -63,7 +63,7 @@ impl Master {
         if state_before == Some(AgentState::Recovered) {
             self.count_return();
         }
-        self.link(&id, link);
+        self.bind_link(&id, link);
         if let Some(agent) = self.agents.change(&id) {
             agent.task_format = registration.task_format;
             agent.capabilities = registration.capabilities;
@@ -79,10 +79,10 @@ impl Master {
         };
         self.out.send_agent(written, link, message);
         self.on_conditions(&id, registration.conditions);
-        self.take_lost_frameworks(&principal, &registration.executors, &registration.tasks);
-        self.note_frameworks(&id, link, &registration.executors, &registration.tasks);
-        self.take_executors(&id, registration.executors);
-        self.take_tasks(&id, registration.tasks, state_before == Some(AgentState::Unreachable));
+        self.adopt_lost_frameworks(&principal, &registration.executors, &registration.tasks);
+        self.record_reported_frameworks(&id, link, &registration.executors, &registration.tasks);
+        self.record_reported_executors(&id, registration.executors);
+        self.reconcile_reported_tasks(&id, registration.tasks, state_before == Some(AgentState::Unreachable));
         // The master may have freed the older places long ago, so they must not displace the newer ones.
         for place in registration.places.into_iter().rev() {
             self.plan(|planner, cluster| planner.keep_reported_place(cluster, &id, place));
@@ -90,8 +90,8 @@ impl Master {
         self.plan(|planner, cluster| planner.reserve_agent(cluster, &id));
         self.planner.mark_guarantees_outdated();
         self.resend_kills(&id, link);
-        self.drain_again(&id);
-        self.take_volumes(&id, registration.volumes);
+        self.resume_drain(&id);
+        self.record_reported_volumes(&id, registration.volumes);
         if registration.id.is_none() {
             self.find_lost_volumes(&id, &principal);
         }
@@ -124,7 +124,7 @@ impl Master {
             );
             return Err((RefusedReason::Invalid, message));
         }
-        if self.is_impossible(registration.epoch) {
+        if self.is_impossible_epoch(registration.epoch) {
             let message = format!(
                 "the agent says that it has seen epoch {}, but the cluster is in epoch {}; the agent's work directory is damaged",
                 registration.epoch, self.epoch
@@ -197,7 +197,7 @@ impl Master {
             if is_claimed || agent.info != info {
                 agent.info = info;
                 agent.principal = principal.clone();
-                agent.count_total();
+                agent.recompute_total();
             }
             self.roles.add_total(&agent.total);
             agent.written = written.or(agent.written);
@@ -212,7 +212,7 @@ impl Master {
     }
 
     /// Binds the agent to its new link. This closes the older link, and rescinds the agent's offers.
-    fn link(&mut self, id: &AgentId, link: LinkId) {
+    fn bind_link(&mut self, id: &AgentId, link: LinkId) {
         let due = self.now.monotonic + self.config.ping_interval;
         let ping = self.timers.set(due, Timer::Ping(id.clone()));
         let Some(agent) = self.agents.change(id) else { return };
@@ -231,12 +231,18 @@ impl Master {
     }
 
     /// Records which frameworks have tasks or executors on the agent, and tells the agent to shut down removed ones.
-    fn note_frameworks(&mut self, id: &AgentId, link: LinkId, executors: &[AgentExecutor], tasks: &[AgentTask]) {
+    fn record_reported_frameworks(
+        &mut self,
+        id: &AgentId,
+        link: LinkId,
+        executors: &[AgentExecutor],
+        tasks: &[AgentTask],
+    ) {
         let of_tasks = tasks.iter().map(|task| &task.key.framework);
         let of_executors = executors.iter().map(|executor| &executor.framework);
         let met: BTreeSet<&FrameworkId> = of_tasks.chain(of_executors).collect();
         for framework in met {
-            if self.is_dead(framework) {
+            if self.is_removed_framework(framework) {
                 self.out.send_agent(self.last_removal, link, ToAgent::ShutdownFramework(framework.clone()));
             } else if let Some(known) = self.frameworks.change_on(framework, id) {
                 known.agents.insert(id.clone());
@@ -247,7 +253,7 @@ impl Master {
 
     /// Replaces the agent's custom executors with the reported ones. Executors of removed frameworks count too, because
     /// they use resources until they end.
-    fn take_executors(&mut self, id: &AgentId, held: Vec<AgentExecutor>) {
+    fn record_reported_executors(&mut self, id: &AgentId, held: Vec<AgentExecutor>) {
         let custom = held.into_iter().filter(|executor| !executor.info.id.is_built_in());
         let executors: BTreeMap<_, _> =
             custom.map(|executor| ((executor.framework.clone(), executor.info.id.clone()), executor)).collect();
@@ -268,20 +274,22 @@ impl Master {
 
     /// Reconciles the master's tasks with those that the agent reports. The agent is right, so a task that it lacks has
     /// ended.
-    fn take_tasks(&mut self, id: &AgentId, held: Vec<AgentTask>, was_unreachable: bool) {
+    fn reconcile_reported_tasks(&mut self, id: &AgentId, held: Vec<AgentTask>, was_unreachable: bool) {
         let mut missing = self.agents.get(id).map(|agent| agent.tasks.clone()).unwrap_or_default();
         let mut done = Vec::new();
         let mut taken = RegisteredTasks::default();
         self.release_orphans(id);
         for mut task in held {
-            task.info.iter_mut().for_each(|info| self.shared_resources.share(info));
+            if let Some(info) = &mut task.info {
+                self.shared_resources.share(info);
+            }
             let known = missing.remove(&task.key);
-            if !known && self.is_dead(&task.key.framework) {
+            if !known && self.is_removed_framework(&task.key.framework) {
                 done.extend(task.unacknowledged.iter().map(|status| (task.key.clone(), status.sequence)));
                 self.charge_orphan(id, &task);
                 continue;
             }
-            self.take_task(id, task, was_unreachable, &mut taken);
+            self.record_reported_task(id, task, was_unreachable, &mut taken);
         }
         self.acknowledge_to_agent(id, done);
         if let Some(agent) = self.agents.change(id) {
@@ -297,10 +305,19 @@ impl Master {
         }
     }
 
-    fn take_task(&mut self, id: &AgentId, mut held: AgentTask, was_unreachable: bool, taken: &mut RegisteredTasks) {
-        held.unacknowledged.iter_mut().chain([&mut held.latest]).for_each(|status| self.drop_if_machine_fault(status));
+    fn record_reported_task(
+        &mut self,
+        id: &AgentId,
+        mut held: AgentTask,
+        was_unreachable: bool,
+        taken: &mut RegisteredTasks,
+    ) {
+        for status in &mut held.unacknowledged {
+            self.drop_if_machine_fault(status);
+        }
+        self.drop_if_machine_fault(&mut held.latest);
         let Some(framework) = self.frameworks.change(&held.key.framework) else { return };
-        let completed = framework.completed_on.contains_key(&held.key.task);
+        let completed = framework.completed_views.contains_key(&held.key.task);
         if framework.tasks.get(&held.key.task).map_or(completed, |known| known.agent != *id) {
             self.kill_orphan(id, &held);
             return;
@@ -354,7 +371,7 @@ impl Master {
             let reason = if was_unreachable { Reason::AgentReregistered } else { Reason::Reconciliation };
             let status =
                 TaskStatus { sequence: 0, ..latest }.because(reason, "the agent came back and the task is still there");
-            self.make_update(&key, status);
+            self.queue_master_update(&key, status);
             taken.to_notify.insert(key.framework);
         }
     }
@@ -376,7 +393,7 @@ impl Master {
         let mut status =
             TaskStatus::new(key.task.clone(), state, Source::Master, self.now.wall).because(reason, message);
         status.agent = Some(id.clone());
-        self.make_update(key, status);
+        self.queue_master_update(key, status);
     }
 
     fn resend_kills(&mut self, id: &AgentId, link: LinkId) {
@@ -422,7 +439,7 @@ impl Master {
         message: String,
     ) {
         // If a launch is on its way, the agent will start the executor again, so its resources stay charged.
-        if !self.has_launch_under_way(id, &framework, &executor)
+        if !self.has_unreported_launch(id, &framework, &executor)
             && let Some(agent) = self.agents.change(id)
             && let Some(held) = agent.executors.remove(&(framework.clone(), executor.clone()))
         {
@@ -433,7 +450,7 @@ impl Master {
     }
 
     /// Whether the framework was removed or never registered. Its tasks must then be killed.
-    pub(crate) fn is_dead(&self, framework: &FrameworkId) -> bool {
+    pub(crate) fn is_removed_framework(&self, framework: &FrameworkId) -> bool {
         self.frameworks.get(framework).is_none_or(|framework| framework.removed)
     }
 

@@ -88,27 +88,28 @@ impl Agent {
         if self.reservations.is_empty() || framework.offered_reservations == OfferedReservations::All {
             return usable;
         }
-        let is_offered =
-            |one: &&Resource| self.reservation_of(one).is_none_or(|reserved| reserved.serves(framework, frameworks));
+        let is_offered = |resource: &&Resource| {
+            self.reservation_of(resource).is_none_or(|reserved| reserved.serves(framework, frameworks))
+        };
         usable.iter().filter(is_offered).cloned().collect()
     }
 
     /// Adds the owners and frameworks of a new task's volumes to its description, and records the volumes' use. The
     /// agent stores this information beside the data.
     pub(crate) fn describe_volumes(&mut self, task: &mut Arc<TaskInfo>, frameworks: &Frameworks) {
-        let owner = |one: &Resource| {
-            let volume = one.kind.volume.as_ref()?;
-            let reserved = self.reservation_of(one)?;
+        let owner = |resource: &Resource| {
+            let volume = resource.kind.volume.as_ref()?;
+            let reserved = self.reservation_of(resource)?;
             reserved.by.is_verified().then(|| (volume.clone(), reserved.by.clone()))
         };
         let owners = task.resources.iter().filter_map(owner).collect();
         if task.options.volume_owners != owners {
             Arc::make_mut(task).options.volume_owners = owners;
         }
-        let keeper = |one: &Resource| {
-            let id = self.reservation_of(one)?.framework.as_ref()?;
+        let keeper = |resource: &Resource| {
+            let id = self.reservation_of(resource)?.framework.as_ref()?;
             frameworks.get(id)?.named.as_ref()?;
-            Some((one.kind.volume.clone()?, id.clone()))
+            Some((resource.kind.volume.clone()?, id.clone()))
         };
         let keepers = task.resources.iter().filter_map(keeper).collect();
         if task.options.volume_frameworks != keepers {
@@ -123,9 +124,9 @@ fn reservation_id(resource: &Resource) -> Option<&ReservationId> {
 }
 
 /// Returns the reservations whose volumes these tasks name.
-pub(crate) fn named_by(tasks: &[Arc<TaskInfo>]) -> BTreeSet<ReservationId> {
-    let all = tasks.iter().flat_map(|task| task.resources.iter());
-    all.filter(|one| one.kind.volume.is_some()).filter_map(reservation_id).cloned().collect()
+pub(crate) fn reservations_named_by(tasks: &[Arc<TaskInfo>]) -> BTreeSet<ReservationId> {
+    let resources = tasks.iter().flat_map(|task| task.resources.iter());
+    resources.filter(|resource| resource.kind.volume.is_some()).filter_map(reservation_id).cloned().collect()
 }
 
 impl Cluster<'_> {
@@ -148,10 +149,13 @@ impl Master {
         resources: &Resources,
         named: &BTreeSet<ReservationId>,
     ) -> Result<(), Rejection> {
-        let foreign = resources.iter().find_map(|one| {
-            reservation_id(one).filter(|id| !named.contains(*id))?;
+        let foreign = resources.iter().find_map(|resource| {
+            reservation_id(resource).filter(|id| !named.contains(*id))?;
             let framework = self.frameworks.get(id)?;
-            self.agents.get(agent)?.reservation_of(one).filter(|reserved| !reserved.serves(framework, &self.frameworks))
+            self.agents
+                .get(agent)?
+                .reservation_of(resource)
+                .filter(|reserved| !reserved.serves(framework, &self.frameworks))
         });
         let Some(Reserved { info, by, .. }) = foreign else { return Ok(()) };
         plan.takes_reservations = true;
@@ -175,7 +179,7 @@ impl Master {
         };
         let mut reserved =
             Reserved { info: Arc::new(info), by: by.unwrap_or(operator).clone(), by_scheduler, framework };
-        if self.seems_schedulers(&reserved) {
+        if self.seems_made_by_scheduler(&reserved) {
             reserved.by_scheduler = Some(true);
         }
         reserved
@@ -187,10 +191,10 @@ impl Master {
         if !self.frameworks.get(id).is_some_and(|framework| framework.has_reserved) {
             return;
         }
-        let has_one =
+        let has_its_reservation =
             |agent: &Agent| agent.reservations.values().any(|reserved| reserved.framework.as_ref() == Some(id));
         let agents: Vec<AgentId> =
-            self.agents.iter().filter(|(_, agent)| has_one(agent)).map(|(id, _)| id.clone()).collect();
+            self.agents.iter().filter(|(_, agent)| has_its_reservation(agent)).map(|(id, _)| id.clone()).collect();
         for agent in &agents {
             self.agents.mark_for_allocation(agent);
         }
@@ -210,7 +214,7 @@ impl Master {
     pub(crate) fn migrate_reservations(&mut self) {
         let mut found = Vec::new();
         for (id, agent) in self.agents.iter() {
-            let of_schedulers = agent.reservations.values().filter(|reserved| self.seems_schedulers(reserved));
+            let of_schedulers = agent.reservations.values().filter(|reserved| self.seems_made_by_scheduler(reserved));
             found.extend(of_schedulers.map(|reserved| (id.clone(), reserved.info.id.clone())));
         }
         for (agent, id) in found {
@@ -220,15 +224,17 @@ impl Master {
         }
     }
 
-    fn seems_schedulers(&self, Reserved { info, by, by_scheduler, .. }: &Reserved) -> bool {
-        let is_lasting = |one: &Framework| !one.removed && one.info.failover_timeout > COMMANDS_FAILOVER_MAX;
-        let is_owners =
-            |one: &Framework| is_lasting(one) && one.principal == *by && one.info.roles.contains(&info.role);
+    fn seems_made_by_scheduler(&self, Reserved { info, by, by_scheduler, .. }: &Reserved) -> bool {
+        let is_lasting =
+            |framework: &Framework| !framework.removed && framework.info.failover_timeout > COMMANDS_FAILOVER_MAX;
+        let is_owners = |framework: &Framework| {
+            is_lasting(framework) && framework.principal == *by && framework.info.roles.contains(&info.role)
+        };
         // In a service's role, the reservation may belong to an app, and an operator may only have changed it.
         let has_scheduler = || {
             by.user().is_some()
                 && !self.is_role_of_service(&info.role)
-                && self.frameworks.iter().any(|(_, one)| is_owners(one))
+                && self.frameworks.iter().any(|(_, framework)| is_owners(framework))
         };
         by_scheduler.is_none() && (by.is_service() || !info.volumes.is_empty() && has_scheduler())
     }

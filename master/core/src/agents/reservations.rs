@@ -5,7 +5,7 @@
 
 use crate::{
     LogIndex, Master,
-    agents::{Agent, Reserved, maintenance::PILOT_ENDS, unused, volume_access::OF_SERVICE},
+    agents::{Agent, Reserved, maintenance::PILOT_ENDS, unused, volume_access::BELONGS_TO_SERVICE},
     effect::AgentState,
 };
 use proto_types::{
@@ -33,11 +33,11 @@ impl Master {
         agent_id: &AgentId,
         mut info: ReservationInfo,
     ) -> Result<Option<LogIndex>, Refusal> {
-        self.check_own(framework, &info.role, "reservation.role")?;
+        self.check_framework_has_role(framework, &info.role, "reservation.role")?;
         if let Some(message) = info.resources.mistaken() {
             return Err(Refusal::Invalid { field: "reservation.resources".to_owned(), message });
         }
-        let agent = self.reservable(agent_id)?;
+        let agent = self.connected_agent(agent_id)?;
         let old = agent.reservations.get(&info.id);
         if let Some(old) = old {
             self.check_change(framework, old, "reservation.id")?;
@@ -115,9 +115,9 @@ impl Master {
     ) -> Result<Option<LogIndex>, Refusal> {
         let gone = self.agents.get(agent_id).filter(|agent| agent.state == AgentState::Gone);
         let lost = gone.map(Agent::lost_reservations).unwrap_or_default();
-        let agent = gone.map_or_else(|| self.reservable(agent_id), Ok)?;
-        let mut all = agent.reservations.values().chain(&lost);
-        let Some(reserved) = all.find(|reserved| reserved.info.volumes.contains_key(volume)) else {
+        let agent = gone.map_or_else(|| self.connected_agent(agent_id), Ok)?;
+        let mut reservations = agent.reservations.values().chain(&lost);
+        let Some(reserved) = reservations.find(|reserved| reserved.info.volumes.contains_key(volume)) else {
             return Ok(agent.written);
         };
         self.check_change(Some(framework), reserved, "volume_id")?;
@@ -135,11 +135,12 @@ impl Master {
         if self.agents.get(agent_id).is_some_and(|agent| agent.state == AgentState::Gone) {
             return Ok(self.forget_lost_volume(principal, agent_id, volume));
         }
-        let agent = self.reservable(agent_id)?;
+        let agent = self.connected_agent(agent_id)?;
         if agent.uses_volume(volume) {
             return Err(Refusal::Conflict(format!("a task on agent {agent_id} uses volume {volume}; stop it first")));
         }
-        let Some(reserved) = agent.reservations.values().find(|one| one.info.volumes.contains_key(volume)) else {
+        let Some(reserved) = agent.reservations.values().find(|reserved| reserved.info.volumes.contains_key(volume))
+        else {
             return Ok(self.discard_unreserved_volume(principal, agent_id, volume));
         };
         let mut rest = ReservationInfo::clone(&reserved.info);
@@ -163,7 +164,7 @@ impl Master {
         if !self.is_named(framework) {
             self.forget_lost_reservation(framework, principal, agent_id, id);
         }
-        let agent = self.reservable(agent_id)?;
+        let agent = self.connected_agent(agent_id)?;
         let Some(old) = agent.reservations.get(id) else { return Ok(agent.written) };
         self.check_change(framework, old, "reservation_id")?;
         self.check_owner(framework, old, "reservation_id")?;
@@ -192,7 +193,7 @@ impl Master {
         let Some(agent) = self.agents.change(agent_id) else { return };
         self.roles.subtract_total(&agent.total);
         agent.reserve(id, reserved);
-        agent.count_total();
+        agent.recompute_total();
         agent.written = Some(written);
         self.roles.add_total(&agent.total);
         self.wipe_volumes(agent_id);
@@ -205,7 +206,12 @@ impl Master {
         framework.and_then(|id| self.frameworks.get(id)).is_none_or(|framework| framework.info.roles.contains(role))
     }
 
-    fn check_own(&self, framework: Option<&FrameworkId>, role: &Role, field: &str) -> Result<(), Refusal> {
+    fn check_framework_has_role(
+        &self,
+        framework: Option<&FrameworkId>,
+        role: &Role,
+        field: &str,
+    ) -> Result<(), Refusal> {
         if self.may_reserve_for(framework, role) {
             return Ok(());
         }
@@ -214,15 +220,18 @@ impl Master {
     }
 
     fn check_change(&self, framework: Option<&FrameworkId>, old: &Reserved, field: &str) -> Result<(), Refusal> {
-        self.check_own(framework, &old.info.role, field)?;
+        self.check_framework_has_role(framework, &old.info.role, field)?;
         if !self.is_closed_reservation(framework, old) {
             return Ok(());
         }
-        Err(Refusal::Invalid { field: field.to_owned(), message: format!("reservation {} {OF_SERVICE}", old.info.id) })
+        Err(Refusal::Invalid {
+            field: field.to_owned(),
+            message: format!("reservation {} {BELONGS_TO_SERVICE}", old.info.id),
+        })
     }
 
     /// Returns the agent if it is connected. Only then does the master know which resources are in use.
-    fn reservable(&self, id: &AgentId) -> Result<&Agent, Refusal> {
+    fn connected_agent(&self, id: &AgentId) -> Result<&Agent, Refusal> {
         let Some(agent) = self.agents.get(id) else {
             return Err(if self.expects_lost_agents() && self.may_be_lost_agent(id) {
                 Refusal::Conflict(format!("agent {id} is expected back; try again later"))
@@ -255,7 +264,7 @@ impl Master {
             return Err(Refusal::Conflict(message));
         }
         let mut left = unused(total, &agent.used);
-        let mut in_the_way = BTreeSet::new();
+        let mut conflicting = BTreeSet::new();
         for offer in agent.offers.iter().filter_map(|id| self.offers.get(id)) {
             let own = framework == Some(&offer.framework);
             if !own && left.subtract(&offer.resources).is_ok() {
@@ -267,9 +276,9 @@ impl Master {
                     format!("{} of agent {id} are offered to other frameworks; try again later", offer.resources);
                 return Err(Refusal::Conflict(message));
             }
-            in_the_way.insert(offer.id.clone());
+            conflicting.insert(offer.id.clone());
         }
-        Ok(in_the_way)
+        Ok(conflicting)
     }
 
     /// Checks that the role's limits allow `more` reserved resources. A framework must also respect the guarantees of
@@ -285,16 +294,18 @@ impl Master {
         let held = |ids: &BTreeSet<OfferId>| {
             let mut held = Quantities::default();
             let offers = ids.iter().filter_map(|id| self.offers.get(id)).filter(|offer| offer.role.is_within(role));
-            offers.for_each(|offer| held.add_unreserved(&offer.resources));
+            for offer in offers {
+                held.add_unreserved(&offer.resources);
+            }
             held
         };
         let room = self.as_cluster().room(role);
         let wanted = more.minus(&held(taken_back));
         if !room.limit.admit(&wanted) {
             let of_role = self.offers.iter().filter(|offer| offer.role.is_within(role));
-            let all: BTreeSet<OfferId> = of_role.map(|offer| offer.id.clone()).collect();
-            if framework.is_none() && room.limit.admit(&more.minus(&held(&all))) {
-                return Ok(all);
+            let role_offers: BTreeSet<OfferId> = of_role.map(|offer| offer.id.clone()).collect();
+            if framework.is_none() && room.limit.admit(&more.minus(&held(&role_offers))) {
+                return Ok(role_offers);
             }
             let message = format!("needs {wanted} more, but the limits of role {role} allow only {} more", room.limit);
             return Err(Refusal::Conflict(message));
@@ -312,8 +323,8 @@ impl Master {
         let Some(agent) = self.agents.get(id).filter(|agent| !agent.discarded.is_empty()) else { return };
         let Some(link) = agent.link else { return };
         let volumes: Vec<VolumeId> = agent.discarded.iter().cloned().collect();
-        for some in volumes.chunks(VOLUMES_MAX) {
-            self.out.send_agent(agent.written, link, ToAgent::WipeVolumes(some.to_vec()));
+        for chunk in volumes.chunks(VOLUMES_MAX) {
+            self.out.send_agent(agent.written, link, ToAgent::WipeVolumes(chunk.to_vec()));
         }
     }
 

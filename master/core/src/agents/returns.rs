@@ -16,7 +16,7 @@ impl Master {
             if let Some(agent) = self.agents.get(&id) {
                 self.roles.expect(&agent.total);
             }
-            self.limit_wait(&id);
+            self.set_return_deadline(&id);
         }
     }
 
@@ -25,7 +25,9 @@ impl Master {
         let Some(needed) = self.returns_needed.checked_sub(1) else { return };
         self.returns_needed = needed;
         if needed == 0 {
-            self.awaited_agents().iter().for_each(|id| self.limit_wait(id));
+            for id in self.awaited_agents() {
+                self.set_return_deadline(&id);
+            }
         }
     }
 
@@ -42,7 +44,7 @@ impl Master {
         awaited.map(|(id, _)| id.clone()).collect()
     }
 
-    fn limit_wait(&mut self, id: &AgentId) {
+    fn set_return_deadline(&mut self, id: &AgentId) {
         let due = self.now.monotonic + self.return_timeout();
         let Some(agent) = self.agents.change(id) else { return };
         if agent.liveness.timer.is_none_or(|timer| due < timer.due()) {

@@ -37,7 +37,9 @@ impl UnknownUsers {
 impl Master {
     pub(super) fn note_unknown_users(&mut self, id: &AgentId, before: &[AgentCondition], now: &[AgentCondition]) {
         for name in names(before) {
-            self.unknown_users.0.get_mut(name).into_iter().for_each(|user| _ = user.unknown_on.remove(id));
+            if let Some(user) = self.unknown_users.0.get_mut(name) {
+                user.unknown_on.remove(id);
+            }
         }
         for name in names(now) {
             let is_new = !self.unknown_users.0.contains_key(name);
@@ -94,7 +96,9 @@ impl Master {
     fn decide_on_user(&mut self, name: &str, exists: bool) {
         let Some(user) = self.unknown_users.0.get_mut(name) else { return };
         if user.exists.replace(exists) != Some(exists) {
-            user.unknown_on.clone().iter().for_each(|id| self.review_conditions(id));
+            for id in user.unknown_on.clone() {
+                self.review_conditions(&id);
+            }
         }
     }
 }

@@ -30,10 +30,10 @@ impl Agent {
 
     /// Builds the reservations from which [`Agent::lose_volumes`] can restore a gone agent's list of volumes.
     pub(crate) fn lost_reservations(&self) -> Vec<Reserved> {
-        let mut all = BTreeMap::new();
+        let mut reservations = BTreeMap::new();
         for volume in self.unreserved.values() {
             let (Some(id), Some(role), Some(size)) = (&volume.reservation, &volume.role, volume.size) else { continue };
-            let (reservation, ..) = all.entry(id).or_insert_with(|| {
+            let (reservation, ..) = reservations.entry(id).or_insert_with(|| {
                 let resources = Resources::default();
                 let volumes = BTreeMap::new();
                 let owner = volume.owner.clone().unwrap_or_else(Principal::anonymous);
@@ -45,7 +45,8 @@ impl Agent {
             });
             reservation.volumes.insert(volume.id.clone(), size);
         }
-        all.into_values()
+        reservations
+            .into_values()
             .map(|(info, by, framework)| Reserved { info: Arc::new(info), by, by_scheduler: None, framework })
             .collect()
     }
@@ -58,11 +59,13 @@ impl Agent {
 
 impl Master {
     /// Compares the volumes on an agent's disk with the registry.
-    pub(super) fn take_volumes(&mut self, id: &AgentId, reported: Vec<VolumeInfo>) {
+    pub(super) fn record_reported_volumes(&mut self, id: &AgentId, reported: Vec<VolumeInfo>) {
         let Some(agent) = self.agents.change(id) else { return };
         agent.unreserved = reported.into_iter().map(|info| (info.id.clone(), Arc::new(info))).collect();
         agent.volume_uses = agent.unreserved.clone();
-        for known in agent.reservations.values().flat_map(|one| one.info.volumes.keys()).chain(&agent.discarded) {
+        for known in
+            agent.reservations.values().flat_map(|reserved| reserved.info.volumes.keys()).chain(&agent.discarded)
+        {
             agent.unreserved.remove(known);
         }
     }
@@ -96,13 +99,13 @@ impl Master {
         reservation: &ReservationId,
     ) {
         let Some(agent) = self.agents.get(id).filter(|agent| agent.state == AgentState::Gone) else { return };
-        let is_meant = |lost: &Reserved| {
+        let is_selected = |lost: &Reserved| {
             lost.info.id == *reservation
                 && self.may_reserve_for(framework, &lost.info.role)
                 && !self.is_closed_reservation(framework, lost)
                 && self.check_owner(framework, lost, "reservation_id").is_ok()
         };
-        let Some(lost) = agent.lost_reservations().into_iter().find(is_meant) else { return };
+        let Some(lost) = agent.lost_reservations().into_iter().find(is_selected) else { return };
         for volume in lost.info.volumes.keys() {
             self.forget_lost_volume(principal, id, volume);
         }
@@ -192,7 +195,9 @@ impl Master {
     pub(crate) fn cancel_volume_removals(&mut self) {
         let pending = self.agents.iter().filter(|(_, agent)| !agent.discarded.is_empty());
         for id in pending.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
-            self.agents.change(&id).into_iter().for_each(|agent| agent.discarded.clear());
+            if let Some(agent) = self.agents.change(&id) {
+                agent.discarded.clear();
+            }
         }
     }
 }

@@ -8,17 +8,20 @@ use crate::{Master, agents::Reserved};
 use proto_types::{AgentId, FrameworkId, Principal, Resources, Role, VolumeId, VolumeInfo, scheduling::Refusal};
 
 /// The common end of the refusals for a service's reservation or volume.
-pub(crate) const OF_SERVICE: &str = "belongs to a service such as marathon-lite, so a user's framework cannot have it";
+pub(crate) const BELONGS_TO_SERVICE: &str =
+    "belongs to a service such as marathon-lite, so a user's framework cannot have it";
 
 impl Master {
     /// Returns the user who owns the calling framework. It is `None` for an operator, a service, or a framework without
     /// a credential.
-    fn user_behind(&self, framework: Option<&FrameworkId>) -> Option<&Principal> {
+    fn user_of_framework(&self, framework: Option<&FrameworkId>) -> Option<&Principal> {
         Some(&self.frameworks.get(framework?)?.principal).filter(|principal| principal.user().is_some())
     }
 
     pub(super) fn is_role_of_service(&self, role: &Role) -> bool {
-        self.frameworks.iter().any(|(_, one)| one.principal.is_service() && one.info.roles.contains(role))
+        self.frameworks
+            .iter()
+            .any(|(_, framework)| framework.principal.is_service() && framework.info.roles.contains(role))
     }
 
     /// Whether a user's framework must not touch this reservation, because it may be a service's. If no verified
@@ -26,7 +29,7 @@ impl Master {
     /// made it, or if the cluster was secured later.
     pub(super) fn is_closed_reservation(&self, framework: Option<&FrameworkId>, reserved: &Reserved) -> bool {
         let is_recorded = reserved.is_schedulers() && reserved.by.is_verified();
-        self.user_behind(framework).is_some_and(|user| {
+        self.user_of_framework(framework).is_some_and(|user| {
             *user != reserved.by
                 && (reserved.by.is_service() || !is_recorded && self.is_role_of_service(&reserved.info.role))
         })
@@ -34,7 +37,7 @@ impl Master {
 
     /// Whether the framework belongs to a user, and `owner` is a different verified principal.
     pub(super) fn is_another_users(&self, framework: Option<&FrameworkId>, owner: &Principal) -> bool {
-        owner.is_verified() && self.user_behind(framework).is_some_and(|user| user != owner)
+        owner.is_verified() && self.user_of_framework(framework).is_some_and(|user| user != owner)
     }
 
     /// Checks that the caller may change a reservation. One from before the cluster was secured has no owner until its
@@ -66,7 +69,7 @@ impl Master {
     /// Whether a user's framework must not have this volume, because it may be an app's. That includes a volume without
     /// a role.
     pub(super) fn is_closed_unreserved_volume(&self, framework: Option<&FrameworkId>, volume: &VolumeInfo) -> bool {
-        self.user_behind(framework).is_some() && (volume.app.is_some() || volume.role.is_none())
+        self.user_of_framework(framework).is_some() && (volume.app.is_some() || volume.role.is_none())
     }
 
     /// Returns the first volume in a task's resources that its framework may not use.

@@ -104,9 +104,9 @@ impl JobAccounts {
             self.by_user.remove(user);
         }
         for (index, policy) in policies.iter().enumerate() {
-            for (name, one) in policy.ancestors(self.account_of((index, policy), user, work)) {
+            for (name, budgets) in policy.ancestors(self.account_of((index, policy), user, work)) {
                 booking.apply(self.totals[index].by_account.entry(name.clone()).or_default(), amounts);
-                if booking == Booking::Subtract && !one.limits.is_unlimited() {
+                if booking == Booking::Subtract && !budgets.limits.is_unlimited() {
                     self.relieved.insert(name.clone());
                 }
             }
@@ -130,9 +130,13 @@ impl JobAccounts {
     }
 
     fn recount(&mut self, policies: &[Budgets]) {
-        self.totals.iter_mut().for_each(|totals| totals.by_account.clear());
+        for totals in &mut self.totals {
+            totals.by_account.clear();
+        }
         for (user, own) in std::mem::take(&mut self.by_user) {
-            own.iter().for_each(|(work, held)| self.book(policies, (&user, work), Booking::Add, held));
+            for (work, held) in &own {
+                self.book(policies, (&user, work), Booking::Add, held);
+            }
         }
     }
 
@@ -151,17 +155,19 @@ impl JobAccounts {
                 let held = Quantities::default();
                 limits.push(AccountLimit { account: None, is_per_user: true, budget, held });
             }
-            for (name, one) in policy.ancestors(own) {
+            for (name, budgets) in policy.ancestors(own) {
                 let account = Some(name.as_str());
                 let held_by = |holdings, user| self.held_in(holdings, (index, policy), name, user);
-                if !one.limits.is_unlimited() {
+                if !budgets.limits.is_unlimited() {
                     let mut held = self.totals[index].by_account.get(name).cloned().unwrap_or_default();
-                    planned.keys().for_each(|anybody| held.join(&held_by(planned, anybody.as_str())));
-                    limits.push(AccountLimit { account, is_per_user: false, budget: one.limits, held });
+                    for planned_user in planned.keys() {
+                        held.join(&held_by(planned, planned_user.as_str()));
+                    }
+                    limits.push(AccountLimit { account, is_per_user: false, budget: budgets.limits, held });
                 }
-                if !one.per_user.is_unlimited() {
+                if !budgets.per_user.is_unlimited() {
                     let held = held_by(&self.by_user, user).plus(&held_by(planned, user));
-                    limits.push(AccountLimit { account, is_per_user: true, budget: one.per_user, held });
+                    limits.push(AccountLimit { account, is_per_user: true, budget: budgets.per_user, held });
                 }
             }
         }

@@ -63,7 +63,11 @@ impl PlannedUse {
     }
 
     fn of(&self, user: &str) -> Quantities {
-        self.0.get(user).into_iter().flat_map(BTreeMap::values).fold(Quantities::default(), |sum, one| sum.plus(one))
+        self.0
+            .get(user)
+            .into_iter()
+            .flat_map(BTreeMap::values)
+            .fold(Quantities::default(), |sum, amounts| sum.plus(amounts))
     }
 }
 
@@ -164,7 +168,9 @@ impl Accounts {
     fn room_for_other_work(&self, user: &str, claimed: &Quantities) -> Limits {
         let mut room = self.room_of(user, claimed);
         for limit in self.limits_on_other_work(user) {
-            limit.room(claimed).iter().for_each(|(name, left)| room.tighten(name, *left));
+            for (name, left) in limit.room(claimed).iter() {
+                room.tighten(name, *left);
+            }
         }
         room
     }
@@ -182,7 +188,8 @@ impl Accounts {
 
     /// Returns the closed partition that keeps a user's own framework off the agent.
     pub(crate) fn closed_partition(&self, framework: &FrameworkId, agent: &Agent) -> Option<&str> {
-        let policies = Some(&self.policies).filter(|all| all.iter().any(|policy| !policy.partitions.is_empty()))?;
+        let policies =
+            Some(&self.policies).filter(|policies| policies.iter().any(|policy| !policy.partitions.is_empty()))?;
         Budgets::closed_partition(policies, &self.frameworks.get(framework)?.0, &agent.info)
     }
 
@@ -279,22 +286,27 @@ impl Master {
         let Some(user) = principal.and_then(Principal::user) else { return Ok(()) };
         let policies = &self.budgets.policies;
         if let Some(closed) =
-            self.agents.get(agent).and_then(|one| Budgets::closed_partition(policies, user, &one.info))
+            self.agents.get(agent).and_then(|agent| Budgets::closed_partition(policies, user, &agent.info))
         {
             return Err(Refusal::Invalid { field: "agent_id".to_owned(), message: closed_to(closed, user) });
         }
         let mut limits = self.budgets.limits_of(user);
         for limit in self.budgets.limits_on_other_work(user) {
-            limit.budget.amounts().for_each(|(name, most)| limits.tighten(&name, most));
+            for (name, most) in limit.budget.amounts() {
+                limits.tighten(&name, most);
+            }
         }
         if limits.is_empty() {
             return Ok(());
         }
         let mut sum = new.needs().quantities();
         for (id, other) in self.agents.iter() {
-            let own = other.reservations.values().filter(|one| Some(&one.by) == principal);
-            own.filter(|one| (id, &one.info.id) != (agent, &new.id))
-                .for_each(|one| sum.join(&one.info.needs().quantities()));
+            for reserved in other.reservations.values() {
+                let is_replaced = id == agent && reserved.info.id == new.id;
+                if Some(&reserved.by) == principal && !is_replaced {
+                    sum.join(&reserved.info.needs().quantities());
+                }
+            }
         }
         let message = format!("your reservations would have {sum}, but your budget is {limits}");
         if limits.admit(&sum) {
@@ -325,7 +337,7 @@ impl Master {
         let message = match agent.and_then(|agent| Budgets::closed_partition(&self.budgets.policies, user, &agent.info))
         {
             Some(partition) => closed_to(partition, user),
-            None if self.budgets.admits(&payer, &plan.of_budgets, &need) => return Ok(Some(payer)),
+            None if self.budgets.admits(&payer, &plan.budget_use, &need) => return Ok(Some(payer)),
             None => format!("needs {need}, but {}", self.budgets.explain_for(&payer)),
         };
         Err(Rejection { kind: RejectionKind::Conflict, field: format!("{at}.resources"), message, free: None })

@@ -122,10 +122,10 @@ impl Meter {
             self.ended.drain(..self.ended.len().saturating_sub(PERIODS_MAX));
         }
         self.owners.retain(|_, reading| !reading.held.is_empty());
-        self.owners.values_mut().for_each(|reading| {
+        for reading in self.owners.values_mut() {
             reading.since = start;
             reading.used = [0; 3];
-        });
+        }
     }
 
     fn period_until(&self, end: Wall) -> UsagePeriod {
@@ -166,9 +166,13 @@ impl Meter {
             if is_first {
                 self.billed_by.entry(end).or_insert_with(|| framework.to_owned());
             }
-            work.billed_elsewhere.extend(self.billed_by.get(&end).is_none_or(|name| name != framework).then_some(end));
+            if self.billed_by.get(&end).is_none_or(|name| name != framework) {
+                work.billed_elsewhere.push(end);
+            }
         }
-        work.billed_elsewhere.extend(work.current.as_ref().filter(|_| !is_first).map(|current| current.end));
+        if !is_first && let Some(current) = &work.current {
+            work.billed_elsewhere.push(current.end);
+        }
         work
     }
 }
@@ -181,9 +185,11 @@ mod tests {
     #[test]
     fn a_period_that_ends_early_loses_and_repeats_nothing() {
         let mut meter = Meter::default();
-        let one = "cpus:1".parse::<Resources>().unwrap().quantities();
-        meter.book("ann", Booking::Add, &one, Wall(1000));
-        [3000, 3000, 2000].into_iter().for_each(|now| meter.end_period_early(Wall(now)));
+        let amounts = "cpus:1".parse::<Resources>().unwrap().quantities();
+        meter.book("ann", Booking::Add, &amounts, Wall(1000));
+        for now in [3000, 3000, 2000] {
+            meter.end_period_early(Wall(now));
+        }
         let periods = meter.read(Wall(0), Wall(PERIOD_MS)).periods;
         let used: Vec<_> = periods.iter().map(|period| (period.end.0, period.used["ann"][0])).collect();
         assert_eq!(used, [(3000, 2000), (PERIOD_MS, PERIOD_MS - 3000)]);
@@ -192,8 +198,8 @@ mod tests {
     #[test]
     fn each_period_is_billed_by_one_framework() {
         let mut meter = Meter::default();
-        let one = "cpus:1".parse::<Resources>().unwrap().quantities();
-        meter.book("ann", Booking::Add, &one, Wall(0));
+        let amounts = "cpus:1".parse::<Resources>().unwrap().quantities();
+        meter.book("ann", Booking::Add, &amounts, Wall(0));
         let mut billed = |framework: &str, number: u64| {
             let work = meter.bill(framework, false, Wall(0), Wall(number * PERIOD_MS + 1));
             let own = work.periods.iter().filter(|period| !work.billed_elsewhere.contains(&period.end));
@@ -209,9 +215,9 @@ mod tests {
     #[test]
     fn usage_is_split_at_the_ends_of_periods() {
         let mut meter = Meter::default();
-        let two = "cpus:2;mem:10".parse::<Resources>().unwrap().quantities();
-        meter.book("ann", Booking::Add, &two, Wall(PERIOD_MS - 1000));
-        meter.book("ann", Booking::Subtract, &two, Wall(PERIOD_MS + 250));
+        let amounts = "cpus:2;mem:10".parse::<Resources>().unwrap().quantities();
+        meter.book("ann", Booking::Add, &amounts, Wall(PERIOD_MS - 1000));
+        meter.book("ann", Booking::Subtract, &amounts, Wall(PERIOD_MS + 250));
         let work = meter.read(Wall(0), Wall(PERIOD_MS + 9000));
         assert_eq!((work.periods[0].end, work.periods[0].used["ann"]), (Wall(PERIOD_MS), [2000, 10_000, 0]));
         assert_eq!(work.current.unwrap().used["ann"], [500, 2500, 0]);

@@ -44,7 +44,9 @@ pub(super) fn place(simulated: &mut SimulatedCluster, tasks: BTreeMap<&TaskKey, 
     let mut search = Search { simulated, agents, turn: 0, most: BTreeMap::new() };
     for (shape, tasks) in shapes.iter().rev() {
         let places = search.place(shape, tasks);
-        tasks.iter().zip(places).for_each(|(task, to)| note(task, to));
+        for (task, to) in tasks.iter().zip(places) {
+            note(task, to);
+        }
     }
     moves
 }
@@ -61,7 +63,9 @@ impl<'a> Shape<'a> {
 
     fn fits(&self, free: &Resources) -> bool {
         self.needs.iter().all(|(name, needed)| {
-            let sizes = usable(free, self.role).filter(|one| one.kind.name == *name).map(|one| size(&one.value));
+            let sizes = usable(free, self.role)
+                .filter(|resource| resource.kind.name == *name)
+                .map(|resource| size(&resource.value));
             sizes.sum::<Scalar>() >= *needed
         })
     }
@@ -70,7 +74,8 @@ impl<'a> Shape<'a> {
     fn portion(&self, free: &Resources) -> Resources {
         let mut portion = Resources::default();
         for (name, needed) in &self.needs {
-            let mut sources: Vec<&Resource> = usable(free, self.role).filter(|one| one.kind.name == *name).collect();
+            let mut sources: Vec<&Resource> =
+                usable(free, self.role).filter(|resource| resource.kind.name == *name).collect();
             sources.sort_by_key(|source| source.kind.reservation.is_none());
             let mut missing = *needed;
             for source in sources {
@@ -94,13 +99,13 @@ impl Search<'_> {
         let is_hopeless = self.most.get(shape.role).is_some_and(|most| shape.lacking(most).is_some());
         let mut untried = if is_hopeless { 0 } else { self.agents.len() };
         let mut places = Vec::new();
-        let mut roomy = VecDeque::new();
+        let mut with_room = VecDeque::new();
         while let Some(task) = tasks.get(places.len()) {
             let next = untried.checked_sub(1).map(|rest| {
                 untried = rest;
                 self.next_agent()
             });
-            let Some(agent) = next.or_else(|| roomy.pop_front()) else {
+            let Some(agent) = next.or_else(|| with_room.pop_front()) else {
                 if !is_hopeless {
                     self.measure(shape.role);
                 }
@@ -111,7 +116,7 @@ impl Search<'_> {
             if let Some(free) = self.simulated.free().get(id).filter(|free| shape.fits(free)) {
                 let portion = shape.portion(free);
                 places.push(self.simulated.launch(task, shape.role, id, &portion).map(|()| id.clone()));
-                roomy.push_back(agent);
+                with_room.push_back(agent);
             }
         }
         places
@@ -147,8 +152,9 @@ impl Search<'_> {
 
 /// Lists the resources that a role may use, without the reservations that belong to the owner of a volume.
 fn usable<'a>(free: &'a Resources, role: &'a Role) -> impl Iterator<Item = &'a Resource> {
-    let is_pooled = |one: &Resource| one.kind.reservation.as_ref().is_none_or(|reservation| reservation.id.is_none());
-    free.iter().filter(move |one| one.kind.usable_by(role) && is_pooled(one))
+    let is_pooled =
+        |resource: &Resource| resource.kind.reservation.as_ref().is_none_or(|reservation| reservation.id.is_none());
+    free.iter().filter(move |resource| resource.kind.usable_by(role) && is_pooled(resource))
 }
 
 fn sizes<'a>(resources: impl Iterator<Item = &'a Resource>) -> Quantities {

@@ -99,7 +99,7 @@ pub fn without(cluster: Cluster<'_>, agents: &BTreeSet<AgentId>, proposals: Vec<
         moves.push(Move { task: key.clone(), to, is_estimate: false });
     }
     moves.extend(estimate::place(&mut simulated, undecided));
-    moves.sort_by(|one, other| (one.to.is_ok(), &one.task).cmp(&(other.to.is_ok(), &other.task)));
+    moves.sort_by(|left, right| (left.to.is_ok(), &left.task).cmp(&(right.to.is_ok(), &right.task)));
     moves
 }
 

@@ -39,7 +39,9 @@ impl SimulatedCluster {
         let free: BTreeMap<AgentId, Resources> =
             cluster.agents.iter().filter(takes_tasks).map(|(id, agent)| (id.clone(), free_of(agent))).collect();
         let mut unreserved = Quantities::default();
-        free.values().for_each(|resources| unreserved.add_unreserved(resources));
+        for resources in free.values() {
+            unreserved.add_unreserved(resources);
+        }
         let has_bounds = cluster.roles.values().any(|role| !role.limit.is_empty() || !role.guarantee.is_empty());
         Self { free, unreserved, roles: has_bounds.then(|| roles_of(cluster, without)) }
     }

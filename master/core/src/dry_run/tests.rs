@@ -32,12 +32,14 @@ fn resources(text: &str) -> Resources {
 impl World {
     fn new(agents: &[(&str, &str)]) -> Self {
         let mut world = Self::default();
-        agents.iter().for_each(|(name, all)| world.add_agent(name, all));
+        for (name, total) in agents {
+            world.add_agent(name, total);
+        }
         world
     }
 
-    fn add_agent(&mut self, name: &str, all: &str) {
-        let info = AgentInfo { hostname: name.to_owned(), resources: resources(all), ..AgentInfo::default() };
+    fn add_agent(&mut self, name: &str, total: &str) {
+        let info = AgentInfo { hostname: name.to_owned(), resources: resources(total), ..AgentInfo::default() };
         let view = AgentView {
             capabilities: Default::default(),
             info: Arc::new(info),
@@ -52,7 +54,7 @@ impl World {
             unavailability: None,
             used: Resources::default(),
             services: Default::default(),
-            offered: resources(all),
+            offered: resources(total),
             tasks: 0,
             principal: Principal::anonymous(),
         };
@@ -114,9 +116,9 @@ impl World {
 
     /// Describes the moves without the agent `old`, one line for each.
     fn moves(&self, proposals: Vec<(TaskKey, Proposal)>) -> Vec<String> {
-        let line = |one: Move| match one.to {
-            Ok(agent) => format!("{} -> {agent}", one.task.task),
-            Err(reason) => format!("{}: {reason}", one.task.task),
+        let line = |planned: Move| match planned.to {
+            Ok(agent) => format!("{} -> {agent}", planned.task.task),
+            Err(reason) => format!("{}: {reason}", planned.task.task),
         };
         without(self.cluster(), &[id("old")].into(), proposals).into_iter().map(line).collect()
     }
@@ -141,13 +143,13 @@ fn large_tasks_go_first_and_room_counts_once() {
 
 #[test]
 fn only_active_agents_and_usable_resources_count() {
-    let all = "cpus:1;disk:1";
-    let mut world = World::new(&[("old", all), ("a", all), ("b", all)]);
-    world.run("t", "old", "web/shop", resources(all));
+    let total = "cpus:1;disk:1";
+    let mut world = World::new(&[("old", total), ("a", total), ("b", total)]);
+    world.run("t", "old", "web/shop", resources(total));
     world.agent("a").duty = AdminState::Deactivated;
     world.agent("b").state = AgentState::Unreachable;
     assert_eq!(world.moves(Vec::new()), ["t: no other agent is active"]);
-    world.add_agent("c", all);
+    world.add_agent("c", total);
     world.agent("c").conditions = vec![proto_types::AgentCondition::new(proto_types::ConditionKind::DiskFull, "", "")];
     world.add_agent("d", "cpus(db):1;disk:1");
     world.add_agent("no-disk", "cpus:1");
@@ -221,5 +223,5 @@ fn half_of_a_large_cluster_fills_the_other_half() {
     }
     let leaving = (0..500).map(|agent| id(&format!("a{agent}"))).collect();
     let moves = without(world.cluster(), &leaving, Vec::new());
-    assert_eq!((moves.len(), moves.iter().filter(|one| one.to.is_ok()).count()), (5000, 500 * 9));
+    assert_eq!((moves.len(), moves.iter().filter(|planned| planned.to.is_ok()).count()), (5000, 500 * 9));
 }

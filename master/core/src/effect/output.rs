@@ -87,16 +87,12 @@ impl Master {
     }
 
     /// Publishes the frameworks, agents and roles that have changed.
-    pub(crate) fn publish_accounts(&mut self) {
+    pub(crate) fn publish_records(&mut self) {
         for id in self.frameworks.touched.take() {
-            let change = match self.frameworks.get(&id) {
-                Some(framework) => {
-                    (framework.written, Change::Framework(id, Arc::new(framework.view(self.config.store_budget))))
-                }
-                // The framework may have been removed since its change. Archiving publishes its last view.
-                None => continue,
-            };
-            self.out.push(change.0, Body::Changed(change.1));
+            // The framework may have been removed since its change. Archiving publishes its last view.
+            let Some(framework) = self.frameworks.get(&id) else { continue };
+            let view = framework.view(self.config.store_budget);
+            self.out.push(framework.written, Body::Changed(Change::Framework(id, Arc::new(view))));
         }
         self.publish_agents();
         for role in self.roles.take_touched() {

@@ -54,11 +54,11 @@ impl AgentView {
             VolumeView { in_use: used.contains(&info.id), info, state, reserved_by }
         };
         let reserved = self.reservations.iter().flat_map(|info| VolumeInfo::of_reservation(info));
-        let mut all: Vec<VolumeView> = reserved.map(|info| view(info, VolumeState::Reserved)).collect();
+        let mut volumes: Vec<VolumeView> = reserved.map(|info| view(info, VolumeState::Reserved)).collect();
         let state = if self.state == AgentState::Gone { VolumeState::Lost } else { VolumeState::Unreserved };
-        all.extend(unreserved.iter().map(|info| view(VolumeInfo::clone(info), state)));
-        all.extend(removing.iter().map(|id| view(VolumeInfo::new(id.clone()), VolumeState::Removing)));
-        all.sort_by(|one, other| one.info.id.cmp(&other.info.id));
-        all.into_iter()
+        volumes.extend(unreserved.iter().map(|info| view(VolumeInfo::clone(info), state)));
+        volumes.extend(removing.iter().map(|id| view(VolumeInfo::new(id.clone()), VolumeState::Removing)));
+        volumes.sort_by(|left, right| left.info.id.cmp(&right.info.id));
+        volumes.into_iter()
     }
 }

@@ -181,7 +181,7 @@ impl Master {
     fn explain_earmarks(&self, waiting: &PendingDemand) -> Option<String> {
         let earmarks = || self.planner.earmarks().of(waiting);
         let hosts: BTreeSet<&str> =
-            earmarks().filter_map(|one| Some(self.agents.get(&one.agent)?.info.hostname.as_str())).collect();
+            earmarks().filter_map(|earmark| Some(self.agents.get(&earmark.agent)?.info.hostname.as_str())).collect();
         let hosts = Some(names(hosts.into_iter())).filter(|hosts| !hosts.is_empty())?;
         let kept = earmarks().fold(Quantities::default(), |sum, earmark| sum.plus(&earmark.collected()));
         Some(match kept.is_empty() {

@@ -162,7 +162,7 @@ impl Master {
         if let Some(holders) = holders {
             push(counts.busy + counts.small, "held", holders);
         }
-        let others = some(&self.roles.withheld_from(role));
+        let others = amounts_or_nothing(&self.roles.withheld_from(role));
         let withheld = format!(
             "{} with nothing free except {others}, which is guaranteed to other roles",
             count_of(counts.withheld)
@@ -191,7 +191,7 @@ impl Master {
             let message = format!(
                 "role {ancestor} is at its limit: it may have {} and has {}{}",
                 node.limit,
-                some(&node.allocated),
+                amounts_or_nothing(&node.allocated),
                 self.explain_missing()
             );
             reasons.push(line("limit", message, counts.limited));
@@ -220,7 +220,7 @@ impl Master {
         match minimum.filter(|minimum| !minimum.is_empty()) {
             Some(minimum) => format!(
                 "it wants at least {minimum} on one agent, but the largest has {} free",
-                each(minimum, &self.largest_free(id, role, minimum))
+                format_asked(minimum, &self.largest_free(id, role, minimum))
             ),
             None => format!("{} with too few free resources for an offer", count_of(counts.small)),
         }
@@ -244,7 +244,9 @@ impl Master {
                 }
             }
             let kinds: BTreeSet<_> = agent.conditions.failing().map(|condition| condition.kind).collect();
-            kinds.into_iter().for_each(|kind| counts.unfit.entry(kind).or_default().push(&agent.info.hostname));
+            for kind in kinds {
+                counts.unfit.entry(kind).or_default().push(&agent.info.hostname);
+            }
             if !agent.may_be_offered() {
                 continue;
             }
@@ -278,8 +280,9 @@ impl Master {
 
     fn explain_guarantee(&self, node: &crate::roles::Node) -> String {
         let mut idle = Quantities::default();
-        let agents = self.agents.iter().filter(|(_, agent)| agent.may_be_offered());
-        agents.for_each(|(_, agent)| idle.add_unreserved(&agent.unused));
+        for (_, agent) in self.agents.iter().filter(|(_, agent)| agent.may_be_offered()) {
+            idle.add_unreserved(&agent.unused);
+        }
         let guarantee = &node.guarantee;
         let unmet = node.unused_guarantee(&Quantities::default()).minus(&idle);
         match unmet.is_empty() {
@@ -294,7 +297,8 @@ impl Master {
         let node = self.roles.get(role).ok_or_else(missing)?;
         let share = Scalar::from_milli(self.roles.share_milli(node) * 100);
         let weight = Scalar::from_milli(node.weight_milli);
-        let message = format!("it has {} ({share} % of the cluster) at weight {weight}", some(&node.allocated));
+        let message =
+            format!("it has {} ({share} % of the cluster) at weight {weight}", amounts_or_nothing(&node.allocated));
         let mut reasons = vec![line("share", message, 0)];
         if !node.limit.is_empty() {
             let left = self.roles.headroom(role);
@@ -323,7 +327,8 @@ impl Master {
                 (true, true) => "suppressed",
                 (true, false) => "eligible for offers",
             };
-            let message = format!("{} is {state} and has {}", self.label_for(audience, id), some(&framework.used));
+            let message =
+                format!("{} is {state} and has {}", self.label_for(audience, id), amounts_or_nothing(&framework.used));
             reasons.push(line("framework", message, 0));
         }
         Ok(explanation(reasons))
@@ -349,12 +354,12 @@ fn count_of(agents: u32) -> String {
 }
 
 /// Formats the amount of each resource in `asked`, even if it is zero.
-fn each(asked: &Quantities, amounts: &Quantities) -> String {
+fn format_asked(asked: &Quantities, amounts: &Quantities) -> String {
     let amount = |(name, _): &(ResourceName, Scalar)| format!("{name}:{}", amounts.get(name));
     asked.iter().map(amount).collect::<Vec<_>>().join(";")
 }
 
-fn some(amounts: &Quantities) -> String {
+fn amounts_or_nothing(amounts: &Quantities) -> String {
     if amounts.is_empty() { "nothing".to_owned() } else { amounts.to_string() }
 }
 

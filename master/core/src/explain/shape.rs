@@ -1,6 +1,6 @@
 //! Explains whether and where a task of a given size would fit.
 
-use super::{Audience, count, count_of, each, explanation, line, list_faults};
+use super::{Audience, count, count_of, explanation, format_asked, line, list_faults};
 use crate::{Master, agents::Agent, effect::AgentState};
 use proto_types::{
     FrameworkId, ResourceName, Resources, Role, Scalar,
@@ -28,7 +28,7 @@ impl Need<'_> {
         if self.amounts.is_empty() {
             return format!("no agent has all of these ports {free}");
         }
-        format!("the largest has {} {free}", each(&self.amounts, largest))
+        format!("the largest has {} {free}", format_asked(&self.amounts, largest))
     }
 }
 
@@ -50,7 +50,7 @@ impl Master {
             let message = "must not be empty; request at least some cpus or mem".to_owned();
             return Err(Refusal::Invalid { field: "shape.resources".to_owned(), message });
         }
-        let reserved = resources.iter().filter(|one| one.kind.reservation.is_some()).cloned().collect();
+        let reserved = resources.iter().filter(|resource| resource.kind.reservation.is_some()).cloned().collect();
         let need = Need { resources, amounts: resources.quantities(), ports: resources.ports(), reserved };
         let mut reasons = vec![self.explain_fit(id, role, &need)];
         if reasons[0].code != "limit" && !self.roles.headroom(role).admit(&need.amounts) {
@@ -58,8 +58,10 @@ impl Master {
             reasons.push(line("limit", format!("the limits of role {role} allow only {headroom} more"), 0));
         }
         let is_full = reasons[0].code == "insufficient";
-        let is_alike = |one: &crate::demands::pending::PendingDemand| {
-            one.role == *role && one.demand.resources == need.amounts && (is_full || !one.earmarks.is_empty())
+        let is_alike = |pending: &crate::demands::pending::PendingDemand| {
+            pending.role == *role
+                && pending.demand.resources == need.amounts
+                && (is_full || !pending.earmarks.is_empty())
         };
         reasons.extend(self.explain_demands(id, audience, is_alike).into_iter().take(1));
         self.explain_role_of(id, framework, role, audience, &mut reasons);
@@ -73,8 +75,10 @@ impl Master {
         let fitting = |free: &dyn Fn(&Agent) -> Resources| {
             let has_enough = |(_, agent): &(_, &Agent)| {
                 let mut available = free(agent);
-                let own = agent.offers.iter().filter_map(|offer| self.offers.get(offer));
-                own.filter(|offer| offer.framework == *id).for_each(|offer| available.add(&offer.resources));
+                let offers = agent.offers.iter().filter_map(|offer| self.offers.get(offer));
+                for offer in offers.filter(|offer| offer.framework == *id) {
+                    available.add(&offer.resources);
+                }
                 agent.may_be_offered() && need.fits(&available)
             };
             count(self.agents.iter().filter(has_enough))
@@ -103,7 +107,7 @@ impl Master {
         }
         let (agents, code, rule) = match (fitting(&open), fitting(&usable)) {
             (0, 0) => return None,
-            (0, agents) if self.agents.iter().any(|(_, one)| self.budgets.closed_partition(id, one).is_some()) => {
+            (0, agents) if self.agents.iter().any(|(_, agent)| self.budgets.closed_partition(id, agent).is_some()) => {
                 (agents, "closed", "the job policy closes that room to this user, or another framework has reserved it")
             }
             (0, agents) => (
@@ -118,23 +122,23 @@ impl Master {
 
     fn explain_fit(&self, id: &FrameworkId, role: &Role, need: &Need<'_>) -> ReasonLine {
         let wanted = need.resources;
-        let here = || self.agents.iter().map(|(_, agent)| agent).filter(|agent| agent.may_be_offered());
-        let all = count(here());
+        let active = || self.agents.iter().map(|(_, agent)| agent).filter(|agent| agent.may_be_offered());
+        let active_count = count(active());
         if let Some(reason) = self.explain_free(id, role, need) {
             return reason;
         }
         let large_enough = |agent: &&Agent| need.fits(&self.as_cluster().usable_on(agent, &agent.total, id, role));
-        if here().any(|agent| large_enough(&agent)) {
+        if active().any(|agent| large_enough(&agent)) {
             let free = need.compare(&self.largest_free(id, role, &need.amounts), "free");
             let is_left =
                 |agent: &&Agent| need.amounts.fits_in(&agent.total.quantities().minus(&agent.services.on_every_agent));
-            let outlook = match count(here().filter(large_enough).filter(is_left)) {
+            let outlook = match count(active().filter(large_enough).filter(is_left)) {
                 0 => "the apps that run on every agent leave too little for it".to_owned(),
                 agents => format!("{} would have room without other tasks and offers", count_of(agents)),
             };
-            return line("insufficient", format!("needs {wanted} on one agent, but {free}; {outlook}"), all);
+            return line("insufficient", format!("needs {wanted} on one agent, but {free}; {outlook}"), active_count);
         }
-        let reserved = count(here().filter(|agent| need.fits(&agent.total)));
+        let reserved = count(active().filter(|agent| need.fits(&agent.total)));
         let of_others = match reserved {
             0 => String::new(),
             _ => format!(
@@ -155,23 +159,26 @@ impl Master {
             return line("away", message, away);
         }
         if reserved > 0 {
-            return line("reserved", format!("needs {wanted} on one agent{of_others}"), all);
+            return line("reserved", format!("needs {wanted} on one agent{of_others}"), active_count);
         }
-        if all == 0 {
+        if active_count == 0 {
             return line("no_agents", format!("needs {wanted} on one agent, and no agent is connected"), 0);
         }
         let largest = self.largest(&need.amounts, |agent| self.as_cluster().usable_on(agent, &agent.total, id, role));
-        let message = if !here().any(|agent| agent.total.contains(&need.reserved)) {
+        let message = if !active().any(|agent| agent.total.contains(&need.reserved)) {
             format!("needs {wanted} on one agent, but no agent has {}; reserve it first", need.reserved)
         } else if need.amounts.is_empty() {
             format!("needs {wanted} on one agent, but no agent has all of these ports; it will never run here")
         } else {
-            let largest = each(&need.amounts, &largest);
-            let which =
-                if all == 1 { "the only active agent".to_owned() } else { format!("the largest of {all} agents") };
+            let largest = format_asked(&need.amounts, &largest);
+            let which = if active_count == 1 {
+                "the only active agent".to_owned()
+            } else {
+                format!("the largest of {active_count} agents")
+            };
             format!("needs {wanted} on one agent, but {which} has {largest} in total; it will never run here")
         };
-        line("impossible", message, all)
+        line("impossible", message, active_count)
     }
 
     pub(super) fn largest_free(&self, id: &FrameworkId, role: &Role, need: &Quantities) -> Quantities {

@@ -44,8 +44,8 @@ impl<'a> Wanted<'a> {
 
     /// Describes the conditions of the agents that would otherwise suit the tasks.
     pub(super) fn faults(self) -> Option<String> {
-        let all = self.master.agents.iter().filter(|(id, agent)| !agent.may_be_offered() && self.suits(id, agent));
-        list_faults(all.map(|(_, agent)| agent))
+        let inactive = self.master.agents.iter().filter(|(id, agent)| !agent.may_be_offered() && self.suits(id, agent));
+        list_faults(inactive.map(|(_, agent)| agent))
     }
 
     fn suits(self, id: &AgentId, agent: &Agent) -> bool {
@@ -88,9 +88,9 @@ impl<'a> Wanted<'a> {
             Some(_) => Quantities::default(),
             None => agent.unused.minus(&agent.without_guarantees(agent.unused.clone(), self.role)).quantities(),
         };
-        let all = placed.plus(&roles.withheld_from(self.role).minus(&elsewhere).minus(&placed));
+        let needed = placed.plus(&roles.withheld_from(self.role).minus(&elsewhere).minus(&placed));
         // Guarantees take no reserved resources.
-        all.minus(&all.minus(&room.unreserved().quantities()))
+        needed.minus(&needed.minus(&room.unreserved().quantities()))
     }
 
     fn earmarks_of_others(self, agent: &AgentId) -> impl Iterator<Item = &'a Earmark> + use<'a> {
@@ -136,16 +136,20 @@ impl<'a> Shortage<'a> {
         if !agent.is_open_to(wanted.framework) {
             return self.reserved.push(agent);
         }
-        let kept = wanted.earmarks_of_others(id).fold(Quantities::default(), |sum, one| sum.plus(&one.collected()));
+        let kept =
+            wanted.earmarks_of_others(id).fold(Quantities::default(), |sum, earmark| sum.plus(&earmark.collected()));
         let unused = wanted.usable(agent, &agent.unused);
         let rooms =
             [unused.minus(&kept), unused.minus(&kept).minus(&wanted.guaranteed_on(agent, &agent.unused)), unused];
         let [unkept, allowed, unused] = rooms.map(|room| wanted.tasks_in(id, agent, &room));
         self.missing = self.missing.saturating_sub(allowed);
         self.guaranteed += u32::from(allowed < unkept);
-        self.kept.extend((unkept < unused).then_some(id));
-        self.busy
-            .extend((unused < wanted.tasks_in(id, agent, &wanted.usable(agent, &agent.total))).then_some((id, agent)));
+        if unkept < unused {
+            self.kept.push(id);
+        }
+        if unused < wanted.tasks_in(id, agent, &wanted.usable(agent, &agent.total)) {
+            self.busy.push((id, agent));
+        }
     }
 
     /// Says why the tasks may not use free room.

@@ -22,7 +22,8 @@ impl Master {
         let state = task.state();
         let since = self.now.wall.0.saturating_sub(task.latest.timestamp.0);
         let agent = self.agents.get(&task.agent);
-        let place = agent.map_or_else(|| task.agent.to_string(), |a| format!("{} ({})", task.agent, a.info.hostname));
+        let place =
+            agent.map_or_else(|| task.agent.to_string(), |agent| format!("{} ({})", task.agent, agent.info.hostname));
         let mut message = format!("{state} for {} on agent {place}", span(Duration::from_millis(since)));
         if !task.latest.message.is_empty() {
             message.push_str(": ");
@@ -38,7 +39,7 @@ impl Master {
         }
         if let Some(agent) = agent.filter(|agent| agent.duty != AdminState::Active) {
             let message = match agent.duty {
-                AdminState::Draining(_) if self.is_kept(agent, key) => {
+                AdminState::Draining(_) if self.is_spared_by_drain(agent, key) => {
                     format!("agent {} is draining, and waits for the task to move or finish", task.agent)
                 }
                 AdminState::Draining(_) => format!("agent {} is draining, so the task was asked to stop", task.agent),

@@ -15,7 +15,7 @@ pub(crate) struct ActiveScheduler {
     /// The scheduler's first session in this term. All later sessions of the framework belong to this scheduler too.
     first: SessionOrder,
     /// The session of an earlier term that the scheduler asked to resume.
-    brought: Option<SessionOrder>,
+    resumed: Option<SessionOrder>,
 }
 
 /// How a subscriber relates to the active scheduler of the same incarnation.
@@ -31,8 +31,8 @@ pub(crate) enum Subscriber {
 impl ActiveScheduler {
     pub(crate) fn new(request: &Subscribe, session: &SessionId) -> Self {
         let first = number_of(session.as_str()).unwrap_or_default();
-        let brought = request.resume.as_ref().and_then(age).filter(|age| age.0 < first.0);
-        Self { scheduler: request.scheduler.clone(), first, brought }
+        let resumed = request.resume.as_ref().and_then(session_order).filter(|order| order.0 < first.0);
+        Self { scheduler: request.scheduler.clone(), first, resumed }
     }
 
     pub(crate) fn classify(&self, request: &Subscribe) -> Subscriber {
@@ -41,16 +41,16 @@ impl ActiveScheduler {
             (Some(_), Some(_)) => true,
             _ => false,
         };
-        let Some(session) = request.resume.as_ref().and_then(age) else { return Subscriber::Later };
-        if !other && (session >= self.first || self.brought == Some(session)) {
+        let Some(session) = request.resume.as_ref().and_then(session_order) else { return Subscriber::Later };
+        if !other && (session >= self.first || self.resumed == Some(session)) {
             return Subscriber::Active;
         }
         // If both schedulers had sessions in earlier terms, the one with the later session is the later scheduler.
-        let is_later = session.0 < self.first.0 && self.brought.is_some_and(|brought| session > brought);
+        let is_later = session.0 < self.first.0 && self.resumed.is_some_and(|resumed| session > resumed);
         if is_later { Subscriber::Later } else { Subscriber::Earlier }
     }
 }
 
-fn age(resume: &Resume) -> Option<SessionOrder> {
+fn session_order(resume: &Resume) -> Option<SessionOrder> {
     number_of(resume.session.as_str())
 }

@@ -133,10 +133,10 @@ impl Master {
         }
     }
 
-    fn hand_over_reservations(&mut self, is_meant: impl Fn(&Reserved) -> bool, to: &Principal) -> Option<LogIndex> {
+    fn hand_over_reservations(&mut self, is_selected: impl Fn(&Reserved) -> bool, to: &Principal) -> Option<LogIndex> {
         let mut meant = Vec::new();
         for (id, agent) in self.agents.iter() {
-            for reserved in agent.reservations.values().filter(|reserved| is_meant(reserved)) {
+            for reserved in agent.reservations.values().filter(|reserved| is_selected(reserved)) {
                 meant.push((id.clone(), Reserved { by: to.clone(), ..reserved.clone() }));
             }
         }

@@ -111,7 +111,7 @@ pub(crate) struct Framework {
     /// The ended and acknowledged tasks, the oldest first.
     pub(crate) completed: VecDeque<TaskId>,
     /// The last view of each task in `completed`.
-    pub(crate) completed_on: BTreeMap<TaskId, Arc<TaskView>>,
+    pub(crate) completed_views: BTreeMap<TaskId, Arc<TaskView>>,
     /// The agents that have run the framework's tasks or executors in this term. They are told when the framework is
     /// removed.
     pub(crate) agents: BTreeSet<AgentId>,
@@ -220,7 +220,7 @@ impl Framework {
             suppressed: OrdSet::new(),
             tasks: BTreeMap::new(),
             completed: VecDeque::new(),
-            completed_on: BTreeMap::new(),
+            completed_views: BTreeMap::new(),
             agents: BTreeSet::new(),
             listed_on: BTreeSet::new(),
             offers: BTreeSet::new(),
@@ -271,7 +271,7 @@ impl Framework {
 
     /// Whether the framework has an active or completed task with this id.
     pub(crate) fn had_task(&self, id: &TaskId) -> bool {
-        self.tasks.contains_key(id) || self.completed_on.contains_key(id)
+        self.tasks.contains_key(id) || self.completed_views.contains_key(id)
     }
 
     pub(crate) fn named_view(&self, store_budget: u64) -> Option<NamedView> {

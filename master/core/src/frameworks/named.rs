@@ -40,8 +40,8 @@ const RESTORED: &str = "the stored state is older than this scheduler's last wri
 
 /// Whether two principals share their lasting names. All services do, because each instance of a service has its own
 /// principal. All callers without a credential do too, because they can claim any name.
-pub(super) fn is_same_owner(one: &Principal, other: &Principal) -> bool {
-    one == other || (one.is_service() && other.is_service()) || !(one.is_verified() || other.is_verified())
+pub(super) fn is_same_owner(left: &Principal, right: &Principal) -> bool {
+    left == right || (left.is_service() && right.is_service()) || !(left.is_verified() || right.is_verified())
 }
 
 impl Named {

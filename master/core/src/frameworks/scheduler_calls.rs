@@ -37,7 +37,7 @@ impl Master {
         let Some(id) = self.session_holder(session) else {
             let reply = match body {
                 Call::Accept(accept) if self.is_of_earlier_epoch(session) => Ok(self.outcome_unknown(&accept)),
-                _ => Err(self.stale(session)),
+                _ => Err(self.stale_session_refusal(session)),
             };
             let written = self.frameworks.by_superseded_session(session).and_then(|(framework, _)| framework.written);
             self.out.reply(written.max(self.last_removal), call, reply);
@@ -136,7 +136,7 @@ impl Master {
 
     /// Builds the refusal for a session that has ended. A replaced scheduler gets `Superseded`, because it must not
     /// subscribe again.
-    fn stale(&self, session: &SessionId) -> Refusal {
+    fn stale_session_refusal(&self, session: &SessionId) -> Refusal {
         match self.frameworks.by_superseded_session(session) {
             Some((framework, given)) if !framework.removed => {
                 Refusal::Superseded { current: framework.incarnation, given }
@@ -228,12 +228,12 @@ impl Master {
         let Some(framework) = self.frameworks.change(id) else { return };
         let (cleared, kept) = std::mem::take(&mut framework.filtered)
             .into_iter()
-            .partition(|(_, of)| roles.is_none_or(|roles| roles.contains(of)));
+            .partition(|(_, role)| roles.is_none_or(|roles| roles.contains(role)));
         framework.filtered = kept;
         framework.expiry.forget_roles(roles);
-        for (agent_id, of) in cleared {
+        for (agent_id, role) in cleared {
             let Some(agent) = self.agents.change_unseen(&agent_id) else { continue };
-            if let Some(filter) = agent.filters.swap_remove(&(id.clone(), of)) {
+            if let Some(filter) = agent.filters.swap_remove(&(id.clone(), role)) {
                 self.timers.cancel(Some(filter.timer));
             }
         }

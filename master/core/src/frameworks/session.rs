@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn the_ring_says_what_it_forgot() {
+    fn a_session_cannot_resume_before_its_oldest_kept_event() {
         let mut session = session(3);
         assert_eq!(session.after(0).unwrap().len(), 0);
         for _ in 0..5 {

@@ -132,11 +132,11 @@ impl Master {
         }
     }
 
-    fn take_standbys(&mut self, id: &FrameworkId, is_meant: impl Fn(&Standby) -> bool) -> Vec<Standby> {
+    fn take_standbys(&mut self, id: &FrameworkId, is_selected: impl Fn(&Standby) -> bool) -> Vec<Standby> {
         let Some(named) = self.frameworks.change(id).and_then(|framework| framework.named.as_mut()) else {
             return Vec::new();
         };
-        let taken: Vec<Standby> = named.standbys.extract_if(.., |standby| is_meant(standby)).collect();
+        let taken: Vec<Standby> = named.standbys.extract_if(.., |standby| is_selected(standby)).collect();
         for standby in &taken {
             self.frameworks.standby_connections.remove(&standby.connection);
         }

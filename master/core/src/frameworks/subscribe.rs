@@ -246,7 +246,8 @@ impl Master {
     }
 
     fn open_session(&mut self, id: &FrameworkId, connection: ConnectionId) {
-        let offers: Vec<_> = self.frameworks.get(id).map(|f| f.offers.iter().cloned().collect()).unwrap_or_default();
+        let offers: Vec<_> =
+            self.frameworks.get(id).map(|framework| framework.offers.iter().cloned().collect()).unwrap_or_default();
         for offer in &offers {
             self.release_offer(offer);
         }
@@ -420,11 +421,11 @@ pub(crate) fn validate(info: &FrameworkInfo, wants: &Wants) -> Result<(), Refusa
         return invalid("framework.roles", "must name at least one role".to_owned());
     }
     let own: BTreeSet<&Role> = info.roles.iter().collect();
-    let stranger = |role: &&Role| !own.contains(role);
-    if let Some(role) = wants.suppressed.iter().find(stranger) {
+    let is_foreign = |role: &&Role| !own.contains(role);
+    if let Some(role) = wants.suppressed.iter().find(is_foreign) {
         return invalid("suppressed_roles", format!("role {role} is not among the framework's roles"));
     }
-    if let Some(role) = wants.constraints.keys().find(stranger) {
+    if let Some(role) = wants.constraints.keys().find(is_foreign) {
         return invalid("offer_constraints", format!("role {role} is not among the framework's roles"));
     }
     Ok(())

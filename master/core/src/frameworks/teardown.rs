@@ -74,7 +74,7 @@ impl Master {
             framework.written,
             Body::Changed(Change::Framework(id.clone(), Arc::new(framework.view(self.config.store_budget)))),
         );
-        self.history.keep(id.clone(), framework.completed_on);
+        self.history.keep(id.clone(), framework.completed_views);
         let Some((framework, tasks)) = self.history.trim(self.config.completed_frameworks_max) else { return };
         for task in tasks.into_keys() {
             let key = TaskKey { framework: framework.clone(), task };

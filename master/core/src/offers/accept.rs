@@ -5,8 +5,8 @@ use super::plan::{FieldPath, Plan, Savepoint, Step};
 use crate::{
     CallId, Master,
     agents::{
-        reservation_owners::{OfferedReservations, named_by},
-        volume_access::OF_SERVICE,
+        reservation_owners::{OfferedReservations, reservations_named_by},
+        volume_access::BELONGS_TO_SERVICE,
         volumes::check_mounts,
     },
     frameworks::RejectedRequest,
@@ -42,10 +42,9 @@ impl Master {
             abort(&mut plan);
         }
         for agent in &plan.unfit_agents {
-            self.agents
-                .change_unseen(agent)
-                .into_iter()
-                .for_each(|agent| _ = agent.conditions.ignored_by.insert(id.clone()));
+            if let Some(agent) = self.agents.change_unseen(agent) {
+                agent.conditions.ignored_by.insert(id.clone());
+            }
             self.agents.account(agent);
         }
         for step in std::mem::take(&mut plan.steps) {
@@ -164,7 +163,9 @@ impl Master {
     /// Plans the tasks of one launch. Each task gets its own verdict, but a task group is accepted or rejected as a
     /// whole.
     fn plan_launch(&self, plan: &mut Plan, id: &FrameworkId, place: TaskPosition, step: &mut Step, mut launch: Launch) {
-        launch.executor.iter_mut().for_each(|executor| self.match_running_executor(&step.agent, id, executor));
+        if let Some(executor) = &mut launch.executor {
+            self.match_running_executor(&step.agent, id, executor);
+        }
         let kind = if launch.group { "launch_group" } else { "launch" };
         let at = format_args!("accepts[{}].operations[{}].{kind}", place.acceptance, place.launch);
         let first = plan.verdicts.len();
@@ -183,7 +184,7 @@ impl Master {
             }
         };
         let volumes = launch.group.then(|| launch.tasks.iter().flat_map(|task| task.own_volumes()).cloned().collect());
-        let of_group = named_by(if launch.group { &launch.tasks } else { &[] });
+        let of_group = reservations_named_by(if launch.group { &launch.tasks } else { &[] });
         let mut accepted = Vec::new();
         let mut heads = ChainHeads::of(&launch);
         for (index, task) in numbers.into_iter().zip(launch.tasks) {
@@ -196,9 +197,11 @@ impl Master {
                 .and_then(|()| self.plan_description(plan, id, at, &task))
                 .and_then(|()| self.planner.check_backfill(self.as_cluster(), id, at, step, &task))
                 .and_then(|()| {
-                    let named = &of_group | &named_by(std::slice::from_ref(&task));
-                    let mut all = extra.map(|(_, needs)| needs).into_iter().chain([&task.resources]);
-                    all.try_for_each(|one| self.check_reservations(plan, at, (id, &step.agent), one, &named))
+                    let named = &of_group | &reservations_named_by(std::slice::from_ref(&task));
+                    if let Some((_, needs)) = extra {
+                        self.check_reservations(plan, at, (id, &step.agent), needs, &named)?;
+                    }
+                    self.check_reservations(plan, at, (id, &step.agent), &task.resources, &named)
                 })
                 .and_then(|()| match task.successor_of() {
                     Some(first) => heads.check(at, &task, first),
@@ -260,14 +263,16 @@ impl Master {
     ) -> Result<(), Rejection> {
         let mut need = task.resources.clone();
         let (executor, executor_needs) = new_executor.unzip();
-        executor_needs.into_iter().for_each(|more| need.add(more));
+        if let Some(executor_needs) = executor_needs {
+            need.add(executor_needs);
+        }
         let field = || format!("{at}.resources");
         if let Some(foreign) = need.iter().find(|resource| !resource.kind.usable_by(&step.role)) {
             let message = format!("{foreign} is reserved for a role other than {}", step.role);
             return Err(reject(RejectionKind::Invalid, field(), message));
         }
         if let Some(volume) = self.closed_volume(id, &step.agent, &need) {
-            return Err(reject(RejectionKind::Invalid, field(), format!("volume {volume} {OF_SERVICE}")));
+            return Err(reject(RejectionKind::Invalid, field(), format!("volume {volume} {BELONGS_TO_SERVICE}")));
         }
         if let Some(condition) =
             self.condition_against(&step.agent, (id, task), executor.filter(|executor| !executor.id.is_built_in()))
@@ -284,7 +289,7 @@ impl Master {
             let free = Some(step.left.clone());
             return Err(Rejection { kind: RejectionKind::Conflict, field: field(), message, free });
         }
-        if let Some(volume) = self.shared_volume(&step.agent, &need) {
+        if let Some(volume) = self.partial_volume(&step.agent, &need) {
             let message = format!("{volume} is only part of a volume; a task must use the whole volume");
             return Err(reject(RejectionKind::Invalid, field(), message));
         }
@@ -296,11 +301,13 @@ impl Master {
             return Err(Rejection { kind: RejectionKind::Conflict, field: field(), message, free: Some(pool.clone()) });
         }
         if !beyond.is_empty() {
-            ancestors(&step.role).for_each(|role| plan.beyond.entry(role).or_default().join(&beyond));
+            for role in ancestors(&step.role) {
+                plan.beyond.entry(role).or_default().join(&beyond);
+            }
             plan.taken.join(&beyond);
         }
         if let Some(payer) = payer {
-            plan.of_budgets.add(payer, &need);
+            plan.budget_use.add(payer, &need);
         }
         step.left.saturating_subtract(&need);
         Ok(())
@@ -308,9 +315,9 @@ impl Master {
 
     /// Returns a volume of which the task asks for only a part. Another task could take the rest, and both would write
     /// to the same files.
-    fn shared_volume<'a>(&self, agent: &AgentId, need: &'a Resources) -> Option<&'a Resource> {
+    fn partial_volume<'a>(&self, agent: &AgentId, need: &'a Resources) -> Option<&'a Resource> {
         let total = &self.agents.get(agent)?.total;
-        let whole = |resource: &Resource| total.iter().any(|one| one == resource);
+        let whole = |resource: &Resource| total.iter().any(|existing| existing == resource);
         need.iter().find(|resource| resource.kind.volume.is_some() && !whole(resource))
     }
 

@@ -35,7 +35,7 @@ pub(crate) struct Plan {
     /// The resources that all roles together take in addition to their offers.
     pub(crate) taken: Quantities,
     /// The resources that count towards the budget of each user and account.
-    pub(crate) of_budgets: PlannedUse,
+    pub(crate) budget_use: PlannedUse,
     pub(crate) executors: BTreeMap<(AgentId, ExecutorId), ExecutorInfo>,
 }
 
@@ -68,7 +68,7 @@ pub(crate) struct Savepoint {
     pool: Resources,
     beyond: Vec<Quantities>,
     taken: Quantities,
-    of_budgets: PlannedUse,
+    budget_use: PlannedUse,
     left: Resources,
 }
 
@@ -78,7 +78,7 @@ impl Savepoint {
             pool: plan.pools.get(&step.agent).cloned().unwrap_or_default(),
             beyond: ancestors(&step.role).map(|role| plan.beyond.get(&role).cloned().unwrap_or_default()).collect(),
             taken: plan.taken.clone(),
-            of_budgets: plan.of_budgets.clone(),
+            budget_use: plan.budget_use.clone(),
             left: step.left.clone(),
         }
     }
@@ -88,7 +88,7 @@ impl Savepoint {
         plan.pools.insert(step.agent.clone(), self.pool);
         plan.beyond.extend(ancestors(&step.role).zip(self.beyond));
         plan.taken = self.taken;
-        plan.of_budgets = self.of_budgets;
+        plan.budget_use = self.budget_use;
         step.left = self.left;
     }
 }

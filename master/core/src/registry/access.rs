@@ -13,13 +13,13 @@ impl Master {
     ) -> Option<LogIndex> {
         let mut written = None;
         for (key, sealed) in records {
-            self.keep_access(principal.clone(), key.clone(), sealed.clone());
+            self.apply_access_record(principal.clone(), key.clone(), sealed.clone());
             written = Some(self.out.append(principal, Fact::AccessChanged { key, sealed }));
         }
         written
     }
 
-    pub(crate) fn keep_access(&mut self, principal: Principal, key: String, sealed: Option<Arc<[u8]>>) {
+    pub(crate) fn apply_access_record(&mut self, principal: Principal, key: String, sealed: Option<Arc<[u8]>>) {
         match sealed {
             Some(sealed) => drop(self.access.insert(key, (principal, sealed))),
             None => drop(self.access.remove(&key)),

@@ -45,7 +45,7 @@ impl Adoption {
         self.expects_until = expects_until;
     }
 
-    fn is_from_before(&self, id: &str) -> bool {
+    fn is_from_lost_registry(&self, id: &str) -> bool {
         epoch_of(id).is_some_and(|epoch| epoch <= self.above)
     }
 
@@ -60,14 +60,16 @@ impl Adoption {
 impl Master {
     /// Whether this framework may have been in the lost registry. If so, the master must not treat it as removed.
     pub(crate) fn may_be_lost_framework(&self, id: &FrameworkId) -> bool {
-        let lost = |adoption: &Adoption| adoption.is_from_before(id.as_str()) && !adoption.dead_frameworks.contains(id);
+        let lost =
+            |adoption: &Adoption| adoption.is_from_lost_registry(id.as_str()) && !adoption.dead_frameworks.contains(id);
         self.adoption.as_ref().is_some_and(lost)
     }
 
     /// Whether this agent may have been in the lost registry. If so, the master must not treat it as gone.
     pub(crate) fn may_be_lost_agent(&self, id: &AgentId) -> bool {
-        let lost =
-            |adoption: &Adoption| adoption.is_from_before(id.as_str()) && !adoption.forgotten_agents.contains(id);
+        let lost = |adoption: &Adoption| {
+            adoption.is_from_lost_registry(id.as_str()) && !adoption.forgotten_agents.contains(id)
+        };
         self.adoption.as_ref().is_some_and(lost)
     }
 
@@ -90,7 +92,7 @@ impl Master {
     /// Records a framework's removal, so that the master does not adopt the framework again.
     pub(crate) fn remember_dead_framework(&mut self, id: &FrameworkId) {
         if let Some(adoption) = &mut self.adoption
-            && adoption.is_from_before(id.as_str())
+            && adoption.is_from_lost_registry(id.as_str())
         {
             adoption.dead_frameworks.insert(id.clone());
         }
@@ -99,14 +101,14 @@ impl Master {
     /// Records that a gone agent is forgotten, so that the master does not adopt the agent again.
     pub(crate) fn remember_forgotten_agent(&mut self, id: &AgentId) {
         if let Some(adoption) = &mut self.adoption
-            && adoption.is_from_before(id.as_str())
+            && adoption.is_from_lost_registry(id.as_str())
         {
             adoption.forgotten_agents.insert(id.clone());
         }
     }
 
     /// Adopts the frameworks that the master only knows from an agent's tasks and executors.
-    pub(crate) fn take_lost_frameworks(
+    pub(crate) fn adopt_lost_frameworks(
         &mut self,
         principal: &Principal,
         executors: &[AgentExecutor],
@@ -124,11 +126,11 @@ impl Master {
             }
         }
         for (id, roles) in lost {
-            self.take_lost_framework(id, principal, roles);
+            self.adopt_lost_framework(id, principal, roles);
         }
     }
 
-    fn take_lost_framework(&mut self, id: FrameworkId, principal: &Principal, roles: BTreeSet<Role>) {
+    fn adopt_lost_framework(&mut self, id: FrameworkId, principal: &Principal, roles: BTreeSet<Role>) {
         let info = Arc::new(FrameworkInfo {
             id: Some(id.clone()),
             name: id.to_string(),

@@ -52,7 +52,7 @@ impl Master {
             budgets: crate::budgets::Accounts::default(),
             history: History::default(),
             shared_resources: Default::default(),
-            last_marked: None,
+            last_marked_unreachable: None,
             missing_agents: None,
             returns_needed: 0,
             unknown_users: Default::default(),
@@ -68,7 +68,7 @@ impl Master {
         }
         master.migrate_reservations();
         master.agents.notices_due.clear();
-        master.arm(&remaining);
+        master.start_timers(&remaining);
         if !master.frameworks.with_periods.is_empty() {
             master.plan(Planner::reserve_agents);
         }
@@ -161,7 +161,9 @@ impl Master {
             }
             Fact::FrameworkRegistered { info, incarnation, registered, drain_policy, periods } => {
                 let Some(id) = info.id.clone() else { return };
-                self.frameworks.with_periods.extend((!periods.is_empty()).then(|| id.clone()));
+                if !periods.is_empty() {
+                    self.frameworks.with_periods.insert(id.clone());
+                }
                 match self.frameworks.change(&id) {
                     Some(framework) => {
                         framework.info = info;
@@ -203,8 +205,8 @@ impl Master {
                 self.frameworks.has_removed_state |= removed.is_some_and(|removed| removed.named.is_some());
                 self.remember_dead_framework(&framework);
             }
-            Fact::AccessChanged { key, sealed } => self.keep_access(change.principal, key, sealed),
-            Fact::ServerChanged(server) => self.keep_server(*server),
+            Fact::AccessChanged { key, sealed } => self.apply_access_record(change.principal, key, sealed),
+            Fact::ServerChanged(server) => self.apply_server_change(*server),
             Fact::RoleUpdated { role, weight_milli, limit, guarantee, reclaimable } => {
                 self.roles.configure(&role, Settings { weight_milli, limit, guarantee, reclaimable }, change.principal);
             }
@@ -213,10 +215,12 @@ impl Master {
 
     /// Sets the timers of a new term. Agents and connected frameworks get at least the re-registration timeout to
     /// return. A framework that was already away gets the stored rest of its failover timeout.
-    fn arm(&mut self, remaining: &BTreeMap<FrameworkId, Duration>) {
+    fn start_timers(&mut self, remaining: &BTreeMap<FrameworkId, Duration>) {
         let changed: Vec<_> = self.agents.iter().map(|(id, _)| id.clone()).collect();
         for id in changed {
-            self.agents.change(&id).into_iter().for_each(Agent::count_total);
+            if let Some(agent) = self.agents.change(&id) {
+                agent.recompute_total();
+            }
         }
         self.await_agents();
         let unreachable: Vec<_> = self

@@ -17,12 +17,12 @@ impl Master {
         let Some(id) = &registration.id else { return false };
         match self.agents.get(id) {
             Some(agent) => !agent.known,
-            None => self.ids.has_not_given(id),
+            None => self.ids.has_not_issued(id),
         }
     }
 
     /// Whether the epoch is so far ahead that no master can have reached it.
-    pub(crate) fn is_impossible(&self, epoch: Epoch) -> bool {
+    pub(crate) fn is_impossible_epoch(&self, epoch: Epoch) -> bool {
         epoch.0.saturating_sub(self.epoch.0) > STEP_MAX
     }
 
@@ -31,7 +31,7 @@ impl Master {
     /// backup. The next term then begins above that epoch, and adopts the agents and frameworks that the registry has
     /// lost.
     pub(crate) fn on_later_epoch(&mut self, principal: &Principal, seen: Epoch) {
-        if self.later_epoch.is_some_and(|known| known >= seen) || self.is_impossible(seen) {
+        if self.later_epoch.is_some_and(|known| known >= seen) || self.is_impossible_epoch(seen) {
             return;
         }
         self.later_epoch = Some(seen);

@@ -8,13 +8,13 @@ impl Master {
     pub(crate) fn store_servers(&mut self, principal: &Principal, changes: Vec<ServerChange>) -> Option<LogIndex> {
         let mut written = None;
         for change in changes {
-            self.keep_server(change.clone());
+            self.apply_server_change(change.clone());
             written = Some(self.out.append(principal, Fact::ServerChanged(Box::new(change))));
         }
         written
     }
 
-    pub(crate) fn keep_server(&mut self, (key, state): ServerChange) {
+    pub(crate) fn apply_server_change(&mut self, (key, state): ServerChange) {
         match state {
             Some(state) => drop(self.servers.insert(key, state)),
             None => drop(self.servers.remove(&key)),

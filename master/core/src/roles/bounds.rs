@@ -277,8 +277,8 @@ fn replaced(sum: &Quantities, old: &Quantities, new: &Quantities) -> Quantities 
     sum
 }
 
-fn larger(one: &Quantities, other: &Quantities) -> Quantities {
-    replaced(one, other, other)
+fn larger(left: &Quantities, right: &Quantities) -> Quantities {
+    replaced(left, right, right)
 }
 
 #[cfg(test)]
@@ -300,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_role_lacks_of_its_guarantee_is_kept_from_others() {
+    fn an_unused_guarantee_is_withheld_from_other_roles() {
         let mut roles = world(&[("a", "f1"), ("b", "f2")]);
         guarantee(&mut roles, "a", "cpus:10");
         roles.allocate(&role("a"), &framework("f1"), &resources("cpus:4"));

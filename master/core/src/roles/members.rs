@@ -20,19 +20,19 @@ impl Members {
     }
 
     /// Returns the first position at or after `start` whose member is in neither set.
-    pub(crate) fn first_outside(&self, start: usize, [one, other]: [&Slots; 2]) -> Option<usize> {
+    pub(crate) fn first_outside(&self, start: usize, [first_set, second_set]: [&Slots; 2]) -> Option<usize> {
         // Test the rest of the block one by one. This always includes `start`, which is the usual answer.
         let next_block = start.next_multiple_of(BLOCK);
         let among = |range: Range<usize>| {
             range.take_while(|position| *position < self.order.len()).find(|position| {
                 let slot = self.order[*position];
-                !one.contains(slot) && !other.contains(slot)
+                !first_set.contains(slot) && !second_set.contains(slot)
             })
         };
         among(start..next_block.max(start + 1)).or_else(|| {
             let (passed, later) = self.prefixes.split_at_checked(next_block / BLOCK)?;
             let none = Slots::default();
-            let known = [passed.last().unwrap_or(&none), one, other];
+            let known = [passed.last().unwrap_or(&none), first_set, second_set];
             let first = next_block + BLOCK * later.partition_point(|prefix| prefix.is_covered_by(known));
             among(first..first + BLOCK)
         })
@@ -42,7 +42,9 @@ impl Members {
         self.order.push(slot);
         if let Some(block) = self.order.get(self.prefixes.len() * BLOCK..).filter(|block| block.len() == BLOCK) {
             let mut prefix = self.prefixes.last().cloned().unwrap_or_default();
-            block.iter().for_each(|slot| prefix.insert(*slot));
+            for slot in block {
+                prefix.insert(*slot);
+            }
             self.prefixes.push(prefix);
         }
         self.shift(self.order.len() - 1, position);
@@ -80,16 +82,18 @@ mod tests {
     fn slots() -> impl Strategy<Value = Slots> {
         collection::vec(0..150_u32, 0..200).prop_map(|list| {
             let mut slots = Slots::default();
-            list.into_iter().for_each(|slot| slots.insert(slot));
+            for slot in list {
+                slots.insert(slot);
+            }
             slots
         })
     }
 
     proptest! {
         #[test]
-        fn searches_find_what_a_walk_finds_after_any_changes(
+        fn the_indexed_search_agrees_with_a_linear_one_after_any_changes(
             changes in collection::vec((0..150_u32, 0..1000_usize, any::<bool>()), 0..100),
-            (one, other) in (slots(), slots()),
+            (first_set, second_set) in (slots(), slots()),
         ) {
             let mut members = Members::default();
             let mut plain = Vec::new();
@@ -106,9 +110,9 @@ mod tests {
                     plain.insert(to, slot);
                 }
                 prop_assert_eq!(members.order(), &plain);
-                let is_outside = |position: &usize| !one.contains(plain[*position]) && !other.contains(plain[*position]);
+                let is_outside = |position: &usize| !first_set.contains(plain[*position]) && !second_set.contains(plain[*position]);
                 for start in 0..=plain.len() {
-                    prop_assert_eq!(members.first_outside(start, [&one, &other]), (start..plain.len()).find(is_outside));
+                    prop_assert_eq!(members.first_outside(start, [&first_set, &second_set]), (start..plain.len()).find(is_outside));
                 }
             }
         }

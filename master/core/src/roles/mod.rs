@@ -352,8 +352,8 @@ impl Roles {
             if node.allocated.is_empty() {
                 self.holding.remove(&ancestor);
             }
-            let all = if node.children == 0 { own } else { shares(&node.allocated, &self.total) };
-            self.rankings.set_shares(node.slot, weighted(all, [node.weight_milli; 2]));
+            let with_subroles = if node.children == 0 { own } else { shares(&node.allocated, &self.total) };
+            self.rankings.set_shares(node.slot, weighted(with_subroles, [node.weight_milli; 2]));
             self.touched.insert(ancestor);
             let Some(parent) = node.parent.clone() else { break };
             let Some(above) = self.nodes.get_mut(&parent) else { break };
@@ -527,7 +527,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_left_of_a_role_nobody_uses() {
+    fn an_unused_role_is_removed() {
         let mut roles = world(&[("a/x", "f1")]);
         roles.allocate(&role("a/x"), &framework("f1"), &resources("cpus:10"));
         roles.unsubscribe(&role("a/x"), &framework("f1"));

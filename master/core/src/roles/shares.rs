@@ -23,10 +23,10 @@ pub(crate) fn without_gpus(amounts: &Quantities) -> Quantities {
 }
 
 pub(super) fn shares(allocated: &Quantities, total: &Quantities) -> ByScope<Share> {
-    let all = dominant(allocated, total) as Share;
+    let with_gpus = dominant(allocated, total) as Share;
     match allocated.get(&ResourceName::Gpus) {
-        Scalar::ZERO => [all, all],
-        _ => [dominant(&without_gpus(allocated), total) as Share, all],
+        Scalar::ZERO => [with_gpus, with_gpus],
+        _ => [dominant(&without_gpus(allocated), total) as Share, with_gpus],
     }
 }
 
@@ -46,9 +46,10 @@ pub(crate) fn dominant(amounts: &Quantities, total: &Quantities) -> u128 {
     // Fractions are compared by multiplying, because dividing such large numbers is slow.
     let (part, whole) = amounts.iter().fold((0, 1), |(part, whole), (name, amount)| {
         let amount = amount.milli();
-        let all = total.get(name).milli();
-        let is_larger = all > 0 && u128::from(amount) * u128::from(whole) > u128::from(part) * u128::from(all);
-        if is_larger { (amount, all) } else { (part, whole) }
+        let available = total.get(name).milli();
+        let is_larger =
+            available > 0 && u128::from(amount) * u128::from(whole) > u128::from(part) * u128::from(available);
+        if is_larger { (amount, available) } else { (part, whole) }
     });
     (u128::from(part) * WHOLE / u128::from(whole)).min(u128::from(u64::MAX))
 }

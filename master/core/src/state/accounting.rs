@@ -92,7 +92,9 @@ impl Master {
             if let Some(agent) = self.agents.change(agent) {
                 agent.active_tasks += tasks;
                 agent.borrowed.add(&borrowed);
-                services.iter().for_each(|task| agent.services.count(task, Quantities::add));
+                for task in &services {
+                    agent.services.count(task, Quantities::add);
+                }
             }
             self.charge(agent, &framework, &role, &resources);
             self.count_for_owners(&framework, &role, &owned, Booking::Add);
@@ -144,7 +146,9 @@ impl Master {
         if let Some(agent) = self.agents.change(&agent) {
             agent.active_tasks -= 1;
             agent.borrowed.remove(&borrowed);
-            service.iter().for_each(|task| agent.services.count(task, Quantities::subtract));
+            if let Some(task) = &service {
+                agent.services.count(task, Quantities::subtract);
+            }
             if Duration::from_millis(length) >= self.config.keep_room_for {
                 agent.services.old = agent.services.old.minus(&resources.quantities());
             }

@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_record_that_takes_the_place_of_the_recent_one_is_not_mistaken_for_it() {
+    fn a_moved_record_is_not_mistaken_for_the_removed_recent_one() {
         let mut table = Table::default();
         table.insert(1, "one");
         table.insert(2, "two");
@@ -150,10 +150,10 @@ mod tests {
         let mut table = Table::default();
         table.insert(1, "one");
         table.insert(2, "two");
-        let [one, two] = [1, 2].map(|key| table.handle(&key).unwrap());
+        let [first, second] = [1, 2].map(|key| table.handle(&key).unwrap());
         table.remove(&1);
-        assert_eq!((table.get_by(one, &1), table.get_by(two, &2)), (None, Some(&"two")));
-        table.select(one);
+        assert_eq!((table.get_by(first, &1), table.get_by(second, &2)), (None, Some(&"two")));
+        table.select(first);
         assert_eq!(table.get_mut(&1), None);
     }
 }

@@ -67,7 +67,7 @@ impl IdGenerator {
 
     /// Whether an agent's id has this epoch, although this master has not issued it. Another master must then have led
     /// in the same epoch.
-    pub(crate) fn has_not_given(&self, id: &AgentId) -> bool {
+    pub(crate) fn has_not_issued(&self, id: &AgentId) -> bool {
         let number = id.as_str().rsplit_once('-').and_then(|(_, number)| number.parse::<u64>().ok());
         epoch_of(id.as_str()) == Some(self.epoch) && number.is_some_and(|number| number > self.agents.count)
     }
@@ -92,6 +92,8 @@ mod tests {
     #[test]
     fn ids_count_up_from_one() {
         let mut ids = IdGenerator::new(Epoch(19));
-        (1..=1100).for_each(|number| assert_eq!(ids.offer().as_str(), format!("O19-{number}")));
+        for number in 1..=1100 {
+            assert_eq!(ids.offer().as_str(), format!("O19-{number}"));
+        }
     }
 }

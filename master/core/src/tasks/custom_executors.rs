@@ -67,8 +67,15 @@ impl Master {
     }
 
     /// Whether the master sent a task for this executor on which the agent has not reported yet.
-    pub(crate) fn has_launch_under_way(&self, agent: &AgentId, framework: &FrameworkId, executor: &ExecutorId) -> bool {
-        self.agents.get(agent).is_some_and(|agent| agent.under_way.contains_key(&(framework.clone(), executor.clone())))
+    pub(crate) fn has_unreported_launch(
+        &self,
+        agent: &AgentId,
+        framework: &FrameworkId,
+        executor: &ExecutorId,
+    ) -> bool {
+        self.agents
+            .get(agent)
+            .is_some_and(|agent| agent.unreported_launches.contains_key(&(framework.clone(), executor.clone())))
     }
 
     /// Updates the agent's launches under way after a task has changed. `leaves` says that the task is about to be
@@ -78,11 +85,11 @@ impl Master {
         let Some(agent) = self.agents.change_unseen(&task.agent) else { return };
         let executor = (key.framework.clone(), task.executor.clone());
         if !leaves && task.received == 0 && !task.state().is_terminal() {
-            agent.under_way.entry(executor).or_default().insert(key.task.clone());
-        } else if let Some(tasks) = agent.under_way.get_mut(&executor) {
+            agent.unreported_launches.entry(executor).or_default().insert(key.task.clone());
+        } else if let Some(tasks) = agent.unreported_launches.get_mut(&executor) {
             tasks.remove(&key.task);
             if tasks.is_empty() {
-                agent.under_way.remove(&executor);
+                agent.unreported_launches.remove(&executor);
             }
         }
     }

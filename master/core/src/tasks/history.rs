@@ -80,7 +80,7 @@ impl Master {
     /// Returns the last view of an ended task, if the master still remembers it.
     pub(crate) fn past_task(&self, key: &TaskKey) -> Option<&Arc<TaskView>> {
         let framework = self.frameworks.get(&key.framework);
-        let completed = framework.and_then(|framework| framework.completed_on.get(&key.task));
+        let completed = framework.and_then(|framework| framework.completed_views.get(&key.task));
         completed.or_else(|| self.history.task(key))
     }
 
@@ -91,7 +91,7 @@ impl Master {
     }
 
     /// Records the ended tasks whose sandboxes an agent still has.
-    pub(crate) fn on_past(&mut self, agent: &AgentId, tasks: Vec<PastTask>) {
+    pub(crate) fn on_past_tasks(&mut self, agent: &AgentId, tasks: Vec<PastTask>) {
         let hostname = self.agents.get(agent).map_or_else(String::new, |agent| agent.info.hostname.clone());
         for past in tasks {
             let key = past.key.clone();

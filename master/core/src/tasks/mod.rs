@@ -119,17 +119,19 @@ impl Task {
 
     /// Drops the acknowledged updates, and returns how many of them were sent in this session.
     pub(crate) fn acknowledge(&mut self, sequence: u64) -> usize {
-        let masters = sequence >= MASTER_SEQUENCES;
-        if !masters {
+        let is_from_master = sequence >= MASTER_SEQUENCES;
+        if !is_from_master {
             self.acknowledged = self.acknowledged.max(sequence);
         }
         // The agent and the master number their updates separately, each in rising order. So the search stops at the
         // first higher number of the same source, and the other source's updates stay.
-        let own = |status: &TaskStatus| (status.sequence >= MASTER_SEQUENCES) == masters;
+        let own = |status: &TaskStatus| (status.sequence >= MASTER_SEQUENCES) == is_from_master;
         let end = self.tail.iter().take_while(|status| !own(status) || status.sequence <= sequence).count();
         let freed = self.tail.iter().take(end.min(self.sent)).filter(|status| own(status)).count();
         let others: Vec<TaskStatus> = self.tail.drain(..end).filter(|status| !own(status)).collect();
-        others.into_iter().rev().for_each(|status| self.tail.push_front(status));
+        for status in others.into_iter().rev() {
+            self.tail.push_front(status);
+        }
         if self.tail.is_empty() {
             // Free the queue's buffer, which would take a third of a running task's memory.
             self.tail = VecDeque::new();

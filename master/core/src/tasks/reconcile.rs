@@ -26,11 +26,11 @@ impl Master {
         let tasks =
             self.frameworks.get(id).map(|framework| framework.tasks.range::<TaskId, _>((start, Bound::Unbounded)));
         let latest = tasks.into_iter().flatten().map(|(_, task)| Answer::Status(self.reconciled(&task.latest)));
-        as_many_as_fit(latest, self.agents.are_awaited())
+        reply_with_answers_that_fit(latest, self.agents.are_awaited())
     }
 
     pub(crate) fn answer_all(&self, id: &FrameworkId, queries: &[Query]) -> Reply {
-        as_many_as_fit(queries.iter().map(|query| self.answer(id, query)), false)
+        reply_with_answers_that_fit(queries.iter().map(|query| self.answer(id, query)), false)
     }
 
     fn answer(&self, id: &FrameworkId, query: &Query) -> Answer {
@@ -85,7 +85,7 @@ impl Master {
 
 /// Builds a reply with the answers that fit into one message. It always includes the first answer, so that a scheduler
 /// that asks again makes progress.
-fn as_many_as_fit(mut answers: impl Iterator<Item = Answer>, incomplete: bool) -> Reply {
+fn reply_with_answers_that_fit(mut answers: impl Iterator<Item = Answer>, incomplete: bool) -> Reply {
     let mut taken = Vec::new();
     let mut weight = 0;
     while weight < BATCH_MAX {

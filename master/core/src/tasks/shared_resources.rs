@@ -40,7 +40,9 @@ mod tests {
             info.resources.iter().next().map(std::ptr::from_ref)
         });
         assert!(lists[0] == lists[2] && lists[0] != lists[1]);
-        (0..3 * KNOWN_MAX).for_each(|mem| shared.share(&mut task("t", &format!("mem:{}", mem + 1))));
+        for mem in 1..=3 * KNOWN_MAX {
+            shared.share(&mut task("t", &format!("mem:{mem}")));
+        }
         assert!(shared.0.len() <= KNOWN_MAX);
     }
 }

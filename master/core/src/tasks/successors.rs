@@ -57,7 +57,7 @@ impl Master {
     }
 
     /// Passes an ended task's resources to its next successor, and returns that successor.
-    pub(crate) fn hand_over(&mut self, key: &TaskKey) -> Option<TaskKey> {
+    pub(crate) fn pass_to_successor(&mut self, key: &TaskKey) -> Option<TaskKey> {
         let task = self.frameworks.change_task(key)?;
         let mut successors = std::mem::take(&mut task.successors);
         let keys = std::iter::from_fn(|| successors.pop_front());

@@ -14,10 +14,14 @@ pub(crate) fn description(info: &mut Arc<TaskInfo>) {
     // Lists never show the environment.
     command.environment.clear();
     shorten(&mut command.value);
-    labels.values_mut().for_each(shorten);
+    for value in labels.values_mut() {
+        shorten(value);
+    }
     shorten_options(options);
     keep_first(&mut command.arguments, String::len);
-    command.arguments.iter_mut().for_each(shorten);
+    for argument in &mut command.arguments {
+        shorten(argument);
+    }
     keep_first(&mut command.uris, |uri| uri.value.len());
     drop_if_large(data);
 }
@@ -31,7 +35,9 @@ pub(crate) fn status(status: &mut TaskStatus) {
 fn shorten_options(options: &mut TaskOptions) {
     let details = options.job_details.iter_mut().flat_map(|job| [&mut job.partition, &mut job.account, &mut job.qos]);
     let ipc = options.private_ipc.iter_mut().map(|ipc| &mut ipc.name);
-    details.chain(ipc).chain([&mut options.owner, &mut options.app_id]).flatten().for_each(shorten);
+    for text in details.chain(ipc).chain([&mut options.owner, &mut options.app_id]).flatten() {
+        shorten(text);
+    }
 }
 
 fn shorten(text: &mut String) {

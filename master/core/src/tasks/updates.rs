@@ -24,7 +24,7 @@ type Outputs = BTreeMap<(TaskId, u64), TaskOutput>;
 impl Master {
     pub(crate) fn on_updates(&mut self, agent: &AgentId, updates: Vec<(FrameworkId, TaskStatus)>) {
         let mut frameworks: BTreeMap<FrameworkId, Outputs> = BTreeMap::new();
-        let mut known = Vec::new();
+        let mut to_acknowledge = Vec::new();
         for (framework, mut status) in updates {
             let key = TaskKey { framework, task: status.task.clone() };
             if status.state.is_terminal() {
@@ -33,19 +33,19 @@ impl Master {
             let Some(task) = self.frameworks.task(&key) else {
                 // No scheduler waits for this update. The framework was removed, or the task's end was already
                 // acknowledged.
-                known.push((key, status.sequence));
+                to_acknowledge.push((key, status.sequence));
                 continue;
             };
             if task.agent != *agent {
                 // The update belongs to an older task with the same id, for which no scheduler waits.
-                known.push((key, status.sequence));
+                to_acknowledge.push((key, status.sequence));
                 continue;
             }
             if !task.is_new(status.sequence) {
                 // The agent resends unacknowledged updates. If the scheduler has acknowledged this one, the
                 // acknowledgement was lost.
                 if status.sequence <= task.acknowledged {
-                    known.push((key, task.acknowledged));
+                    to_acknowledge.push((key, task.acknowledged));
                 }
                 continue;
             }
@@ -56,10 +56,10 @@ impl Master {
                 status.mark_reclaimed();
             }
             self.drop_if_machine_fault(&mut status);
-            self.take_update(&key, self.with_cause(agent, status));
+            self.queue_agent_update(&key, self.with_drain_reason(agent, status));
             self.sync_accounts(&key);
         }
-        self.acknowledge_to_agent(agent, known);
+        self.acknowledge_to_agent(agent, to_acknowledge);
         for (framework, outputs) in frameworks {
             self.send_updates_with(&framework, &outputs);
         }
@@ -80,7 +80,7 @@ impl Master {
     }
 
     /// Queues an agent's new update for the task's scheduler.
-    fn take_update(&mut self, key: &TaskKey, status: TaskStatus) {
+    fn queue_agent_update(&mut self, key: &TaskKey, status: TaskStatus) {
         let Some(task) = self.frameworks.change_task(key) else { return };
         task.push(status);
         if let Some(framework) = self.frameworks.change_unseen(&key.framework) {
@@ -89,7 +89,7 @@ impl Master {
     }
 
     /// Queues an update that the master has made itself. Like any other update, it is resent until it is acknowledged.
-    pub(crate) fn make_update(&mut self, key: &TaskKey, mut status: TaskStatus) {
+    pub(crate) fn queue_master_update(&mut self, key: &TaskKey, mut status: TaskStatus) {
         let Some(task) = self.frameworks.change_task(key) else { return };
         status.source = Source::Master;
         status.sequence = task.next_master_sequence(self.epoch);
@@ -108,7 +108,7 @@ impl Master {
         let active = task.is_active();
         let terminal = task.state().is_terminal();
         if terminal && !task.successors.is_empty() {
-            if let Some(successor) = self.hand_over(key) {
+            if let Some(successor) = self.pass_to_successor(key) {
                 self.sync_accounts(&successor);
             }
             // The task has no successors now, so this call does not recurse again.
@@ -259,13 +259,13 @@ impl Master {
         framework.completed.push_back(key.task.clone());
         let hostname = self.agents.get(&task.agent).map_or("", |agent| &agent.info.hostname);
         let view = Arc::new(task.view(hostname));
-        framework.completed_on.insert(key.task.clone(), Arc::clone(&view));
+        framework.completed_views.insert(key.task.clone(), Arc::clone(&view));
         let mut forgotten = None;
         if framework.completed.len() > self.config.completed_tasks_max {
             forgotten = framework.completed.pop_front();
         }
         if let Some(id) = &forgotten {
-            framework.completed_on.remove(id);
+            framework.completed_views.remove(id);
         }
         let empty_and_dead = framework.removed && framework.tasks.is_empty();
         self.out.push(None, Body::Changed(Change::Task(key.clone(), view)));

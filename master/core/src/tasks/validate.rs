@@ -41,8 +41,8 @@ pub(crate) fn validate_task(at: FieldPath<'_>, task: &TaskInfo) -> Result<(), Re
         return invalid("container.docker.port_mappings", message);
     }
     let ports = task.resources.ports();
-    let strange = |port: u16| !ports.contains(&proto_types::resources::Ranges::single(u64::from(port)));
-    match docker.port_mappings.iter().find(|mapping| strange(mapping.host_port)) {
+    let is_unrequested = |port: u16| !ports.contains(&proto_types::resources::Ranges::single(u64::from(port)));
+    match docker.port_mappings.iter().find(|mapping| is_unrequested(mapping.host_port)) {
         Some(mapping) => {
             let message = format!("host port {} is not among the task's ports {ports}", mapping.host_port);
             invalid("container.docker.port_mappings", message)

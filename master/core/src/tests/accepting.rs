@@ -126,7 +126,7 @@ fn agents_of_earlier_versions_get_no_task_with_an_owners_unix_id() {
 }
 
 #[test]
-fn an_offer_serves_once() {
+fn an_offer_can_only_be_accepted_once() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     world.agent("cpus:4");
@@ -189,7 +189,7 @@ fn a_gang_is_launched_on_all_agents_or_on_none() {
 }
 
 #[test]
-fn a_group_is_launched_whole_or_not() {
+fn a_group_is_launched_completely_or_not_at_all() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     world.agent("cpus:4");
@@ -206,7 +206,7 @@ fn a_group_is_launched_whole_or_not() {
 }
 
 #[test]
-fn offers_of_two_agents_are_accepted_apart() {
+fn offers_of_two_agents_must_be_accepted_separately() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     world.agent("cpus:4");
@@ -241,7 +241,7 @@ fn a_later_launch_need_not_know_the_reservation_of_its_executor() {
 }
 
 #[test]
-fn an_executor_keeps_its_description_and_is_paid_once() {
+fn an_executor_keeps_its_description_and_is_charged_once() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     let agent = world.agent("cpus:4");
@@ -316,7 +316,7 @@ fn an_idle_executor_is_replaced_on_its_own_resources() {
 }
 
 #[test]
-fn what_was_not_taken_is_offered_again() {
+fn leftover_resources_are_offered_again() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     world.agent("cpus:4");
@@ -366,7 +366,7 @@ fn a_stale_session_is_refused() {
 }
 
 #[test]
-fn what_refused_tasks_wanted_is_offered_again_at_once() {
+fn resources_of_rejected_tasks_are_offered_again_at_once() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     world.agent("cpus:4;mem:64");
@@ -395,7 +395,7 @@ fn what_refused_tasks_wanted_is_offered_again_at_once() {
 }
 
 #[test]
-fn malformed_tasks_count_as_refused_and_the_others_keep_their_places() {
+fn malformed_tasks_count_as_rejected_and_the_others_keep_their_indexes() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     world.agent("cpus:4");
@@ -419,7 +419,7 @@ fn malformed_tasks_count_as_refused_and_the_others_keep_their_places() {
 }
 
 #[test]
-fn what_nobody_can_mean_is_refused() {
+fn invalid_task_descriptions_are_rejected() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     world.agent("cpus:4;mem:1024;disk:1024;gpus:2");

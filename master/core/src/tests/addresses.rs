@@ -34,7 +34,7 @@ fn hostname(world: &World, scheduler: &Scheduler) -> Option<String> {
 }
 
 #[test]
-fn a_new_hostname_reaches_the_scheduler_whoever_is_away_meanwhile() {
+fn a_new_hostname_reaches_the_scheduler_despite_outages() {
     for (is_scheduler_away, has_new_leader) in [(false, false), (true, false), (true, true)] {
         let mut world = World::new();
         let agent = world.agent("cpus:1;mem:64");

@@ -37,7 +37,7 @@ fn is_shut_down(world: &World, agent: &AgentHandle) -> bool {
 }
 
 #[test]
-fn an_agent_comes_back_with_its_id_and_its_tasks_run_on_for_a_scheduler_that_comes_later() {
+fn an_adopted_agent_keeps_its_id_and_tasks_until_the_scheduler_returns() {
     let (mut world, scheduler, agent, key) = lost();
     let agent = back(&mut world, &agent, &key);
     assert_eq!(world.master.agents.get(&agent.id).unwrap().state, AgentState::Connected);
@@ -75,7 +75,7 @@ fn volumes_of_an_agent_that_is_expected_back_are_not_called_gone() {
 }
 
 #[test]
-fn what_dies_after_the_adoption_stays_dead() {
+fn removals_after_the_adoption_are_permanent() {
     let (mut world, scheduler, agent, key) = lost();
     let scheduler = world.subscribe(info(&scheduler.id), 1, Default::default(), None);
     world.call(&scheduler, Call::Teardown).unwrap();
@@ -89,7 +89,7 @@ fn what_dies_after_the_adoption_stays_dead() {
 }
 
 #[test]
-fn ids_that_only_this_registry_can_have_given_are_dead_if_it_does_not_know_them() {
+fn unknown_ids_from_after_the_loss_are_not_adopted() {
     let (mut world, ..) = lost();
     let agent = try_register(&mut world, &AgentId::new("A2-9").unwrap());
     assert!(is_refused_as_gone(&world, &agent));

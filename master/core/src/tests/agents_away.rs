@@ -113,7 +113,7 @@ fn many_missing_agents_are_marked_one_by_one() {
 }
 
 #[test]
-fn who_answers_at_last_is_not_marked() {
+fn an_agent_that_answers_late_is_not_marked_unreachable() {
     let mut world = World::new();
     let agents: Vec<_> = (0..10).map(|_| world.agent("cpus:4")).collect();
     world.advance(Duration::from_secs(37));
@@ -129,7 +129,7 @@ fn who_answers_at_last_is_not_marked() {
 }
 
 #[test]
-fn an_agent_whose_link_breaks_after_silence_is_not_given_the_whole_time_again() {
+fn a_broken_link_does_not_restart_a_silent_agents_timeout() {
     let mut world = World::new();
     let agent = world.agent("cpus:4");
     world.advance(Duration::from_secs(24));
@@ -162,7 +162,7 @@ fn a_kill_waits_for_an_agent_that_is_unreachable() {
 }
 
 #[test]
-fn an_older_task_with_the_id_of_one_elsewhere_is_ended() {
+fn an_older_task_with_a_reused_id_is_killed() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     let old = world.agent("cpus:4");
@@ -184,7 +184,7 @@ fn an_older_task_with_the_id_of_one_elsewhere_is_ended() {
 }
 
 #[test]
-fn a_changed_description_is_taken_over() {
+fn an_agents_changed_description_replaces_the_old_one() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     let agent = world.agent("cpus:4");

@@ -78,7 +78,9 @@ fn an_unknown_user_is_the_machines_fault_only_if_another_agent_knows_it() {
         world.run(&scheduler, "t", "cpus:1");
         let other = elsewhere.map(|is_known| (world.agent("cpus:1"), is_known));
         report(&mut world, &agent, &[unknown_user()]);
-        other.into_iter().for_each(|(other, is_known)| answer(&mut world, &other, is_known));
+        if let Some((other, is_known)) = other {
+            answer(&mut world, &other, is_known);
+        }
         assert_eq!(fail_launch(&mut world, &scheduler, &agent, "t", &unknown_user()), state);
         assert_eq!(
             world.master.agents.get(&agent.id).unwrap().conditions.present.is_empty(),

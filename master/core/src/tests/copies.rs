@@ -18,7 +18,7 @@ fn with_original() -> (World, AgentHandle) {
 /// Returns the master's answer to another machine that registers with the agent's id.
 fn arrive(world: &mut World, original: &AgentHandle) -> &'static str {
     let link = world.send_registration(Some(&original.id), "cpus:1", Vec::new(), Vec::new());
-    match world.to_agents.get(&link).and_then(|all| all.first()) {
+    match world.to_agents.get(&link).and_then(|messages| messages.first()) {
         None => "nothing",
         Some(ToAgent::Registered { .. }) => "admitted",
         Some(ToAgent::Refused { reason: RefusedReason::Copy, .. }) => "refused",

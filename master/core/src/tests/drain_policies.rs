@@ -54,7 +54,9 @@ fn drain(world: &mut World, agent: &AgentHandle, deadline: Option<Duration>, let
 /// For each event with notices, returns whether it is a snapshot, and whether each of its agents drains.
 fn notices(world: &World, scheduler: &Scheduler) -> Vec<(bool, Vec<bool>)> {
     let notices = world.events[&scheduler.connection].iter().filter_map(|(_, event)| match event {
-        Event::AgentNotices(all) => Some((all.snapshot, all.notices.iter().map(|one| one.drain.is_some()).collect())),
+        Event::AgentNotices(event) => {
+            Some((event.snapshot, event.notices.iter().map(|notice| notice.drain.is_some()).collect()))
+        }
         _ => None,
     });
     notices.collect()
@@ -70,8 +72,8 @@ fn the_policy_decides_who_is_notified_and_which_tasks_stay() {
         drain(&mut world, &agent, None, lets_finish);
         assert_eq!(kills(&world, &agent, "t").is_empty(), stays, "{policy:?}");
         world.operate(OperatorCall::ReactivateAgent(agent.id.clone())).unwrap();
-        let all = [(true, vec![]), (false, vec![true]), (false, vec![false])];
-        assert_eq!(notices(&world, &scheduler), if policy == StopTasks { &[][..] } else { &all[..] });
+        let all_notices = [(true, vec![]), (false, vec![true]), (false, vec![false])];
+        assert_eq!(notices(&world, &scheduler), if policy == StopTasks { &[][..] } else { &all_notices[..] });
     }
 }
 

@@ -9,7 +9,7 @@ use proto_types::{
 use std::time::Duration;
 
 #[test]
-fn too_much_is_named_with_numbers() {
+fn an_oversized_task_is_explained_with_numbers() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     world.agent("cpus:12;mem:1024");
@@ -26,7 +26,7 @@ fn too_much_is_named_with_numbers() {
 }
 
 #[test]
-fn filters_limits_and_minimums_are_named_with_numbers() {
+fn filters_limits_and_minimums_are_explained_with_numbers() {
     let mut world = World::new();
     let minimum = Quantities::from_iter([(ResourceName::Cpus, Scalar::from_units(16))]);
     let constraints = [(role("b"), OfferConstraints { groups: Vec::new(), minimum })].into();
@@ -57,7 +57,7 @@ fn filters_limits_and_minimums_are_named_with_numbers() {
 }
 
 #[test]
-fn a_task_says_where_it_stands() {
+fn a_tasks_state_is_explained() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     world.agent("cpus:4");
@@ -70,7 +70,7 @@ fn a_task_says_where_it_stands() {
 }
 
 #[test]
-fn ports_are_looked_at_too() {
+fn explanations_consider_ports() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     world.agent("cpus:4;ports:[80-81]");
@@ -107,7 +107,7 @@ fn nothing_is_called_impossible_while_agents_are_away() {
 }
 
 #[test]
-fn an_agent_says_where_it_stands_and_who_has_what() {
+fn an_agents_state_and_shares_are_explained() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     let agent = world.agent("cpus:4");

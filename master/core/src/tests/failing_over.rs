@@ -51,7 +51,7 @@ fn no_task_is_called_unknown_until_the_agents_are_back() {
 }
 
 #[test]
-fn people_still_find_tasks_that_were_over_before_this_master_led() {
+fn tasks_that_ended_before_a_failover_can_still_be_found() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     let agent = world.agent("cpus:4");
@@ -137,7 +137,7 @@ fn held_for_a(world: &World, key: &TaskKey) -> AgentTask {
 }
 
 #[test]
-fn a_limit_counts_what_may_run_on_agents_that_are_not_back() {
+fn a_limit_counts_the_resources_of_agents_that_have_not_returned() {
     let mut world = World::new();
     limit_cpus(&mut world, 5);
     let scheduler = world.scheduler("f", &["a"]);
@@ -158,7 +158,7 @@ fn a_limit_counts_what_may_run_on_agents_that_are_not_back() {
 }
 
 #[test]
-fn there_is_room_under_a_limit_once_an_agent_is_back_with_nothing_or_given_up() {
+fn a_limit_has_room_again_once_an_agent_returns_idle_or_is_unreachable() {
     for comes_back in [true, false] {
         let mut world = World::new();
         limit_cpus(&mut world, 3);
@@ -186,7 +186,7 @@ fn there_is_room_under_a_limit_once_an_agent_is_back_with_nothing_or_given_up() 
 }
 
 #[test]
-fn what_was_offered_beyond_a_limit_is_not_launched() {
+fn offers_beyond_a_limit_cannot_be_used() {
     let mut world = World::new();
     limit_cpus(&mut world, 5);
     let scheduler = world.scheduler("f", &["a"]);
@@ -208,7 +208,7 @@ fn what_was_offered_beyond_a_limit_is_not_launched() {
 }
 
 #[test]
-fn a_leader_that_is_none_any_more_calls_no_framework_removed() {
+fn a_deposed_leader_reports_no_framework_as_removed() {
     let mut world = World::new();
     let id = FrameworkId::new("F2-1").unwrap();
     let info = FrameworkInfo { id: Some(id), ..framework("f", &["*"]) };
@@ -233,7 +233,7 @@ fn a_leader_that_is_none_any_more_calls_no_framework_removed() {
 }
 
 #[test]
-fn nobody_learns_of_a_removal_before_it_is_stored() {
+fn a_removal_is_only_reported_after_it_is_stored() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     let agent = world.agent("cpus:4");
@@ -334,7 +334,7 @@ fn a_framework_that_never_returns_is_removed_even_after_failovers() {
 
 /// Otherwise its scheduler would have to return before the next tick, long before the agents with its tasks do.
 #[test]
-fn a_framework_that_was_there_has_time_to_come_back_however_short_its_timeout_is() {
+fn a_connected_framework_survives_a_failover_despite_a_short_timeout() {
     let mut world = World::new();
     let info = FrameworkInfo { failover_timeout: Duration::ZERO, ..framework("f", &["*"]) };
     let scheduler = world.subscribe(info.clone(), 1, Wants::default(), None);
@@ -351,7 +351,7 @@ fn a_framework_that_was_there_has_time_to_come_back_however_short_its_timeout_is
 }
 
 #[test]
-fn what_a_later_leader_says_counts_as_later_whatever_its_clock_says() {
+fn a_later_leaders_updates_have_higher_numbers_despite_its_clock() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     let agent = world.agent("cpus:4");

@@ -336,8 +336,12 @@ impl World {
     pub(super) fn call(&mut self, scheduler: &Scheduler, body: Call) -> Result<Reply, Refusal> {
         let call = CallId(self.number());
         let session = scheduler.session.clone();
-        let principal =
-            self.master.frameworks.get(&scheduler.id).map_or(&self.subscriber, |one| &one.subscriber).clone();
+        let principal = self
+            .master
+            .frameworks
+            .get(&scheduler.id)
+            .map_or(&self.subscriber, |framework| &framework.subscriber)
+            .clone();
         self.give(Input::Call { call, principal, may_view: true, session, body });
         self.replies.remove(&call).expect("every call is answered")
     }
@@ -354,7 +358,11 @@ impl World {
         for (_, event) in self.events.get(&scheduler.connection).into_iter().flatten() {
             match event {
                 Event::Offers(offers, _) => held.extend(offers.iter().map(|offer| (offer.id.clone(), offer.clone()))),
-                Event::Rescinded(ids) => ids.iter().for_each(|id| drop(held.remove(id))),
+                Event::Rescinded(ids) => {
+                    for id in ids {
+                        held.remove(id);
+                    }
+                }
                 _ => {}
             }
         }

@@ -78,14 +78,14 @@ fn write(world: &mut World, by: &Scheduler, version: u64, sizes: &[(&str, Option
 /// The version and the keys that a stream has received.
 fn received(world: &World, connection: ConnectionId) -> (u64, Vec<String>) {
     let mut latest = 0;
-    let mut all = Entries::default();
+    let mut received = Entries::default();
     for (_, event) in &world.events[&connection] {
         if let Event::StoredState { version, entries } = event {
             latest = *version;
-            all.apply(entries.clone());
+            received.apply(entries.clone());
         }
     }
-    (latest, all.values().keys().cloned().collect())
+    (latest, received.values().keys().cloned().collect())
 }
 
 #[test]
@@ -203,7 +203,7 @@ fn a_write_is_answered_after_it_is_stored_and_versions_have_no_gaps() {
     let mut world = World::new();
     let first = start(&mut world, "db", "s1");
     write(&mut world, &first, 1, &[("a", Some(1))]).unwrap();
-    let last = |is_meant: fn(&Body) -> bool| world.effects.iter().rfind(|effect| is_meant(&effect.body)).unwrap();
+    let last = |is_selected: fn(&Body) -> bool| world.effects.iter().rfind(|effect| is_selected(&effect.body)).unwrap();
     let Body::Append(index, _) = last(|body| matches!(body, Body::Append(..))).body else { panic!() };
     assert_eq!(last(|body| matches!(body, Body::Reply(..))).after, Some(index));
     assert_eq!(why(write(&mut world, &first, 3, &[])), "version: is 3, but the next version is 2");
@@ -322,7 +322,7 @@ fn a_hand_over_does_not_end_a_framework_without_a_failover_timeout() {
 }
 
 #[test]
-fn a_name_from_before_the_cluster_was_secured_is_not_doubled() {
+fn a_name_from_before_the_cluster_was_secured_gets_no_second_framework() {
     let mut world = World::new();
     start(&mut world, "db", "s1");
     world.subscriber = principal("user:ann");

@@ -95,7 +95,7 @@ fn a_framework_without_a_name_keeps_its_volumes_while_its_scheduler_is_there() {
 }
 
 #[test]
-fn a_named_framework_only_destroys_a_volume_by_saying_so() {
+fn a_named_framework_only_destroys_a_volume_explicitly() {
     let (mut world, agent, prod) = reserved(true);
     reserve_own(&mut world, &prod, &agent, with_volumes(&["log"])).unwrap();
     let unreserve = Call::Unreserve { agent: agent.id.clone(), reservation: "r".parse().unwrap() };

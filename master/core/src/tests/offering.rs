@@ -22,7 +22,7 @@ fn an_agent_is_offered_once() {
 }
 
 #[test]
-fn a_refused_agent_is_kept_away_for_as_long_as_was_said() {
+fn a_declined_agent_is_filtered_for_the_requested_time() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     let agent = world.agent("cpus:4;mem:1024");
@@ -37,7 +37,7 @@ fn a_refused_agent_is_kept_away_for_as_long_as_was_said() {
 }
 
 #[test]
-fn more_than_was_refused_is_offered_at_once() {
+fn resources_beyond_a_filter_are_offered_at_once() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     let agent = world.agent("cpus:4;mem:1024");
@@ -54,7 +54,7 @@ fn more_than_was_refused_is_offered_at_once() {
 }
 
 #[test]
-fn a_revived_framework_gets_what_it_refused() {
+fn reviving_clears_a_frameworks_filters() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     world.agent("cpus:4;mem:1024");
@@ -156,7 +156,7 @@ fn agents_that_a_scheduler_ignores_are_offered_less_often() {
 }
 
 #[test]
-fn who_holds_the_resources_is_named_with_amounts() {
+fn an_explanation_names_the_holders_of_resources_with_amounts() {
     let mut world = World::new();
     let hog = world.scheduler("hog", &["*"]);
     world.agent("cpus:4;mem:1024");
@@ -225,7 +225,7 @@ fn guarantee(world: &mut World, name: &str, amounts: &str, force: bool) -> Resul
 }
 
 #[test]
-fn what_is_guaranteed_to_a_role_is_kept_free_for_it() {
+fn an_unused_guarantee_is_kept_free_for_its_role() {
     let mut world = World::new();
     world.agent("cpus:4");
     world.agent("cpus:4");
@@ -251,7 +251,7 @@ fn what_is_guaranteed_to_a_role_is_kept_free_for_it() {
 }
 
 #[test]
-fn what_was_kept_from_a_framework_is_offered_once_guarantees_leave_it() {
+fn withheld_resources_are_offered_once_no_guarantee_needs_them() {
     let mut world = World::new();
     world.agent("cpus:4;mem:1024");
     guarantee(&mut world, "a", "cpus:4", false).unwrap();
@@ -274,7 +274,7 @@ fn what_was_kept_from_a_framework_is_offered_once_guarantees_leave_it() {
 }
 
 #[test]
-fn more_than_there_is_cannot_be_guaranteed() {
+fn guarantees_cannot_exceed_the_cluster() {
     let mut world = World::new();
     world.agent("cpus:8;mem:100");
     guarantee(&mut world, "a", "cpus:5", false).unwrap();
@@ -289,7 +289,7 @@ fn more_than_there_is_cannot_be_guaranteed() {
 }
 
 #[test]
-fn guarantees_hold_after_a_failover_although_nobody_knows_what_runs() {
+fn guarantees_hold_after_a_failover_before_all_agents_return() {
     let mut world = World::new();
     let agent = world.agent("cpus:4");
     let away = world.agent("cpus:4");

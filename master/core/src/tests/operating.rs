@@ -140,7 +140,7 @@ fn an_agent_that_is_gone_never_comes_back() {
 }
 
 #[test]
-fn an_agent_that_does_not_answer_can_be_gone() {
+fn an_unreachable_agent_can_be_marked_gone() {
     let (mut world, scheduler, agent, _) = running();
     world.advance(Duration::from_secs(40));
     assert_eq!(agent_state(&world, &agent.id), AgentState::Unreachable);
@@ -180,7 +180,7 @@ fn agents_that_are_gone_are_forgotten_by_number_and_age_and_stay_dead() {
 }
 
 #[test]
-fn who_waits_to_be_notified_keeps_an_agent_that_is_gone() {
+fn a_gone_agent_is_kept_until_its_frameworks_are_notified() {
     let age = Duration::from_secs(1);
     let mut world = World::with(Config { gone_agents_age: age, ..Config::default() });
     let scheduler = world.scheduler("f", &["*"]);
@@ -313,7 +313,7 @@ fn graces_are_limited_and_what_is_left_at_the_deadline_is_killed_hard() {
 }
 
 #[test]
-fn a_drained_agent_is_gone_if_that_was_asked_for_once_its_frameworks_know() {
+fn a_drain_with_mark_gone_waits_for_the_frameworks_acknowledgements() {
     let (mut world, scheduler, agent, key) = running();
     let call = OperatorCall::DrainAgent {
         agent: agent.id.clone(),
@@ -336,7 +336,7 @@ fn schedule(agent: &AgentId, start: u64, end: Option<u64>) -> OperatorCall {
 }
 
 #[test]
-fn maintenance_is_sent_with_offers_drains_when_it_begins_and_gives_back_when_it_ends() {
+fn maintenance_is_announced_in_offers_and_drains_the_agent_for_its_window() {
     let (mut world, scheduler, agent, key) = running();
     world.allocate();
     assert_eq!(world.offers(&scheduler)[0].unavailability, None);
@@ -362,7 +362,7 @@ fn maintenance_is_sent_with_offers_drains_when_it_begins_and_gives_back_when_it_
 }
 
 #[test]
-fn what_an_operator_took_out_of_use_is_not_given_back_by_the_end_of_maintenance() {
+fn a_deactivated_agent_stays_out_of_service_after_maintenance() {
     let mut world = World::new();
     let agents = [world.agent("cpus:1"), world.agent("cpus:1"), world.agent("cpus:1")];
     world.operate(OperatorCall::DeactivateAgent(agents[0].id.clone())).unwrap();
@@ -405,7 +405,7 @@ fn maintenance_that_has_begun_ends_when_it_is_cancelled_put_off_or_the_agent_rea
 }
 
 #[test]
-fn what_is_asked_for_wrongly_changes_nothing() {
+fn invalid_operator_calls_change_nothing() {
     let mut world = World::new();
     let agent = world.agent("cpus:1");
     let stored = world.registry.len();
@@ -423,7 +423,7 @@ fn what_is_asked_for_wrongly_changes_nothing() {
 }
 
 #[test]
-fn what_is_asked_for_again_is_stored_once() {
+fn a_repeated_operator_call_is_stored_once() {
     let mut world = World::new();
     let agent = world.agent("cpus:1");
     let start = world.now.wall.0 + 1_000_000;
@@ -436,7 +436,7 @@ fn what_is_asked_for_again_is_stored_once() {
 }
 
 #[test]
-fn a_snapshot_holds_what_operators_want() {
+fn a_snapshot_keeps_the_states_that_operators_have_set() {
     let mut world = World::new();
     let agents: Vec<AgentHandle> = (0..4).map(|_| world.agent("cpus:1")).collect();
     world.operate(OperatorCall::DeactivateAgent(agents[0].id.clone())).unwrap();
@@ -489,7 +489,7 @@ fn an_agent_that_stays_away_for_too_long_is_gone_across_a_failover() {
 }
 
 #[test]
-fn a_wall_clock_that_jumps_ahead_gives_up_no_agent() {
+fn a_wall_clock_that_jumps_ahead_marks_no_agent_gone() {
     let gone_after = Duration::from_secs(14 * 60);
     let mut world = World::with(Config { gone_after, ..Config::default() });
     let agent = world.agent("cpus:4");

@@ -35,7 +35,7 @@ fn is_shut_down(world: &World, agent: &AgentHandle) -> bool {
 }
 
 #[test]
-fn what_a_dead_frameworks_task_uses_is_nobody_elses_before_it_ends() {
+fn an_orphans_resources_are_not_offered_until_it_ends() {
     for fails_over in [false, true] {
         let (mut world, _, agent, key) = dead();
         if fails_over {
@@ -53,7 +53,7 @@ fn what_a_dead_frameworks_task_uses_is_nobody_elses_before_it_ends() {
 }
 
 #[test]
-fn an_agent_that_comes_back_without_it_is_free() {
+fn an_agent_that_returns_without_its_orphan_is_free() {
     let (mut world, _, agent, key) = dead();
     world.fail_over();
     let held = world.held(&key, "cpus:1", TaskState::Running, &[]);
@@ -65,7 +65,7 @@ fn an_agent_that_comes_back_without_it_is_free() {
 }
 
 #[test]
-fn what_a_dead_frameworks_executor_uses_is_nobody_elses_before_it_ends() {
+fn a_removed_frameworks_executor_holds_its_resources_until_it_ends() {
     let (mut world, scheduler, agent, _) = dead();
     world.fail_over();
     let own = executor(&scheduler.id, "own", "cpus:0.5");
@@ -82,7 +82,7 @@ fn what_a_dead_frameworks_executor_uses_is_nobody_elses_before_it_ends() {
 }
 
 #[test]
-fn a_frameworks_end_is_sent_where_it_has_something() {
+fn only_a_frameworks_own_agents_hear_of_its_removal() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     let with_task = world.agent("cpus:4");

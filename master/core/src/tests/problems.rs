@@ -109,7 +109,9 @@ fn many_agents_are_one_problem_and_drained_agents_are_none() {
     let mut monitored = Monitored::new();
     let agents: Vec<_> = (0..7).map(|_| monitored.world.agent("cpus:1")).collect();
     monitored.world.operate(drain(&agents[0].id, None)).unwrap();
-    agents.iter().for_each(|agent| monitored.world.give(Input::AgentLinkClosed { link: agent.link }));
+    for agent in &agents {
+        monitored.world.give(Input::AgentLinkClosed { link: agent.link });
+    }
     monitored.wait(10);
     let problem = monitored.only();
     assert_eq!((&*problem.title, problem.subjects.len()), ("6 agents are unreachable", 6));

@@ -282,7 +282,9 @@ impl Actors {
             Step::FailOver => {
                 self.world.registry = self.world.master.snapshot();
                 self.world.fail_over();
-                self.agents.iter_mut().for_each(|(_, connected)| *connected = false);
+                for (_, connected) in &mut self.agents {
+                    *connected = false;
+                }
             }
         }
     }
@@ -415,7 +417,7 @@ impl Actors {
     fn resubscribe(&mut self, index: usize) {
         let Some(index) = pick(&self.schedulers, index) else { return };
         let id = self.schedulers[index].id.clone();
-        if self.world.master.is_dead(&id) {
+        if self.world.master.is_removed_framework(&id) {
             return;
         }
         let roles: Vec<String> =
@@ -459,7 +461,11 @@ impl Actors {
         ) else {
             return;
         };
-        assert!(!gang || verdicts.iter().all(|v| v.result.is_ok()) || verdicts.iter().all(|v| v.result.is_err()));
+        assert!(
+            !gang
+                || verdicts.iter().all(|verdict| verdict.result.is_ok())
+                || verdicts.iter().all(|verdict| verdict.result.is_err())
+        );
         for verdict in verdicts.into_iter().filter(|verdict| verdict.result.is_ok()) {
             let (agent, resources) = places.remove(verdict.task.as_str()).unwrap();
             let key = TaskKey { framework: scheduler.id.clone(), task: verdict.task };
@@ -510,7 +516,9 @@ proptest! {
     ) {
         let world = World::with(Config { ping_misses: 1000, ..Config::default() });
         let mut actors = Actors { world, agents: Vec::new(), schedulers: Vec::new(), tasks: Vec::new(), names: 0, shares: true };
-        agents.into_iter().chain(frameworks).chain(steps).for_each(|step| actors.take(step));
+        for step in agents.into_iter().chain(frameworks).chain(steps) {
+            actors.take(step);
+        }
     }
 
     #[test]

@@ -17,7 +17,7 @@ fn state(answer: &Answer) -> TaskState {
 }
 
 #[test]
-fn each_row_of_the_table() {
+fn explicit_reconciliation_answers_by_the_state_of_task_and_agent() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     let agent = world.agent("cpus:4");
@@ -36,7 +36,7 @@ fn each_row_of_the_table() {
 }
 
 #[test]
-fn asking_about_nothing_returns_everything() {
+fn an_empty_reconciliation_returns_all_tasks() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     world.agent("cpus:4");
@@ -48,7 +48,7 @@ fn asking_about_nothing_returns_everything() {
 }
 
 #[test]
-fn more_than_a_message_is_sent_in_pieces() {
+fn a_large_answer_is_split_into_several_messages() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     let agent = world.agent("cpus:4");
@@ -75,7 +75,7 @@ fn more_than_a_message_is_sent_in_pieces() {
 
 /// A leader that was deposed without knowing it cannot store that an agent is gone, so it must not report that either.
 #[test]
-fn what_became_of_a_lost_agent_is_sent_once_it_is_stored() {
+fn the_loss_of_an_agent_is_only_reported_after_it_is_stored() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     let agent = world.agent("cpus:4");
@@ -91,7 +91,7 @@ fn what_became_of_a_lost_agent_is_sent_once_it_is_stored() {
 }
 
 #[test]
-fn after_asking_about_everything_a_scheduler_learns_of_tasks_on_late_agents() {
+fn after_a_full_reconciliation_a_scheduler_learns_of_tasks_on_late_agents() {
     for has_asked in [true, false] {
         let mut world = World::new();
         let scheduler = world.scheduler("f", &["*"]);

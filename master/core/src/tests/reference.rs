@@ -33,17 +33,21 @@ impl Reference {
         };
         for (_, agent) in master.agents.iter().filter(|(_, agent)| agent.counts()) {
             total.add(&agent.total);
-            agent.executors.values().for_each(|held| hold(&held.role, &held.framework, &held.info.resources));
-            agent.orphans.iter().for_each(|(key, orphan)| hold(&orphan.role, &key.framework, &orphan.resources));
+            for executor in agent.executors.values() {
+                hold(&executor.role, &executor.framework, &executor.info.resources);
+            }
+            for (key, orphan) in &agent.orphans {
+                hold(&orphan.role, &key.framework, &orphan.resources);
+            }
         }
         for (id, framework) in master.frameworks.iter() {
-            framework
-                .tasks
-                .values()
-                .filter(|task| task.is_active())
-                .for_each(|task| hold(&task.role, id, &task.resources()));
+            for task in framework.tasks.values().filter(|task| task.is_active()) {
+                hold(&task.role, id, &task.resources());
+            }
         }
-        master.offers.iter().for_each(|offer| hold(&offer.role, &offer.framework, &offer.resources));
+        for offer in master.offers.iter() {
+            hold(&offer.role, &offer.framework, &offer.resources);
+        }
         let owners = master.roles.clients().filter_map(|(role, id, slot, _)| {
             Some(((role.clone(), id.clone()), master.roles.owner_at(slot)?.to_owned()))
         });
@@ -100,7 +104,7 @@ impl Reference {
         let parts = &master.agents.get(agent)?.guarantees;
         for part in parts.iter().filter(|part| !role.is_within(&part.role)) {
             let nearest =
-                |offer: &Offer| ancestors(&offer.role).find(|above| parts.iter().any(|one| one.role == *above));
+                |offer: &Offer| ancestors(&offer.role).find(|above| parts.iter().any(|part| part.role == *above));
             let own =
                 self.offers.iter().filter(|offer| offer.agent == *agent && nearest(offer).as_ref() == Some(&part.role));
             let kept =
@@ -152,14 +156,16 @@ impl Reference {
             self.held(|held| held.0 == *role && self.owners.get(&(role.clone(), held.1.clone())) == Some(owner));
         let tasks = master.frameworks.iter().flat_map(|(_, framework)| framework.tasks.values());
         let jobs = tasks.filter(|task| task.is_active() && task.role == *role).filter_map(|task| task.owned_info());
-        jobs.filter(|job| job.owner() == Some(owner)).for_each(|job| held.add(&job.resources));
+        for job in jobs.filter(|job| job.owner() == Some(owner)) {
+            held.add(&job.resources);
+        }
         held
     }
 
     fn share(&self, held: &Resources, agent: &AgentId) -> u128 {
         let counts = |name: &ResourceName| *name != ResourceName::Gpus || self.free[agent].scalar(name) > Scalar::ZERO;
-        let fraction = |(name, all): &(ResourceName, Scalar)| {
-            u128::from(held.scalar(name).milli()) * 10_u128.pow(12) / u128::from(all.milli())
+        let fraction = |(name, total): &(ResourceName, Scalar)| {
+            u128::from(held.scalar(name).milli()) * 10_u128.pow(12) / u128::from(total.milli())
         };
         self.total.quantities().iter().filter(|(name, _)| counts(name)).map(fraction).max().unwrap_or(0)
     }
@@ -199,8 +205,9 @@ impl Reference {
     /// Sums the role's resources, including its idle reservations.
     fn consumed(&self, role: &Role) -> Quantities {
         let reserved = |resources: &Resources| {
-            let own =
-                resources.iter().filter(|one| one.kind.reservation.as_ref().is_some_and(|of| of.role.is_within(role)));
+            let own = resources
+                .iter()
+                .filter(|resource| resource.kind.reservation.as_ref().is_some_and(|of| of.role.is_within(role)));
             own.cloned().collect::<Resources>().quantities()
         };
         let mut consumed = reserved(&self.total).minus(&reserved(&self.held(|_| true)));

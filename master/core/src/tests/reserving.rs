@@ -48,7 +48,7 @@ fn with_volume(id: &str, resources: &str, volume: &str) -> Arc<TaskInfo> {
 }
 
 #[test]
-fn an_operator_sets_resources_aside_and_gives_them_back() {
+fn an_operator_reserves_and_unreserves_resources() {
     let mut world = World::new();
     let two = world.scheduler("two", &["b"]);
     let agent = world.agent("cpus:4;mem:1024;disk:1000");
@@ -74,7 +74,7 @@ fn an_operator_sets_resources_aside_and_gives_them_back() {
 }
 
 #[test]
-fn a_framework_reserves_for_itself_out_of_what_it_is_offered() {
+fn a_framework_reserves_resources_from_its_offers() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["a"]);
     let agent = world.agent("cpus:4;disk:1000");
@@ -93,7 +93,7 @@ fn a_framework_reserves_for_itself_out_of_what_it_is_offered() {
 }
 
 #[test]
-fn what_is_used_stays_reserved_and_what_is_not_there_cannot_be() {
+fn used_resources_cannot_be_unreserved_and_missing_ones_cannot_be_reserved() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["a"]);
     let agent = world.agent("cpus:4;disk:1000");
@@ -103,7 +103,7 @@ fn what_is_used_stays_reserved_and_what_is_not_there_cannot_be() {
     reserve(&mut world, &agent, info("cpus:2", &[("v", 100)])).unwrap();
     world.allocate();
     let offers = world.offers(&scheduler);
-    let reserved = offers[0].resources.iter().filter(|one| one.kind.reservation.is_some()).cloned().collect();
+    let reserved = offers[0].resources.iter().filter(|resource| resource.kind.reservation.is_some()).cloned().collect();
     let missing = with_volume("t", "cpus:1", "v");
     let volume = TaskInfo { resources: reserved, ..TaskInfo::clone(&with_volume("u", "cpus:1", "v")) };
     let verdicts = world.accept(&scheduler, &offers, vec![launch(&[missing, Arc::new(volume)])]);
@@ -138,7 +138,7 @@ fn reservations_outlive_masters_and_the_absence_of_their_agent() {
 }
 
 #[test]
-fn data_of_volumes_that_are_no_more_is_removed_at_last() {
+fn the_data_of_destroyed_volumes_is_eventually_removed() {
     let mut world = World::new();
     let agent = world.agent("cpus:4;disk:1000");
     reserve(&mut world, &agent, reservation("r", "a", "cpus:1", &[("v", 100), ("w", 100)])).unwrap();
@@ -202,7 +202,7 @@ fn operators_may_take_back_offers_for_a_role_at_its_limit() {
 }
 
 #[test]
-fn a_framework_may_not_reserve_what_is_guaranteed_to_others() {
+fn a_framework_may_not_reserve_another_roles_guarantee() {
     let mut world = World::new();
     let agent = world.agent("cpus:8");
     let guarantee = Some([(ResourceName::Cpus, Scalar::from_units(5))].into_iter().collect());
@@ -227,8 +227,8 @@ fn a_volume_belongs_to_one_task_at_a_time() {
     let half: Resources = offers[0]
         .resources
         .iter()
-        .filter(|one| one.kind.volume.is_some())
-        .map(|one| Resource { kind: one.kind.clone(), value: Value::Scalar(Scalar::from_units(50)) })
+        .filter(|resource| resource.kind.volume.is_some())
+        .map(|resource| Resource { kind: resource.kind.clone(), value: Value::Scalar(Scalar::from_units(50)) })
         .collect();
     let sharing = TaskInfo { resources: half, ..TaskInfo::clone(&with_volume("t", "cpus:1", "v")) };
     let verdicts = world.accept(&scheduler, &offers, vec![launch(&[Arc::new(sharing)])]);
@@ -237,7 +237,7 @@ fn a_volume_belongs_to_one_task_at_a_time() {
 }
 
 #[test]
-fn tasks_on_an_agent_that_has_shrunk_use_what_is_idle() {
+fn tasks_on_an_agent_that_has_shrunk_use_idle_reservations() {
     let mut world = World::new();
     let agent = world.agent("cpus:4");
     reserve(&mut world, &agent, reservation("r", "b", "cpus:2", &[])).unwrap();
@@ -253,14 +253,14 @@ fn tasks_on_an_agent_that_has_shrunk_use_what_is_idle() {
 
 /// After the loss of a registry, tasks return that use reservations that the master no longer knows.
 #[test]
-fn tasks_on_forgotten_reservations_use_what_is_for_everybody() {
+fn tasks_on_forgotten_reservations_use_unreserved_resources() {
     let mut world = World::new();
     let agent = world.agent("cpus:4");
     reserve(&mut world, &agent, reservation("r", "a", "cpus:3", &[])).unwrap();
     let scheduler = world.scheduler("f", &["a"]);
     world.allocate();
     let offers = world.offers(&scheduler);
-    let reserved = offers[0].resources.iter().filter(|one| one.kind.reservation.is_some()).cloned().collect();
+    let reserved = offers[0].resources.iter().filter(|resource| resource.kind.reservation.is_some()).cloned().collect();
     let info = Arc::new(TaskInfo { resources: reserved, ..TaskInfo::clone(&task("t", "cpus:1")) });
     world.accept(&scheduler, &offers, vec![launch(&[Arc::clone(&info)])]);
     let key = proto_types::TaskKey { framework: scheduler.id.clone(), task: info.id.clone() };

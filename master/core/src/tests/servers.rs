@@ -45,7 +45,9 @@ impl Monitored {
     fn run(&mut self, seconds: u64, running: &[&Process]) {
         for _ in 0..seconds {
             self.skip(1);
-            running.iter().for_each(|process| self.hear(process).unwrap());
+            for process in running {
+                self.hear(process).unwrap();
+            }
         }
     }
 
@@ -203,11 +205,11 @@ fn instances_without_a_leader_are_one_critical_problem() {
 #[test]
 fn one_sender_cannot_fill_the_list_and_dead_servers_make_room() {
     let mut monitored = Monitored::new();
-    let all: Vec<_> = (0..32).map(|port| monitored.start("dns", &format!("a:{port}"), "")).collect();
-    let mut new = all[0].clone();
+    let processes: Vec<_> = (0..32).map(|port| monitored.start("dns", &format!("a:{port}"), "")).collect();
+    let mut new = processes[0].clone();
     new.key.address = "a:99".to_owned();
-    assert_eq!([monitored.hear(&new), monitored.hear(&all[0])], [Err(TooManyServers), Ok(())]);
-    monitored.run(11, &[&all[0]]);
+    assert_eq!([monitored.hear(&new), monitored.hear(&processes[0])], [Err(TooManyServers), Ok(())]);
+    monitored.run(11, &[&processes[0]]);
     assert_eq!((monitored.hear(&new), monitored.problems().len()), (Ok(()), 30));
 }
 
@@ -254,15 +256,19 @@ fn a_machine_is_down_if_nothing_on_it_answers() {
     assert!(monitored.detector.hosts_to_locate(&monitored.observations, monitored.world.now.wall).contains(&host));
     let machines = Machines { addresses: [(host, "10.0.0.1".to_owned())].into(), ..Machines::default() };
     monitored.observations.machines = Some(machines.clone());
-    let dead =
-        |monitored: &mut Monitored| monitored.problems().into_iter().find(|one| one.kind == ProblemKind::MachineDown);
+    let dead = |monitored: &mut Monitored| {
+        monitored.problems().into_iter().find(|problem| problem.kind == ProblemKind::MachineDown)
+    };
     assert_eq!(dead(&mut monitored), None, "the DNS server answers");
 
     monitored.run(10, &[]);
     let machine = dead(&mut monitored).unwrap();
-    let all = monitored.problems();
+    let problems = monitored.problems();
     assert_eq!(machine.title, "Machine host1 (10.0.0.1) is down or cut off");
-    assert!(all.len() == 5 && all.iter().all(|one| machine.subjects.contains(&one.subjects[0])), "{all:?}");
+    assert!(
+        problems.len() == 5 && problems.iter().all(|problem| machine.subjects.contains(&problem.subjects[0])),
+        "{problems:?}"
+    );
 
     monitored.observations.machines = Some(Machines { live: ["10.0.0.1".to_owned()].into(), ..machines });
     assert_eq!(dead(&mut monitored), None, "another agent answers there");

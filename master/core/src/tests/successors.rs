@@ -13,7 +13,7 @@ fn successor(name: &str, first: &str, resources: &str) -> Arc<TaskInfo> {
 }
 
 /// Task a has the whole agent, and b and c wait for it.
-fn with_line() -> (World, Scheduler, AgentHandle, [TaskKey; 3]) {
+fn with_chain() -> (World, Scheduler, AgentHandle, [TaskKey; 3]) {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     let agent = world.agent(ALL);
@@ -30,9 +30,9 @@ fn used(world: &World, agent: &AgentHandle) -> String {
 }
 
 #[test]
-fn a_line_holds_its_resources_until_all_its_tasks_are_over_in_any_order() {
+fn a_chain_holds_its_resources_until_all_its_tasks_end_in_any_order() {
     for order in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
-        let (mut world, _, agent, keys) = with_line();
+        let (mut world, _, agent, keys) = with_chain();
         for position in order {
             assert_eq!(used(&world, &agent), ALL, "{order:?}");
             world.update(&agent, &keys[position], TaskState::Finished, 1);
@@ -44,7 +44,7 @@ fn a_line_holds_its_resources_until_all_its_tasks_are_over_in_any_order() {
 #[test]
 fn an_agent_returns_with_the_running_successor_and_without_the_waiting_one() {
     for absence in [Duration::ZERO, Duration::from_secs(40)] {
-        let (mut world, _, agent, [a, b, c]) = with_line();
+        let (mut world, _, agent, [a, b, c]) = with_chain();
         world.advance(absence);
         let held = vec![world.held(&b, ALL, TaskState::Running, &[1]), world.held(&a, ALL, TaskState::Finished, &[1])];
         let agent = world.register(Some(&agent.id), ALL, held);

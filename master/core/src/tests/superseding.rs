@@ -69,7 +69,7 @@ fn a_scheduler_that_was_cut_off_meanwhile_is_notified_when_it_comes_back() {
 }
 
 #[test]
-fn a_scheduler_that_comes_back_takes_its_own_place() {
+fn a_returning_scheduler_does_not_supersede_itself() {
     let mut world = World::new();
     let mut scheduler = first(&mut world);
     for after_event in [1, 99] {
@@ -97,7 +97,7 @@ fn a_scheduler_that_names_itself_needs_no_session_to_come_back() {
 }
 
 #[test]
-fn the_later_scheduler_stays_so_when_another_master_leads() {
+fn the_later_scheduler_stays_active_after_a_failover() {
     for earlier_comes_first in [true, false] {
         let mut world = World::new();
         let earlier = first(&mut world);

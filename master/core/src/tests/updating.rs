@@ -64,7 +64,7 @@ fn a_new_scheduler_gets_every_unacknowledged_update() {
 }
 
 #[test]
-fn a_broken_stream_goes_on_where_it_broke_off() {
+fn a_broken_stream_resumes_after_its_last_event() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     let agent = world.agent("cpus:4");
@@ -83,7 +83,7 @@ fn a_broken_stream_goes_on_where_it_broke_off() {
 
 /// The new stream must not deliver an event that still waits for its log entry on the old stream.
 #[test]
-fn a_resumed_stream_says_nothing_before_it_is_stored() {
+fn events_of_a_resumed_stream_wait_for_their_log_entries() {
     let mut world = World::new();
     let scheduler = world.scheduler("f", &["*"]);
     world.agent("cpus:4");
@@ -142,8 +142,8 @@ fn end_with_output(world: &mut World, agent: &AgentHandle, key: &TaskKey, update
     let mut end = world.status(key.task.as_str(), TaskState::Finished, updates);
     end.set_output(&output());
     let before = (1..updates).map(|sequence| world.status(key.task.as_str(), TaskState::Running, sequence));
-    let all = before.chain([end]).map(|status| (key.framework.clone(), status)).collect();
-    world.say(agent, FromAgent::Updates(all));
+    let statuses = before.chain([end]).map(|status| (key.framework.clone(), status)).collect();
+    world.say(agent, FromAgent::Updates(statuses));
 }
 
 /// The outputs of the terminal updates that the scheduler got.
