@@ -10,6 +10,7 @@ pub(crate) mod liveness;
 pub(crate) mod maintenance;
 pub(crate) mod notices;
 pub(crate) mod register;
+mod reported_work;
 pub(crate) mod reservation_owners;
 pub(crate) mod reservations;
 mod returns;
