@@ -51,7 +51,10 @@ impl Master {
         if present == agent.conditions.present {
             return;
         }
-        let Some(agent) = self.agents.change(id) else { return };
+        let Some(agent) = self.agents.change(id) else {
+            debug_assert!(false, "the agent was found above");
+            return;
+        };
         let before =
             Conditions { present: std::mem::replace(&mut agent.conditions.present, present), ..Conditions::default() };
         if faults(&before).eq(faults(&agent.conditions)) {

@@ -170,8 +170,14 @@ impl Master {
         let touched = self.agents.touched.iter().filter(|id| self.agents.draining.contains(*id));
         let idle: BTreeSet<AgentId> = touched.filter(|id| self.is_drained(id)).cloned().collect();
         for id in idle {
-            let Some(agent) = self.agents.get(&id) else { continue };
-            let AdminState::Draining(drain) = agent.duty else { continue };
+            let Some(agent) = self.agents.get(&id) else {
+                debug_assert!(false, "a drained agent was just found in the table");
+                continue;
+            };
+            let AdminState::Draining(drain) = agent.duty else {
+                debug_assert!(false, "the set of draining agents only holds agents that drain");
+                continue;
+            };
             let principal = agent.admin_state_by.clone();
             let written = self.out.append(&principal, Fact::AgentDrained { agent: id.clone() });
             self.agents.set_admin_state(&id, AdminState::Drained(drain), &principal);

@@ -83,7 +83,10 @@ impl Master {
         let ids: Vec<AgentId> = self.agents.iter().map(|(id, _)| id.clone()).collect();
         let window = self.config.ping_interval * self.config.ping_misses;
         for id in ids {
-            let Some(agent) = self.agents.get(&id) else { continue };
+            let Some(agent) = self.agents.get(&id) else {
+                debug_assert!(false, "the ids were just collected from the table");
+                continue;
+            };
             let timer = match agent.state {
                 AgentState::Connected => {
                     self.timers.set(self.now.monotonic + self.config.ping_interval, Timer::Ping(id.clone()))
@@ -117,7 +120,10 @@ impl Master {
         }
         self.note_silence(id, is_late);
         // If the agent may not be marked yet, the pings continue, because it may still answer.
-        let Some(agent) = self.agents.change_unseen(id) else { return };
+        let Some(agent) = self.agents.change_unseen(id) else {
+            debug_assert!(false, "the agent was found above");
+            return;
+        };
         agent.liveness.number += 1;
         agent.liveness.unanswered = (agent.liveness.unanswered + 1).min(misses);
         let number = agent.liveness.number;
@@ -206,11 +212,17 @@ impl Master {
         let principal = Principal::anonymous();
         let written = self.out.append(&principal, fact);
         self.last_removal = Some(written);
-        let Some(agent) = self.agents.get(id) else { return };
+        let Some(agent) = self.agents.get(id) else {
+            debug_assert!(false, "the callers have just found the agent");
+            return;
+        };
         let was = CountedAs::of(agent);
         let link = agent.link;
         let message = format!("agent {id} ({}) does not answer", agent.info.hostname);
-        let Some(agent) = self.agents.change(id) else { return };
+        let Some(agent) = self.agents.change(id) else {
+            debug_assert!(false, "the agent was found above");
+            return;
+        };
         agent.state = AgentState::Unreachable;
         agent.since = wall;
         agent.written = Some(written);
@@ -232,7 +244,10 @@ impl Master {
     /// Releases an unreachable or gone agent's link, offers and filters, and the resources of its executors and
     /// orphans.
     pub(crate) fn detach(&mut self, id: &AgentId, was: CountedAs) {
-        let Some(agent) = self.agents.change(id) else { return };
+        let Some(agent) = self.agents.change(id) else {
+            debug_assert!(false, "an agent stays in the table when it becomes unreachable or gone");
+            return;
+        };
         let link = agent.link.take();
         let total = agent.total.clone();
         let offers: Vec<_> = agent.offers.iter().cloned().collect();

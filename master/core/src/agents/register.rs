@@ -198,7 +198,10 @@ impl Master {
     fn bind_link(&mut self, id: &AgentId, link: LinkId) {
         let due = self.now.monotonic + self.config.ping_interval;
         let ping = self.timers.set(due, Timer::Ping(id.clone()));
-        let Some(agent) = self.agents.change(id) else { return };
+        let Some(agent) = self.agents.change(id) else {
+            debug_assert!(false, "an agent is admitted before it gets a link");
+            return;
+        };
         self.timers.cancel(agent.liveness.timer.replace(ping));
         agent.liveness.unanswered = 0;
         agent.liveness.silent_since = None;

@@ -47,10 +47,11 @@ impl Master {
         let custom = held.into_iter().filter(|executor| !executor.info.id.is_built_in());
         let executors: BTreeMap<_, _> =
             custom.map(|executor| ((executor.framework.clone(), executor.info.id.clone()), executor)).collect();
-        let old = match self.agents.change(id) {
-            Some(agent) => std::mem::take(&mut agent.executors),
-            None => return,
+        let Some(agent) = self.agents.change(id) else {
+            debug_assert!(false, "an agent is admitted before its executors are recorded");
+            return;
         };
+        let old = std::mem::take(&mut agent.executors);
         for executor in old.values() {
             self.discharge(id, &executor.framework, &executor.role, &executor.info.resources);
         }

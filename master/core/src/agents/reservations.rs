@@ -190,7 +190,10 @@ impl Master {
         written: LogIndex,
     ) {
         self.rescind(offers);
-        let Some(agent) = self.agents.change(agent_id) else { return };
+        let Some(agent) = self.agents.change(agent_id) else {
+            debug_assert!(false, "reservations only change on a connected agent");
+            return;
+        };
         self.roles.subtract_total(&agent.total);
         agent.reserve(id, reserved);
         agent.recompute_total();

@@ -46,7 +46,10 @@ impl Master {
 
     fn set_return_deadline(&mut self, id: &AgentId) {
         let due = self.now.monotonic + self.return_timeout();
-        let Some(agent) = self.agents.change(id) else { return };
+        let Some(agent) = self.agents.change(id) else {
+            debug_assert!(false, "the awaited agents come from the table");
+            return;
+        };
         if agent.liveness.timer.is_none_or(|timer| due < timer.due()) {
             let timer = self.timers.set(due, Timer::Missing(id.clone()));
             self.timers.cancel(agent.liveness.timer.replace(timer));

@@ -54,7 +54,10 @@ impl Master {
     pub(super) fn review_unknown_users(&mut self) {
         let due = self.unknown_users.0.iter().filter(|(_, user)| user.next_question <= self.now.monotonic);
         for name in due.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
-            let Some(user) = self.unknown_users.0.get_mut(&name) else { continue };
+            let Some(user) = self.unknown_users.0.get_mut(&name) else {
+                debug_assert!(false, "the names were just collected from the table");
+                continue;
+            };
             user.unknown_on.retain(|id| self.agents.get(id).is_some_and(Agent::counts));
             if user.unknown_on.is_empty() {
                 self.unknown_users.0.remove(&name);
@@ -68,7 +71,10 @@ impl Master {
     }
 
     fn ask_about_user(&mut self, name: &str) {
-        let Some(user) = self.unknown_users.0.get_mut(name) else { return };
+        let Some(user) = self.unknown_users.0.get_mut(name) else {
+            debug_assert!(false, "a user is recorded before agents are asked about it");
+            return;
+        };
         let others = || self.agents.iter().filter(|(id, _)| !user.unknown_on.contains(*id));
         let able = others().filter(|(_, agent)| agent.capabilities.contains(Capability::UserLookups));
         let asked: Vec<_> = able.filter_map(|(id, agent)| Some((id.clone(), agent.link?))).take(ASKED_MAX).collect();
@@ -94,7 +100,10 @@ impl Master {
     }
 
     fn decide_on_user(&mut self, name: &str, exists: bool) {
-        let Some(user) = self.unknown_users.0.get_mut(name) else { return };
+        let Some(user) = self.unknown_users.0.get_mut(name) else {
+            debug_assert!(false, "the callers have just found the user");
+            return;
+        };
         if user.exists.replace(exists) != Some(exists) {
             for id in user.unknown_on.clone() {
                 self.review_conditions(&id);

@@ -60,7 +60,10 @@ impl Agent {
 impl Master {
     /// Compares the volumes on an agent's disk with the registry.
     pub(super) fn record_reported_volumes(&mut self, id: &AgentId, reported: Vec<VolumeInfo>) {
-        let Some(agent) = self.agents.change(id) else { return };
+        let Some(agent) = self.agents.change(id) else {
+            debug_assert!(false, "an agent is admitted before its volumes are recorded");
+            return;
+        };
         agent.unreserved = reported.into_iter().map(|info| (info.id.clone(), Arc::new(info))).collect();
         agent.volume_uses = agent.unreserved.clone();
         for known in

@@ -142,7 +142,10 @@ impl Master {
         }
         let mut written = None;
         for (id, reserved) in meant {
-            let Some(agent) = self.agents.change(&id) else { continue };
+            let Some(agent) = self.agents.change(&id) else {
+                debug_assert!(false, "the reservations were just collected from the table");
+                continue;
+            };
             written = Some(self.out.append(to, reserved.fact(&id)));
             agent.written = written;
             agent.reservations.insert(reserved.info.id.clone(), reserved);

@@ -99,7 +99,10 @@ impl Master {
             Err(refusal) => return self.out.push(self.last_removal, Body::RefuseSubscription(connection, refusal)),
         };
         self.replace_earlier_standby(&id, request);
-        let Some(framework) = self.frameworks.get(&id) else { return };
+        let Some(framework) = self.frameworks.get(&id) else {
+            debug_assert!(false, "the framework was just found or created");
+            return;
+        };
         match framework.verdict(request, self.now.monotonic) {
             Verdict::Returns => self.reconnect_named(&id, connection, principal, request),
             Verdict::TakesOver => self.take_over_named(&id, connection, principal, request),
@@ -179,7 +182,10 @@ impl Master {
     }
 
     pub(super) fn record_scheduler(&mut self, id: &FrameworkId, scheduler: Option<SchedulerId>) {
-        let Some(framework) = self.frameworks.change(id) else { return };
+        let Some(framework) = self.frameworks.change(id) else {
+            debug_assert!(false, "a framework is stored before its scheduler is recorded");
+            return;
+        };
         let named = framework.named.get_or_insert_default();
         named.set_scheduler(scheduler);
         named.heard = self.now.monotonic;

@@ -318,7 +318,10 @@ impl Master {
             }
         }
         for ((agent_id, framework, reclaims), tasks) in by_agent {
-            let Some(agent) = self.agents.get(&agent_id) else { continue };
+            let Some(agent) = self.agents.get(&agent_id) else {
+                debug_assert!(false, "only tasks of known agents were collected");
+                continue;
+            };
             if let Some(link) = agent.link {
                 let max_grace = agent.duty.drain().and_then(|drain| drain.max_grace);
                 self.out.send_agent(

@@ -44,7 +44,10 @@ impl Session {
         self.ring_weight += numbered.weight();
         self.ring.push_back(BufferedEvent { after, event: Arc::clone(&numbered) });
         while self.ring.len() > self.ring_max || self.ring_weight > BUFFER_BYTES_MAX {
-            let Some(oldest) = self.ring.pop_front() else { break };
+            let Some(oldest) = self.ring.pop_front() else {
+                debug_assert!(false, "an empty ring exceeds no limit");
+                break;
+            };
             self.ring_weight -= oldest.event.weight();
         }
         numbered

@@ -136,7 +136,10 @@ impl Master {
     /// Makes this scheduler the framework's active one, and opens a new session for it.
     pub(super) fn make_active(&mut self, id: &FrameworkId, connection: ConnectionId, request: &Subscribe) {
         self.open_session(id, connection);
-        let Some(framework) = self.frameworks.change(id) else { return };
+        let Some(framework) = self.frameworks.change(id) else {
+            debug_assert!(false, "a framework is stored before it gets a session");
+            return;
+        };
         // A restarted scheduler may count its requests from 1 again.
         framework.verdict_cache = Default::default();
         framework.small_offers = request.small_offers;
@@ -161,7 +164,10 @@ impl Master {
         self.replace_description(id, principal, request.framework.clone(), Some(request.incarnation));
         self.set_drain_policy(id, request.drain_policy);
         self.update_offer_settings(id, request.wants.clone());
-        let Some(framework) = self.frameworks.change(id) else { return };
+        let Some(framework) = self.frameworks.change(id) else {
+            debug_assert!(false, "only a known framework registers again");
+            return;
+        };
         framework.subscriber = principal.clone();
         framework.is_expected = false;
         if let Some(away) = framework.away.take() {
@@ -256,7 +262,10 @@ impl Master {
         let new = Session::new(session.clone(), connection, self.epoch, ring);
         self.frameworks.set_session(id, Some(new));
         self.planner.expect_demands(id, self.now.monotonic);
-        let Some(framework) = self.frameworks.change(id) else { return };
+        let Some(framework) = self.frameworks.change(id) else {
+            debug_assert!(false, "a framework is stored before it gets a session");
+            return;
+        };
         framework.expiry = ExpiryBackoff::default();
         framework.in_flight = 0;
         framework.backlog.clear();
@@ -286,6 +295,7 @@ impl Master {
         self.connect(id, connection);
         let event = self.subscribed(id, session, true);
         let Some(session) = self.frameworks.change(id).and_then(|framework| framework.session.as_ref()) else {
+            debug_assert!(false, "the session was found above");
             return false;
         };
         self.out.push(written, Body::ToScheduler(connection, session.unnumbered(resume.after_event, event)));

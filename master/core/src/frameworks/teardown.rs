@@ -58,7 +58,10 @@ impl Master {
 
     /// Frees a removed framework's lasting name and its share of the store.
     fn drop_name(&mut self, id: &FrameworkId) {
-        let Some(framework) = self.frameworks.change(id) else { return };
+        let Some(framework) = self.frameworks.change(id) else {
+            debug_assert!(false, "a removed framework is archived only after it has lost its name");
+            return;
+        };
         let Some(named) = framework.named.take() else { return };
         self.store_usage.change(store_owner(&framework.principal), named.state.bytes(), 0, self.now.wall);
         // While another named framework is left, older masters cannot read the log anyway.
@@ -68,7 +71,10 @@ impl Master {
 
     /// Moves a removed framework to the history once it has no more tasks.
     pub(crate) fn archive_framework(&mut self, id: &FrameworkId) {
-        let Some(framework) = self.frameworks.remove(id) else { return };
+        let Some(framework) = self.frameworks.remove(id) else {
+            debug_assert!(false, "the callers have just found the framework");
+            return;
+        };
         self.budgets.set_owner(id, None, self.now.wall);
         self.out.push(
             framework.written,

@@ -26,7 +26,10 @@ use std::sync::Arc;
 
 impl Master {
     pub(crate) fn on_accept(&mut self, call: CallId, principal: &Principal, id: &FrameworkId, accept: Accept) {
-        let Some(framework) = self.frameworks.get(id) else { return };
+        let Some(framework) = self.frameworks.get(id) else {
+            debug_assert!(false, "every session belongs to a framework");
+            return;
+        };
         let written = framework.written;
         if let Some(answer) = framework.verdict_cache.get(&accept.request) {
             let verdicts = answer.to_vec();

@@ -49,7 +49,10 @@ impl Master {
     /// Counts consecutive acceptances in which every task was rejected. Returns whether there were too many to offer
     /// the agent again at once.
     fn count_rejection(&mut self, id: &FrameworkId, all_refused: bool) -> bool {
-        let Some(framework) = self.frameworks.change(id) else { return false };
+        let Some(framework) = self.frameworks.change(id) else {
+            debug_assert!(false, "the framework has just made the Accept call");
+            return false;
+        };
         framework.rejections = if all_refused { framework.rejections.saturating_add(1) } else { 0 };
         framework.rejections > REJECTIONS_MAX
     }
@@ -92,8 +95,14 @@ impl Master {
         if let Some(framework) = self.frameworks.change_on(id, agent_id) {
             framework.agents.insert(agent_id.clone());
         }
-        let Some(agent) = self.agents.get(agent_id) else { return };
-        let Some(framework) = self.frameworks.get(id) else { return };
+        let Some(agent) = self.agents.get(agent_id) else {
+            debug_assert!(false, "the plan has checked the agent");
+            return;
+        };
+        let Some(framework) = self.frameworks.get(id) else {
+            debug_assert!(false, "the framework has just made the Accept call");
+            return;
+        };
         let after = agent.written.max(framework.written);
         let message =
             AgentLaunch { framework: id.clone(), user: framework.info.user.clone(), role: role.clone(), launch };

@@ -356,7 +356,10 @@ impl Roles {
             self.rankings.set_shares(node.slot, weighted(with_subroles, [node.weight_milli; 2]));
             self.touched.insert(ancestor);
             let Some(parent) = node.parent.clone() else { break };
-            let Some(above) = self.nodes.get_mut(&parent) else { break };
+            let Some(above) = self.nodes.get_mut(&parent) else {
+                debug_assert!(false, "a role is only pruned after its subroles");
+                break;
+            };
             ancestor = parent;
             node = above;
         }

@@ -60,7 +60,10 @@ impl Master {
         if !runs_there || task.control_number >= Some(control.number) {
             return;
         }
-        let Some(task) = self.frameworks.change_task(&key) else { return };
+        let Some(task) = self.frameworks.change_task(&key) else {
+            debug_assert!(false, "the task was found above");
+            return;
+        };
         task.control_number = Some(control.number);
         let limit = control.time_limit_seconds.map(Duration::from_secs);
         if let Some(info) = task.info.as_mut().filter(|info| info.max_completion_time != limit) {

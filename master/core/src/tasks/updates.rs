@@ -81,7 +81,10 @@ impl Master {
 
     /// Queues an agent's new update for the task's scheduler.
     fn queue_agent_update(&mut self, key: &TaskKey, status: TaskStatus) {
-        let Some(task) = self.frameworks.change_task(key) else { return };
+        let Some(task) = self.frameworks.change_task(key) else {
+            debug_assert!(false, "updates of unknown tasks are only acknowledged");
+            return;
+        };
         task.push(status);
         if let Some(framework) = self.frameworks.change_unseen(&key.framework) {
             framework.backlog.insert(key.task.clone());
@@ -144,7 +147,10 @@ impl Master {
         if self.frameworks.task(key).is_none_or(|task| task.lost == lost) {
             return;
         }
-        let Some(task) = self.frameworks.change_task(key) else { return };
+        let Some(task) = self.frameworks.change_task(key) else {
+            debug_assert!(false, "the task was found above");
+            return;
+        };
         task.lost = lost;
         let agent = task.agent.clone();
         let count = |tasks: &mut u32| if lost { *tasks += 1 } else { *tasks = tasks.saturating_sub(1) };
@@ -244,8 +250,14 @@ impl Master {
 
     /// Moves a task to its framework's completed tasks, once its end is acknowledged.
     fn complete(&mut self, key: &TaskKey) {
-        let Some(framework) = self.frameworks.change_unseen(&key.framework) else { return };
-        let Some(mut task) = framework.tasks.remove(&key.task) else { return };
+        let Some(framework) = self.frameworks.change_unseen(&key.framework) else {
+            debug_assert!(false, "the callers have just found the task in its framework");
+            return;
+        };
+        let Some(mut task) = framework.tasks.remove(&key.task) else {
+            debug_assert!(false, "the callers have just found the task");
+            return;
+        };
         truncate::status(&mut task.latest);
         framework.backlog.remove(&key.task);
         if let Some(agent) = self.agents.change_unseen(&task.agent) {
