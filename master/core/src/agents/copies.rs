@@ -11,7 +11,7 @@ use proto_types::{
 };
 use std::{collections::BTreeMap, time::Duration};
 
-/// A refused copy tries again well within this time.
+/// The master stops reporting a copy after this time. A copy that still runs retries much sooner.
 const FORGET_AFTER: Duration = Duration::from_secs(30);
 
 /// The master tracks at most this many newcomers for each agent.

@@ -138,7 +138,7 @@ impl Master {
         if let Some(agent) = self.agents.change_unseen(id)
             && let Some(later) = agent.liveness.number.checked_sub(number)
         {
-            // A late answer counts too: pings can wait behind large launches for longer than their interval.
+            // A late answer counts too, because a ping can wait behind large launches for longer than the interval.
             agent.liveness.unanswered = agent.liveness.unanswered.min(u32::try_from(later).unwrap_or(u32::MAX));
         }
     }

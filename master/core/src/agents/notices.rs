@@ -65,7 +65,7 @@ impl Master {
     }
 }
 
-/// Schedulers of earlier releases declare no policy, and cannot read the event.
+/// Whether the scheduler gets notices. Schedulers of earlier releases declare no drain policy, and cannot read them.
 fn wants_notices(framework: &Framework) -> bool {
     framework.drain_policy != DrainPolicy::StopTasks && framework.session.is_some()
 }

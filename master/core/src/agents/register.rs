@@ -66,7 +66,7 @@ impl Master {
         self.record_reported_frameworks(&id, link, &registration.executors, &registration.tasks);
         self.record_reported_executors(&id, registration.executors);
         self.reconcile_reported_tasks(&id, registration.tasks, state_before == Some(AgentState::Unreachable));
-        // The master may have freed the older places long ago, so they must not displace the newer ones.
+        // The newest kept places go first, because the master may have freed the older ones long ago.
         for place in registration.places.into_iter().rev() {
             self.plan(|planner, cluster| planner.keep_reported_place(cluster, &id, place));
         }

@@ -41,7 +41,7 @@ impl Master {
         let old = agent.reservations.get(&info.id);
         if let Some(old) = old {
             self.check_change(framework, old, "reservation.id")?;
-            // A scheduler that only changes the amounts does not mean to destroy data.
+            // Keep the old volumes, because a scheduler that only changes the amounts does not mean to destroy data.
             if self.is_named(framework) || framework.is_some() && info.volumes.is_empty() {
                 for (volume, size) in &old.info.volumes {
                     info.volumes.entry(volume.clone()).or_insert(*size);

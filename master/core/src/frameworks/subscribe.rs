@@ -140,7 +140,7 @@ impl Master {
             debug_assert!(false, "a framework is stored before it gets a session");
             return;
         };
-        // A restarted scheduler may count its requests from 1 again.
+        // Forget the old verdicts, because a restarted scheduler may count its requests from 1 again.
         framework.verdict_cache = Default::default();
         framework.small_offers = request.small_offers;
         framework.offered_reservations =

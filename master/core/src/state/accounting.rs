@@ -43,7 +43,7 @@ impl Charges {
 impl ServiceUse {
     pub(super) fn count(&mut self, task: &TaskInfo, change: fn(&mut Quantities, &Resources)) {
         change(&mut self.all, &task.resources);
-        // Users cannot name an app, so they cannot put their tasks beside exclusive jobs.
+        // Only apps count here. Users cannot set `app_id`, so they cannot put their tasks beside exclusive jobs.
         if task.options.on_every_agent && task.options.app_id.is_some() {
             change(&mut self.on_every_agent, &task.resources);
         }
@@ -58,7 +58,7 @@ impl Master {
         }
         if let Some(found) = self.frameworks.change(framework) {
             found.used.add(resources);
-            // Subscribing sets the owner only in the framework's present roles.
+            // A subscription only sets the owner in the framework's current roles, but a task may have an older one.
             if let Some(user) = found.principal.user().filter(|_| !found.info.roles.contains(role)) {
                 self.roles.set_owner(role, framework, Some(user));
             }

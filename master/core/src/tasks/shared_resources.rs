@@ -1,4 +1,4 @@
-//! Lets tasks with equal resources share one list, which is a sixth of a task's memory.
+//! Lets tasks with equal resources share one list of resources. That list takes a sixth of a task's memory.
 
 use crate::state::collections::Set;
 use proto_types::{Resources, TaskInfo};

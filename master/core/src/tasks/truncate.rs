@@ -11,7 +11,7 @@ pub(crate) fn description(info: &mut Arc<TaskInfo>) {
         return;
     }
     let TaskInfo { command, labels, options, data, .. } = Arc::make_mut(info);
-    // Lists never show the environment.
+    // Task lists never show the environment, so it can go completely.
     command.environment.clear();
     shorten(&mut command.value);
     for value in labels.values_mut() {
